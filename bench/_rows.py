@@ -137,7 +137,7 @@ def run_pods(count: int) -> None:
     def opened() -> Any:
         from ko_tui.backend.session import Session, SessionOptions
 
-        return Session(source, SessionOptions(namespace="kube-system"))  # type: ignore[arg-type]
+        return Session(source, SessionOptions(kube_ovn_namespace="kube-system"))  # type: ignore[arg-type]
 
     KoTuiApp(opened).run()
 

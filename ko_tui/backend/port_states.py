@@ -60,6 +60,7 @@ class Known(Struct):
     blocked: Mapping[str, Check] = {}  # endpoint -> which policy keeps it from others
     complete: bool = False
     judged: bool = False  # the connections were traced, or are not going to be
+    trace_failed: bool = False  # the last attempt to trace the connections could not read the cluster
     ends: Sequence[Endpoint] = ()  # that were judged last
     lacking: bool = False  # some of them lack a network
     basis: Sequence[object] = ()  # what the connections were traced on
@@ -69,10 +70,9 @@ class Known(Struct):
 
 def port_states(ends: Iterable[Endpoint], known: Known) -> dict[str, Check]:
     """Return the state of each endpoint with a network, by its key; none for those whose state is not known yet."""
-    wrong, bindings, health = dict(_faults(known)), known.bindings, known.health
-    is_read = bindings is not None and health is not None and "ports" not in health.unread
-    well = found("network.well" if known.judged else "network.checking")
-    usual = well if is_read else found("network.unread") if known.complete else None
+    wrong = dict(_faults(known))
+    bindings = known.bindings
+    usual = _state_without_faults(known)
     states: dict[str, Check] = {}
     for end in ends:
         if end.kind == "service" and (state := wrong.get(("service", f"{end.namespace}/{end.name}"))):
@@ -96,6 +96,14 @@ def port_states(ends: Iterable[Endpoint], known: Known) -> dict[str, Check]:
         if state is not None:
             states[end.key] = state
     return states
+
+
+def _state_without_faults(known: Known) -> Check | None:
+    """Return the state of an endpoint for which no fault was found; None while the first reads are under way."""
+    is_read = known.bindings is not None and known.health is not None and "ports" not in known.health.unread
+    if is_read and not known.trace_failed:
+        return found("network.well" if known.judged else "network.checking")
+    return found("network.unread") if known.complete else None
 
 
 def _faults(known: Known) -> Iterator[tuple[tuple[str, str], Check]]:
@@ -172,9 +180,14 @@ def read_connections(
 
     That takes a tenth of a processor at most. Clusters with more than MOST_PORTS are left out.
     """
-    yield from _read_connections(cluster, known, cancel)
-    if not known.judged:
+    failed = False
+    try:
+        yield from _read_connections(cluster, known, cancel)
+    except KoError:
+        failed = True
+    if not known.judged or failed != known.trace_failed:
         known.judged = True
+        known.trace_failed = failed
         yield port_states(known.ends, known)
 
 
@@ -182,18 +195,17 @@ def _read_connections(cluster: Connection, known: Known, cancel: Cancel | None) 
     count = len(known.bindings.ports) if known.bindings is not None else 0
     if not 0 < count <= MOST_PORTS or time.monotonic() < known.pause_until:
         return
-    with suppress(KoError):
-        contents = simulator(cluster, cancel=cancel).value.southbound.database
-        basis = (known.ends, *map(contents.table, ("Logical_Flow", "Port_Group", "Address_Set")))
-        if known.basis and all(map(is_, basis, known.basis)):
-            return
-        started, tracer = time.thread_time(), Reachability(cluster, cancel=cancel, reasons=False)
-        known.without_dns = dict(_without_dns(tracer, known.ends))
-        yield port_states(known.ends, known)
-        known.blocked = dict(_blocked(cluster, tracer, known.ends))
-        known.basis, known.judged, spent = basis, True, time.thread_time() - started
-        known.pause_until = time.monotonic() + PAUSE * spent
-        yield port_states(known.ends, known)
+    contents = simulator(cluster, cancel=cancel).value.southbound.database
+    basis = (known.ends, *map(contents.table, ("Logical_Flow", "Port_Group", "Address_Set")))
+    if known.basis and all(map(is_, basis, known.basis)):
+        return
+    started, tracer = time.thread_time(), Reachability(cluster, cancel=cancel, reasons=False)
+    known.without_dns = dict(_without_dns(tracer, known.ends))
+    yield port_states(known.ends, known)
+    known.blocked = dict(_blocked(cluster, tracer, known.ends))
+    known.basis, known.judged, spent = basis, True, time.thread_time() - started
+    known.pause_until = time.monotonic() + PAUSE * spent
+    yield port_states(known.ends, known)
 
 
 def _without_dns(tracer: Reachability, ends: Sequence[Endpoint]) -> Iterator[tuple[str, Check]]:

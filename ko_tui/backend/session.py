@@ -165,7 +165,7 @@ def _options_of_other(options: SessionOptions) -> SessionOptions:
         central_context="",
         continue_in="",
         demo=False,
-        namespace="",
+        kube_ovn_namespace="",
         mode="strict" if options.mode == "strict" else "read-only",
     )
 

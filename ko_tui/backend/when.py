@@ -226,8 +226,11 @@ def _traced(
             other = judge_local(session, session.plan(replace(plan.request, backend=endpoint)))
             reply = trace_way_back(session, other, run=judge_local)
             made += [other, reply.result] if reply else [other]
-    except KoError as error:  # a port that did not exist yet
-        return _Traced(Turn(0.0, False, error.what, None), _encoded(names))
+    except KoError as error:
+        works = (
+            False if error.reason else None
+        )  # a reason is a diagnosis, such as a port that did not exist yet
+        return _Traced(Turn(0.0, works, error.what, None), _encoded(names))
     finally:
         session.close()
     runs = [run for each in made for run in each.steps]

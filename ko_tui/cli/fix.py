@@ -30,7 +30,7 @@ def run(args: argparse.Namespace) -> int:
     from ko_tui.render.what_if import repair_lines
 
     with opened(args) as session:
-        namespace = session.info.namespace or "default"
+        namespace = session.default_namespace
         request = check_request(parse_line(" ".join(args.words), namespace=namespace))
         note_ping(session, request, find_destination(session, request.destination, request.namespace))
         copy = copy_for(session, args)

@@ -63,7 +63,7 @@ def run(args: argparse.Namespace) -> int:
         refuse_read_only(args, Phrase("follow --probe sends packets"), Phrase(step))
     request = check_request(parse_words(args.words))
     with opened(args) as session, cancelled_by_signals("stopping") as cancel:
-        result = trace_to_follow(session, request, cancel)
+        result = trace_to_follow(session, replace(request, namespace=session.default_namespace), cancel)
         if args.probe:
             need_sender(result)
             effect = Phrase("Sends a few packets as {source}.", source=result.plan.source.key)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import time
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import closing, contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -60,7 +60,8 @@ GLOBAL: Options = {
         "--kubeconfig KUBECONFIG": "path to the kubeconfig file",
         "--context CONTEXT": "kubeconfig context to use",
         "--central-context CONTEXT": "kubeconfig context where ovn-central runs, if in another cluster",
-        "-n --namespace NAMESPACE=None": "namespace of Kube-OVN (default: KUBE_OVN_NS, else detected)",
+        "-n --namespace NAMESPACE": "namespace of pods and Services (default: that of the context)",
+        "--kube-ovn-namespace NAMESPACE=None": "namespace of Kube-OVN (default: KUBE_OVN_NS, else detected)",
         "as_user --as AS_USER": "user to impersonate",
         "--as-group AS_GROUP...": "group to impersonate; may be repeated",
         "--as-uid AS_UID": "UID to impersonate",
@@ -146,6 +147,11 @@ def pattern(option: str, text: str) -> re.Pattern[str]:
         return re.compile(text)
     except re.error as error:
         raise UsageError.of("reach_expression", option=option, text=text, error=error) from error
+
+
+def selection(args: argparse.Namespace, names: re.Pattern[str]) -> Callable[[Endpoint], bool]:
+    """Return the test for the rows of a list: the name matches, and the namespace is that of ``-n``, if given."""
+    return lambda end: args.namespace in ("", end.namespace) and bool(names.search(end.key))
 
 
 @contextmanager

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import argparse
 
-from ko_tui.cli.options import Options, opened, pattern
+from ko_tui.cli.options import Options, opened, pattern, selection
 from ko_tui.cli.signals import cancelled_by_signals
+from ko_tui.errors import UsageError
 
 SUMMARY = """List pods, VMs, attachment NICs and nodes with the state of their network and the reason, problems first.
 Exit status 0: no problem; 1: some have a problem; 3: the state of some is unknown."""
@@ -25,10 +26,14 @@ def run(args: argparse.Namespace) -> int:
     from ko_tui.cli.output import exit_status, print_result
     from ko_tui.render.endpoint import state_lines, state_rank
 
-    wanted = pattern("pods", args.pods)
+    is_selected = selection(args, pattern("pods", args.pods))
     with opened(args) as session, cancelled_by_signals("stopping") as cancel:
         states = read_states(session, cancel)
-        ends = [end for end in session.inventory().endpoints if end.key in states and wanted.search(end.key)]
+        ends = [end for end in session.inventory().endpoints if end.key in states and is_selected(end)]
+    if args.namespace and not ends:
+        raise UsageError(
+            "No pods found in namespace {name}.", "Omit -n for all namespaces.", name=args.namespace
+        )
     well = PASSED | {Severity.INFO}
     found = [
         (end, states[end.key]) for end in ends if not (args.problems and states[end.key].severity in well)

@@ -24,7 +24,7 @@ def run(args: argparse.Namespace) -> int:
         try:
             namespace = session.namespace
         except KoError:
-            namespace = session.options.namespace or "kube-system"
+            namespace = session.options.kube_ovn_namespace or "kube-system"
         info = session.source.info
         answers = preflight(session.source, namespace)
     if args.json:

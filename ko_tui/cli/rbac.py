@@ -6,7 +6,9 @@ import argparse
 import sys
 import textwrap
 
+from ko_tui.backend.cluster.options import kube_ovn_namespace
 from ko_tui.cli.options import ONE_OF, Options
+from ko_tui.errors import UsageError
 
 SUMMARY = (
     "Print the RBAC that ko-tui needs, and an admission policy that limits its users to read-only commands."
@@ -23,6 +25,10 @@ OPTIONS: Options = {
 
 
 def run(args: argparse.Namespace) -> int:
+    if args.namespace:
+        raise UsageError(
+            "rbac does not take -n.", "Did you mean --kube-ovn-namespace {name}?", name=args.namespace
+        )
     if args.explain:
         from ko_tui.backend.policy import listing
 
@@ -33,5 +39,6 @@ def run(args: argparse.Namespace) -> int:
     from ko_tui.backend.policy.rbac import Profile, document
 
     profile: Profile = "operator" if args.operator else "capture" if args.capture else "read-only"
-    sys.stdout.write(document(profile, namespace=args.namespace or "kube-system", group=args.group))
+    namespace = kube_ovn_namespace(args) or "kube-system"
+    sys.stdout.write(document(profile, namespace=namespace, group=args.group))
     return 0

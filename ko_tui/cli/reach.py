@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import argparse
 
+from msgspec.structs import replace
+
 from ko_tui.cli.messages import note, progress
-from ko_tui.cli.options import AT, Options, note_ping, opened, pattern
+from ko_tui.cli.options import AT, Options, note_ping, opened, pattern, selection
 from ko_tui.cli.signals import cancelled_by_signals
 from ko_tui.errors import UsageError
 from ko_tui.texts import Phrase
@@ -43,9 +45,9 @@ def _to_all(args: argparse.Namespace) -> int:
     args.by = args.by or ("pod" if args.sources else "namespace")
     columns: list[Column] = []
     with opened(args) as session, cancelled_by_signals("stopping; results so far:") as cancel:
-        wanted = targets(session, is_target=lambda end: bool(services.search(end.key)), cancel=cancel)
+        wanted = targets(session, is_target=selection(args, services), cancel=cancel)
         if not wanted:
-            raise UsageError("No Service matches.", "Omit --to for all Services.")
+            raise UsageError("No Service matches.", "Omit --to and -n for all Services.")
         progress(Phrase("0 of {count:,} Services traced", count=len(wanted)))
         for column in reach_grid(
             session, wanted, is_source=lambda end: bool(sources.search(end.key)), cancel=cancel
@@ -85,6 +87,7 @@ def _to_one(args: argparse.Namespace) -> int:
         progress(f"{done:,} of {count:,} traced")
 
     with opened(args) as session, cancelled_by_signals("stopping; results so far:") as cancel:
+        request = replace(request, namespace=session.default_namespace)
         note_ping(session, request, find_destination(session, request.destination, request.namespace))
         found = reach(
             session,

@@ -212,7 +212,7 @@ def run(args: argparse.Namespace) -> int:
     order = capture.Interleaved(1 + len(args.also))
     out = PcapOut(sys.stdout.buffer) if piped else Lines(many, args.time, args.macs, args.hex)
     with opened(args) as session:
-        namespace = session.info.namespace or "default"
+        namespace = session.default_namespace
         endpoints = tuple(find_endpoint(session, text, namespace) for text in (args.endpoint, *args.also))
         request = capture.CaptureRequest(
             endpoints,

@@ -111,7 +111,7 @@ def run(args: argparse.Namespace) -> int:
             session.pool.submit(lambda: [*map(import_module, LATER)])
         session.explains = bool(args.verbose or args.objects or args.json or args.compare or args.format)
         if request.namespace == "":
-            request = replace(request, namespace=session.info.namespace or "default")
+            request = replace(request, namespace=session.default_namespace)
         try:
             plan = session.plan(request)
         except KoError as error:

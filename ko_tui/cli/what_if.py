@@ -73,7 +73,7 @@ def run(args: argparse.Namespace) -> int:
         try:
             change: Callable[[], Applied | None] = partial(copy.nbctl, commands)
             if not commands:
-                manifests = read_manifests(text, args.file, session.info.namespace or "default")
+                manifests = read_manifests(text, args.file, session.default_namespace)
                 change = applying(session, copy, manifests, delete=args.delete)
             compared = counter(Phrase("{done:,} of {count:,} pairs compared"))
             result = try_change(session, copy, change, compared, check)

@@ -27,7 +27,7 @@ def run(args: argparse.Namespace) -> int:
     from ko_tui.render.trace import two_traces_lines
 
     with opened(args) as session, cancelled_by_signals("stopping") as cancel:
-        request = parse_words(args.words, namespace=session.info.namespace or "default")
+        request = parse_words(args.words, namespace=session.default_namespace)
         found = fate(session, request, cancel=cancel)
         now = present(session)
     lines, lasting = fate_lines(found, now), [turn for turn in found.turns if not turn.brief]

@@ -19,6 +19,6 @@ def run(args: argparse.Namespace) -> int:
     from ko_tui.cli.output import print_report
 
     with opened(args) as session, cancelled_by_signals("stopping") as cancel:
-        nic = find_destination(session, args.pod, session.info.namespace or "default")
+        nic = find_destination(session, args.pod, session.default_namespace)
         report = explain_network(session, nic, cancel)
     return print_report(report, as_json=args.json, everything=True, in_order=True)

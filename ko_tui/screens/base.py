@@ -700,8 +700,9 @@ class BaseScreen(AskingScreen):
         if words.startswith("--from "):
             self.app.push_screen(make_screen("reach", words.removeprefix("--from ").strip()))
             return
+        namespace = self.session.default_namespace if self.session is not None else "default"
         try:
-            request = check_request(parse_words(["everybody", *words.split()]))
+            request = check_request(parse_words(["everybody", *words.split()], namespace=namespace))
         except UsageError as error:
             self.tell(Phrase("{problem} {advice}", problem=error.what, advice=error.next_step), "warn")
             return

@@ -229,7 +229,7 @@ class BuilderScreen(FormScreen):
         from ko_tui.backend.tracing.request import parse_line
 
         try:
-            request = parse_line(key if direction == "edit" else words)
+            request = parse_line(key if direction == "edit" else words, namespace=self._namespace())
         except KoError as error:
             self.show_failure(error)
             return
@@ -254,7 +254,7 @@ class BuilderScreen(FormScreen):
 
     def _namespace(self) -> str:
         session = self.session
-        return (session.info.namespace if session is not None else "") or "default"
+        return session.default_namespace if session is not None else "default"
 
     # -- while one types --------------------------------------------------------------------------------------
 

@@ -194,7 +194,7 @@ class CaptureScreen(FormScreen):
 
             if values["file"]:
                 check_free(Path(values["file"]), advice="Choose another name.")
-            namespace = session.info.namespace or "default"
+            namespace = session.default_namespace
             endpoints = tuple(find_endpoint(session, name, namespace) for name in names)
             request = CaptureRequest(
                 endpoints, check_filter(values["filter"].split()), count, seconds, file=values["file"]

@@ -33,7 +33,7 @@ def what_if(words: str, session: Session, cancel: Cancel) -> list[Line]:
     copy = OvnCopy(session, cancel=cancel)
     if first == "nbctl":
         return comparison_lines(try_change(session, copy, partial(copy.nbctl, others), progress))
-    manifests = read_manifests(read_text(first), first, session.info.namespace or "default")
+    manifests = read_manifests(read_text(first), first, session.default_namespace)
     return comparison_lines(try_change(session, copy, applying(session, copy, manifests), progress))
 
 

@@ -191,7 +191,7 @@ def test_lost_nodes_are_not_waited_for(left: RunningLab) -> None:
 async def test_the_status_screen(left: RunningLab) -> None:
     messages: list[Any] = []
     with opened(left) as source:
-        app = KoTuiApp(lambda: Session(source, SessionOptions(namespace=NAMESPACE)))
+        app = KoTuiApp(lambda: Session(source, SessionOptions(kube_ovn_namespace=NAMESPACE)))
         async with app.run_test(size=(140, 40), message_hook=messages.append) as pilot:
             driven = Driven(app, pilot, messages)
             await driven.press("1")

@@ -75,8 +75,7 @@ def test_a_tool_that_fails_hands_on_its_words_and_status(
 def test_a_namespace_that_is_not_kube_ovns(
     running_lab: RunningLab, capfd: pytest.CaptureFixture[str], words: str
 ) -> None:
-    """-n is not the pod's namespace here; that it was given is said."""
-    assert run(running_lab, "-n", "default", *words.split()) == 3
+    assert run(running_lab, "--kube-ovn-namespace", "default", *words.split()) == 3
     said = capfd.readouterr().err
     assert "in namespace 'default'" in said and "KUBE_OVN_NS" in said
 

@@ -31,7 +31,7 @@ async def pods_screen(
     target = load(kubeconfig or str(lab.kubeconfig), {}).target(context, None)
     source = LiveSource(target, environment={}, pace=QUICK)
     messages: list[Any] = []
-    app = KoTuiApp(lambda: Session(source, SessionOptions(namespace="kube-system")))
+    app = KoTuiApp(lambda: Session(source, SessionOptions(kube_ovn_namespace="kube-system")))
     async with app.run_test(size=(120, 30), message_hook=messages.append) as pilot:
         driven = Driven(app, pilot, messages)
         await driven.sees("live", "client")

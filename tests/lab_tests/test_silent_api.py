@@ -37,7 +37,7 @@ async def test_the_screen_says_so_until_it_answers(
     monkeypatch.setattr(place, "AGE_TICK", 0.1)
     fault = own_api.faults.add("hang", path="/nodes")
     with opened(own_api) as source:
-        app = KoTuiApp(lambda: Session(source, SessionOptions(namespace="kube-system")))
+        app = KoTuiApp(lambda: Session(source, SessionOptions(kube_ovn_namespace="kube-system")))
         async with app.run_test(size=(80, 24)) as pilot:
             driven = Driven(app, pilot, [])
             await driven.sees("The API server has not responded for", "still waiting.", "ctrl+c stops")

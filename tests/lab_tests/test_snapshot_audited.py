@@ -67,7 +67,7 @@ def test_what_goes_to_the_disk_may_be_large(
     """The bound on a command's output is for what is kept in memory."""
     monkeypatch.setattr(runner, "MAX_OUTPUT", 10_000)
     with opened(running_lab) as source:
-        session = Session(source, SessionOptions(namespace="kube-system"))
+        session = Session(source, SessionOptions(kube_ovn_namespace="kube-system"))
         assert backup(session, "sb", tmp_path / "sb.db").size > 100_000
         with pytest.raises(ExecOutputLimit):
             session.rows("sb", "Logical_Flow")

@@ -172,7 +172,15 @@ def test_a_proxy_that_cuts_every_stream_is_no_dead_database(running_lab: Running
 def test_a_namespace_without_kube_ovn_is_unknown(
     running_lab: RunningLab, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    base = ["--kubeconfig", str(running_lab.kubeconfig), "--context", "admin", "-n", "nosuch", "status"]
+    base = [
+        "--kubeconfig",
+        str(running_lab.kubeconfig),
+        "--context",
+        "admin",
+        "--kube-ovn-namespace",
+        "nosuch",
+        "status",
+    ]
     assert main(base) == 3
     assert "unknown" in capsys.readouterr().out
 

@@ -281,4 +281,4 @@ class Recorded:
 
 
 def open_recorded(more_pods: int = 0, kind: Literal["live", "snapshot"] = "live") -> Session:
-    return Session(Recorded(more_pods, kind), SessionOptions(namespace="kube-system"))  # type: ignore[arg-type]
+    return Session(Recorded(more_pods, kind), SessionOptions(kube_ovn_namespace="kube-system"))  # type: ignore[arg-type]

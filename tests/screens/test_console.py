@@ -48,7 +48,7 @@ async def console(
     running: Running, *says: str, size: tuple[int, int] = (80, 24)
 ) -> AsyncIterator[tuple[Driven, Telling]]:
     source = Telling(*says)
-    session = Session(source, SessionOptions(namespace="kube-system"))  # type: ignore[arg-type]
+    session = Session(source, SessionOptions(kube_ovn_namespace="kube-system"))  # type: ignore[arg-type]
     async with running(size, open_session=lambda: session, settings=STARTS, settle=False) as driven:
         await driven.until(lambda: driven.app.screen.query_one(PromptLine).sign)
         await driven.until(lambda: {"node", "datapath"} <= set(driven.app.known), "names for completion")
@@ -349,7 +349,7 @@ async def test_on_the_real_cluster_bridges_are_offered_and_output_comes(
 
 async def test_what_writes_is_run_once_after_its_target_was_typed(running: Running) -> None:
     source = Telling("made")
-    session = Session(source, SessionOptions(namespace="kube-system", mode="allow-write"))  # type: ignore[arg-type]
+    session = Session(source, SessionOptions(kube_ovn_namespace="kube-system", mode="allow-write"))  # type: ignore[arg-type]
     wrote = lambda: [w for w in source.ran if "ls-add" in w]  # noqa: E731
     async with running(open_session=lambda: session, settings=STARTS, settle=False) as driven:
         await driven.until(lambda: driven.app.session_holder.opened)

@@ -162,7 +162,7 @@ class Hostile(Recorded):
 @pytest.fixture
 def hostile() -> tuple[Hostile, Callable[[], Session]]:
     source = Hostile()
-    return source, lambda: Session(source, SessionOptions(namespace="kube-system"))  # type: ignore[arg-type]
+    return source, lambda: Session(source, SessionOptions(kube_ovn_namespace="kube-system"))  # type: ignore[arg-type]
 
 
 @pytest.mark.parametrize("size", [SMALL, (120, 40)], ids=lambda s: f"{s[0]}x{s[1]}")

@@ -365,7 +365,7 @@ def changing() -> Changing:
 
 
 def opened(source: Recorded) -> Any:
-    return lambda: Session(source, SessionOptions(namespace="kube-system"))  # type: ignore[arg-type]
+    return lambda: Session(source, SessionOptions(kube_ovn_namespace="kube-system"))  # type: ignore[arg-type]
 
 
 async def test_news_move_neither_cursor_nor_lines(running: Running, changing: Changing) -> None:

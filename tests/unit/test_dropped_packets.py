@@ -146,7 +146,7 @@ def test_the_table_behind_tunnels(
 
 def test_an_old_ovn_has_no_drop_sampling(monkeypatch: pytest.MonkeyPatch) -> None:
     session = open_recorded()
-    session.options = SessionOptions(namespace="kube-system", mode="allow-write")
+    session.options = SessionOptions(kube_ovn_namespace="kube-system", mode="allow-write")
     options = {"northd_internal_version": "22.03.8-20.21.0-58.3"}
     monkeypatch.setattr(session, "rows", lambda *_, **__: Answer([{"options": options}], 0.0))
     with pytest.raises(UsageError, match="needs OVN 22"):

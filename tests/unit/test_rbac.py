@@ -141,7 +141,7 @@ def test_each_profile_asks_for_no_more_than_it_needs() -> None:
 
 
 def test_names_and_groups_can_be_chosen(capsys: pytest.CaptureFixture[str]) -> None:
-    assert main(["-n", "net-system", "rbac", "--operator", "--group", "it's ops"]) == 0
+    assert main(["--kube-ovn-namespace", "net-system", "rbac", "--operator", "--group", "it's ops"]) == 0
     loaded = list(yaml.safe_load_all(capsys.readouterr().out))
     kinds = [o["kind"] for o in loaded]
     assert kinds == ["ClusterRole", "ClusterRoleBinding", "Role", "RoleBinding"]

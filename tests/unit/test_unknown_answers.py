@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Any
 
@@ -35,6 +35,15 @@ COMMANDS = (
     "drops --once",
     "map",
     "pods",
+    "pods -n prod",
+    "why client -n default",
+    "when default/client default/server icmp",
+    "changes",
+    "fix default/server prod/api tcp 80",
+    "trace default/client 10.16.0.222 icmp",
+    "trace default/client 8.8.8.8 icmp",
+    "trace default/underlay 8.8.8.8 icmp",
+    "trace default/client svc/default/web tcp 80",
     "trace default/client default/server icmp",
     "follow default/client default/server icmp",
     "diagnose node kube-ovn-worker",
@@ -50,7 +59,7 @@ COMMANDS = (
     "cleanup",
 )
 CLAIMS = re.compile(
-    r"critical|(?<!may be )healthy|nb restore|no leftovers|\b0 of \d|no problems|is not running|not respond for",
+    r"critical|(?<!may be )healthy|nb restore|no leftovers|\b0 of \d|no problems|has no network|is not running|not respond for",
     re.I,
 )
 
@@ -65,7 +74,6 @@ def lab() -> Iterator[ApiOnlyLab]:
 def test_nothing_is_claimed(
     lab: ApiOnlyLab, line: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, fault: str
 ) -> None:
-    (tmp_path / "network.toml").write_text("[[test]]\nto = 'default/server icmp'\nallow = 'default/client'\n")
     run = execs.run
 
     def impatient(rest: Any, request: Any, *more: Any) -> Any:
@@ -75,13 +83,24 @@ def test_nothing_is_claimed(
     kind, conditions = FAULTS[fault]
     if kind == "silent_peer":
         monkeypatch.setattr(execs, "run", impatient)
-    wrong = []
     with lab.faults.active(kind, **conditions):
-        for command in COMMANDS:
-            done = line(lab, *command.format(folder=tmp_path).split())
-            claim = CLAIMS.search(done.out + done.err)
-            if done.status != 3 or claim:
-                wrong.append(
-                    f"{command}: {done.status} {claim and claim[0]}\n{done.out[:600]}{done.err[-600:]}"
-                )
+        wrong = list(verdicts(lab, line, tmp_path, COMMANDS))
     assert not wrong, "\n".join(wrong)
+
+
+def test_nothing_is_claimed_of_a_namespace_without_kube_ovn(
+    lab: ApiOnlyLab, line: CommandLine, tmp_path: Path
+) -> None:
+    commands = [f"--kube-ovn-namespace nosuch {command}" for command in COMMANDS if command != "cleanup"]
+    wrong = list(verdicts(lab, line, tmp_path, commands))
+    assert not wrong, "\n".join(wrong)
+
+
+def verdicts(lab: ApiOnlyLab, line: CommandLine, folder: Path, commands: Iterable[str]) -> Iterator[str]:
+    """Run the commands, and yield the output of those that give a verdict or do not end with status 3."""
+    (folder / "network.toml").write_text("[[test]]\nto = 'default/server icmp'\nallow = 'default/client'\n")
+    for command in commands:
+        done = line(lab, *command.format(folder=folder).split())
+        claim = CLAIMS.search(done.out + done.err)
+        if done.status != 3 or claim:
+            yield f"{command}: {done.status} {claim and claim[0]}\n{done.out[:600]}{done.err[-600:]}"

@@ -128,17 +128,20 @@ class Connection:
         return self.source.info.kind == "live"
 
     @property
+    def default_namespace(self) -> str:
+        """The namespace of names that have none: that of ``-n``, else of the context, as in kubectl."""
+        return self.options.namespace or self.info.namespace or "default"
+
+    @property
     def namespace(self) -> str:
         """Kube-OVN's namespace: the given one, else found by pod labels. Raises NoSuchPart without such pods."""
         return self._find_namespace()
 
     def _find_namespace(self, *apps: str) -> str:
         """Return :attr:`namespace`. Where pods tell it, those with these ``app`` labels are listed with them."""
-        if self.options.namespace:
-            return self.options.namespace
 
         def ask() -> str:
-            namespace, pods = find_namespace(self.source, *apps)
+            namespace, pods = find_namespace(self.source, *apps, given=self.options.kube_ovn_namespace)
             for labels in ((CENTRAL,), apps):
                 if found := [pod for pod in pods if pod.labels["app"] in labels]:
                     self.answers.get(("pods", labels), partial(list, found))
@@ -166,12 +169,12 @@ class Connection:
 
     def ovs(self, node: str, *, max_age: float = PODS_AGE) -> PodRef:
         """Return the Open vSwitch container of a node, DPDK or not. Raises NoSuchPart."""
-        pods = self._required(self.app_pods(*OVS_LABELS, max_age=max_age), "Open vSwitch")
+        pods = self.app_pods(*OVS_LABELS, max_age=max_age)
         return ref(ovs_pod(pods, node))
 
     def central(self, node: str) -> PodRef:
         """Return the ovn-central container (ovn-northd, the OVN databases) of a node. Raises NoSuchPart."""
-        ready = [p for p in self._required(self.app_pods(CENTRAL), "ovn-central") if is_ready(p)]
+        ready = [p for p in self.app_pods(CENTRAL) if is_ready(p)]
         on_node = [p for p in ready if node_of(p) == node]
         if on_node:
             return ref(on_node[-1])
@@ -181,12 +184,6 @@ class Connection:
     def cni(self, node: str) -> PodRef:
         """Return the kube-ovn-cni container of a node. Raises NoSuchPart."""
         return ref(ovs_pod(self.app_pods(CNI), node), CNI)
-
-    def _required(self, pods: Sequence[KubeObject], what: str) -> Sequence[KubeObject]:
-        """Return the pods. Raises NoSuchPart when there are none in a namespace that the user named."""
-        if not pods and self.options.namespace:
-            raise NoSuchPart.of("connection_pod_found", problem=what, namespace=self.options.namespace)
-        return pods
 
     # -- commands --------------------------------------------------------------------------------------------
 
@@ -200,7 +197,7 @@ class Connection:
         def ask() -> Leader:
             from concurrent.futures import ThreadPoolExecutor
 
-            central = self._required(self.app_pods(CENTRAL), "ovn-central")
+            central = self.app_pods(CENTRAL)
             pool = ThreadPoolExecutor(8, thread_name_prefix="ko-leader")
             try:
                 return find_leader(database, central, lambda p, a: self.runner.run(p, a, timeout=8), pool)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 import shlex
 from functools import partial
@@ -33,7 +34,8 @@ class SessionOptions(Struct, frozen=True):
     context: str = ""
     central_context: str = ""  # where ovn-central runs, if in another cluster
     continue_in: str = ""  # context or file of the cluster behind a transit switch
-    namespace: str = ""  # of Kube-OVN; found by labels when empty
+    namespace: str = ""  # of the pods and Services that are named without one
+    kube_ovn_namespace: str = ""  # found by labels when empty
     snapshot: str = ""  # a file: a saved cluster instead of a live one
     history: tuple[str, ...] = ()  # earlier snapshots of the cluster
     demo: bool = False
@@ -67,16 +69,31 @@ class SessionOptions(Struct, frozen=True):
         words = [word for name, value in where.items() if value for word in (name, value)]
         words += [word for group in self.as_groups for word in ("--as-group", group)]
         if program[0] == "ko-tui":
-            words += ["--central-context", central] if central else []
-            words += ["--snapshot", self.snapshot] if self.snapshot else ["--demo"] if self.demo else []
-            words += [word for file in self.history for word in ("--history", file)]
+            words += self._own_options()
         return " ".join([program[0], *([shlex.join(words)] if words else [])])
+
+    def _own_options(self) -> list[str]:
+        """Return the options that select this session's cluster and that kubectl does not get."""
+        values = {
+            "--central-context": self.central_context,
+            "--kube-ovn-namespace": self.kube_ovn_namespace,
+            "--namespace": self.namespace,
+            "--snapshot": self.snapshot,
+        }
+        words = [word for name, value in values.items() if value for word in (name, value)]
+        if self.demo and not self.snapshot:
+            words.append("--demo")
+        return words + [word for file in self.history for word in ("--history", file)]
+
+
+def kube_ovn_namespace(args: argparse.Namespace) -> str:
+    """Return Kube-OVN's namespace as the option or else KUBE_OVN_NS gives it; "" when neither does."""
+    given: str | None = args.kube_ovn_namespace
+    return os.environ.get("KUBE_OVN_NS", "") if given is None else given
 
 
 def session_options(args: argparse.Namespace) -> SessionOptions:
     """Return the options of a session from those of the command line."""
-    import os
-
     mode: Mode = "allow-write" if args.allow_write else "read-only"
     if args.read_only_strict:
         mode = "strict"
@@ -85,7 +102,8 @@ def session_options(args: argparse.Namespace) -> SessionOptions:
         context=args.context,
         central_context=args.central_context,
         continue_in=getattr(args, "continue_in", ""),  # of trace and the screen
-        namespace=args.namespace if args.namespace is not None else os.environ.get("KUBE_OVN_NS", ""),
+        namespace=args.namespace,
+        kube_ovn_namespace=kube_ovn_namespace(args),
         snapshot=args.snapshot,
         history=tuple(args.history),
         demo=args.demo,

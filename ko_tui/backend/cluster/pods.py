@@ -51,6 +51,10 @@ class NoSuchPart(ClusterError):
     """A part of Kube-OVN that is needed is not running."""
 
 
+class SwitchNotReady(NoSuchPart):
+    """A node has a pod of Open vSwitch, and Kubernetes reports that it is not ready."""
+
+
 def is_ready(pod: KubeObject) -> bool:
     """Return whether a pod runs, is not being deleted and has no Ready condition that is False."""
     if pod.metadata.deletion_timestamp or pod.status.get("phase") != "Running":
@@ -107,20 +111,22 @@ def ref(pod: KubeObject, app: str = "") -> PodRef:
     return PodRef(pod.namespace, pod.name, container)
 
 
-def find_namespace(source: Source, *apps: str) -> tuple[str, Sequence[KubeObject]]:
+def find_namespace(source: Source, *apps: str, given: str = "") -> tuple[str, Sequence[KubeObject]]:
     """Return Kube-OVN's namespace, by the labels of its pods, and its pods with the label of ovn-central or ``apps``.
 
-    Raises NoSuchPart when no pod of Kube-OVN is found. A user who may not list all namespaces gets
-    ``kube-system``, which is where Kube-OVN is installed by default.
+    With ``given`` only that namespace is searched. Raises NoSuchPart when no pod of Kube-OVN is found. A user who may
+    not list the pods gets ``given``, else ``kube-system``, which is where Kube-OVN is installed by default.
     """
     for labels in (dict.fromkeys((CENTRAL, *apps)), OVS_LABELS):
         try:
-            pods = list_app(source, None, *labels)
+            pods = list_app(source, given or None, *labels)
         except Forbidden:
-            return DEFAULT_NAMESPACE, ()
+            return given or DEFAULT_NAMESPACE, ()
         if pods:
             namespace = max(pods, key=lambda pod: pod.labels["app"] == CENTRAL).namespace
             return namespace, [pod for pod in pods if pod.namespace == namespace]
+    if given:
+        raise NoSuchPart.of("not_kube_ovn_namespace", namespace=given)
     raise NoSuchPart.of("pods_labelled_app")
 
 
@@ -142,7 +148,7 @@ def ovs_pod(pods: Sequence[KubeObject], node: str) -> KubeObject:
             Phrase.of("cluster.is", name=name, note="not ready" if now == "Running" else now)
             for name, now in phases
         )
-        raise NoSuchPart.of(
+        raise SwitchNotReady.of(
             "pods_ovs_pod",
             no_ovs=NO_OVS,
             node=node,

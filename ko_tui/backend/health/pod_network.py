@@ -14,7 +14,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Connection
 from ko_tui.backend.cluster.endpoints import PRIMARY, Endpoint, addresses, logical_port
-from ko_tui.backend.cluster.pods import CNI, NoSuchPart, is_ready, node_is_ready, node_of, ref, why_down
+from ko_tui.backend.cluster.pods import CNI, SwitchNotReady, is_ready, node_is_ready, node_of, ref, why_down
 from ko_tui.backend.cluster.policies import interface_of
 from ko_tui.backend.cluster.port_bindings import node_names
 from ko_tui.backend.health.collect import last_event
@@ -58,14 +58,22 @@ def pod_network(cluster: Connection, nic: Endpoint, *others: Endpoint) -> Report
                     break
             else:
                 continue
-        except KoError as error:  # a missing part of Kube-OVN is what the next step needs
-            case = "" if isinstance(error, NoSuchPart) else "unknown"
-            step = found("pod.part", case, why=error.what, advice=error.next_step)
+        except KoError as error:
+            step = _unreadable_step(pod, error)
             report.checks.append(step)
         key = "health.network_unknown" if step.severity is Severity.UNKNOWN else "health.no_network"
         report.title = Phrase.of(key, pod=nic.key, cause=step.title)
         break
     return report
+
+
+def _unreadable_step(pod: KubeObject, error: KoError) -> Check:
+    """Return the check of a step that could not be read: unknown, unless the error explains a pod without an address.
+
+    A running pod keeps its network while the databases, or the container of Open vSwitch, cannot be read.
+    """
+    is_cause = isinstance(error, SwitchNotReady) and not pod.status.get("podIP")
+    return found("pod.part", "" if is_cause else "unknown", why=error.what, advice=error.next_step)
 
 
 def _scheduled(cluster: Connection, pod: KubeObject, nic: Endpoint) -> Iterator[Check]:

@@ -17,7 +17,7 @@ from ko_tui.backend.cluster.connection import Connection
 from ko_tui.backend.cluster.endpoints import Endpoint, is_routed, networks, within
 from ko_tui.backend.cluster.port_bindings import current_bindings, port_bindings, switch_ports
 from ko_tui.backend.cluster.runner import CommandRun
-from ko_tui.backend.source import SUBNETS
+from ko_tui.backend.source import SUBNETS, NotInSnapshot
 from ko_tui.backend.tracing.bindings import cut_off, read_bindings
 from ko_tui.backend.tracing.lookup import owner_of_address
 from ko_tui.backend.tracing.request import TraceRequest
@@ -170,10 +170,10 @@ def _spec(cluster: Connection, source: Endpoint) -> Mapping[str, Any]:
 
 
 def _learned_mac(cluster: Connection, address: str) -> str:
-    """Return the MAC that OVN has learned for an address, or ""."""
+    """Return the MAC that OVN has learned for an address, or "". Raises ClusterError if the table cannot be read."""
     try:
         rows = cluster.rows("sb", "MAC_Binding", ("ip", "mac"), where=(f'ip="{address}"',)).value
-    except KoError:
+    except NotInSnapshot:
         return ""
     return str(rows[0]["mac"]) if rows else ""
 

@@ -1,0 +1,88 @@
+"""``-n`` is the namespace of pods and Services, as in kubectl; what could not be read is never a verdict."""
+
+from __future__ import annotations
+
+import json
+from typing import Any, NoReturn
+
+import pytest
+
+from ko_tui.backend import port_states
+from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.cluster.pods import NoSuchPart, SwitchNotReady
+from ko_tui.backend.health.pod_network import pod_network
+from ko_tui.backend.operations.model import Severity
+from ko_tui.backend.tracing.lookup import find_endpoint
+from ko_tui.cli import main
+from ko_tui.errors import ClusterError
+from tests.changed_demo import changed_demo
+
+
+def answer(capsys: pytest.CaptureFixture[str], line: str) -> tuple[int, Any]:
+    status = main(["--demo", *line.split(), "--json"])
+    return status, json.loads(capsys.readouterr().out)
+
+
+@pytest.mark.parametrize(
+    ("short", "qualified"),
+    [
+        ("why client -n default", "why default/client"),
+        ("why tenant-b -n vpc2", "why vpc2/tenant-b"),
+        ("-n prod reach api-6b9f7 tcp 80", "reach prod/api-6b9f7 tcp 80"),
+        ("reach -n kube-system", "reach --to kube-system/"),
+        ("pods -n prod", "pods ^prod/"),
+    ],
+)
+def test_n_qualifies_names(capsys: pytest.CaptureFixture[str], short: str, qualified: str) -> None:
+    assert answer(capsys, short) == answer(capsys, qualified)
+
+
+def test_n_qualifies_both_ends_of_a_trace(capsys: pytest.CaptureFixture[str]) -> None:
+    status = main(["--demo", "trace", "db-0", "api-6b9f7", "tcp", "80", "-n", "prod", "--plan"])
+    assert status == 0
+    assert "db-0.prod" in capsys.readouterr().out
+
+
+def test_a_namespace_without_pods_is_not_healthy() -> None:
+    assert main(["--demo", "pods", "-n", "nosuch"]) == 2
+
+
+def test_rbac_refuses_n(capsys: pytest.CaptureFixture[str]) -> None:
+    assert main(["rbac", "-n", "net-system"]) == 2
+    assert "--kube-ovn-namespace net-system" in capsys.readouterr().err
+
+
+def test_rbac_reads_the_variable(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("KUBE_OVN_NS", "net-system")
+    main(["rbac"])
+    assert "namespace: net-system" in capsys.readouterr().out
+
+
+def test_offered_commands_keep_both_namespaces() -> None:
+    options = SessionOptions(namespace="prod", kube_ovn_namespace="net-system")
+    assert (
+        options.aimed("ko-tui why api") == "ko-tui --kube-ovn-namespace net-system --namespace prod why api"
+    )
+    assert options.aimed("kubectl get nodes") == "kubectl get nodes"
+
+
+@pytest.mark.parametrize("error", [NoSuchPart, SwitchNotReady, ClusterError])
+def test_a_running_pod_whose_steps_cannot_be_read_is_unknown(
+    monkeypatch: pytest.MonkeyPatch, error: type[ClusterError]
+) -> None:
+    def fail(*_: object, **__: object) -> NoReturn:
+        raise error("No answer.")
+
+    session = changed_demo()
+    pod = find_endpoint(session, "default/client", "default")
+    monkeypatch.setattr(session, "rows", fail)
+    assert pod_network(session, pod).worst is Severity.UNKNOWN
+
+
+def test_pods_whose_connections_cannot_be_traced_are_unknown(monkeypatch: pytest.MonkeyPatch) -> None:
+    def fail(*_: object, **__: object) -> NoReturn:
+        raise ClusterError("No answer.")
+
+    monkeypatch.setattr(port_states, "simulator", fail)
+    states = port_states.read_states(changed_demo())
+    assert states["prod/api-6b9f7"].key == "network.unread"
