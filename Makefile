@@ -14,28 +14,66 @@ export PATH := $(KUBECTL)/usr/bin:$(PATH)
 # The tests start ko-tui hundreds of times: it is compiled once, also where the environment says otherwise.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: demo test lint format bench lab differential faults binary plugin docs screenshots snapshot-demo clean
-
-## make demo: open ko-tui on the bundled snapshot (no cluster, no root, no OVN)
-demo: $(DEMO)
-	@$(BIN)/python -m ko_tui --demo $(ARGS)
-
-# Files in their order: those that take long come first. Three workers on two cores, since tests of the lab also wait.
 # A worker that crashes ends the run: pytest-xdist 3.8 gives its replacement finished files, and then waits forever.
-## make test: install what the tests need (OVN from Debian's packages too) and run them; OVN=25.03: on that release
-test: $(STAMP)
-	@./tests/install-packages
-	@$(if $(OVN),./tests/with-ovn $(OVN)) $(BIN)/python -m pytest -n 3 --dist loadfile --no-loadscope-reorder --max-worker-restart 0 $(ARGS)
+PYTEST := $(BIN)/python -m pytest --dist loadfile --no-loadscope-reorder --max-worker-restart 0
 
-## make lint: style, types and import rules
+# The folder of a test decides its target. Folders that take long come first.
+QUICK       := tests/journeys tests/outputs tests/unit
+INTEGRATION := tests/e2e tests/screens tests/integration
+LAB         := tests/lab_tests tests/lab_screens tests/differential tests/differential_language
+RELEASE     := tests/release
+# What depends most on the release of OVN.
+BY_RELEASE  := $(addprefix tests/lab_tests/test_,faults.py drops.py trace_ovs.py saved_rows.py)
+# The given folders with ARGS; ARGS alone when it names tests.
+tests = $(if $(filter tests/%,$(ARGS)),,$(1)) $(ARGS)
+
+.PHONY: demo test test-integration test-lab test-release record lint format bench lab differential faults binary \
+	plugin docs screenshots snapshot-demo clean
+
+# Exit status 1 and 3 are answers ("no" and "unknown"), and the demo has faults on purpose.
+## make demo: open ko-tui on the bundled snapshot (no cluster, no root, no OVN); ARGS=status: run a command on it
+demo: $(DEMO)
+	@$(BIN)/python -m ko_tui --demo $(ARGS); status=$$?; case $$status in 1 | 3) ;; *) exit $$status ;; esac
+
+## make test: parsers, rules, the simulator, every command and screen on the demo; as any user, without OVN
+test: $(STAMP)
+	@$(PYTEST) -n 2 $(call tests,$(QUICK))
+
+## make test-integration: the API stand-in, terminals, signals, screens in depth, and tests that take long
+test-integration: $(STAMP)
+	@./tests/install-packages --terminal
+	@$(PYTEST) -n 3 $(call tests,$(INTEGRATION))
+
+# Three workers on two cores, since these tests also wait.
+## make test-lab: real OVN, installed from Debian's packages; needs root; OVN=25.03: on that release
+test-lab: $(STAMP)
+	@./tests/install-packages
+	@$(if $(OVN),./tests/with-ovn $(OVN)) $(PYTEST) -n 3 $(call tests,$(LAB))
+
+## make test-release: the one-file program, the lab itself, long runs, and a second release of OVN; needs root
+test-release: $(STAMP)
+	@./tests/install-packages
+	@$(PYTEST) -n 3 $(call tests,$(RELEASE))
+	@$(if $(ARGS),,./tests/with-ovn 25.03 $(PYTEST) -n 3 $(BY_RELEASE))
+
+## make record: renew the recorded outputs of all commands and the pictures of all screens; then read git diff
+record: $(STAMP)
+	@./tests/install-packages
+	@$(BIN)/python -m pytest -q --snapshot-update tests/outputs tests/journeys tests/screens/test_snapshots.py \
+	  tests/lab_tests/test_northd_outputs.py
+
+## make lint: style, types, import rules, and the limits on complexity
 lint: $(STAMP)
 	@$(BIN)/ruff check .
 	@$(BIN)/ruff format --check .
 	@$(BIN)/mypy
 	@$(BIN)/lint-imports
+	@$(BIN)/python -m lint.limits
 
+## make format: format the code, and drop the exceptions to the limits that are no longer needed
 format: $(STAMP)
 	@$(BIN)/ruff check --fix -q . ; $(BIN)/ruff format -q .
+	@$(BIN)/python -m lint.limits --shrink
 
 ## make bench: one line a figure: name value goal ok|short
 bench: $(STAMP)
@@ -71,7 +109,7 @@ $(DEMO): pyproject.toml constraints.txt
 	@echo "Installing what ko-tui needs into $(VENV), once."
 	@if [ ! -x $(BIN)/python ]; then \
 	  if command -v uv >/dev/null 2>&1; then uv venv -q $(VENV); \
-	  else $(PYTHON) -m venv $(VENV) 2>/dev/null || ./tests/install-packages --venv $(PYTHON) $(VENV); fi \
+	  else ./tests/make-venv $(PYTHON) $(VENV); fi \
 	  || { rm -f $(BIN)/python*; exit 1; }; \
 	fi
 	@$(BIN)/python -c 'import tomllib; print(*tomllib.load(open("pyproject.toml", "rb"))["project"]["dependencies"], sep="\n")' \

@@ -37,6 +37,7 @@ from ko_tui.render.lines import use_glyphs
 from ko_tui.screens.questions import NO_WIDGET, SessionHolder, widgets_may_be_gone
 from ko_tui.screens.registry import MODES, every_command, palette_rows
 from ko_tui.texts import Phrase, pick_language, speak, tr
+from ko_tui.timing import Timing
 
 if TYPE_CHECKING:
     from ko_tui.backend.session import Session
@@ -99,15 +100,17 @@ class KoTuiApp(App[int], inherit_bindings=False):
         settings: Settings | None = None,
         dashboard: bool = False,
         reopen: Callable[[str], Callable[[], Session]] | None = None,
+        timing: Timing | None = None,
     ) -> None:
         self.settings = settings or Settings()
+        self.timing = timing or Timing()
         speak(pick_language(self.settings.lang, "", {}))
         self.dashboard = dashboard
         # Textual takes the first mode from the class.
         type(self).DEFAULT_MODE = "status" if dashboard else self.settings.start
         # Said before the theme is chosen: Textual decides here what it takes colours away with.
         super().__init__(KeyboardDriver, ansi_color=True if os.environ.get("NO_COLOR") else None)
-        self.key_order = KeyOrder(self, super().on_event)
+        self.key_order = KeyOrder(self, super().on_event, self.timing.reaction)
         self.session_holder = SessionHolder(open_session, self._agree)
         self.reopen = reopen
         self.known: dict[str, list[str]] = {}  # names for completion: endpoint, node, datapath

@@ -212,16 +212,15 @@ class KeyboardDriver(LinuxDriver):
 
 
 AT_ONCE = "ctrl+c"  # stops what runs, whatever else is waiting
-# seconds that a person needs to react to what appears: a key is still meant for what was expected
-REACTION = 0.25
 LOOK = 0.1  # seconds between looks at whether a widget that a key waits for has gone
 
 
 class KeyOrder:
-    """Passes on keys and pastes one at a time; ``give`` is Textual's own handler."""
+    """Passes on keys and pastes one at a time; ``give`` is Textual's own handler, ``reaction`` as in Timing."""
 
-    def __init__(self, app: App[int], give: Callable[[Event], Awaitable[None]]) -> None:
+    def __init__(self, app: App[int], give: Callable[[Event], Awaitable[None]], reaction: float) -> None:
         self._app = app
+        self._reaction = reaction
         self._give = give
         self._waiting: deque[Key | Paste] = deque()
         self._work: asyncio.Task[None] | None = None
@@ -253,7 +252,7 @@ class KeyOrder:
         These are the keys that were typed before now, or too soon to be an answer to what is shown, and those of the
         next ``later`` seconds. Where there are ``free`` ones, these do not wait, nor does what is typed into a field.
         """
-        self._holds[reason] = time.monotonic() + REACTION + later, free
+        self._holds[reason] = time.monotonic() + self._reaction + later, free
 
     def release(self, reason: object) -> None:
         """End a hold; one that has ended already is no error."""

@@ -48,7 +48,6 @@ OPTIONS: Options = {
     "words? WORD...": "SOURCE DESTINATION [MAC] [PROTOCOL] [PORT]; ttl=1 is the same as --ttl 1",
     "packet": {
         **{_setting(setting): setting.words("help") for setting in SETTINGS},
-        "--pod-namespace POD_NAMESPACE": "namespace of pods named without one (default: that of the context)",
     },
     "output and engine": {
         "-v --verbose": "also print each stage and the commands that ran",
@@ -202,7 +201,7 @@ def request_of(args: argparse.Namespace) -> TraceRequest:
 
     if not args.words:
         raise UsageError.of("trace_no_ends", grammar=GRAMMAR)
-    namespace = args.pod_namespace
+    namespace = args.namespace
     words = args.words
     request = (
         parse_line(words[0], namespace=namespace)

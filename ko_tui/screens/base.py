@@ -20,7 +20,7 @@ from textual.widget import Widget
 
 from ko_tui.clock import from_recorded, now
 from ko_tui.commands import BY_MODE, EVERYWHERE, KINDS_BY_NAME, Command, bindings, by_colon
-from ko_tui.errors import KoError, PolicyRefusal
+from ko_tui.errors import KoError, PolicyRefusal, UsageError
 from ko_tui.render.lines import Line, Piece, Tone, cut, glyphs
 from ko_tui.screens.links import datapath_of
 from ko_tui.screens.questions import AskingScreen
@@ -50,7 +50,6 @@ SILENT_S = (
     3.5  # without a word from the API server: told at the next tick, within ten seconds of the question
 )
 FILTER_SHOWN = 24  # cells of a filter that are shown where one is
-FIRST_PAINT = 0.15  # seconds that the first paint gets before the first question
 FREE_KEYS = frozenset("123456789q") | {"colon", "slash", "question_mark", "escape", "ctrl+p"}  # need no rows
 ALLOW_WRITE = Phrase("Start ko-tui with --allow-write. Changes ask for confirmation first.")
 ACTING = frozenset({"go", "command_line", "save", "copy"})
@@ -259,7 +258,7 @@ class BaseScreen(AskingScreen):
         if self.AUTO_FOCUS != "":
             self.focus_list()  # at once: by the first load somebody may be typing
         # The first paint comes before the first question: asking imports the cluster's side.
-        self.set_timer(FIRST_PAINT, self._load_first)
+        self.set_timer(self.ko.timing.first_paint, self._load_first)
 
     def _load_first(self) -> None:
         if not self.taken_at:  # else a command has asked for it already
@@ -695,7 +694,6 @@ class BaseScreen(AskingScreen):
     def take_reach(self, words: str) -> None:
         """Open the screen of who reaches ``DESTINATION [PROTOCOL] [PORT]``, or what ``--from REGEX`` reaches."""
         from ko_tui.backend.tracing.request import check_request, parse_words
-        from ko_tui.errors import UsageError
 
         if words.startswith("--from "):
             self.app.push_screen(make_screen("reach", words.removeprefix("--from ").strip()))

@@ -459,7 +459,6 @@ FIRST_ROWS = 100  # of a long list are shown while the others are on their way
 MORE_ROWS = 8  # and again when it is so many times longer
 # What tells the state of the networks, in this order: seconds until it is read again.
 READ_AGAIN = {"ports": 0.5, "findings": 60.0, "connections": 1.0}
-UNHURRIED = 2.0  # seconds until the last of these, which takes a processor's time
 _ADDRESS = regex(r"[\da-fA-F]*[.:][\da-fA-F.:]*")  # as far as it is typed
 LIKENESS = 62  # of 100: a row that is less like the filter is not offered as the closest
 
@@ -658,7 +657,7 @@ class PodsScreen(DetailsScreen["Endpoint"]):
             if part == "ports" and part not in self.parts_read:
                 self._read_states("findings")
             elif part == "findings" and part not in self.parts_read:
-                self.set_timer(UNHURRIED, partial(self._read_states, "connections"))
+                self.set_timer(self.ko.timing.connections_delay, partial(self._read_states, "connections"))
             self.parts_read.add(part)
             if self.session is not None and self.session.live:
                 self.set_timer(READ_AGAIN[part], partial(self._read_states, part))

@@ -1,7 +1,6 @@
 """Questions that a screen asks the session: each runs in a thread and is answered by a message.
 
-Threads never touch widgets. A result that is not of the newest task of its topic is dropped. Threads are daemons, so
-that a cluster that does not respond cannot keep the program from ending.
+Threads never touch widgets. A result that is not of the newest task of its topic is dropped.
 """
 
 from __future__ import annotations
@@ -30,6 +29,7 @@ if TYPE_CHECKING:
     from ko_tui.config import Settings
     from ko_tui.history import History
     from ko_tui.keyboard import KeyOrder
+    from ko_tui.timing import Timing
 
 
 T = TypeVar("T")
@@ -132,6 +132,7 @@ class Shared(Protocol):
     """The app, as screens see it."""
 
     settings: Settings
+    timing: Timing
     dashboard: bool
     session_holder: SessionHolder
     key_order: KeyOrder
@@ -250,7 +251,7 @@ class AskingScreen(Screen[Any]):
                 holder.running.discard(task)
                 task.done.set()
 
-        threading.Thread(target=work, name=f"ask-{topic}-{task.id}", daemon=True).start()
+        self.ko.timing.start_task(work, f"ask-{topic}-{task.id}")
         self.asking_changed()
         return task.id
 

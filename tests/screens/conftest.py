@@ -27,11 +27,16 @@ from ko_tui.config import Settings
 from ko_tui.render.lines import use_glyphs
 from ko_tui.screens.trace import TraceScreen
 from ko_tui.texts import speak
+from ko_tui.timing import Timing
 from ko_tui.widgets.bars import age_words
 from tests.screens.driving import _watch_commands  # noqa: F401 (a fixture for every test here)
 from tests.screens.recorded import open_recorded
 
 DEADLINE = float(os.environ.get("KO_TUI_TEST_DEADLINE", "60"))
+
+TIMING = Timing(first_paint=0.01, reaction=0.0, connections_delay=3600.0)
+"""Tests press a key when its target is there. The network column of Pods does not change at a random moment."""
+ALL_POD_STATES = TIMING._replace(connections_delay=0.01)
 
 ROUNDS = 3  # a key, what the widget tells its screen, and what the screen does then
 
@@ -55,22 +60,10 @@ def own_files(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     for name in ("NO_COLOR", "TMUX", "STY", "KO_TUI_CONFIG"):
         monkeypatch.delenv(name, raising=False)
     monkeypatch.chdir(tmp_path)
-    # Nobody waits here for the first paint, and every test would wait for the first answer.
-    monkeypatch.setattr("ko_tui.screens.base.FIRST_PAINT", 0.01)
     # What is shown is new, whatever the date is and however slow the machine: ages take room in the title.
     monkeypatch.setattr("ko_tui.screens.base.age_words", lambda taken_at: age_words(taken_at, taken_at))
-    # Keys are pressed here once what they answer to is there, and not by a person who needs time to see it.
-    monkeypatch.setattr("ko_tui.keyboard.REACTION", 0.0)
-    # Else the network column of Pods changes at any moment of a test; see all_pod_states.
-    monkeypatch.setattr("ko_tui.screens.pods.UNHURRIED", 3600.0)
     use_glyphs("unicode")  # as the program begins; one that ran before may have chosen others
     speak("en")
-
-
-@pytest.fixture
-def all_pod_states(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Let Pods also read which connections work, as soon as it has the other states."""
-    monkeypatch.setattr("ko_tui.screens.pods.UNHURRIED", 0.01)
 
 
 class Driven:
@@ -198,10 +191,11 @@ def running() -> Running:
         settings: Settings | None = None,
         dashboard: bool = False,
         settle: bool = True,
+        timing: Timing = TIMING,
     ) -> AsyncIterator[Driven]:
         messages: list[Message] = []
         settings = settings or Settings(status_seconds=3600)  # each refresh lengthens the trends of Status
-        app = KoTuiApp(open_session, settings=settings, dashboard=dashboard)
+        app = KoTuiApp(open_session, settings=settings, dashboard=dashboard, timing=timing)
         async with app.run_test(size=size, message_hook=messages.append) as pilot:
             driven = Driven(app, pilot, messages)
             if settle:

@@ -26,7 +26,7 @@ from ko_tui.widgets.prompt import PromptLine
 from tests.e2e.terminal import PROGRAM, Terminal, why_unavailable
 from tests.lab.places import until
 from tests.lab.running import RunningLab
-from tests.screens.conftest import Driven, Running, open_demo
+from tests.screens.conftest import TIMING, Driven, Running, open_demo
 from tests.screens.driving import drives
 
 
@@ -321,7 +321,7 @@ async def test_another_context_is_completed_checked_and_opened(running_lab: Runn
         options = SessionOptions(kubeconfig=str(running_lab.kubeconfig), context=context)
         return lambda: open_session(options)
 
-    app = KoTuiApp(opener("admin"), reopen=opener)
+    app = KoTuiApp(opener("admin"), reopen=opener, timing=TIMING)
     async with app.run_test(size=(80, 24)) as pilot:
         driven = Driven(app, pilot, [])
         await driven.sees("admin › Pods", "client")

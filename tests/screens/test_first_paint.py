@@ -27,9 +27,7 @@ Running = Callable[..., Any]
 FIRST_PAINT = """
 import asyncio, json, sys
 from ko_tui.app import KoTuiApp
-from ko_tui.screens import base as place
-
-place.FIRST_PAINT = 60  # on a busy machine the first question would else come before this looks
+from ko_tui.timing import Timing
 
 class Watched(KoTuiApp):
     def on_ready(self):
@@ -37,7 +35,7 @@ class Watched(KoTuiApp):
         self.exit(0)
 
 async def start():
-    app = Watched(lambda: None)
+    app = Watched(lambda: None, timing=Timing(first_paint=60))  # no query comes before this looks
     await app.run_async(headless=True, size=(80, 24))
 
 asyncio.run(start())

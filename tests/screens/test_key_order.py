@@ -14,7 +14,7 @@ from ko_tui.screens.builder import BuilderScreen
 from ko_tui.screens.pods import PodsScreen
 from ko_tui.screens.trace import TraceScreen
 from ko_tui.widgets.prompt import PromptLine
-from tests.screens.conftest import Driven, open_demo
+from tests.screens.conftest import TIMING, Driven, open_demo
 from tests.screens.recorded import CLIENT
 
 Running = Callable[..., Any]
@@ -135,17 +135,15 @@ async def test_alt_is_alt_where_it_is_bound_and_in_a_field(running: Running) -> 
         await driven.until(lambda: field.value == "one Xtwo", "a word back")
 
 
-async def test_keys_typed_before_the_pods_are_there_wait_for_them(
-    running: Running, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr("ko_tui.keyboard.REACTION", 60.0)
+async def test_keys_typed_before_the_pods_are_there_wait_for_them(running: Running) -> None:
+    timing = TIMING._replace(reaction=60.0)
     typed = threading.Event()
 
     def slow() -> Session:
         typed.wait(60)
         return open_demo()
 
-    async with running((80, 24), open_session=slow, settle=False) as driven:
+    async with running((80, 24), open_session=slow, settle=False, timing=timing) as driven:
         burst(driven, "2/web-0\rtweb-1")
         typed.set()
         await driven.sees("default/web-0", "needs a port")

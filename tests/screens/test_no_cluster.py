@@ -9,7 +9,7 @@ import pytest
 
 from ko_tui.app import KoTuiApp
 from ko_tui.backend.session import Session, SessionOptions, open_session
-from tests.screens.conftest import Driven, open_demo
+from tests.screens.conftest import TIMING, Driven, open_demo
 
 
 def nothing() -> Session:
@@ -21,7 +21,7 @@ async def test_the_whole_reason_is_on_the_screen(
     size: tuple[int, int], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("KUBECONFIG", "/nonexistent/" + "config" * 12)
-    app = KoTuiApp(nothing)
+    app = KoTuiApp(nothing, timing=TIMING)
     async with app.run_test(size=size) as pilot:
         driven = Driven(app, pilot, [])
 
@@ -43,7 +43,7 @@ async def test_the_whole_reason_is_on_the_screen(
 
 async def test_every_place_says_why_there_is_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("KUBECONFIG", "/nonexistent/kubeconfig")
-    app = KoTuiApp(nothing)
+    app = KoTuiApp(nothing, timing=TIMING)
     async with app.run_test(size=(80, 24)) as pilot:
         driven = Driven(app, pilot, [])
         for place in "1234689":
@@ -56,7 +56,7 @@ async def test_every_place_says_why_there_is_nothing(monkeypatch: pytest.MonkeyP
 
 async def test_a_cluster_that_answers_after_all_gets_its_name() -> None:
     answers = iter((nothing, open_demo))
-    app = KoTuiApp(lambda: next(answers)())
+    app = KoTuiApp(lambda: next(answers)(), timing=TIMING)
     async with app.run_test(size=(80, 24)) as pilot:
         driven = Driven(app, pilot, [])
         await driven.sees("no cluster")
@@ -75,7 +75,7 @@ async def test_a_server_that_refuses_is_not_called_late(
         " users: [{name: u, user: {token: t}}], contexts: [{name: c, context: {cluster: k, user: u}}]}"
     )
     monkeypatch.setenv("KUBECONFIG", str(path))
-    async with KoTuiApp(nothing).run_test(size=(100, 30)) as pilot:
+    async with KoTuiApp(nothing, timing=TIMING).run_test(size=(100, 30)) as pilot:
         driven = Driven(pilot.app, pilot, [])  # type: ignore[arg-type]
         await driven.sees("The API server cannot be reached", "Connection refused")
         assert "in time" not in driven.text()

@@ -11,7 +11,7 @@ from ko_tui.screens.pods import PodsScreen
 from ko_tui.screens.questions import Answered
 from ko_tui.screens.registry import every_command
 from ko_tui.widgets.line_view import LineView
-from tests.screens.conftest import Running
+from tests.screens.conftest import TIMING, Running
 
 
 async def test_it_starts_on_the_pods_with_count_and_age(running: Running) -> None:
@@ -156,7 +156,7 @@ async def test_another_context_starts_every_place_anew() -> None:
         asked.append(name)
         return lambda: open_recorded(kind="snapshot")
 
-    app = KoTuiApp(open_recorded, reopen=reopen)
+    app = KoTuiApp(open_recorded, reopen=reopen, timing=TIMING)
     async with app.run_test(size=(80, 24)) as pilot:
         driven = Driven(app, pilot, [])
         await driven.until(lambda: getattr(app.screen, "taken_at", 0))

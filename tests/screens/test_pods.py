@@ -23,7 +23,7 @@ from ko_tui.screens.questions import Answered
 from ko_tui.widgets.line_table import Column, LineTable, haystack_of
 from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.prompt import PromptLine
-from tests.screens.conftest import Driven, Running, open_demo
+from tests.screens.conftest import ALL_POD_STATES, Driven, Running, open_demo
 from tests.screens.driving import drives
 from tests.screens.recorded import Recorded, kube
 
@@ -274,9 +274,8 @@ async def test_columns_and_order_by_name(running: Running) -> None:
 
 
 @drives("pods.problems")
-@pytest.mark.usefixtures("all_pod_states")
 async def test_problems_come_first_with_their_reason(running: Running) -> None:
-    async with running((80, 24), open_session=open_demo) as driven:
+    async with running((80, 24), open_session=open_demo, timing=ALL_POD_STATES) as driven:
         await all_states(driven)
         await driven.press("exclamation_mark", "j")
         await driven.sees("vpc2/tenant-b: ✖ no interface has this port")
@@ -292,9 +291,8 @@ async def test_problems_come_first_with_their_reason(running: Running) -> None:
 
 
 @drives("pods.groups", "groups.by", "groups.filter")
-@pytest.mark.usefixtures("all_pod_states")
 async def test_workloads_and_namespaces_have_the_worst_state_of_their_pods(running: Running) -> None:
-    async with running((80, 24), open_session=open_demo) as driven:
+    async with running((80, 24), open_session=open_demo, timing=ALL_POD_STATES) as driven:
         await all_states(driven)
         await driven.press("B")
         await driven.until(

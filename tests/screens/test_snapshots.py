@@ -1,87 +1,26 @@
 """What every place looks like on the bundled cluster, compared with pictures that somebody has looked at.
 
-The pictures are in __snapshots__/test_snapshots/. After a wanted change of a screen make them anew, look at the ones
-that git shows as changed, and commit them with the change:
-
-    .venv/bin/python -m pytest tests/screens/test_snapshots.py --snapshot-update
+The pictures are in __snapshots__/test_snapshots/. After a wanted change of a screen run ``make record``, look at those
+that git shows as changed, and commit them with the change.
 """
 
 from __future__ import annotations
 
-import asyncio
-import difflib
-import re
-import time
-from html import unescape
 from pathlib import Path
 from typing import Any
 
 import pytest
-from pytest_textual_snapshot import SVGImageExtension, normalize_svg
 from syrupy.assertion import SnapshotAssertion
-from textual.widgets import Input
 
 from ko_tui.commands import BY_MODE, PLACES, Place
 from ko_tui.config import Settings
 from ko_tui.screens.base import BaseScreen
 from tests.screens.conftest import Driven, Running, open_demo
+from tests.screens.pictures import Pictures
 
-SIZES = [(80, 24), (120, 40), (160, 48)]
+SIZES = [(120, 40), (160, 48)]  # tests/journeys has 80x24
 MOST_BYTES = 3_000_000
-PATIENCE = 20.0  # seconds, until a picture differs: the test has failed then, and is not to take minutes
-LESS = 6.0
-PICTURES = Path(__file__).parent / "__snapshots__"
-# A terminal's fonts are its own; without their addresses a picture needs nothing from elsewhere.
-_ELSEWHERE = re.compile(r"\s*@font-face \{.*?\}|<!-- Generated .*? -->\s*", re.DOTALL)
-
-
-def text_of(svg: str) -> list[str]:
-    """The screen's text in a picture, line by line."""
-    lines: dict[float, list[str]] = {}
-    for y, text in re.findall(r'<text class=[^>]* y="([\d.]+)"[^>]*>(.*?)</text>', svg):
-        lines.setdefault(float(y), []).append(unescape(text).replace("\xa0", " "))
-    return ["".join(lines[y]) for y in sorted(lines)]
-
-
-class Pictures:
-    """Takes pictures of a running program and remembers those that differ from the accepted ones."""
-
-    def __init__(self, driven: Driven, accepted: SnapshotAssertion) -> None:
-        self.driven = driven
-        self.accepted = accepted.use_extension(SVGImageExtension)
-        self.differ: list[str] = []
-
-    async def take(self, name: str, *words: str) -> None:
-        """Wait until nothing is asked and all ``words`` are on the screen, then compare."""
-        await self.driven.settled()
-        await self.driven.until(lambda: all(w in self.driven.text() for w in words), f"{name}: {words}")
-        for field in self.driven.app.screen.query(Input):
-            field.cursor_blink = False
-            field._cursor_visible = True
-        picture = await self._at_rest(name)
-        if self.accepted(name=name) != picture:
-            self.differ.append(name)
-            self._tell(name, picture)
-
-    def _tell(self, name: str, picture: str) -> None:
-        """The lines of text that differ, for whoever reads the output of the tests."""
-        size = f"[{self.driven.app.size.width}x"
-        for accepted in (text_of(file.read_text()) for file in self._files(name) if size in file.name):
-            print(f"{name}:", *difflib.unified_diff(accepted, text_of(picture), n=0, lineterm=""), sep="\n")
-
-    async def _at_rest(self, name: str) -> str:
-        """The picture, once it is the accepted one; what it is after some seconds when it never is."""
-        wanted = {file.read_text() for file in self._files(name)}
-        ends = time.monotonic() + (LESS if self.differ else PATIENCE)
-        while True:
-            await self.driven.handled()
-            picture = normalize_svg(_ELSEWHERE.sub("", self.driven.app.export_screenshot(title="ko-tui")))
-            if picture in wanted or time.monotonic() > ends:
-                return picture
-            await asyncio.sleep(0.01)  # answers come from other threads
-
-    def _files(self, name: str) -> list[Path]:
-        return list(PICTURES.rglob(f"*[[]{name}].svg"))
+TESTS = Path(__file__).parents[1]
 
 
 async def visit(driven: Driven, place: Place) -> BaseScreen:
@@ -143,7 +82,7 @@ async def test_looks(running: Running, snapshot: SnapshotAssertion, size: tuple[
         await every_place(pictures)
         if size != (120, 40):
             await deeper(pictures)
-        assert not pictures.differ, f"look at them, then --snapshot-update: {', '.join(pictures.differ)}"
+        assert not pictures.differ, f"look at them, then make record: {', '.join(pictures.differ)}"
 
 
 async def test_looks_without_colours(
@@ -154,7 +93,7 @@ async def test_looks_without_colours(
         pictures = Pictures(driven, snapshot)
         await every_place(pictures)
         assert colours(driven) == {"default"}, "the terminal's own, which can be read on any ground"
-        assert not pictures.differ, f"look at them, then --snapshot-update: {', '.join(pictures.differ)}"
+        assert not pictures.differ, f"look at them, then make record: {', '.join(pictures.differ)}"
 
 
 async def test_looks_in_chinese(running: Running, snapshot: SnapshotAssertion) -> None:
@@ -167,7 +106,7 @@ async def test_looks_in_chinese(running: Running, snapshot: SnapshotAssertion) -
         await pictures.take("trace-result", "已送达", "44 个阶段")
         await driven.press("question_mark")
         await pictures.take("help", "帮助", " 行 ")
-        assert not pictures.differ, f"look at them, then --snapshot-update: {', '.join(pictures.differ)}"
+        assert not pictures.differ, f"look at them, then make record: {', '.join(pictures.differ)}"
 
 
 def colours(driven: Driven) -> set[str]:
@@ -190,7 +129,7 @@ async def test_a_poor_terminal_gets_only_its_own_sixteen_colours(
 
 
 def accepted() -> list[Path]:
-    return sorted(PICTURES.rglob("*.svg"))
+    return sorted(TESTS.glob("*/__snapshots__/*/*.svg"))
 
 
 def test_the_pictures_name_no_machine_and_stay_small() -> None:

@@ -59,7 +59,8 @@ COMMANDS = (
     "cleanup",
 )
 CLAIMS = re.compile(
-    r"critical|(?<!may be )healthy|nb restore|no leftovers|\b0 of \d|no problems|has no network|is not running|not respond for",
+    r"critical|(?<!may be )healthy|nb restore|no leftovers|\b0 of \d|no problems|has no network|"
+    r"is not running|not respond for",
     re.I,
 )
 

@@ -1,0 +1,62 @@
+"""The command lines whose output on the demo is recorded. Each runs in ``inputs/``."""
+
+WITH_JSON = {
+    "trace-delivered": "trace default/client default/server icmp",
+    "trace-dropped": "trace default/server prod/api tcp 80",
+    "trace-service": "trace default/client svc/default/web tcp 80",
+    "trace-outside": "trace default/dhcp-pod 8.8.8.8 udp 53",
+    "trace-unbound": "trace vpc2/tenant-a vpc2/tenant-b icmp",
+    "trace-why-not": "trace default/server prod/api tcp 80 --why-not",
+    "trace-past": "trace default/client svc/default/empty tcp 80 --at 2026-12-22T14:00:00",
+    "reach-pod": "reach prod/api tcp 80",
+    "reach-services": "reach -n kube-system",
+    "why": "why vpc2/tenant-b",
+    "whois-pod": "whois 10.16.0.11",
+    "whois-free": "whois 10.16.0.200",
+    "pods": "pods",
+    "map": "map",
+    "check": "check network.toml --all",
+    "follow": "follow default/client default/server icmp",
+    "when": "when default/client svc/default/empty tcp 80",
+    "changes": "changes --all",
+    "drops": "drops --once",
+    "acl-sample": "acl-sample decode 200",
+    "explain-trace": "explain ../../fixtures/pasted/ko-trace-receiver-drops.txt",
+    "explain-match": "explain --match 'ip4.src == 10.16.0.0/16 && tcp.dst == 80 && reg0[7] == 1'",
+    "status": "status",
+    "nb-status": "nb status",
+    "sb-dbstatus": "sb dbstatus",
+    "diagnose": "diagnose --all",
+    "env-check": "env-check",
+    "tuning": "tuning check",
+    "perf": "perf",
+    "cleanup": "cleanup",
+    "preflight": "preflight",
+}
+"""Recorded as text and with ``--json``."""
+
+TEXT_ONLY = {
+    "trace-verbose": "trace default/server prod/api tcp 80 -v",
+    "ovn-trace": "ovn-trace default/client default/server icmp --raw",
+    "nbctl": "nbctl show",
+    "sbctl": "sbctl show",
+    "icnbctl": "icnbctl show",
+    "icsbctl": "icsbctl show",
+    "vsctl": "vsctl kube-ovn-worker show",
+    "ofctl": "ofctl kube-ovn-worker show br-int",
+    "dpctl": "dpctl kube-ovn-worker show",
+    "appctl": "appctl kube-ovn-worker dpif/show",
+    "tcpdump": "tcpdump default/client",
+    "log": "log ovn",
+    "reload": "reload",
+    "snapshot": "snapshot show ../../../ko_tui/demo/demo.kosnap",
+    "rbac": "rbac --explain",
+    "config": "config --defaults",
+}
+"""Commands without ``--json``. Those that need a live cluster are recorded with their refusal."""
+
+WITH_NORTHD = {
+    "what-if": "what-if deny-all.yaml",
+    "fix": "fix default/server prod/api tcp 80",
+}
+"""As WITH_JSON, but they start ovn-northd, so ``make test-lab`` compares them."""

@@ -1,0 +1,71 @@
+"""Run a command line on the demo at a fixed time, and compare what it prints with a recorded file.
+
+After a wanted change, run ``make record``, read ``git diff``, and commit the files with the change.
+"""
+
+from __future__ import annotations
+
+import re
+import shlex
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import suppress
+from datetime import datetime
+from pathlib import Path
+from typing import Any
+from zoneinfo import ZoneInfo
+
+import pytest
+import time_machine
+from syrupy.assertion import SnapshotAssertion
+from syrupy.extensions.single_file import SingleFileSnapshotExtension, WriteMode
+
+from ko_tui.cli import main
+
+INPUTS = Path(__file__).with_name("inputs")
+NOW = datetime(2026, 12, 23, 2, 0, tzinfo=ZoneInfo("UTC"))  # an hour after the demo was saved
+_READ_AT = re.compile(
+    r'(?<="taken_at": ")2026-12-23T01:[45]\d:\d\dZ'
+)  # NOW less the time that the command took
+
+Compare = Callable[[str], None]
+
+
+class TextFile(SingleFileSnapshotExtension):
+    """One text file for each case."""
+
+    _write_mode = WriteMode.TEXT
+    _file_extension = "txt"
+
+
+def cases(lines: Mapping[str, str], *, with_json: bool) -> list[Any]:
+    """Return a pytest parameter for each command line in each language and form."""
+    forms = {"text": "", "json": " --json"} if with_json else {"text": ""}
+    return [
+        pytest.param(f"--demo --lang {language} {line}{option}", id=f"{name}-{language}-{form}")
+        for name, line in lines.items()
+        for language in ("en", "zh")
+        for form, option in forms.items()
+    ]
+
+
+@pytest.fixture
+def compare(
+    snapshot: SnapshotAssertion,
+    capsys: pytest.CaptureFixture[str],
+    monkeypatch: pytest.MonkeyPatch,
+) -> Iterator[Compare]:
+    """``compare(line)`` fails unless the output and exit status of ``ko-tui LINE`` are the recorded ones."""
+
+    def run(line: str) -> None:
+        status = 0
+        with suppress(SystemExit):  # argparse ends the program after it has printed help
+            status = main(shlex.split(line))
+        out, err = capsys.readouterr()
+        transcript = f"$ ko-tui {line}\n{out}--- standard error\n{err}--- exit status {status}\n"
+        transcript = _READ_AT.sub("2026-12-23T02:00:00Z", transcript).replace(str(Path.home()), "~")
+        assert transcript == snapshot(extension_class=TextFile)
+
+    monkeypatch.chdir(INPUTS)
+    monkeypatch.setenv("COLUMNS", "100")
+    with time_machine.travel(NOW, tick=False):
+        yield run
