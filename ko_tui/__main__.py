@@ -16,8 +16,32 @@ LAST_SECONDS = 15.0
 """For threads that still clean up in the cluster; then the process ends whatever they wait for."""
 
 
+def ignore_working_directory() -> None:
+    """Remove the working directory from the module search path of this process and of its children.
+
+    ``python -m`` adds it, and so does an empty part of PYTHONPATH, as in ``PYTHONPATH=$PYTHONPATH:/opt/lib``.
+    If ko-tui itself is in that directory, it is searched last.
+    """
+    parts = os.environ["PYTHONPATH"].split(os.pathsep) if os.environ.get("PYTHONPATH") else []
+    named = [part for part in parts if os.path.normpath(part) != os.curdir]
+    if named != parts:
+        os.environ["PYTHONPATH"] = os.pathsep.join(named)
+    try:
+        directory = os.getcwd()  # noqa: PTH109  # pathlib may not be imported yet
+    except OSError:  # deleted: Python has not added it
+        return
+    by_option = __name__ == "__main__" and not sys.flags.safe_path
+    by_variable = named != parts and not sys.flags.ignore_environment
+    for _ in range(by_option + by_variable):
+        if directory in sys.path:
+            sys.path.remove(directory)
+    if __file__.startswith(f"{directory}/ko_tui/") and directory not in sys.path:
+        sys.path.append(directory)
+
+
 def main() -> None:
     """Run the command line and end the process with its exit status."""
+    ignore_working_directory()
     from ko_tui.cli import main as run
 
     status = run()

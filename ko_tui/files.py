@@ -20,8 +20,16 @@ LOCK_SECONDS = 2.0
 
 
 def own_program() -> list[str]:
-    """Return the words that start ko-tui itself, as isolated as now (packaging/build.py)."""
-    return [sys.executable, *(["-I"] if sys.flags.isolated else []), "-m", "ko_tui"]
+    """Return the command that starts this ko-tui again, without the working directory in its module search path.
+
+    The exception is a ko-tui that is itself in the working directory: it may not be installed.
+    """
+    if sys.flags.isolated:  # the one-file program
+        return [sys.executable, "-I", "-m", "ko_tui"]
+    with contextlib.suppress(OSError):
+        if Path(__file__).parents[1].samefile(os.curdir):
+            return [sys.executable, "-m", "ko_tui"]
+    return [sys.executable, "-P", "-m", "ko_tui"]
 
 
 def state_path() -> Path:

@@ -52,8 +52,9 @@ def test_it_unpacks_itself_once(program: Path, tmp_path: Path) -> None:
     assert start(program, cache).stdout == "kept\n"
 
 
-def test_it_starts_itself_as_it_was_started() -> None:
-    assert own_program() == [sys.executable, "-m", "ko_tui"]
+def test_it_starts_itself_as_it_was_started(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    assert own_program() == [sys.executable, "-P", "-m", "ko_tui"]
     words = [sys.executable, "-I", "-c", "from ko_tui.files import own_program; print(*own_program())"]
     assert subprocess.run(words, capture_output=True, text=True).stdout.split()[1:] == ["-I", "-m", "ko_tui"]
 

@@ -89,7 +89,7 @@ class OvnCopy:
         self._environment = {
             name: value for name, value in os.environ.items() if not name.startswith(("OVN_", "OVS_"))
         }
-        self._environment["PATH"] = f"{os.environ.get('PATH', '')}:/usr/sbin:/sbin"
+        self._environment["PATH"] = f"{os.environ.get('PATH') or os.defpath}:/usr/sbin:/sbin"
 
     def __enter__(self) -> OvnCopy:
         """Start the servers. Raises MissingPrograms, CopyFailed and ClusterError kinds."""
