@@ -85,15 +85,25 @@ def choose(installed: Path, folder: Path) -> Path:
     return folder
 
 
+def private(member: tarfile.TarInfo) -> tarfile.TarInfo:
+    """Return a member of an archive that only its owner can use, without the user who built it."""
+    member.mode &= 0o700
+    member.uid = member.gid = 0
+    member.uname = member.gname = ""
+    return member
+
+
 def pack(folder: Path, out: Path) -> None:
     """Write a program's folder as one executable file, which unpacks itself at its first start."""
     packed = io.BytesIO()
     with tarfile.open(fileobj=packed, mode="w:gz") as archive:
         for part in sorted(folder.iterdir()):
-            archive.add(part, part.name)
+            archive.add(part, part.name, filter=private)
     content = packed.getvalue()
     start = (HERE / "unpack.sh").read_text()
     start = start.replace("@SUM@", hashlib.sha256(content).hexdigest())
+    files = sum(path.is_file() and path.stat().st_size > 0 for path in folder.rglob("*"))
+    start = start.replace("@FILES@", str(files))
     start = start.replace("@BEHIND@", str(start.count("\n") + 1))
     out.write_bytes(start.encode() + content)
     out.chmod(0o755)
