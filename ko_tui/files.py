@@ -14,7 +14,6 @@ from string import Template
 from typing import Any
 
 from ko_tui.errors import UsageError
-from ko_tui.texts import Phrase
 
 LOCK_SECONDS = 2.0
 
@@ -190,32 +189,9 @@ def writable(path: Path, next_step: str = "Free disk space or choose another pat
         ) from error
 
 
-# -- YAML: kubeconfigs and manifests --
-
-
-MOST_LEVELS = 100
-
-
-def read_yaml(text: str) -> list[Any]:
-    """Return the documents of a YAML or JSON text.
-
-    Raises yaml.YAMLError, also for more than MOST_LEVELS levels: libyaml's own recursion has no limit.
-    """
-    import yaml
-
-    loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
-    depth = 0
-    event: Any
-    for event in yaml.parse(text, Loader=loader):
-        depth += isinstance(event, yaml.CollectionStartEvent) - isinstance(event, yaml.CollectionEndEvent)
-        if depth > MOST_LEVELS:
-            raise yaml.MarkedYAMLError(
-                problem=Phrase.of("network.nested_too_deeply"), problem_mark=event.start_mark
-            )
-    return list(yaml.load_all(text, Loader=loader))
-
-
 def fill_manifests(path: Path, **values: object) -> list[Any]:
     """Return the documents of a YAML file of the package, with each ``$name`` replaced by its value."""
+    from ko_tui.yaml_reader import read_yaml
+
     text = Template(path.read_text(encoding="utf-8"))
-    return read_yaml(text.substitute({name: json.dumps(value) for name, value in values.items()}))
+    return read_yaml(text.substitute({name: json.dumps(value) for name, value in values.items()}), path)

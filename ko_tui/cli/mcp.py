@@ -29,7 +29,8 @@ OPTIONS: dict[str, str] = {}
 ANSWER, LONGEST_ANSWER = 2_000, 50_000  # characters
 ENVELOPE = 30  # characters around the data
 LONGEST_TEXT = 300  # characters of one text, which may come from whoever can name a pod
-SECONDS = 180.0  # that a call may take
+SECONDS = 180.0  # that a call may take, including its wait for a free process
+MAX_PROCESSES = 4
 _DECLARED = load_toml(Path(__file__).with_suffix(".toml"))
 
 
@@ -180,26 +181,31 @@ def run(args: argparse.Namespace) -> int:
             ]
         )
 
+    processes = anyio.Semaphore(MAX_PROCESSES)
+
+    async def execute(name: str, arguments: Mapping[str, Any]) -> tuple[str, bool]:
+        if name not in CALLS:
+            raise UsageError.of("mcp_tool", name=name, tools=", ".join(CALLS))
+        call = CALLS[name]
+        text = str(arguments.get("text", "")).encode()
+        async with processes:
+            with tempfile.TemporaryDirectory(prefix="ko-tui-") as folder:
+                words = [*before, *command(call, arguments, Path(folder)), *["--json"] * (not call.as_text)]
+                stdin = None if text else subprocess.DEVNULL
+                done = await anyio.run_process(words, input=text or None, stdin=stdin, check=False)
+        most = min(max(int(arguments.get("most", ANSWER)), 2 * LONGEST_TEXT), LONGEST_ANSWER)
+        return answer(call, done, most)
+
     async def called(_context: Any, params: types.CallToolRequestParams) -> types.CallToolResult:
-        arguments = params.arguments or {}
-        with tempfile.TemporaryDirectory(prefix="ko-tui-") as folder:
-            try:
-                if params.name not in CALLS:
-                    raise UsageError.of("mcp_tool", name=params.name, tools=", ".join(CALLS))
-                words = command(CALLS[params.name], arguments, Path(folder))
-            except UsageError as error:
-                text, failed = f"{error.what} {error.next_step}", True
-            else:
-                with anyio.move_on_after(SECONDS) as limit:  # a cancelled request ends its process, too
-                    done = await anyio.run_process(
-                        [*before, *words, *["--json"] * (not CALLS[params.name].as_text)],
-                        input=str(arguments.get("text", "")).encode(),
-                        check=False,
-                    )
-                    most = min(max(int(arguments.get("most", ANSWER)), 2 * LONGEST_TEXT), LONGEST_ANSWER)
-                    text, failed = answer(CALLS[params.name], done, most)
-                if limit.cancelled_caught:
-                    text, failed = f"No answer within {SECONDS:.0f} s.", True
+        try:
+            with anyio.fail_after(SECONDS):  # a cancelled request ends its process, too
+                text, failed = await execute(params.name, params.arguments or {})
+        except UsageError as error:
+            text = f"{error.what} {error.next_step}"
+            failed = True
+        except TimeoutError:
+            text = f"No answer within {SECONDS:.0f} s."
+            failed = True
         return types.CallToolResult(content=[types.TextContent(type="text", text=text)], is_error=failed)
 
     async def serve() -> None:

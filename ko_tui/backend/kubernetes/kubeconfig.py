@@ -17,7 +17,6 @@ from typing import Any
 from msgspec import Struct, field
 
 from ko_tui.errors import UsageError, reason_of
-from ko_tui.files import read_yaml
 from ko_tui.regex import compiled_later
 from ko_tui.texts import Phrase
 
@@ -203,7 +202,7 @@ def _files(kubeconfig: str | None, env: Mapping[str, str]) -> list[Path]:
 
 def _read(path: Path) -> dict[str, Any] | None:
     with compiled_later():
-        import yaml
+        from ko_tui.yaml_reader import YAMLError, read_yaml
 
     try:
         text = path.read_text(encoding="utf-8")
@@ -212,8 +211,8 @@ def _read(path: Path) -> dict[str, Any] | None:
     except (OSError, UnicodeDecodeError) as error:
         raise KubeconfigError.of("kubeconfig_read", path=path, why=reason_of(error)) from None
     try:
-        content = next(iter(read_yaml(text)), None)
-    except yaml.YAMLError as error:
+        content = next(iter(read_yaml(text, path)), None)
+    except YAMLError as error:
         # The problem alone: the context of a YAML error quotes the file, and with it secrets.
         mark = getattr(error, "problem_mark", None)
         where = Phrase.of("kubernetes.line", line=mark.line + 1) if mark is not None else ""

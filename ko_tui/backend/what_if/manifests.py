@@ -11,8 +11,8 @@ from msgspec.structs import replace
 
 from ko_tui.backend.objects import KubeObject
 from ko_tui.errors import KoError, UsageError
-from ko_tui.files import read_yaml
 from ko_tui.texts import Phrase
+from ko_tui.yaml_reader import YAMLError, read_yaml
 
 
 class Unsupported(KoError):
@@ -59,11 +59,9 @@ class Manifest(Struct, frozen=True):
 
 def read_manifests(text: str, name: str, namespace: str) -> list[Manifest]:
     """Return the objects of a YAML or JSON file; those without a namespace get ``namespace``. Raises UsageError."""
-    import yaml
-
     try:
-        documents = read_yaml(text)
-    except yaml.YAMLError as error:
+        documents = read_yaml(text, name)
+    except YAMLError as error:
         where = getattr(error, "problem_mark", None)
         raise UsageError.of(
             "not_yaml",
