@@ -4,11 +4,15 @@ from __future__ import annotations
 
 import argparse
 import sys
+from typing import TYPE_CHECKING
 
-from ko_tui.cli.messages import counter, note_left, progress
+from ko_tui.cli.messages import counter, note, note_left, progress
 from ko_tui.cli.options import Options, note_ping, opened
 from ko_tui.errors import UsageError
 from ko_tui.texts import Phrase
+
+if TYPE_CHECKING:
+    from ko_tui.backend.what_if.repairs import Repair
 
 SUMMARY = """Show which Kubernetes objects to change so that a connection works, and which other connections that
 affects. Each repair is tried on a copy of the OVN databases, as by what-if. The cluster is not changed.
@@ -45,7 +49,19 @@ def run(args: argparse.Namespace) -> int:
     elif not args.manifest:
         print_lines(repair_lines(request, found, repairs, session.options.aimed))
     elif 0 < args.manifest <= len(repairs):
-        sys.stdout.write("---\n".join(edit.texts()[1] for edit in repairs[args.manifest - 1].edits))
+        _print_manifest(repairs[args.manifest - 1])
     else:
         raise UsageError.of("no_such_repair", number=args.manifest, count=len(repairs))
     return 0 if found.reached or repairs else 3 if found.reached is None else 1
+
+
+def _print_manifest(repair: Repair) -> None:
+    """Print a repair for ``kubectl apply``; its warnings and the commands that it also needs go to standard error."""
+    sys.stdout.write("---\n".join(edit.manifest() for edit in repair.edits))
+    for text in repair.selects:
+        note(text)
+    for name in repair.overrides:
+        note(Phrase.of("what_if.repair.overrides", name=name))
+    for edit in repair.edits:
+        if edit.command:
+            note(Phrase.of("what_if.repair.not_in_manifest", name=str(edit), command=edit.command))

@@ -47,7 +47,8 @@ CALLS = {name: Call(**tool) for name, tool in _DECLARED["tools"].items()}
 INSTRUCTIONS, PARAMETERS = _DECLARED["instructions"], _DECLARED["parameters"]
 NUMBERS = ("port", "most")
 ROWS = "rows"  # of an answer that is a list, which may be empty
-WHOLE = "objects"  # that a repair offers: with a part left out, they would mean something else
+WHOLE = ("objects", "patches", "commands")  # of a repair: with a part left out, it would mean something else
+PRIVATE = ("env", "envFrom", "kubectl.kubernetes.io/last-applied-configuration")  # may hold secrets
 FILES = ("manifests", "tests")  # their text goes into a temporary file
 _PART = regex(r"\[([^\]]+)\]|(\S+)")
 _BLANK = regex(r"{(\w+)}")
@@ -105,11 +106,19 @@ def shorten(value: Mapping[str, Any], most: int, first: Sequence[str] = ()) -> d
             cut["details"] = "left out"
             continue
         holder, name = _largest(data)
+        if name in _whole_parts(holder):
+            cut |= {key: "left out" for key in WHOLE if holder.pop(key, None)}
+            continue
         part, cut[name] = holder.pop(name), "left out"
-        if name != WHOLE and isinstance(part, list) and len(part) > 1:
+        if isinstance(part, list) and len(part) > 1:
             holder[name] = part[: max(1, len(part) * most // size)]
             cut[name] = f"{len(holder[name])} of {lengths.setdefault(name, len(part))}"
     return {**data, "incomplete": cut} if cut else data
+
+
+def _whole_parts(value: Mapping[str, Any]) -> Sequence[str]:
+    """Return the keys of an object that are kept or left out together, and never cut. Only a repair has them."""
+    return WHOLE if "other_pairs" in value else ()
 
 
 def _largest(holder: dict[str, Any]) -> tuple[dict[str, Any], str]:
@@ -117,19 +126,27 @@ def _largest(holder: dict[str, Any]) -> tuple[dict[str, Any], str]:
     name = max(holder, key=lambda key: len(json_text(holder[key])))
     part = holder[name]
     part = part[0] if isinstance(part, list) and len(part) == 1 else part
-    return _largest(part) if part and isinstance(part, dict) and name != WHOLE else (holder, name)
+    return (
+        _largest(part)
+        if part and isinstance(part, dict) and name not in _whole_parts(holder)
+        else (holder, name)
+    )
 
 
-def _tidy(value: Any, whole: bool = False) -> Any:
-    """Return JSON with short texts, and without empty parts."""
+def _tidy(value: Any) -> Any:
+    """Return JSON with short texts, and without empty or private parts. The parts of a repair stay as they are."""
     if isinstance(value, dict):
-        parts = ((key[:LONGEST_TEXT], _tidy(each, whole or key == WHOLE)) for key, each in value.items())
-        return {
-            key: each for key, each in parts if whole or key in (ROWS, "changes") or each not in ("", [], {})
-        }
+        return _tidy_object(value)
     if isinstance(value, list):
-        return [_tidy(each, whole) for each in value]
+        return [_tidy(each) for each in value]
     return f"{value[:LONGEST_TEXT]} ..." if isinstance(value, str) and len(value) > LONGEST_TEXT else value
+
+
+def _tidy_object(value: Mapping[str, Any]) -> dict[str, Any]:
+    whole = _whole_parts(value)
+    public = (key for key in value if key not in PRIVATE)
+    parts = {key[:LONGEST_TEXT]: value[key] if key in whole else _tidy(value[key]) for key in public}
+    return {key: part for key, part in parts.items() if key in (ROWS, "changes") or part not in ("", [], {})}
 
 
 def answer(call: Call, done: subprocess.CompletedProcess[bytes], most: int) -> tuple[str, bool]:

@@ -194,7 +194,7 @@ def repair_lines(
     request: TraceRequest, found: Reach, repairs: Sequence[Repair], aimed: Callable[[str], str]
 ) -> list[Line]:
     """Return why a connection is lost; then each repair with its side effects, and its objects with the change."""
-    from ko_tui.backend.what_if.repairs import owner_of
+    from ko_tui.backend.what_if.edits import owner_of
 
     packet = shlex.quote(request.line())
     if found.reached:
@@ -215,16 +215,7 @@ def repair_lines(
             BLANK,
             *text_lines(Phrase.of(f"what_if.repair.{verb}", number=number, names=names), tone="head"),
         ]
-        if repair.others:
-            lines += text_lines(*[Phrase.of("what_if.repair.breaks")] * repair.breaks, tone="bad")
-            lines += text_lines(*[Phrase.of("what_if.repair.wide")] * bool(repair.opened), tone="warn")
-            lines += comparison_lines(repair.result)
-        else:
-            only = len(repairs) > 1 and bool(repairs[1].others)
-            lines += text_lines(
-                Phrase.of("what_if.repair.only" if only else "what_if.repair.clean"), tone="good"
-            )
-            lines += text_lines(*repair.result.notes, tone="warn")
+        lines += _side_effect_lines(repair, only=len(repairs) > 1 and not repairs[1].exact)
         for edit in repair.edits:
             if owner := owner_of(edit.thing):
                 source = Phrase(
@@ -235,11 +226,29 @@ def repair_lines(
                 by_hand = Phrase("No Kubernetes object has it. To remove it: {command}", command=edit.command)
                 lines += [BLANK, *text_lines(by_hand)]
             else:
-                lines += [BLANK, *_diff_lines(*edit.texts())]
-    number = next((n for n, repair in enumerate(repairs, 1) if not any(e.remove for e in repair.edits)), 0)
+                lines += [BLANK, *_diff_lines(*edit.texts()), *_patch_lines(edit.command)]
+    number = next((n for n, repair in enumerate(repairs, 1) if not any(e.command for e in repair.edits)), 0)
     command = aimed(f"ko-tui fix {packet} --manifest {number} > repair.yaml")
     more = Phrase("The cluster was not changed. To save a repair for review: {command}", command=command)
     return [*lines, BLANK, *text_lines(more if number else Phrase.of("what_if.repair.unchanged"), tone="dim")]
+
+
+def _side_effect_lines(repair: Repair, *, only: bool) -> list[Line]:
+    """Return what else a repair does. ``only`` is whether all other repairs have side effects."""
+    notes = text_lines(*repair.result.notes, tone="warn")
+    if repair.exact:
+        clean = Phrase.of("what_if.repair.only" if only else "what_if.repair.clean")
+        return [*text_lines(clean, tone="good"), *notes]
+    lines = text_lines(*[Phrase.of("what_if.repair.breaks")] * repair.breaks, tone="bad")
+    if repair.opened or (repair.selects and not repair.others):
+        lines += text_lines(Phrase.of("what_if.repair.wide"), tone="warn")
+    overrides = (Phrase.of("what_if.repair.overrides", name=name) for name in repair.overrides)
+    lines += text_lines(*repair.selects, *overrides, tone="warn")
+    return [*lines, *(comparison_lines(repair.result) if repair.others else notes)]
+
+
+def _patch_lines(command: str) -> list[Line]:
+    return text_lines(Phrase.of("what_if.repair.patch", command=command)) if command else []
 
 
 def _diff_lines(before: str, after: str) -> list[Line]:

@@ -55,7 +55,7 @@ def test_the_api_server_checks_a_file_without_saving_it(running_lab: RunningLab,
     before = running_lab.get("NetworkPolicy", "np1", "prod")
     done = line(running_lab, "fix", "--json", "default/server", "prod/api-6b9f7", "tcp", "80")
     (repair, *_) = json.loads(done.out)["repairs"]
-    assert (done.status, repair["other_pairs"], repair["objects"][0]["kind"]) == (0, 0, "NetworkPolicy")
+    assert (done.status, repair["other_pairs"], repair["patches"][0]["kind"]) == (0, 0, "NetworkPolicy")
     tried = [one for one in running_lab.audit if one.verb == "patch" and one.path.endswith("/np1")]
     assert tried and running_lab.get("NetworkPolicy", "np1", "prod") == before
 

@@ -11,12 +11,11 @@ import pytest
 import yaml
 
 from ko_tui.backend.kubernetes.lists import read_object
-from ko_tui.backend.source import PODS
 from ko_tui.backend.tracing.request import parse_line
 from ko_tui.backend.what_if import trial
-from ko_tui.backend.what_if.manifests import read_manifests
+from ko_tui.backend.what_if.edits import owner_of
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
-from ko_tui.backend.what_if.repairs import find_repairs, owner_of
+from ko_tui.backend.what_if.repairs import find_repairs
 from ko_tui.cli import main
 from tests.unit.made_faults import (
     HALF_PEERED,
@@ -287,16 +286,12 @@ def test_a_pod_keeps_what_kubectl_has_applied(tmp_path: Path) -> None:
     pod = {"kind": "Pod", "metadata": {"name": "server", "namespace": "default", "annotations": notes}}
     with demo_with(Fault(objects=json.dumps([pod])), tmp_path) as cluster:
         request = parse_line("default/server prod/api-6b9f7 tcp 80")
-        text = (
-            find_repairs(cluster, OvnCopy(cluster), request, lambda _done, _all: None)[1][1]
-            .edits[0]
-            .texts()[1]
-        )
-        written = yaml.safe_load(text)
-        assert written["spec"] == cluster.source.get(PODS, "default", "server").spec  # not the image of then
-        assert written["metadata"]["annotations"]["team"] == "a"
-        again = trial.as_applied(cluster, read_manifests(text, "repair.yaml", "default")[0])
-    assert again.labels["role"] == "client" and again.spec == again.old.spec
+        (edit,) = find_repairs(cluster, OvnCopy(cluster), request, lambda _done, _all: None)[1][1].edits
+    assert yaml.safe_load(edit.manifest()) is None
+    assert edit.command == (
+        "kubectl patch pod/server --namespace=default --type=merge "
+        """-p '{"metadata": {"labels": {"role": "client"}}}'"""
+    )
 
 
 def test_the_owner_is_found_by_managed_fields() -> None:

@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import closing
 from difflib import get_close_matches
 from itertools import combinations, islice
-from pathlib import Path
 from typing import Any
 
 from msgspec import Struct
@@ -15,7 +13,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Connection
 from ko_tui.backend.cluster.endpoints import DEFAULT_VPC, Endpoint, networks, within
-from ko_tui.backend.cluster.policies import KINDS, WIDE, as_yaml, backends, content_of, selects
+from ko_tui.backend.cluster.policies import KINDS, WIDE, backends, content_of, selects
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.owners import whose
 from ko_tui.backend.source import ENDPOINT_SLICES, PODS
@@ -30,18 +28,21 @@ from ko_tui.backend.what_if.comparison import (
     Comparison,
     NetworkState,
     OnProgress,
+    Ports,
     Service,
     compare,
     comparison_json,
     senders,
 )
+from ko_tui.backend.what_if.edits import LABELS, Edit, owner_of
 from ko_tui.backend.what_if.limits import Refused
 from ko_tui.backend.what_if.manifests import Manifest, Unsupported
 from ko_tui.backend.what_if.networks import GATEWAY_RULES, NAT_RULES, gateway_nodes
+from ko_tui.backend.what_if.overrides import overridden_objects
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.what_if.policies import Workloads
+from ko_tui.backend.what_if.selections import wide_selections
 from ko_tui.backend.what_if.trial import applying
-from ko_tui.data_files import load_toml
 from ko_tui.errors import KoError
 from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.ovsdb.rows import many
@@ -52,59 +53,41 @@ MOST = 3  # repairs that are offered
 TRIED = 10  # changes that are tried
 TOGETHER = 3  # objects that one repair may change
 LEAVING = ("leaves", "resolve")  # reasons of a packet that OVN hands to a network outside
-LABELS = load_toml(Path(__file__).with_name("labels.toml"))
-
-
-class Edit(Struct, frozen=True):
-    """An object as it is, and as it would be; or a northbound row that ``remove``, words for ovn-nbctl(8), removes."""
-
-    kind: str
-    thing: KubeObject
-    changed: KubeObject
-    remove: tuple[str, ...] = ()
-
-    def __str__(self) -> str:
-        return f"{self.kind} {self.thing.key}"
-
-    @property
-    def command(self) -> str:
-        """Return the command that removes a row."""
-        return f"kubectl ko nbctl {shlex.join(self.remove)}"
-
-    def texts(self) -> tuple[str, str]:
-        """Return the object before and after as ``kubectl apply`` takes it; of a row the command as a comment."""
-        if self.remove:
-            return "", f"# {self.command}\n"
-        before, after = (content_of(self.kind, each, to_apply=True) for each in (self.thing, self.changed))
-        return as_yaml(before) if self.thing.spec else "", as_yaml(after)
-
-
-def owner_of(thing: KubeObject) -> str:
-    """Return what manages an object, as ``Helm release web``; "" when nothing is known to."""
-    notes = {**thing.annotations, **thing.labels}
-    named = (
-        f"{kind} {notes[name].split(':')[0]}" for name, kind in LABELS["owners"].items() if name in notes
-    )
-    writers = (LABELS["managers"].get(each.manager) for each in thing.metadata.managed_fields)
-    makers = (f"{each.kind} {each.name}" for each in thing.metadata.owner_references)
-    return next(filter(None, (*named, *writers, *makers)), "")
 
 
 class Repair(Struct, frozen=True):
     """Changes that together let a connection through, and what else they do.
 
-    ``others`` is how many other pairs change, ``opened`` how many of them gain connections.
+    ``others`` is how many other pairs change, ``opened`` how many of them gain connections. ``selects`` has a sentence
+    for each selection beyond the two workloads. ``overrides`` are the objects whose rules no longer decide.
     """
 
     edits: Sequence[Edit]
     result: Comparison
     others: int
     opened: int
+    selects: Sequence[str] = ()
+    overrides: Sequence[str] = ()
 
     @property
     def breaks(self) -> bool:
         """Whether other connections are lost."""
         return any(effect.kind == "lost" for effect in self.result.effects)
+
+    @property
+    def exact(self) -> bool:
+        """Whether it changes only this connection, also for future pods, and overrides no other object."""
+        return not (self.others or self.selects or self.overrides)
+
+    @property
+    def rank(self) -> tuple[int, ...]:
+        """Return a sort key: the repair with the fewest side effects comes first."""
+        return self.breaks, len(self.overrides), not self.exact, self.others, len(self.edits)
+
+    def is_part_of(self, edits: Iterable[Edit]) -> bool:
+        """Return whether these edits include all of its changes."""
+        changes = [replace(edit, causes=()) for edit in edits]
+        return all(replace(edit, causes=()) in changes for edit in self.edits)
 
 
 def find_repairs(
@@ -125,7 +108,7 @@ def find_repairs(
         for edits in islice(waiting, TRIED):  # the list grows
             if len(found) == MOST:
                 break
-            if any(all(edit in edits.values() for edit in repair.edits) for repair in found.values()):
+            if any(repair.is_part_of(edits.values()) for repair in found.values()):
                 continue  # fewer of these changes are enough
             copy.restore(databases["nb"])
             try:
@@ -147,13 +130,16 @@ def find_repairs(
                     result.notes += [Phrase.of("what_if.leaves", end=destination.key)] * leaves
                     result.notes += _pinned(edits.values(), (source, destination))
                     others = _others(after.cluster, result, source, destination, request)
-                    repair = Repair([*edits.values()], result, len(others), sum(others.values()))
-                    found.setdefault((*edits, *result.effects), repair)
+                    made = [*edits.values()]
+                    selects = wide_selections(made)
+                    overrides = overridden_objects(after, made, source, destination)
+                    repair = Repair(made, result, len(others), sum(others.values()), selects, overrides)
+                    found.setdefault((*edits, *result.effects, *selects, *overrides), repair)
     if first.reached is not False:  # the copy has neither the nodes nor the cluster's own flows
         first = judge(cluster, request, source)[0]
     if not first.reached and not found:
         first = replace(first, next_steps=_next_steps(cluster, request))
-    return first, sorted(found.values(), key=lambda repair: (repair.breaks, repair.others, len(repair.edits)))
+    return first, sorted(found.values(), key=lambda repair: repair.rank)
 
 
 def _pinned(edits: Iterable[Edit], ends: Sequence[Endpoint]) -> list[str]:
@@ -179,8 +165,13 @@ def _tried(
     """Return whether a connection works after some edits, and these with each that may follow."""
     found, cause = judge(state.cluster, request, source)
     more = () if found.reached else ways(Case(state, request, source, destination, found, cause))
-    steps = ({str(e): replace(e, thing=made.get(str(e), e).thing) for e in way} for way in more)
+    steps = ({str(e): _combined(made.get(str(e), e), e, cause) for e in way} for way in more)
     return found, [made | step for step in steps if step]
+
+
+def _combined(earlier: Edit, edit: Edit, cause: Cause) -> Edit:
+    """Return two edits of one object as one."""
+    return replace(edit, thing=earlier.thing, causes=(*earlier.causes, cause))
 
 
 def repairs_json(found: Reach, repairs: Sequence[Repair]) -> dict[str, Any]:
@@ -190,20 +181,22 @@ def repairs_json(found: Reach, repairs: Sequence[Repair]) -> dict[str, Any]:
         "reason": found.key,
         "cause": found.why,
         "next_steps": found.next_steps,
-        "repairs": [
-            {
-                "objects": [
-                    content_of(edit.kind, edit.changed, to_apply=True)
-                    for edit in repair.edits
-                    if not edit.remove
-                ],
-                "commands": [["nbctl", *edit.remove] for edit in repair.edits if edit.remove],
-                "other_pairs": repair.others,
-                "managed_by": [owner_of(edit.thing) or None for edit in repair.edits],
-                **comparison_json(repair.result),
-            }
-            for repair in repairs
-        ],
+        "repairs": [_repair_json(repair) for repair in repairs],
+    }
+
+
+def _repair_json(repair: Repair) -> dict[str, Any]:
+    edits = repair.edits
+    return {
+        "objects": [content_of(edit.kind, edit.changed, to_apply=True) for edit in edits if edit.creates],
+        "patches": [edit.patch_json() for edit in edits if not (edit.creates or edit.remove)],
+        "commands": [["nbctl", *edit.remove] for edit in edits if edit.remove],
+        "exact": repair.exact,
+        "other_pairs": repair.others,
+        "selects": list(repair.selects),
+        "overrides": list(repair.overrides),
+        "managed_by": [owner_of(edit.thing) or None for edit in edits],
+        **comparison_json(repair.result),
     }
 
 
@@ -220,8 +213,13 @@ def _others(
         for other in effect.destinations
         if one.key != source.key
         or ips.isdisjoint(other.ips)
-        or any(ports.low != ports.high or ports.protocol != request.protocol for ports in effect.traffic)
+        or not _is_one_port(effect.traffic, request.protocol)
     }
+
+
+def _is_one_port(traffic: Sequence[Ports], protocol: Protocol) -> bool:
+    port = traffic[0].low  # behind a Service or NAT it is not that of the request
+    return all((ports.protocol, ports.low, ports.high) == (protocol, port, port) for ports in traffic)
 
 
 # -- What may be changed --
@@ -434,7 +432,7 @@ def _peer(cluster: Connection, peer: Peer, namespace: str) -> Spec:
     if peer.labels is None:
         return {"ipBlock": {"cidr": _network(peer.address)}}
     pods = [pod.labels for pod in cluster.source.list(PODS, namespace=peer.namespace).items]
-    selector: Spec = {"podSelector": {"matchLabels": _fewest(peer.labels, pods)}}
+    selector: Spec = {"podSelector": {"matchLabels": _workload_labels(peer.labels, pods)}}
     if peer.namespace == namespace:
         return selector
     return {"namespaceSelector": {"matchLabels": {NAMESPACE_NAME: peer.namespace}}, **selector}
@@ -454,19 +452,15 @@ def _match(peer: Peer, direction: str, target: str) -> str:
     return f"{source}{ip}.dst == {target} && {port}"
 
 
-def _fewest(labels: Mapping[str, str], pods: Sequence[Mapping[str, str]]) -> Mapping[str, str]:
-    """Return the fewest labels that select the same pods as all that the pods of a workload share."""
+def _workload_labels(labels: Mapping[str, str], pods: Sequence[Mapping[str, str]]) -> Mapping[str, str]:
+    """Return the labels that name a pod's workload; if these select more pods, all that its pods share.
+
+    Any other label, such as ``env=prod``, may be unique today and select another workload tomorrow.
+    """
     shared = {name: value for name, value in labels.items() if name not in LABELS["generated"]}
-
-    def count(chosen: Mapping[str, str]) -> int:
-        return sum(selects({"matchLabels": chosen}, pod) for pod in pods)
-
-    for size in (1, 2):
-        for names in combinations(shared, min(size, len(shared))):
-            chosen = {name: shared[name] for name in names}
-            if count(chosen) == count(shared):
-                return chosen
-    return shared
+    names = {name: value for name, value in shared.items() if name in LABELS["workload"]}
+    same = all(shared.items() <= pod.items() for pod in pods if names.items() <= pod.items())
+    return names if names and same else shared
 
 
 def _admin_policy(cluster: Connection, policy: KubeObject, cause: Cause) -> Iterator[Spec]:

@@ -1,0 +1,149 @@
+"""The objects whose ACLs a repair outranks: they still match the packet, and no longer decide.
+
+Source: ovn-nb(5), table ACL. Lower tiers come first, then higher priorities; ``pass`` skips the rest of a tier.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.endpoints import Endpoint, by_address, networks
+from ko_tui.backend.tracing.cause import Cause
+from ko_tui.backend.what_if.comparison import NetworkState
+from ko_tui.backend.what_if.edits import Edit
+from ko_tui.backend.what_if.northbound import DENY_ALL
+from ko_tui.ovn.explain.model import ObjectRef
+from ko_tui.ovn.explain.objects import port_group_object
+from ko_tui.ovn.language.match import ExpressionError, parse
+from ko_tui.ovn.ovsdb.rows import many
+from ko_tui.ovn.packet import Packet, Protocol
+from ko_tui.ovn.simulate.clauses import state_of
+from ko_tui.ovn.simulate.matching import Scope, UnknownName, compile_match
+from ko_tui.ovn.simulate.packet_state import State
+
+_NO_MAC = "00:00:00:00:00:00"
+_SIDES = {"ingress": ("to-lport", "outport"), "egress": ("from-lport", "inport")}
+
+
+class _MatchingAcl(NamedTuple):
+    """An ACL that matches a packet. ``is_default`` marks a drop of all that its kind of object does not allow."""
+
+    after_lb: bool
+    tier: int
+    priority: int
+    action: str
+    kind: str
+    name: str
+    is_default: bool
+
+    @property
+    def owner(self) -> str:
+        return f"{self.kind} {self.name}"
+
+    @property
+    def drops(self) -> bool:
+        return self.action in ("drop", "reject")
+
+
+def overridden_objects(
+    state: NetworkState, edits: Sequence[Edit], source: Endpoint, destination: Endpoint
+) -> list[str]:
+    """Return the objects that the edits override for this connection, as ``NetworkPolicy prod/np1``.
+
+    ``state`` is the network with the edits, in which the connection works.
+    """
+    edited = {str(edit) for edit in edits}
+    owners = set[str]()
+    for edit in edits:
+        for cause in (cause for cause in edit.causes if cause.direction):
+            acls = sorted(_matching_acls(state, cause, source, destination), key=_precedence)
+            for after_lb in (False, True):
+                owners.update(_outranked([acl for acl in acls if acl.after_lb is after_lb], edit))
+    return sorted(owners - edited)
+
+
+def _precedence(acl: _MatchingAcl) -> tuple[int, int, bool]:
+    return acl.tier, -acl.priority, acl.drops
+
+
+def _outranked(acls: Sequence[_MatchingAcl], edit: Edit) -> Iterator[str]:
+    """Yield the owners of the drops that an edit's ACL hides. ``acls`` are of one stage, in order of precedence."""
+    own = next(
+        (acl for acl in acls if not acl.drops and (edit.kind == "Pod" or acl.owner == str(edit))), None
+    )
+    if own is None:
+        return
+    for acl in acls[acls.index(own) :]:
+        hidden = own.action != "pass" or acl.tier == own.tier
+        if acl.drops and hidden and not (acl.is_default and acl.kind == own.kind):
+            yield acl.owner
+
+
+def _matching_acls(
+    state: NetworkState, cause: Cause, source: Endpoint, destination: Endpoint
+) -> Iterator[_MatchingAcl]:
+    """Yield the ACLs that match the packet at the port where it was dropped."""
+    endpoint = _filtered_endpoint(state, cause, source, destination)
+    port = state.simulator.southbound.ports.get(endpoint.lsp)
+    if port is None or not networks(cause.target):
+        return
+    direction, port_field = _SIDES[cause.direction]
+    packet = state_of(_packet(cause, endpoint)) | {port_field: port.tunnel_key}
+    scope = state.simulator.index.scope(port.datapath)
+    rows = {str(row["_uuid"]): row for row in state.cluster.rows("nb", "ACL").value}
+    for owner, uuid, is_deny_all in _attached_acls(state.cluster, endpoint, scope):
+        row = rows[uuid]
+        if row["direction"] == direction and _matches(row["match"], packet, scope):
+            after_lb = direction == "from-lport" and row.get("options", {}).get("apply-after-lb") == "true"
+            is_default = is_deny_all or owner.kind == "NetworkPolicy"
+            tier = row.get("tier", 0)
+            yield _MatchingAcl(
+                after_lb, tier, row["priority"], row["action"], owner.kind, owner.path, is_default
+            )
+
+
+def _filtered_endpoint(
+    state: NetworkState, cause: Cause, source: Endpoint, destination: Endpoint
+) -> Endpoint:
+    """Return the endpoint whose port has the ACLs: for egress the sender of the request or reply, else its receiver."""
+    if cause.direction == "egress":
+        return destination if cause.peer.address in source.ips else source
+    owners = by_address(state.cluster.inventory().endpoints).get(cause.target, ())
+    candidates = (source, destination, *sorted(owners, key=lambda endpoint: endpoint.vpc != source.vpc))
+    return next((each for each in candidates if each.lsp and cause.target in each.ips), destination)
+
+
+def _packet(cause: Cause, endpoint: Endpoint) -> Packet:
+    peer = cause.peer
+    own_address = endpoint.ip(6 if ":" in cause.target else 4)
+    sender = peer.address if cause.direction == "ingress" else own_address
+    source_port, port = (int(text) if text.isdecimal() else 0 for text in (peer.source_port, peer.port))
+    protocol = Protocol(peer.protocol.lower())
+    return Packet("", endpoint.switch, _NO_MAC, _NO_MAC, protocol, sender, cause.target, source_port, port)
+
+
+def _attached_acls(
+    cluster: Connection, endpoint: Endpoint, scope: Scope
+) -> Iterator[tuple[ObjectRef, str, bool]]:
+    """Yield each ACL of an endpoint's switch: its owner, its UUID, and whether it is the security groups' default."""
+    for switch in cluster.rows("nb", "Logical_Switch", ("name", "acls")).value:
+        if switch["name"] == endpoint.switch:
+            yield from ((ObjectRef("Subnet", endpoint.switch), uuid, False) for uuid in many(switch["acls"]))
+    for group in cluster.rows("nb", "Port_Group", ("name", "acls", "external_ids")).value:
+        name = group["name"]
+        if not scope.port_group(name):
+            continue
+        owners = [port_group_object(name, group["external_ids"]) or ObjectRef("Port_Group", name)]
+        if name == DENY_ALL:
+            owners = [ObjectRef("SecurityGroup", each) for each in endpoint.security_groups]
+        yield from ((owner, uuid, name == DENY_ALL) for owner in owners for uuid in many(group["acls"]))
+
+
+def _matches(match: str, packet: State, scope: Scope) -> bool:
+    """Return whether a packet matches. OVN ignores an ACL whose match is invalid or names a missing set."""
+    try:
+        return bool(compile_match(parse(match, version=scope.version), scope)(packet))
+    except (ExpressionError, UnknownName):
+        return False

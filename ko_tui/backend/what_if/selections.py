@@ -1,0 +1,86 @@
+"""What a repair selects beyond the two workloads of a connection. Today's pods may not show it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Sequence
+
+from ko_tui.backend.cluster.endpoints import networks
+from ko_tui.backend.cluster.policies import WIDE
+from ko_tui.backend.tracing.cause import SIDES, Spec, policy_words, selector_words
+from ko_tui.backend.what_if.edits import Edit
+from ko_tui.texts import Phrase
+
+
+def wide_selections(edits: Iterable[Edit]) -> list[str]:
+    """Return a sentence for each part of the edits that also applies to other pods, present or future."""
+    return [text for edit in edits if edit.kind in _RULES for text in _RULES[edit.kind](edit)]
+
+
+def _policy(edit: Edit) -> Iterator[str]:
+    """Yield the peers that a policy newly admits unless they are one workload, and its pods unless it names labels."""
+    spec = edit.changed.spec
+    for direction, side in SIDES.items():
+        for rule in _new_permissions(edit.thing.spec.get(direction) or [], spec.get(direction) or [], side):
+            if len(rule[side]) != 1 or not _is_one_workload(rule[side][0]):
+                words = policy_words(
+                    edit.kind, {direction: [rule], "policyTypes": [direction]}, edit.thing.namespace
+                )
+                yield Phrase.of("what_if.repair.selects_peers", name=str(edit), rule=words[1][0])
+    if not _is_one_workload(spec.get("subject") or spec):
+        pods = policy_words(edit.kind, spec, edit.thing.namespace)[0].strip()
+        yield Phrase.of("what_if.repair.selects_subject", name=str(edit), pods=pods)
+
+
+def _new_permissions(old: Sequence[Spec], new: Sequence[Spec], side: str) -> Iterator[Spec]:
+    """Yield the added rules; of a changed rule, the peers and ports that are newly allowed together."""
+    replaced = [rule for rule in old if rule not in new]
+    for rule in (rule for rule in new if rule not in old):
+        before = replaced.pop(0) if replaced else {}
+        yield {field: _added(before, rule, field) or rule.get(field) or [] for field in (side, "ports")}
+
+
+def _added(old: Spec, new: Spec, field: str) -> list[Spec]:
+    """Return the items that a list has gained."""
+    return [item for item in new.get(field) or () if item not in (old.get(field) or ())]
+
+
+def _is_one_workload(peer: Spec) -> bool:
+    """Return whether a peer or subject of a policy is one address, or pods with certain labels in one namespace."""
+    if cidrs := [peer["ipBlock"]["cidr"]] if "ipBlock" in peer else peer.get("networks"):
+        return all(network.num_addresses == 1 for cidr in cidrs for network in networks(cidr))
+    pods = peer.get("pods") or peer
+    in_any_namespace = "namespaceSelector" in pods and not selector_words(pods["namespaceSelector"])
+    return bool((pods.get("podSelector") or {}).get("matchLabels")) and not in_any_namespace
+
+
+def _subnet(edit: Edit) -> Iterator[str]:
+    """Yield the subnet if a new entry names only the other end: an allowed subnet, or an ACL for egress."""
+    old = edit.thing.spec
+    egress = any(acl["direction"] == "from-lport" for acl in _added(old, edit.changed.spec, "acls"))
+    if egress or _added(old, edit.changed.spec, "allowSubnets"):
+        yield Phrase.of("what_if.repair.selects_network", name=str(edit))
+
+
+def _vpc(edit: Edit) -> Iterator[str]:
+    """Yield the VPC if it gains a static route or loses a route: these match one end only."""
+    old = edit.thing.spec
+    removed = any(_added(edit.changed.spec, old, field) for field in ("staticRoutes", "policyRoutes"))
+    if removed or _added(old, edit.changed.spec, "staticRoutes"):
+        yield Phrase.of("what_if.repair.selects_network", name=str(edit))
+
+
+def _service(edit: Edit) -> Iterator[str]:
+    """Yield the selector of a Service if it has lost a label."""
+    selector = edit.changed.spec.get("selector") or {}
+    if len(selector) < len(edit.thing.spec.get("selector") or {}):
+        labels = selector_words({"matchLabels": selector})
+        yield Phrase.of("what_if.repair.selects_endpoints", name=str(edit), labels=labels)
+
+
+_RULES: dict[str, Callable[[Edit], Iterator[str]]] = {
+    "NetworkPolicy": _policy,
+    **dict.fromkeys(dict(WIDE), _policy),
+    "Service": _service,
+    "Subnet": _subnet,
+    "Vpc": _vpc,
+}

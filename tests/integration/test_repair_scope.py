@@ -1,0 +1,96 @@
+"""A repair is judged by what it selects and overrides. A real ovn-northd computes the flows."""
+
+from __future__ import annotations
+
+import json
+import shutil
+from pathlib import Path
+from typing import Any
+
+import pytest
+import yaml
+
+from ko_tui.backend.tracing.request import parse_line
+from ko_tui.backend.what_if.ovn_copy import OvnCopy
+from ko_tui.backend.what_if.repairs import Repair, find_repairs, repairs_json
+from ko_tui.render.what_if import repair_lines
+from tests.unit.made_faults import Fault, demo_with
+
+pytestmark = pytest.mark.skipif(
+    not shutil.which("ovn-northd", path="/usr/bin:/usr/sbin"), reason="OVN is not installed"
+)
+TO_API = "default/server prod/api-6b9f7 tcp 80"
+
+
+def fix(fault: Fault | str, packet: str, folder: Path) -> tuple[list[Repair], dict[str, Any], list[str]]:
+    """Return the repairs, their JSON, and the text of each."""
+    request = parse_line(packet)
+    with demo_with(fault, folder) as cluster:
+        found, repairs = find_repairs(cluster, OvnCopy(cluster), request, lambda _done, _all: None)
+    text = "\n".join("".join(part for part, _ in line) for line in repair_lines(request, found, repairs, str))
+    print(text)
+    return repairs, repairs_json(found, repairs), text.split("\nRepair ")[1:]
+
+
+def subnet_drop(name: str, priority: int, direction: str = "to-lport") -> str:
+    acl = {"direction": direction, "priority": priority, "match": "tcp.dst == 80", "action": "drop"}
+    return json.dumps({"kind": "Subnet", "metadata": {"name": name}, "spec": {"acls": [acl]}})
+
+
+def test_a_sender_without_labels(tmp_path: Path) -> None:
+    fault = Fault(objects="[{kind: Pod, metadata: {name: server, namespace: default, labels: {}}}]")
+    repairs, printed, texts = fix(fault, TO_API, tmp_path)
+    assert repairs[0].edits[0].kind == "Pod"
+    assert printed["repairs"][0]["exact"]
+    assert "from all pods in namespace default" in printed["repairs"][1]["selects"][0]
+    assert "future pods" in texts[1]
+
+
+def test_an_acl_above_a_network_policy(tmp_path: Path) -> None:
+    _, printed, (text,) = fix(subnet_drop("ovn-default", 2500), TO_API, tmp_path)
+    (repair,) = printed["repairs"]
+    assert repair["other_pairs"] == 0
+    assert repair["overrides"] == ["NetworkPolicy prod/np1"]
+    assert "It overrides NetworkPolicy prod/np1" in text
+    assert "No other connection changes" not in text
+
+
+def test_an_acl_above_a_security_group(tmp_path: Path) -> None:
+    repairs, _, _ = fix(subnet_drop("ovn-default", 2500), "default/client prod/db-0 tcp 80", tmp_path)
+    assert repairs[0].overrides == ["SecurityGroup sg1"]
+
+
+def test_an_acl_for_a_pod_without_a_policy_is_exact(tmp_path: Path) -> None:
+    repairs, _, _ = fix(subnet_drop("ovn-default", 2500), "default/client default/server tcp 80", tmp_path)
+    assert repairs[0].exact
+
+
+def test_a_port_gets_its_own_rule_before_a_shared_one(tmp_path: Path) -> None:
+    peers = "[{podSelector: {matchLabels: {app: client}}}, {podSelector: {matchLabels: {app: future}}}]"
+    spec = f"{{podSelector: {{matchLabels: {{app: server}}}}, ingress: [{{from: {peers}, ports: [{{port: 80}}]}}]}}"
+    fault = f"{{kind: NetworkPolicy, metadata: {{name: lock}}, spec: {spec}}}"
+    (own, shared), _, _ = fix(fault, "default/client default/server tcp 81", tmp_path)
+    assert own.exact
+    assert "app=future" in shared.selects[0]
+
+
+def test_a_second_port_of_the_rule_counts(tmp_path: Path) -> None:
+    rule = "{from: [{podSelector: {matchLabels: {app: future}}}], ports: [{port: 80}, {port: 443}]}"
+    spec = f"{{podSelector: {{matchLabels: {{app: server}}}}, ingress: [{rule}]}}"
+    fault = f"{{kind: NetworkPolicy, metadata: {{name: lock}}, spec: {spec}}}"
+    repairs, _, _ = fix(fault, "default/client default/server tcp 80", tmp_path)
+    assert [len(repair.edits[0].changed.spec["ingress"]) for repair in repairs if repair.exact] == [2]
+
+
+def test_a_label_that_is_unique_today_does_not_name_the_workload(tmp_path: Path) -> None:
+    pod = "[{kind: Pod, metadata: {name: server, namespace: default, labels: {accounting: a}}}]"
+    _, printed, _ = fix(Fault(objects=pod), TO_API, tmp_path)
+    peers = printed["repairs"][0]["patches"][0]["patch"]["spec"]["ingress"][0]["from"]
+    assert peers[-1]["podSelector"] == {"matchLabels": {"app": "server"}}
+
+
+def test_the_manifest_of_a_pod_has_only_the_change(tmp_path: Path) -> None:
+    repairs, _, _ = fix("", TO_API, tmp_path)
+    metadata = {"name": "server", "namespace": "default", "labels": {"role": "client"}}
+    manifest = yaml.safe_load(repairs[1].edits[0].manifest())
+    assert manifest == {"apiVersion": "v1", "kind": "Pod", "metadata": metadata}
