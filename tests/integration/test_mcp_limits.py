@@ -1,4 +1,4 @@
-"""``ko-tui mcp`` limits its processes, and keeps the environment of pods out of its answers."""
+"""``ko-tui mcp`` limits its processes."""
 
 from __future__ import annotations
 

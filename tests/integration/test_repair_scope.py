@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 import yaml
 
+from ko_tui.backend.cluster.policies import LAST_APPLIED
 from ko_tui.backend.tracing.request import parse_line
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.what_if.repairs import Repair, find_repairs, repairs_json
@@ -28,7 +29,6 @@ def fix(fault: Fault | str, packet: str, folder: Path) -> tuple[list[Repair], di
     with demo_with(fault, folder) as cluster:
         found, repairs = find_repairs(cluster, OvnCopy(cluster), request, lambda _done, _all: None)
     text = "\n".join("".join(part for part, _ in line) for line in repair_lines(request, found, repairs, str))
-    print(text)
     return repairs, repairs_json(found, repairs), text.split("\nRepair ")[1:]
 
 
@@ -38,12 +38,28 @@ def subnet_drop(name: str, priority: int, direction: str = "to-lport") -> str:
 
 
 def test_a_sender_without_labels(tmp_path: Path) -> None:
-    fault = Fault(objects="[{kind: Pod, metadata: {name: server, namespace: default, labels: {}}}]")
-    repairs, printed, texts = fix(fault, TO_API, tmp_path)
-    assert repairs[0].edits[0].kind == "Pod"
-    assert printed["repairs"][0]["exact"]
-    assert "from all pods in namespace default" in printed["repairs"][1]["selects"][0]
-    assert "future pods" in texts[1]
+    """It is the only other pod of the namespace, so no other pair changes today."""
+    metadata = {"name": "db-0", "namespace": "prod", "labels": {}}
+    fault = Fault(
+        "{kind: Pod, metadata: {name: db-0, namespace: prod, annotations: {ovn.kubernetes.io/security_groups: ''}}}",
+        json.dumps([{"kind": "Pod", "metadata": metadata}]),
+    )
+    _, printed, (text,) = fix(fault, "prod/db-0 prod/api-6b9f7 tcp 80", tmp_path)
+    (repair,) = printed["repairs"]
+    assert repair["other_pairs"] == 0
+    assert not repair["exact"]
+    assert "from pods in namespace prod. This includes every future pod" in text
+    assert "No other connection changes" not in text
+
+
+def test_an_answer_holds_only_the_change_of_a_pod(tmp_path: Path) -> None:
+    spec = {"containers": [{"name": "c", "env": [{"name": "PASSWORD", "value": "hunter2"}]}]}
+    notes = {LAST_APPLIED: json.dumps({"spec": spec})}
+    pod = {"kind": "Pod", "metadata": {"name": "server", "namespace": "default", "annotations": notes}}
+    repairs, printed, texts = fix(Fault(objects=json.dumps([pod | {"spec": spec}])), TO_API, tmp_path)
+    assert printed["repairs"][1]["patches"][0]["patch"] == {"metadata": {"labels": {"role": "client"}}}
+    assert "hunter2" not in str((printed, texts, repairs[1].edits[0].manifest()))
+    assert "kubectl patch pod/server" in texts[1]
 
 
 def test_an_acl_above_a_network_policy(tmp_path: Path) -> None:
@@ -66,7 +82,7 @@ def test_an_acl_for_a_pod_without_a_policy_is_exact(tmp_path: Path) -> None:
 
 
 def test_a_port_gets_its_own_rule_before_a_shared_one(tmp_path: Path) -> None:
-    peers = "[{podSelector: {matchLabels: {app: client}}}, {podSelector: {matchLabels: {app: future}}}]"
+    peers = "[{podSelector: {matchLabels: {role: client}}}, {podSelector: {matchLabels: {app: future}}}]"
     spec = f"{{podSelector: {{matchLabels: {{app: server}}}}, ingress: [{{from: {peers}, ports: [{{port: 80}}]}}]}}"
     fault = f"{{kind: NetworkPolicy, metadata: {{name: lock}}, spec: {spec}}}"
     (own, shared), _, _ = fix(fault, "default/client default/server tcp 81", tmp_path)

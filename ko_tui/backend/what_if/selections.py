@@ -26,9 +26,19 @@ def _policy(edit: Edit) -> Iterator[str]:
                     edit.kind, {direction: [rule], "policyTypes": [direction]}, edit.thing.namespace
                 )
                 yield Phrase.of("what_if.repair.selects_peers", name=str(edit), rule=words[1][0])
-    if not _is_one_workload(spec.get("subject") or spec):
+    yield from _subject(edit)
+
+
+def _subject(edit: Edit) -> Iterator[str]:
+    """Yield the pods that a policy applies to, unless they are one workload."""
+    spec = edit.changed.spec
+    if _is_one_workload(spec.get("subject") or spec):
+        return
+    if "subject" in spec or selector_words(spec.get("podSelector")):
         pods = policy_words(edit.kind, spec, edit.thing.namespace)[0].strip()
         yield Phrase.of("what_if.repair.selects_subject", name=str(edit), pods=pods)
+    else:
+        yield Phrase.of("what_if.repair.selects_namespace", name=str(edit))
 
 
 def _new_permissions(old: Sequence[Spec], new: Sequence[Spec], side: str) -> Iterator[Spec]:

@@ -1,0 +1,86 @@
+"""What a repair holds and selects, and how an MCP answer carries it."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from ko_tui.backend.objects import KubeObject, Metadata
+from ko_tui.backend.what_if.edits import Edit, merge_patch
+from ko_tui.backend.what_if.selections import wide_selections
+from ko_tui.cli.mcp import LONGEST_TEXT, PRIVATE, shorten
+
+WEB = {"podSelector": {"matchLabels": {"app": "web"}}}
+HTTP, HTTPS = ({"protocol": "TCP", "port": port} for port in (80, 443))
+LONG = "x" * (2 * LONGEST_TEXT)
+
+
+def selections(kind: str, old: dict[str, Any], new: dict[str, Any]) -> list[str]:
+    metadata = Metadata("a", "prod")
+    return wide_selections([Edit(kind, KubeObject(metadata, spec=old), KubeObject(metadata, spec=old | new))])
+
+
+def test_a_patch_has_only_what_changes() -> None:
+    old = {"same": 1, "spec": {"same": [1], "list": [1], "gone": 1}}
+    new = {"same": 1, "spec": {"same": [1], "list": [1, 2]}}
+    assert merge_patch(old, new) == {"spec": {"list": [1, 2], "gone": None}}
+
+
+@pytest.mark.parametrize(
+    ("peers", "wide"),
+    [
+        ([WEB], False),
+        ([{"ipBlock": {"cidr": "10.0.0.1/32"}}], False),
+        ([{"ipBlock": {"cidr": "10.0.0.0/8"}}], True),
+        ([{"podSelector": {"matchLabels": {}}}], True),
+        ([WEB | {"namespaceSelector": {}}], True),
+        ([WEB, {"ipBlock": {"cidr": "10.0.0.1/32"}}], True),
+        ([], True),
+    ],
+)
+def test_a_new_port_opens_for_all_peers_of_its_rule(peers: list[Any], wide: bool) -> None:
+    old = WEB | {"ingress": [{"from": peers, "ports": [HTTP]}]}
+    new = {"ingress": [{"from": peers, "ports": [HTTP, HTTPS]}]}
+    assert bool(selections("NetworkPolicy", old, new)) is wide
+
+
+@pytest.mark.parametrize(
+    ("kind", "old", "new", "words"),
+    [
+        ("NetworkPolicy", {"podSelector": {}}, {"ingress": [{"from": [WEB]}]}, "all pods in its namespace"),
+        (
+            "AdminNetworkPolicy",
+            {"subject": {"namespaces": {}}},
+            {"ingress": [{"from": [{"pods": WEB}]}]},
+            "any namespace",
+        ),
+        ("Subnet", {"private": True}, {"allowSubnets": ["10.0.0.1/32"]}, "all pods in Subnet"),
+        ("Subnet", {"acls": []}, {"acls": [{"direction": "from-lport"}]}, "all pods in Subnet"),
+        ("Vpc", {}, {"staticRoutes": [{"cidr": "10.0.0.1/32"}]}, "all pods in Vpc"),
+        ("Service", {"selector": {"app": "web", "tier": "a"}}, {"selector": {"tier": "a"}}, "tier=a"),
+    ],
+)
+def test_a_wide_selection_is_named(kind: str, old: Any, new: Any, words: str) -> None:
+    (text,) = selections(kind, old, new)
+    assert words in text
+
+
+@pytest.mark.parametrize("key", ["objects", "patches", "commands"])
+def test_nothing_is_cut_inside_a_repair(key: str) -> None:
+    answer = {"repairs": [{key: [{"match": LONG, "labels": {"env": "prod"}, "empty": {}}], "other_pairs": 0}]}
+    assert shorten(answer, 2000) == answer
+
+
+def test_the_parts_of_a_repair_are_left_out_together() -> None:
+    repair = {"objects": [{"name": "a"}], "patches": [{"match": LONG}], "other_pairs": 0}
+    assert shorten({"repairs": [repair]}, 300)["repairs"] == [{"other_pairs": 0}]
+
+
+def test_texts_outside_of_a_repair_are_cut() -> None:
+    assert shorten({"objects": [LONG]}, 2000) == {"objects": [f"{LONG[:LONGEST_TEXT]} ..."]}
+
+
+@pytest.mark.parametrize("key", PRIVATE)
+def test_private_fields_are_left_out(key: str) -> None:
+    assert shorten({"pod": {"name": "a", key: "secret"}}, 2000) == {"pod": {"name": "a"}}
