@@ -16,22 +16,27 @@ LAST_SECONDS = 15.0
 """For threads that still clean up in the cluster; then the process ends whatever they wait for."""
 
 
+def _clean_python_path() -> bool:
+    """Remove the parts of PYTHONPATH that mean the working directory, and return whether it had any."""
+    given = os.environ.get("PYTHONPATH", "")
+    cleaned = os.pathsep.join(part for part in given.split(os.pathsep) if os.path.normpath(part) != os.curdir)
+    if cleaned != given:
+        os.environ["PYTHONPATH"] = cleaned
+    return cleaned != given
+
+
 def ignore_working_directory() -> None:
     """Remove the working directory from the module search path of this process and of its children.
 
     ``python -m`` adds it, and so does an empty part of PYTHONPATH, as in ``PYTHONPATH=$PYTHONPATH:/opt/lib``.
     If ko-tui itself is in that directory, it is searched last.
     """
-    parts = os.environ["PYTHONPATH"].split(os.pathsep) if os.environ.get("PYTHONPATH") else []
-    named = [part for part in parts if os.path.normpath(part) != os.curdir]
-    if named != parts:
-        os.environ["PYTHONPATH"] = os.pathsep.join(named)
+    by_option = __name__ == "__main__" and not sys.flags.safe_path
+    by_variable = _clean_python_path() and not sys.flags.ignore_environment
     try:
         directory = os.getcwd()  # noqa: PTH109  # pathlib may not be imported yet
     except OSError:  # deleted: Python has not added it
         return
-    by_option = __name__ == "__main__" and not sys.flags.safe_path
-    by_variable = named != parts and not sys.flags.ignore_environment
     for _ in range(by_option + by_variable):
         if directory in sys.path:
             sys.path.remove(directory)

@@ -47,9 +47,11 @@ check_path() {
 }
 
 # Succeed if the unpacked program has all its files, and only this user can change them.
+# The program itself writes to __pycache__.
 is_intact() {
   [ ! -L "$home" ] && [ -x "$home/bin/python" ] || return 1
-  found=$(find "$home" \( ! -user "$user" -o -perm -020 -o -perm -002 \) -prune -o -type f -size +0 -print 2> /dev/null | wc -l)
+  found=$(find "$home" \( -name __pycache__ -o ! -user "$user" -o -perm -020 -o -perm -002 \) -prune \
+    -o -type f -size +0 -print 2> /dev/null | wc -l)
   [ "$found" -eq "$files" ]
 }
 

@@ -107,13 +107,18 @@ def shorten(value: Mapping[str, Any], most: int, first: Sequence[str] = ()) -> d
             continue
         holder, name = _largest(data)
         if name in _whole_parts(holder):
-            cut |= {key: "left out" for key in WHOLE if holder.pop(key, None)}
+            cut |= _leave_out_repair(holder)
             continue
         part, cut[name] = holder.pop(name), "left out"
         if isinstance(part, list) and len(part) > 1:
             holder[name] = part[: max(1, len(part) * most // size)]
             cut[name] = f"{len(holder[name])} of {lengths.setdefault(name, len(part))}"
     return {**data, "incomplete": cut} if cut else data
+
+
+def _leave_out_repair(repair: dict[str, Any]) -> dict[str, str]:
+    """Remove all changes from a repair, and return their entries for "incomplete"."""
+    return {key: "left out" for key in WHOLE if repair.pop(key, None)}
 
 
 def _whole_parts(value: Mapping[str, Any]) -> Sequence[str]:

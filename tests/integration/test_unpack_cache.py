@@ -99,6 +99,12 @@ def test_the_own_group_and_a_sticky_folder_are_accepted(program: Path, unpacked:
     assert start(program).stdout == "changed"
 
 
+def test_files_that_the_program_writes_are_no_damage(program: Path, unpacked: Path) -> None:
+    (unpacked / "lib/__pycache__").mkdir()
+    (unpacked / "lib/__pycache__/words.toml.cpython-312").write_text("parsed")
+    assert start(program).stdout == "changed"
+
+
 def test_a_relative_cache_is_ignored(program: Path) -> None:
     assert start(program, XDG_CACHE_HOME="relative").stdout == "original"
     assert not (program.parent / "relative").exists()

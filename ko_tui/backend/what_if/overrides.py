@@ -6,7 +6,7 @@ Source: ovn-nb(5), table ACL. Lower tiers come first, then higher priorities; ``
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from ko_tui.backend.cluster.connection import Connection
 from ko_tui.backend.cluster.endpoints import Endpoint, by_address, networks
@@ -46,6 +46,11 @@ class _MatchingAcl(NamedTuple):
     def drops(self) -> bool:
         return self.action in ("drop", "reject")
 
+    def hides(self, later: _MatchingAcl) -> bool:
+        """Return whether it keeps a later ACL from dropping. The default drop of its own kind does not count."""
+        skipped = self.action != "pass" or later.tier == self.tier
+        return later.drops and skipped and not (later.is_default and later.kind == self.kind)
+
 
 def overridden_objects(
     state: NetworkState, edits: Sequence[Edit], source: Endpoint, destination: Endpoint
@@ -73,12 +78,8 @@ def _outranked(acls: Sequence[_MatchingAcl], edit: Edit) -> Iterator[str]:
     own = next(
         (acl for acl in acls if not acl.drops and (edit.kind == "Pod" or acl.owner == str(edit))), None
     )
-    if own is None:
-        return
-    for acl in acls[acls.index(own) :]:
-        hidden = own.action != "pass" or acl.tier == own.tier
-        if acl.drops and hidden and not (acl.is_default and acl.kind == own.kind):
-            yield acl.owner
+    if own is not None:
+        yield from (acl.owner for acl in acls[acls.index(own) :] if own.hides(acl))
 
 
 def _matching_acls(
@@ -133,12 +134,16 @@ def _attached_acls(
             yield from ((ObjectRef("Subnet", endpoint.switch), uuid, False) for uuid in many(switch["acls"]))
     for group in cluster.rows("nb", "Port_Group", ("name", "acls", "external_ids")).value:
         name = group["name"]
-        if not scope.port_group(name):
-            continue
-        owners = [port_group_object(name, group["external_ids"]) or ObjectRef("Port_Group", name)]
-        if name == DENY_ALL:
-            owners = [ObjectRef("SecurityGroup", each) for each in endpoint.security_groups]
-        yield from ((owner, uuid, name == DENY_ALL) for owner in owners for uuid in many(group["acls"]))
+        if scope.port_group(name):
+            owners = _group_owners(name, group["external_ids"], endpoint)
+            yield from ((owner, uuid, name == DENY_ALL) for owner in owners for uuid in many(group["acls"]))
+
+
+def _group_owners(name: str, external_ids: Any, endpoint: Endpoint) -> list[ObjectRef]:
+    """Return the objects that a port group stands for; for the default of security groups, those of the endpoint."""
+    if name == DENY_ALL:
+        return [ObjectRef("SecurityGroup", group) for group in endpoint.security_groups]
+    return [port_group_object(name, external_ids) or ObjectRef("Port_Group", name)]
 
 
 def _matches(match: str, packet: State, scope: Scope) -> bool:
