@@ -29,7 +29,8 @@ OPTIONS: dict[str, str] = {}
 ANSWER, LONGEST_ANSWER = 2_000, 50_000  # characters
 ENVELOPE = 30  # characters around the data
 LONGEST_TEXT = 300  # characters of one text, which may come from whoever can name a pod
-SECONDS = 180.0  # that a call may take
+SECONDS = 180.0  # that a call may take, including its wait for a free process
+MAX_PROCESSES = 4
 _DECLARED = load_toml(Path(__file__).with_suffix(".toml"))
 
 
@@ -46,7 +47,8 @@ CALLS = {name: Call(**tool) for name, tool in _DECLARED["tools"].items()}
 INSTRUCTIONS, PARAMETERS = _DECLARED["instructions"], _DECLARED["parameters"]
 NUMBERS = ("port", "most")
 ROWS = "rows"  # of an answer that is a list, which may be empty
-WHOLE = "objects"  # that a repair offers: with a part left out, they would mean something else
+WHOLE = ("objects", "patches", "commands")  # of a repair: with a part left out, it would mean something else
+PRIVATE = ("env", "envFrom", "kubectl.kubernetes.io/last-applied-configuration")  # may hold secrets
 FILES = ("manifests", "tests")  # their text goes into a temporary file
 _PART = regex(r"\[([^\]]+)\]|(\S+)")
 _BLANK = regex(r"{(\w+)}")
@@ -104,11 +106,24 @@ def shorten(value: Mapping[str, Any], most: int, first: Sequence[str] = ()) -> d
             cut["details"] = "left out"
             continue
         holder, name = _largest(data)
+        if name in _whole_parts(holder):
+            cut |= _leave_out_repair(holder)
+            continue
         part, cut[name] = holder.pop(name), "left out"
-        if name != WHOLE and isinstance(part, list) and len(part) > 1:
+        if isinstance(part, list) and len(part) > 1:
             holder[name] = part[: max(1, len(part) * most // size)]
             cut[name] = f"{len(holder[name])} of {lengths.setdefault(name, len(part))}"
     return {**data, "incomplete": cut} if cut else data
+
+
+def _leave_out_repair(repair: dict[str, Any]) -> dict[str, str]:
+    """Remove all changes from a repair, and return their entries for "incomplete"."""
+    return {key: "left out" for key in WHOLE if repair.pop(key, None)}
+
+
+def _whole_parts(value: Mapping[str, Any]) -> Sequence[str]:
+    """Return the keys of an object that are kept or left out together, and never cut. Only a repair has them."""
+    return WHOLE if "other_pairs" in value else ()
 
 
 def _largest(holder: dict[str, Any]) -> tuple[dict[str, Any], str]:
@@ -116,19 +131,27 @@ def _largest(holder: dict[str, Any]) -> tuple[dict[str, Any], str]:
     name = max(holder, key=lambda key: len(json_text(holder[key])))
     part = holder[name]
     part = part[0] if isinstance(part, list) and len(part) == 1 else part
-    return _largest(part) if part and isinstance(part, dict) and name != WHOLE else (holder, name)
+    return (
+        _largest(part)
+        if part and isinstance(part, dict) and name not in _whole_parts(holder)
+        else (holder, name)
+    )
 
 
-def _tidy(value: Any, whole: bool = False) -> Any:
-    """Return JSON with short texts, and without empty parts."""
+def _tidy(value: Any) -> Any:
+    """Return JSON with short texts, and without empty or private parts. The parts of a repair stay as they are."""
     if isinstance(value, dict):
-        parts = ((key[:LONGEST_TEXT], _tidy(each, whole or key == WHOLE)) for key, each in value.items())
-        return {
-            key: each for key, each in parts if whole or key in (ROWS, "changes") or each not in ("", [], {})
-        }
+        return _tidy_object(value)
     if isinstance(value, list):
-        return [_tidy(each, whole) for each in value]
+        return [_tidy(each) for each in value]
     return f"{value[:LONGEST_TEXT]} ..." if isinstance(value, str) and len(value) > LONGEST_TEXT else value
+
+
+def _tidy_object(value: Mapping[str, Any]) -> dict[str, Any]:
+    whole = _whole_parts(value)
+    public = (key for key in value if key not in PRIVATE)
+    parts = {key[:LONGEST_TEXT]: value[key] if key in whole else _tidy(value[key]) for key in public}
+    return {key: part for key, part in parts.items() if key in (ROWS, "changes") or part not in ("", [], {})}
 
 
 def answer(call: Call, done: subprocess.CompletedProcess[bytes], most: int) -> tuple[str, bool]:
@@ -180,26 +203,31 @@ def run(args: argparse.Namespace) -> int:
             ]
         )
 
+    processes = anyio.Semaphore(MAX_PROCESSES)
+
+    async def execute(name: str, arguments: Mapping[str, Any]) -> tuple[str, bool]:
+        if name not in CALLS:
+            raise UsageError.of("mcp_tool", name=name, tools=", ".join(CALLS))
+        call = CALLS[name]
+        text = str(arguments.get("text", "")).encode()
+        async with processes:
+            with tempfile.TemporaryDirectory(prefix="ko-tui-") as folder:
+                words = [*before, *command(call, arguments, Path(folder)), *["--json"] * (not call.as_text)]
+                stdin = None if text else subprocess.DEVNULL
+                done = await anyio.run_process(words, input=text or None, stdin=stdin, check=False)
+        most = min(max(int(arguments.get("most", ANSWER)), 2 * LONGEST_TEXT), LONGEST_ANSWER)
+        return answer(call, done, most)
+
     async def called(_context: Any, params: types.CallToolRequestParams) -> types.CallToolResult:
-        arguments = params.arguments or {}
-        with tempfile.TemporaryDirectory(prefix="ko-tui-") as folder:
-            try:
-                if params.name not in CALLS:
-                    raise UsageError.of("mcp_tool", name=params.name, tools=", ".join(CALLS))
-                words = command(CALLS[params.name], arguments, Path(folder))
-            except UsageError as error:
-                text, failed = f"{error.what} {error.next_step}", True
-            else:
-                with anyio.move_on_after(SECONDS) as limit:  # a cancelled request ends its process, too
-                    done = await anyio.run_process(
-                        [*before, *words, *["--json"] * (not CALLS[params.name].as_text)],
-                        input=str(arguments.get("text", "")).encode(),
-                        check=False,
-                    )
-                    most = min(max(int(arguments.get("most", ANSWER)), 2 * LONGEST_TEXT), LONGEST_ANSWER)
-                    text, failed = answer(CALLS[params.name], done, most)
-                if limit.cancelled_caught:
-                    text, failed = f"No answer within {SECONDS:.0f} s.", True
+        try:
+            with anyio.fail_after(SECONDS):  # a cancelled request ends its process, too
+                text, failed = await execute(params.name, params.arguments or {})
+        except UsageError as error:
+            text = f"{error.what} {error.next_step}"
+            failed = True
+        except TimeoutError:
+            text = f"No answer within {SECONDS:.0f} s."
+            failed = True
         return types.CallToolResult(content=[types.TextContent(type="text", text=text)], is_error=failed)
 
     async def serve() -> None:
