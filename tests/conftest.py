@@ -20,11 +20,13 @@ from hypothesis import HealthCheck, settings
 
 from ko_tui import errors
 from ko_tui.texts import ENGLISH, speak
+from tests.exec_check import checked_execs, only_permitted_execs
 
 if TYPE_CHECKING:
     from tests.lab.handle import ApiOnlyLab
     from tests.lab.running import RunningLab
 
+__all__ = ["checked_execs", "only_permitted_execs"]
 
 settings.register_profile("any machine", deadline=None, suppress_health_check=[HealthCheck.too_slow])
 settings.load_profile("any machine")

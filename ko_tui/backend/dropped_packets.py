@@ -384,7 +384,7 @@ class _Listeners:
         try:
             pod, command = self._cluster.ovs(stream.node), long_command(LISTENER, self._seconds)
             why = failure(
-                run_long(self._cluster, pod, command, cancel=self._over, on_stdout=take, trusted=True)
+                run_long(self._cluster, pod, command, cancel=self._over, on_stdout=take, writes=True)
             )
         except KoError as error:
             why = error.what

@@ -172,7 +172,6 @@ def _options_of_other(options: SessionOptions) -> SessionOptions:
 
 def _open_one(options: SessionOptions) -> Session:
     from ko_tui.backend.cluster.runner import AuditLog
-    from ko_tui.backend.policy import guard_for
 
     if options.snapshot or options.demo:
         from ko_tui.backend.snapshot.source import demo_path, open_snapshot
@@ -193,7 +192,7 @@ def _open_one(options: SessionOptions) -> Session:
         options = replace(options, central_context=central)
         remote = open_live(options.kubeconfig or None, central, impersonate)
         source = cast("Source", RemoteCentralSource(source, remote))
-    return Session(source, options, guard=guard_for(options.mode), audit=AuditLog(source.info))
+    return Session(source, options, audit=AuditLog(source.info))
 
 
 def _configured_central(context: str, file: str) -> str:

@@ -105,8 +105,7 @@ def test_a_large_database_is_not_read_for_one_trace(
     session: Session, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     assert read_ahead(session) is not None
-    words = ["-0M" if word.endswith("M") else word for word in southbound.IF_SMALL]
-    monkeypatch.setattr(southbound, "IF_SMALL", words)
+    monkeypatch.setattr(southbound, "AHEAD_MB", 0)
     assert read_ahead(session) is None
 
 

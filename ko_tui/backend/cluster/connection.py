@@ -102,7 +102,7 @@ class Connection:
         self.source = source
         self.options = options or SessionOptions()
         self.answers = Answers()
-        self.runner = Runner(source, guard, audit)
+        self.runner = Runner(source, guard, audit, self.options.mode)
         self.southbound_follower: SouthboundFollower | None = None
         self.read_ahead: Future[SavedDatabase | None] | None = None  # the southbound contents, for one trace
         self.explains = True  # what each stage of a trace does

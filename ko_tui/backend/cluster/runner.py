@@ -15,7 +15,7 @@ from typing import ClassVar, Unpack
 
 from msgspec import Struct, field
 
-from ko_tui.backend.policy import Guard
+from ko_tui.backend.policy import ALLOW_WRITE, READ_ONLY, Guard, Mode, guard_for
 from ko_tui.backend.source import ExecFailed, ExecOptions, PodRef, Source, SourceInfo, program
 from ko_tui.errors import KoError, PolicyRefusal
 from ko_tui.files import locked, state_path
@@ -26,9 +26,9 @@ TO_A_FILE = 16 << 30  # and of one that is written to the disk as it arrives
 
 
 class RunOptions(ExecOptions, total=False):
-    """``trusted`` is for commands that an operation has already asked the person about: the policy is not applied."""
+    """``writes`` marks a confirmed command that is on no allow list. It has no effect without ``--allow-write``."""
 
-    trusted: bool
+    writes: bool
 
 
 class CommandRun(Struct, frozen=True):
@@ -76,16 +76,26 @@ def decode(output: bytes) -> str:
 
 
 class Runner:
-    """Runs commands in pods under the policy, and writes each to the audit log."""
+    """Runs commands in pods under the policy, and writes each to the audit log.
 
-    def __init__(self, source: Source, guard: Guard | None = None, audit: AuditSink | None = None) -> None:
+    A live source always has a guard: by default that of ``mode``. A saved one runs no command, and needs none.
+    """
+
+    def __init__(
+        self,
+        source: Source,
+        guard: Guard | None = None,
+        audit: AuditSink | None = None,
+        mode: Mode = READ_ONLY,
+    ) -> None:
         self._source = source
-        self._guard = guard
+        self._guard = guard or guard_for(mode)
+        self._mode = mode
         self._audit = audit
 
     def over(self, source: Source) -> Runner:
         """Return a runner with the same guard and audit log, for another source of the same cluster."""
-        return Runner(source, self._guard, self._audit)
+        return Runner(source, self._guard, self._audit, self._mode)
 
     @property
     def audit_problem(self) -> str:
@@ -93,14 +103,15 @@ class Runner:
         return str(getattr(self._audit, "problem", ""))
 
     def run(
-        self, pod: PodRef, argv: Sequence[str], *, trusted: bool = False, **options: Unpack[ExecOptions]
+        self, pod: PodRef, argv: Sequence[str], *, writes: bool = False, **options: Unpack[ExecOptions]
     ) -> CommandRun:
-        """Run ``argv`` in ``pod``, and note it in the audit log, trusted or not; see RunOptions.
+        """Run ``argv`` in ``pod``, and note it in the audit log; see RunOptions.
 
         Raises PolicyRefusal before anything is sent, and the typed errors of the source.
         """
         words = tuple(argv)
-        if self._guard is not None and not trusted:
+        permitted = writes and self._mode == ALLOW_WRITE
+        if self._source.info.kind == "live" and not permitted:
             try:
                 self._guard(words)
             except KoError as refusal:

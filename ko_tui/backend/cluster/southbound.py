@@ -13,7 +13,8 @@ from ko_tui.backend.cluster.long_running import long_command, run_long
 from ko_tui.backend.cluster.pods import CENTRAL, SCHEMA, Leader, ref
 from ko_tui.backend.cluster.pods import Database as Name
 from ko_tui.backend.cluster.runner import TO_A_FILE, RunOptions
-from ko_tui.backend.source import Cancel
+from ko_tui.backend.policy import STRICT
+from ko_tui.backend.source import Cancel, PodRef
 from ko_tui.errors import KoError
 from ko_tui.ovn.ovsdb.file import Database, loads
 from ko_tui.ovn.ovsdb.rows import Change, UpdateLines
@@ -73,7 +74,6 @@ def fetch_from_leader(cluster: Connection, *, cancel: Cancel | None = None) -> t
             cancel=cancel,
             on_stdout=received.extend,
             begin=received.clear,
-            trusted=True,
             max_output=MAX_BYTES,
         )
         doubt = "" if leader.certain else leader.why
@@ -85,26 +85,34 @@ def fetch_from_leader(cluster: Connection, *, cancel: Cancel | None = None) -> t
 
 
 AHEAD_MB, AHEAD_SECONDS = 20, 3.0
-IF_SMALL = ("find", "/etc/ovn/ovnsb_db.db", "-size", f"-{AHEAD_MB}M", "-exec", *backup_argv("sb"), ";")
-"""Reads the southbound contents unless their file is large: then it prints nothing."""
 
 
 def read_ahead(cluster: Connection) -> Database | None:
     """Return the southbound contents for one command that reads many of them.
 
-    None when they are larger than AHEAD_MB, take longer than AHEAD_SECONDS, or no pod is labelled as leader.
-    Whether that one leads, ovn-trace and ovn-sbctl find out themselves.
+    None when they are larger than AHEAD_MB, take longer than AHEAD_SECONDS, or no pod is labelled as leader, and with
+    ``--read-only-strict``. Whether that pod leads, ovn-trace and ovn-sbctl find out themselves.
     """
-    received = bytearray()
-    options: RunOptions = {"timeout": AHEAD_SECONDS, "max_output": AHEAD_MB << 20, "trusted": True}
-    options["on_stdout"] = received.extend
+    if cluster.options.mode == STRICT:
+        return None
     with suppress(KoError):
         for pod in cluster.app_pods(CENTRAL):
             if pod.labels.get("ovn-sb-leader") == "true":
-                check(cluster.run(ref(pod), IF_SMALL, **options))
-                cluster.answers.get(("leader", "sb"), partial(Leader, ref(pod), True, ""))
-                return loads(bytes(received), Phrase.of("cluster.southbound_database"))
+                return _read_if_small(cluster, ref(pod))
     return None
+
+
+def _read_if_small(cluster: Connection, pod: PodRef) -> Database | None:
+    limit = AHEAD_MB << 20
+    stat = cluster.run(pod, ("stat", "-c", "%s", "/etc/ovn/ovnsb_db.db"), timeout=AHEAD_SECONDS)
+    size = check(stat).stdout.strip()
+    if not size.isdecimal() or int(size) >= limit:
+        return None
+    received = bytearray()
+    options = RunOptions(timeout=AHEAD_SECONDS, max_output=limit, on_stdout=received.extend)
+    check(cluster.run(pod, backup_argv("sb"), **options))
+    cluster.answers.get(("leader", "sb"), partial(Leader, pod, True, ""))
+    return loads(bytes(received), Phrase.of("cluster.southbound_database"))
 
 
 class Follower:

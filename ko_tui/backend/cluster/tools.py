@@ -180,7 +180,7 @@ def run_tool(cluster: Connection, call: ToolCall, **options: Unpack[ExecOptions]
         if not call.decision.writes:
             return _run_on_leader(cluster, place, call, options)
         cluster.forget_leader(place)  # what writes is never run twice, so it goes to who leads at this moment
-    return cluster.run(container_of(cluster, call), call.argv, trusted=True, **options)
+    return cluster.run(container_of(cluster, call), call.argv, writes=call.decision.writes, **options)
 
 
 def _run_on_leader(
@@ -189,7 +189,7 @@ def _run_on_leader(
     """Run a call on the leader. Only the last run's stderr is passed on: a former leader's refusal is no error."""
     on_stderr = options.pop("on_stderr", None) or (lambda _: None)
     try:
-        run, _ = cluster.run_on_leader(database, lambda _: call.argv, trusted=True, **options)
+        run, _ = cluster.run_on_leader(database, lambda _: call.argv, **options)
     except ExecFailed as failed:
         on_stderr(failed.stderr)
         raise

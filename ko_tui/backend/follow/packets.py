@@ -502,7 +502,7 @@ class _Watch:
         def send(group: Sequence[bytes]) -> None:
             argv = ("ovs-ofctl", "--timeout=10", "packet-out", BRIDGE, str(port.number), "resubmit(,0)")
             run = self.cluster.run(
-                self.cluster.ovs(place.node), (*argv, *map(bytes.hex, group)), timeout=15, trusted=True
+                self.cluster.ovs(place.node), (*argv, *map(bytes.hex, group)), timeout=15, writes=True
             )
             check(run)
             with self.changed:

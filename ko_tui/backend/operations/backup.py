@@ -82,7 +82,6 @@ def backup(
                 cancel=cancel,
                 on_stdout=take,
                 begin=begin,
-                trusted=True,
                 max_output=TO_A_FILE,
             )
             if run.exit_code != 0:

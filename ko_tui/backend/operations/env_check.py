@@ -287,7 +287,7 @@ def remove_module(cluster: Connection, action: str, *, on_text: OnText = quiet) 
             listed = cluster.run(where, ("find", "/tmp", "-maxdepth", "1", "-name", "openvswitch-kmod*.rpm"))
             files = tuple(line for line in listed.stdout.split() if line.startswith("/tmp/openvswitch-kmod"))
         if files:
-            run = cluster.run(where, ("rm", "-f", *files), trusted=True)
+            run = cluster.run(where, ("rm", "-f", *files), writes=True)
             if run.exit_code != 0:
                 failed.append(f"{pod.name}: {run.stderr.strip()}")
         on_text(

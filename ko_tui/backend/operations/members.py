@@ -241,7 +241,7 @@ def kick(cluster: Connection, plan: KickPlan) -> list[Member]:
     leader = cluster.leader(plan.database)
     daemon = ("ovn-appctl", "-T", "20", "-t", ctl(plan.database))
     argv = (*daemon, "cluster/kick", SCHEMA[plan.database], plan.nick)
-    run = cluster.run(leader.pod, argv, timeout=30, trusted=True)
+    run = cluster.run(leader.pod, argv, timeout=30, writes=True)
     if run.exit_code != 0:
         raise KickRefused(
             (run.stderr or run.stdout).strip() or Phrase.of("operations.leader_refused"),

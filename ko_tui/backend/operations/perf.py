@@ -234,7 +234,7 @@ class Measuring(Struct):
         limit, argv = 2 * self.seconds + GRACE, line.split()
         command = ("timeout", "-k", "2", str(limit), *argv)
         try:
-            done = self.cluster.run(pod, command, timeout=limit + 5, cancel=self.cancel, trusted=True)
+            done = self.cluster.run(pod, command, timeout=limit + 5, cancel=self.cancel, writes=True)
         except ExecCancelled:
             raise
         except KoError as error:
@@ -281,7 +281,7 @@ class Measuring(Struct):
                     timeout=limit,
                     cancel=self.cancel,
                     on_stdout=came,
-                    trusted=True,
+                    writes=True,
                 ).stderr.strip()
             except KoError as error:
                 return f"{error.title}: {error.what}"
@@ -297,7 +297,7 @@ class Measuring(Struct):
                     self.cancel.wait(LISTEN_ON)
             finally:
                 with suppress(KoError):
-                    self.cluster.run(self.listener, server.ender, timeout=GRACE, trusted=True)
+                    self.cluster.run(self.listener, server.ender, timeout=GRACE, writes=True)
         rate = read_multicast(heard.decode("utf-8", "replace"))
         if rate is None:
             error = listening.result().splitlines()[-1:]

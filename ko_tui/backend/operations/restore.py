@@ -459,15 +459,15 @@ class Central:
     # -- files ------------------------------------------------------------------------------------------------------
 
     def names(self, node: str) -> set[str]:
-        return set(self._on(node, "ls", "-1A", PLACE, trusted=False).splitlines())
+        return set(self._on(node, "ls", "-1A", PLACE, writes=False).splitlines())
 
     def fetch(self, node: str, name: str) -> bytes:
         parts: list[bytes] = []
-        self._on(node, "cat", f"{PLACE}/{name}", trusted=False, on_stdout=parts.append)
+        self._on(node, "cat", f"{PLACE}/{name}", writes=False, on_stdout=parts.append)
         return b"".join(parts)
 
     def digest(self, node: str, name: str) -> str:
-        words = self._on(node, "sha256sum", f"{PLACE}/{name}", trusted=False).split()
+        words = self._on(node, "sha256sum", f"{PLACE}/{name}", writes=False).split()
         return words[0] if words else ""
 
     def send(self, node: str, name: str, content: bytes) -> None:
@@ -491,7 +491,7 @@ class Central:
     def _on(self, node: str, *argv: str, **options: Unpack[RunOptions]) -> str:
         if node not in self._pods:
             self._pods[node] = self._start(node)
-        usual = RunOptions(timeout=self._seconds, cancel=self._cancel, trusted=True)
+        usual = RunOptions(timeout=self._seconds, cancel=self._cancel, writes=True)
         run = self.cluster.runner.run(self._pods[node], argv, **(usual | options))
         if run.exit_code != 0:
             raise ClusterError.of(

@@ -500,7 +500,7 @@ def set_options(cluster: Connection, values: Mapping[str, str]) -> None:
     for name in (name for name, value in values.items() if not value):
         commands += ["--", "remove", "NB_Global", ".", "options", name]
     argv = ("ovn-nbctl", f"--timeout={TOOL_SECONDS}", *commands)
-    run, _ = cluster.run_on_leader("nb", lambda _: argv, timeout=TOOL_SECONDS + 5, trusted=True)
+    run, _ = cluster.run_on_leader("nb", lambda _: argv, timeout=TOOL_SECONDS + 5, writes=True)
     check(run)
 
 
@@ -588,7 +588,7 @@ def _remove_collector(cluster: Connection, setting: Setting, run: str) -> None:
         flow = f"table={setting.value},priority={ABOVE_LAST}"
         commands.append(("ovs-ofctl", "--timeout=10", "--strict", "del-flows", BRIDGE, flow))
     for argv in commands:
-        check(cluster.run(cluster.ovs(node), argv, timeout=15, trusted=True))
+        check(cluster.run(cluster.ovs(node), argv, timeout=15, writes=True))
 
 
 # -- Drop sampling of OVN: turned on for a while, then everything as it was before --
@@ -711,7 +711,7 @@ def _add_collector(run: TemporaryObjects, plan: SamplingPlan, node: str, port: i
     if table:
         flow = f"table={table},priority={ABOVE_LAST},actions=drop"
         argv: tuple[str, ...] = ("ovs-ofctl", "--timeout=10", "add-flow", BRIDGE, flow)
-        check(run.cluster.run(pod, argv, timeout=15, trusted=True))
+        check(run.cluster.run(pod, argv, timeout=15, writes=True))
     argv = (
         "ovs-vsctl", "--no-wait", "--timeout=10",  # waiting would raise next_cfg
         "--", "--id=@bridge", "get", "Bridge", BRIDGE,
@@ -719,7 +719,7 @@ def _add_collector(run: TemporaryObjects, plan: SamplingPlan, node: str, port: i
         "--", "create", "Flow_Sample_Collector_Set", f"id={plan.number}", "bridge=@bridge", "ipfix=@ipfix",
         *(f'external_ids:{name}="{value}"' for name, value in notes.items()),
     )  # fmt: skip
-    check(run.cluster.run(pod, argv, timeout=15, trusted=True))
+    check(run.cluster.run(pod, argv, timeout=15, writes=True))
 
 
 def wait_for_flows(cluster: Connection, nodes: Sequence[str], number: int, cancel: Cancel) -> list[str]:

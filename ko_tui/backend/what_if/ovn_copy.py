@@ -308,7 +308,7 @@ class PodCopy(OvnCopy):
 
     def _run(self, *argv: str, **options: Unpack[RunOptions]) -> CommandRun:
         assert self._pod is not None
-        usual = RunOptions(timeout=UPLOAD_SECONDS, cancel=self._cancel, trusted=True)
+        usual = RunOptions(timeout=UPLOAD_SECONDS, cancel=self._cancel, writes=True)
         return self._cluster.runner.run(self._pod, argv, **(usual | options))
 
     def _nbctl(self, words: Sequence[str]) -> tuple[int, str]:

@@ -1,0 +1,61 @@
+"""Without --allow-write every command passes the guard, and the tests notice one that does not."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+import ko_tui
+from ko_tui.backend.cluster.runner import Runner
+from ko_tui.backend.cluster.southbound import read_ahead
+from ko_tui.backend.policy import Mode
+from ko_tui.backend.source import ExecResult, PodRef
+from ko_tui.errors import PolicyRefusal
+from tests import exec_check
+from tests.unit.scripted_cluster import scripted
+
+POD = PodRef("kube-system", "ovn-central-0", "ovn-central")
+UNLISTED = ("ovn-nbctl", "ls-add", "new")
+
+
+@pytest.mark.parametrize("mode", ["read-only", "strict"])
+def test_a_command_marked_as_writing_is_refused(mode: Mode) -> None:
+    session, source = scripted(mode=mode)
+    with pytest.raises(PolicyRefusal):
+        session.run(POD, UNLISTED, writes=True)
+    assert source.ran == []
+
+
+def test_allow_write_runs_only_what_is_marked() -> None:
+    session, source = scripted(mode="allow-write")
+    session.run(POD, UNLISTED, writes=True)
+    with pytest.raises(PolicyRefusal):
+        session.run(POD, UNLISTED)
+    assert source.ran == [UNLISTED]
+
+
+def test_only_the_runner_and_sources_call_exec() -> None:
+    root = Path(ko_tui.__file__).parent
+    callers = {file.name for file in root.rglob("*.py") if b".exec(" in file.read_bytes()}
+    assert callers == {"runner.py", "remote_central.py", "save.py"}
+
+
+@pytest.mark.parametrize(
+    ("mode", "size", "reads"), [("read-only", 1000, 1), ("read-only", 57_000_000, 0), ("strict", 1000, 0)]
+)
+def test_a_trace_reads_only_a_small_database_ahead(mode: Mode, size: int, reads: int) -> None:
+    stat = ExecResult(f"{size}\n".encode(), b"", 0, 1.0)
+    session, source = scripted(lambda argv: stat if argv[0] == "stat" else None, mode)
+    read_ahead(session)
+    assert source.count("backup") == reads
+
+
+def test_the_check_notices_a_command_that_passed_a_broken_guard() -> None:
+    Runner(scripted()[1], guard=lambda _: None).run(POD, UNLISTED)  # type: ignore[arg-type]
+    assert exec_check.violations.pop() == "Refused by the guard (read-only): ovn-nbctl ls-add new"
+
+
+def test_the_check_notices_a_command_that_only_the_policy_refuses() -> None:
+    scripted()[0].run(POD, ("ovsdb-client", "query", '["OVN_Southbound"]'))
+    assert exec_check.violations.pop().startswith("Refused by the admission policy")
