@@ -11,10 +11,11 @@ from typing import TYPE_CHECKING, Literal
 from msgspec import Struct
 
 from ko_tui.backend.cluster.connection import Answer, Connection, check
+from ko_tui.backend.cluster.database_size import is_large
 from ko_tui.backend.cluster.endpoints import names_of
 from ko_tui.backend.cluster.pods import Leader
 from ko_tui.backend.source import Cancel
-from ko_tui.errors import KoError
+from ko_tui.errors import ClusterError, KoError
 from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.explain.objects import Names, NbRows, find_owner, object_behind, words_in
 from ko_tui.ovn.ovsdb.file import Database, datapath_groups, datapaths_of
@@ -101,9 +102,14 @@ def _known(cluster: Connection, text: str) -> Known:
 
 
 def flow_counts(cluster: Connection, max_age: float = 120.0) -> Answer[dict[str, int]]:
-    """Return datapath UUID -> number of logical flows; an answer younger than ``max_age`` seconds is used again."""
+    """Return datapath UUID -> number of logical flows; an answer younger than ``max_age`` seconds is used again.
+
+    Raises ClusterError kinds, also for a large cluster: its flows are not counted.
+    """
 
     def ask() -> dict[str, int]:
+        if is_large(cluster):
+            raise ClusterError.of("flows_not_counted")
         database = _whole_database(cluster)
         if database is not None:
             groups = datapath_groups(database)

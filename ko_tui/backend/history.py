@@ -92,7 +92,7 @@ def changes_since(
     """Return what changed, all of it or after a time: what concerns the pod ``about``, or whose name contains that.
 
     Ports that changed their node are included if the southbound log is small, or with ``everything``; not with a
-    ``limit``, which asks for a quick look.
+    ``limit``, which asks for a quick look: then only the newest change names its writer.
     """
     start = moment(since, present(cluster)) if since else 0.0
     known = past(cluster, "nb", **options)
@@ -113,12 +113,17 @@ def changes_since(
             found.learned, found.without_moves = len(macs), False
     wanted = "" if port else about.lower().replace("svc/", "service/")
     found.listed = [c for c in found.listed if wanted in f"{c.thing.kind}/{c.thing.path}".lower()]
-    latest = {(c.thing.kind, c.thing.path): c for c in reversed(found.listed) if not c.commands}
+    _add_writers(cluster, found.listed[:1] if "limit" in options else found.listed)
+    return found, known
+
+
+def _add_writers(cluster: Connection, listed: list[Change]) -> None:
+    """Name the writer of each object's latest change. That takes a request for each object."""
+    latest = {(c.thing.kind, c.thing.path): c for c in reversed(listed) if not c.commands}
     for change, writer in zip(
         latest.values(), cluster.pool.map(partial(_writer, cluster), latest.values()), strict=True
     ):
         change.writer = writer
-    return found, known
 
 
 def _writer(cluster: Connection, change: Change) -> str:

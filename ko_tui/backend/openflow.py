@@ -12,7 +12,8 @@ from msgspec import Struct, field
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Connection, check
-from ko_tui.backend.flows import Datapath, datapaths, flow_counts, flow_rows
+from ko_tui.backend.cluster.database_size import is_large
+from ko_tui.backend.flows import Datapath, datapaths, flow_rows
 from ko_tui.backend.source import Cancel, NoSuchContainer
 from ko_tui.clock import now
 from ko_tui.errors import KoError
@@ -25,7 +26,6 @@ from ko_tui.texts import Phrase
 
 DUMP_SECONDS = 120
 MAX_AGE = 120.0  # seconds for which southbound rows are used again
-ALL_FLOWS = 50_000
 """Up to so many logical flows all are read; beyond that a few of each table, and others when they are looked at."""
 SAMPLE = 4  # flows of a table
 COLUMNS = ("_uuid", "external_ids", "match", "table_id")
@@ -151,7 +151,7 @@ def sample(flows: Sequence[OpenFlow]) -> list[str]:
 
 def _logical_flows(cluster: Connection, flows: Sequence[OpenFlow]) -> tuple[list[Row], bool]:
     """Return rows of Logical_Flow, and whether they are all."""
-    if not cluster.live or sum(flow_counts(cluster).value.values()) <= ALL_FLOWS:
+    if not is_large(cluster):
         return cluster.rows("sb", "Logical_Flow", COLUMNS, max_age=MAX_AGE).value, True
     return flow_rows(cluster, sample(flows), COLUMNS), False
 

@@ -18,8 +18,10 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.database_size import is_large
 from ko_tui.backend.cluster.endpoints import NODE_PORT, Endpoint
-from ko_tui.backend.cluster.port_bindings import PortBindings, port_bindings
+from ko_tui.backend.cluster.port_bindings import MAX_AGE, PortBindings, port_bindings
+from ko_tui.backend.cluster.unasked import unasked
 from ko_tui.backend.health.collect import collect
 from ko_tui.backend.health.components import scheduled_seconds
 from ko_tui.backend.health.model import Health
@@ -27,7 +29,7 @@ from ko_tui.backend.health.pod_network import pod_network
 from ko_tui.backend.health.ports import ENDED
 from ko_tui.backend.operations.model import PASSED, RANK, Check, Report, Severity, found
 from ko_tui.backend.source import PODS, Cancel
-from ko_tui.backend.tracing.local import is_followed, simulator
+from ko_tui.backend.tracing.local import at_hand, is_followed, simulator
 from ko_tui.backend.tracing.lookup import allowed_ports, first_port
 from ko_tui.backend.tracing.reach import Reachability, place_of, senders
 from ko_tui.backend.tracing.request import TraceRequest
@@ -45,6 +47,8 @@ EXPLAINED = 20  # endpoints without a network whose missing step is looked for
 STARTING = 10.0  # seconds that a pod on its node may lack a network
 MOST_PORTS = 10_000  # of a cluster whose connections are traced
 PAUSE = 9  # times the processor time of the connections, until they are traced again
+RETRY_SECONDS = 60.0  # until connections are traced again after an error
+LARGE_AGE = 60.0  # seconds for which the port bindings of a large cluster are used again
 UNEXPLAINED = frozenset({"network.starting", "network.port.missing", "network.port.unbound"})
 _GROUP = regex(r"[@$][A-Za-z_][\w.]*")
 ELSEWHERE = frozenset({"other_vpc", "not_balanced", "nic_sends"})  # why packets are not meant to arrive
@@ -65,6 +69,9 @@ class Known(Struct):
     basis: Sequence[object] = ()  # what the connections were traced on
     pause_until: float = 0.0  # time.monotonic() until which they are not traced again
     table: Table | None = None  # of the followed database, which the bindings are from
+    started: frozenset[str] | None = (
+        None  # endpoints that ran when the bindings were read, where these may be old
+    )
 
 
 def port_states(ends: Iterable[Endpoint], known: Known) -> dict[str, Check]:
@@ -88,7 +95,7 @@ def port_states(ends: Iterable[Endpoint], known: Known) -> dict[str, Check]:
         if end.phase == "Pending":
             causes = [found("network.starting")]
         elif bindings is not None and port not in bindings.ports:
-            causes = [found("network.port.missing")]
+            causes = [_without_port(end, known)]
         if end.key in known.steps and causes and causes[0].key in UNEXPLAINED:
             causes = [known.steps[end.key]]
         causes += [of[end.key] for of in (known.without_dns, known.blocked) if end.key in of]
@@ -96,6 +103,12 @@ def port_states(ends: Iterable[Endpoint], known: Known) -> dict[str, Check]:
         if state is not None:
             states[end.key] = state
     return states
+
+
+def _without_port(end: Endpoint, known: Known) -> Check:
+    """Return the state of an endpoint whose port is not in the bindings: it may be newer than they are."""
+    is_new = known.started is not None and end.key not in known.started
+    return found("network.unread" if is_new else "network.port.missing")
 
 
 def _faults(known: Known) -> Iterator[tuple[tuple[str, str], Check]]:
@@ -116,14 +129,13 @@ def _faults(known: Known) -> Iterator[tuple[tuple[str, str], Check]]:
 def read_ports(cluster: Connection, known: Known, cancel: Cancel | None = None) -> Iterator[dict[str, Check]]:
     """Read where the ports are bound, then what endpoints without a network lack; yield the states that have changed.
 
-    Where the southbound database is followed, that asks the cluster nothing.
+    Where the southbound database is followed, only its size is read. On a large cluster no missing step is looked
+    for: each takes a scan of two tables.
     """
     ends, before = cluster.inventory(cancel=cancel).endpoints, (known.ends, known.bindings)
+    large = is_large(cluster)
     with suppress(KoError):
-        contents = simulator(cluster).value.southbound.database if is_followed(cluster) else None
-        table = contents.table("Port_Binding") if contents is not None else None
-        if table is None or table is not known.table:
-            known.bindings, known.table = port_bindings(cluster, contents=contents), table
+        _read_bindings(cluster, known, ends, large=large)
     known.ends = ends
     if before[0] is ends and before[1] is known.bindings and not known.lacking:
         return
@@ -131,14 +143,28 @@ def read_ports(cluster: Connection, known: Known, cancel: Cancel | None = None) 
     plain = port_states(ends, Known(known.bindings))
     without = [end for end in ends if end.key in plain and plain[end.key].key in UNEXPLAINED]
     known.lacking, steps = bool(without), known.steps
-    known.steps = dict(_steps(cluster, without[:EXPLAINED]))
+    known.steps = {} if large else dict(_steps(cluster, without[:EXPLAINED]))
     if known.steps != steps:
         yield port_states(ends, known)
+
+
+@unasked()
+def _read_bindings(cluster: Connection, known: Known, ends: Sequence[Endpoint], *, large: bool) -> None:
+    contents = simulator(cluster).value.southbound.database if is_followed(cluster) else None
+    table = contents.table("Port_Binding") if contents is not None else None
+    if table is not None and table is known.table:
+        return
+    bindings = port_bindings(cluster, contents=contents, max_age=LARGE_AGE if large else MAX_AGE)
+    if bindings is not known.bindings:
+        known.started = frozenset(end.key for end in ends if end.phase != "Pending") if large else None
+    known.bindings = bindings
+    known.table = table
 
 
 def _steps(cluster: Connection, ends: Iterable[Endpoint]) -> Iterator[tuple[str, Check]]:
     """Yield the first missing step to the network of each endpoint that has lacked one for a while."""
 
+    @unasked()
     def ask(end: Endpoint) -> Check | None:
         pod = cluster.source.get(PODS, end.namespace, end.name)
         if end.node and cluster.live and scheduled_seconds(cluster, pod) < STARTING:
@@ -170,30 +196,43 @@ def read_connections(
 ) -> Iterator[dict[str, Check]]:
     """Trace who resolves names, then whom policies keep from others, if something has changed; yield the states.
 
-    That takes a tenth of a processor at most. Clusters with more than MOST_PORTS are left out.
+    That takes a tenth of a processor at most. Clusters with more than MOST_PORTS are left out, and those whose
+    southbound database is large and not at hand.
     """
-    yield from _read_connections(cluster, known, cancel)
+    try:
+        if _is_due(cluster, known):
+            yield from _read_connections(cluster, known, cancel)
+    except KoError:
+        known.pause_until = time.monotonic() + RETRY_SECONDS
     if not known.judged:
         known.judged = True
         yield port_states(known.ends, known)
 
 
-def _read_connections(cluster: Connection, known: Known, cancel: Cancel | None) -> Iterator[dict[str, Check]]:
+def _is_due(cluster: Connection, known: Known) -> bool:
     count = len(known.bindings.ports) if known.bindings is not None else 0
     if not 0 < count <= MOST_PORTS or time.monotonic() < known.pause_until:
-        return
-    with suppress(KoError):
+        return False
+    return at_hand(cluster) or not is_large(cluster)
+
+
+def _read_connections(cluster: Connection, known: Known, cancel: Cancel | None) -> Iterator[dict[str, Check]]:
+    with unasked():
         contents = simulator(cluster, cancel=cancel).value.southbound.database
-        basis = (known.ends, *map(contents.table, ("Logical_Flow", "Port_Group", "Address_Set")))
-        if known.basis and all(map(is_, basis, known.basis)):
-            return
-        started, tracer = time.thread_time(), Reachability(cluster, cancel=cancel, reasons=False)
+    basis = (known.ends, *map(contents.table, ("Logical_Flow", "Port_Group", "Address_Set")))
+    if known.basis and all(map(is_, basis, known.basis)):
+        return
+    started = time.thread_time()
+    tracer = Reachability(cluster, cancel=cancel, reasons=False)
+    with unasked():
         known.without_dns = dict(_without_dns(tracer, known.ends))
-        yield port_states(known.ends, known)
+    yield port_states(known.ends, known)
+    with unasked():
         known.blocked = dict(_blocked(cluster, tracer, known.ends))
-        known.basis, known.judged, spent = basis, True, time.thread_time() - started
-        known.pause_until = time.monotonic() + PAUSE * spent
-        yield port_states(known.ends, known)
+    known.basis = basis
+    known.judged = True
+    known.pause_until = time.monotonic() + PAUSE * (time.thread_time() - started)
+    yield port_states(known.ends, known)
 
 
 def _without_dns(tracer: Reachability, ends: Sequence[Endpoint]) -> Iterator[tuple[str, Check]]:

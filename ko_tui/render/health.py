@@ -350,7 +350,8 @@ def _counts(health: Health) -> list[Line]:
         if value is None and len(known) > 1:
             value = int(known[-1])
         if value is not None:
-            count: Piece = (f"{value:>9,}  ", "strong")
+            bound = "<" if name == "logical_flows" and health.flows_estimated else ""
+            count: Piece = (f"{bound}{value:,}".rjust(9) + "  ", "strong")
             lines.append([(f" {padded(tr(words), 15)}", ""), count, (sparkline(known), "accent")])
     return section(tr(" COUNTS"), lines)
 

@@ -23,7 +23,7 @@ from ko_tui.commands import BY_MODE, EVERYWHERE, KINDS_BY_NAME, Command, binding
 from ko_tui.errors import KoError, PolicyRefusal
 from ko_tui.render.lines import Line, Piece, Tone, cut, glyphs
 from ko_tui.screens.links import datapath_of
-from ko_tui.screens.questions import AskingScreen
+from ko_tui.screens.questions import AskingScreen, may_retry
 from ko_tui.screens.registry import commands_here, every_command, help_lines, make_screen
 from ko_tui.texts import Phrase, plural, tr
 from ko_tui.widgets.bars import Banner, CrumbBar, KeyBar, ModeBar, age_words
@@ -54,8 +54,6 @@ FIRST_PAINT = 0.15  # seconds that the first paint gets before the first questio
 FREE_KEYS = frozenset("123456789q") | {"colon", "slash", "question_mark", "escape", "ctrl+p"}  # need no rows
 ALLOW_WRITE = Phrase("Start ko-tui with --allow-write. Changes ask for confirmation first.")
 ACTING = frozenset({"go", "command_line", "save", "copy"})
-# Kinds of error that mend themselves: asked again after a while. Named, so that no source is imported for it.
-PASSING = frozenset({"ApiUnavailable", "PodUnreached", "ExecInterrupted", "ExecTimeout"})
 
 
 class BaseScreen(AskingScreen):
@@ -890,7 +888,7 @@ class BaseScreen(AskingScreen):
         self.show_reason([tr(part) for part in said if part])
         self._stop_retry()
         self._retries_itself = bool(retry_in)
-        if retry_in or type(error).__name__ in PASSING:
+        if retry_in or may_retry(error):
             self._retry_left = retry_in or RETRY_SECONDS[min(self._retries, len(RETRY_SECONDS) - 1)]
             self._retries += 1
             self._retry = self.set_interval(1.0, self._count_down)

@@ -174,6 +174,14 @@ def beside_keys() -> Iterator[None]:
         sys.setswitchinterval(USUAL)
 
 
+def may_retry(error: KoError) -> bool:
+    """Return whether a query is repeated automatically after this error: never after a command that timed out."""
+    kind = type(error).__name__  # by name, so that no source is imported for it
+    if kind == "ExecTimeout":
+        return not getattr(error, "begun", True)
+    return kind in ("ApiUnavailable", "PodUnreached", "ExecInterrupted")
+
+
 class AskingScreen(Screen[Any]):
     """A screen that can :meth:`ask` the session, :meth:`cancel_question`, and say what it is :attr:`busy` with."""
 

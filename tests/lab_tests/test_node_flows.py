@@ -50,7 +50,6 @@ def test_a_node_is_looked_at_while_the_southbound_database_is_down(
         raise ClusterError("No server answers.")
 
     monkeypatch.setattr(session, "rows", gone)
-    monkeypatch.setattr(node_flows, "flow_counts", gone)
     dump = node_flows.dump_flows(session, NODE)
     assert len(dump.flows) > 1000 and not dump.stages and dump.unnamed == "No server answers."
     assert dump.command.endswith("-- ovs-ofctl --timeout=60 --no-names dump-flows br-int")
@@ -59,7 +58,7 @@ def test_a_node_is_looked_at_while_the_southbound_database_is_down(
 def test_a_big_cluster_is_asked_for_few_flows(session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
     """The names are the same, and what was not asked for is had one by one."""
     whole = node_flows.dump_flows(session, NODE)
-    monkeypatch.setattr(node_flows, "ALL_FLOWS", 0)
+    monkeypatch.setattr(node_flows, "is_large", lambda _: True)
     few = node_flows.dump_flows(session, NODE)
     assert not few.complete and len(few.by_cookie) < len(whole.by_cookie) / 2
     assert few.version == whole.version and set(few.stages) == set(whole.stages)

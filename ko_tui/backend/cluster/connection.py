@@ -6,15 +6,17 @@ Every method blocks and may be called from several threads; errors are KoError k
 from __future__ import annotations
 
 import re
-import threading
 import time
-from collections.abc import Callable, Hashable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from functools import cached_property, partial
-from typing import TYPE_CHECKING, Any, Generic, Protocol, TypeVar, Unpack
+from typing import TYPE_CHECKING, Any, Protocol, Unpack
 
 from msgspec import Struct
 
+from ko_tui.backend.cluster.answers import Answer as Answer
+from ko_tui.backend.cluster.answers import Answers as Answers
 from ko_tui.backend.cluster.endpoints import Endpoint, Inventory, bound_inventory, take_inventory
+from ko_tui.backend.cluster.heavy_reads import run_read, timed_out
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.cluster.pods import (
     CENTRAL,
@@ -38,9 +40,7 @@ from ko_tui.backend.policy import Guard
 from ko_tui.backend.source import (
     ApiUnavailable,
     Cancel,
-    ExecCancelled,
     ExecInterrupted,
-    Interrupted,
     NoSuchContainer,
     NotFound,
     NotInSnapshot,
@@ -48,7 +48,6 @@ from ko_tui.backend.source import (
     Source,
     SourceInfo,
 )
-from ko_tui.clock import now
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.ovn.output.cluster_status import STUCK, daemon_of, gave_up
 from ko_tui.ovn.ovsdb.rows import Row, parse_table
@@ -235,7 +234,7 @@ class Connection:
         When that pod no longer leads, or is gone, the new leader is found (an election is waited for, a few seconds)
         and the command runs there. ``begin`` is called before each run, to drop what ``on_stdout`` received from the
         one before; without it a command that has printed something is not repeated. ``timeout`` in seconds is for
-        each run. Raises the errors of the last run.
+        each run. A read that timed out is never repeated (see ``heavy_reads``). Raises the errors of the last run.
         """
         cancel, on_stdout, received = options.get("cancel"), options.get("on_stdout"), False
 
@@ -248,8 +247,11 @@ class Connection:
         if on_stdout is not None:
             options["on_stdout"] = take
 
-        def may_repeat(attempt: int) -> bool:
+        def may_repeat(attempt: int, argv: tuple[str, ...]) -> bool:
             cancelled = cancel is not None and cancel.cancelled
+            if timed_out(self, argv):
+                self.forget_leader(database)
+                return False
             return attempt < LEADER_ATTEMPTS and not cancelled and (begin is not None or not received)
 
         for attempt in range(1, LEADER_ATTEMPTS + 1):
@@ -258,13 +260,13 @@ class Connection:
             if begin is not None:
                 begin()
             try:
-                run = self.run(leader.pod, argv, **options)
+                run = run_read(self, leader.pod, argv, **options)
             except _POD_GONE:
-                if not may_repeat(attempt):
-                    raise
                 self.forget_leader(database)
+                if not may_repeat(attempt, argv):
+                    raise
                 continue
-            if not refused_by_follower(run) or not may_repeat(attempt) or leader.cut_off:
+            if not refused_by_follower(run) or not may_repeat(attempt, argv) or leader.cut_off:
                 break
             current = self._after_election(database, leader, cancel)
             if current is None or (
@@ -321,10 +323,10 @@ class Connection:
                 lambda leader: query.argv(leader_only=leader.certain),
                 timeout=TOOL_SECONDS + 5,
             )
-            if leader.certain or not refused_by_follower(run):
+            if leader.certain or not refused_by_follower(run) or timed_out(self, run.argv):
                 return parse_table(check(run).stdout)
         # A member without its cluster refuses OVN's own tools; ovsdb-client still reads it.
-        run = self.run(leader.pod, query.dump_argv(), timeout=TOOL_SECONDS + 5)
+        run = run_read(self, leader.pod, query.dump_argv(), timeout=TOOL_SECONDS + 5)
         return query.pick(parse_table(check(run).stdout))
 
     def saved_southbound(self) -> SavedDatabase:
@@ -445,91 +447,3 @@ def check(run: CommandRun) -> CommandRun:
         lines=lines[-1] if lines else Phrase.of("cluster.no_message"),
         run=run.kubectl(),
     )
-
-
-# -- Answers that are used again --
-# Several screens may ask the same thing at the same time: the first does the work, the others wait for its answer.
-# Errors are not cached.
-
-T = TypeVar("T")
-
-
-class Answer(Struct, Generic[T], frozen=True):
-    """A value and when it was fetched, by ``clock.now``."""
-
-    value: T
-    taken_at: float
-
-    @property
-    def age(self) -> float:
-        """Seconds since it was fetched."""
-        return now() - self.taken_at
-
-
-RENEWED_AGE = 120.0  # seconds; answers that are used for longer are slow to get
-
-
-class Flight(threading.Event):
-    """A question under way; the event is set once it has an answer or an error."""
-
-    answer: Answer[Any]
-    error: BaseException | None = None
-
-
-class Answers:
-    """A cache for one connection."""
-
-    def __init__(self) -> None:
-        self._lock = threading.Lock()
-        self._renewed_at = 0.0
-        self._answers: dict[Hashable, Answer[Any]] = {}
-        self._flights: dict[Hashable, Flight] = {}
-
-    def get(self, question: Hashable, ask: Callable[[], T], *, max_age: float = 30.0) -> Answer[T]:
-        """Return the cached answer if younger than ``max_age`` seconds, else that of ``ask``. Raises its errors."""
-        while True:
-            with self._lock:
-                cached = self._answers.get(question)
-                renewed = max_age <= RENEWED_AGE and cached is not None and cached.taken_at < self._renewed_at
-                if cached is not None and cached.age <= max_age and not renewed:
-                    return cached
-                flight = self._flights.get(question)
-                if flight is None:
-                    flight = self._flights[question] = Flight()
-                    break
-            flight.wait()
-            if flight.error is None:
-                return flight.answer
-            if not isinstance(flight.error, (ExecCancelled, Interrupted)):
-                raise flight.error
-            # Somebody else's question was cancelled, not this one.
-        try:
-            flight.answer = Answer(ask(), now())
-            with self._lock:
-                self._answers[question] = flight.answer
-            return flight.answer
-        except BaseException as error:
-            flight.error = error
-            raise
-        finally:
-            with self._lock:
-                del self._flights[question]
-            flight.set()
-
-    def renew(self) -> None:
-        """Stop using the present answers, except those that may be used for longer than RENEWED_AGE."""
-        with self._lock:
-            self._renewed_at = now()
-
-    def peek(self, question: Hashable) -> Answer[Any] | None:
-        """Return the cached answer, however old; None when there is none."""
-        with self._lock:
-            return self._answers.get(question)
-
-    def forget(self, *questions: Hashable) -> None:
-        """Drop these answers, or all when none is named."""
-        with self._lock:
-            if not questions:
-                self._answers.clear()
-            for question in questions:
-                self._answers.pop(question, None)

@@ -9,6 +9,7 @@ from functools import partial
 from typing import IO
 
 from ko_tui.backend.cluster.connection import Connection, check
+from ko_tui.backend.cluster.heavy_reads import is_heavy
 from ko_tui.backend.cluster.long_running import long_command, run_long
 from ko_tui.backend.cluster.pods import CENTRAL, SCHEMA, Leader, ref
 from ko_tui.backend.cluster.pods import Database as Name
@@ -80,6 +81,8 @@ def fetch_from_leader(cluster: Connection, *, cancel: Cancel | None = None) -> t
         if doubt or cluster.leads_still("sb", leader):
             break
         doubt = LEADER_CHANGED
+        if is_heavy(run):  # it may have caused the election
+            break
     check(run)
     return loads(bytes(received), Phrase.of("cluster.southbound_database")), doubt
 

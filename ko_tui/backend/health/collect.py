@@ -14,11 +14,13 @@ from typing import TYPE_CHECKING, Any, cast
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Connection, RowQuery, check
+from ko_tui.backend.cluster.database_size import max_flows
 from ko_tui.backend.cluster.node_state import interfaces_down, misplaced
 from ko_tui.backend.cluster.pods import CENTRAL, Database, is_ready, node_of, ref, why_down
 from ko_tui.backend.cluster.port_bindings import SwitchPort, switch_ports
 from ko_tui.backend.cluster.routes import read_links
 from ko_tui.backend.cluster.runner import CommandRun, kubectl_line
+from ko_tui.backend.cluster.unasked import unasked
 from ko_tui.backend.health.components import History, components, leases, present, remember, scheduled_seconds
 from ko_tui.backend.health.custom_resources import missing_rows, read_objects
 from ko_tui.backend.health.findings import WAITING_LONG, find
@@ -67,7 +69,6 @@ if TYPE_CHECKING:
 
 SECONDS = 8.0
 NODES_ASKED = 200  # with more nodes, only their rows in the databases are read
-COUNTS_AGE = 600.0  # counting all flows is a burden on the database: no more often than this, in seconds
 TUNNELS_AGE = 60.0  # seconds for which a node's tunnels are used again
 _ENCAP = regex(r'ovn-encap-(ip|type)="?([^"},]+|[^"]+(?="))')
 LOG_SECONDS, REPEATED = 3600.0, 3  # so many lines within so many seconds are a finding
@@ -89,6 +90,7 @@ TUNNEL_DEVICE = "ovn.kubernetes.io/tunnel_interface"  # annotation of a node
 LEADER_LABELS = ("ovn-nb-leader", "ovn-sb-leader", "ovn-northd-leader")
 
 
+@unasked()
 def collect(
     cluster: Connection,
     *,
@@ -578,6 +580,11 @@ def _count_bindings(cluster: Connection, health: Health) -> None:
 
 
 def _count_flows(cluster: Connection, health: Health) -> None:
+    """Estimate the flows of a live cluster: counting them blocks the southbound leader of a large one for seconds."""
+    if cluster.live:
+        health.logical_flows = max_flows(cluster)
+        health.flows_estimated = True
+        return
     from ko_tui.backend.flows import flow_counts  # slow to import; this runs beside other queries
 
-    health.logical_flows = sum(flow_counts(cluster, COUNTS_AGE).value.values())
+    health.logical_flows = sum(flow_counts(cluster).value.values())

@@ -108,7 +108,12 @@ def versions(health: Health) -> Iterator[Check]:
 def growth(health: Health) -> Iterator[Check]:
     for key, number in zip(MANY, (health.mac_bindings, health.logical_flows), strict=True):
         if number is not None and number > MANY[key]:
-            yield found(key, number=number, limit=MANY[key])
+            yield found(key, _estimated(health), number=number, limit=MANY[key])
+
+
+def _estimated(health: Health) -> str:
+    """Return the case of findings on the number of logical flows."""
+    return "estimated" if health.flows_estimated else ""
 
 
 def changes(health: Health, history: History) -> Iterator[Check]:
@@ -119,6 +124,7 @@ def changes(health: Health, history: History) -> Iterator[Check]:
             continue
         yield found(
             f"growth.{name}_fast",
+            _estimated(health),
             more=grown.last - grown.first,
             seconds=_span(grown.seconds),
             first=grown.first,

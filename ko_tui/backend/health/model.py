@@ -213,6 +213,7 @@ class Health(Struct):
     restore: RestoreHealth | None = None
     mac_bindings: int | None = None
     logical_flows: int | None = None
+    flows_estimated: bool = False  # logical_flows is an upper bound for the rows of Logical_Flow
     findings: list[Check] = field(default_factory=list)
     unread: dict[str, str] = field(default_factory=dict)  # what could not be read, and why
     not_asked: str = ""  # what a large cluster is not asked for

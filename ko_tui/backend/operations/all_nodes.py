@@ -6,6 +6,7 @@ import threading
 import time
 from collections.abc import Callable, Generator, Iterable, Sequence
 from concurrent.futures import FIRST_COMPLETED, ThreadPoolExecutor, wait
+from contextvars import copy_context
 from typing import TypeVar
 
 from ko_tui.backend.cluster.connection import Connection
@@ -42,7 +43,7 @@ def ask_all(
     """
     pool = ThreadPoolExecutor(parallel, thread_name_prefix="ko-fanout")
     try:
-        flights = {pool.submit(_caught, ask, place): place for place in places}
+        flights = {pool.submit(copy_context().run, _caught, ask, place): place for place in places}
         waiting, began, answered = set(flights), time.monotonic(), 0
         while waiting:
             # A refusal comes at once, and says nothing of how long an answer takes.

@@ -14,6 +14,7 @@ from pathlib import Path
 from msgspec import Struct
 
 from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.heavy_reads import is_heavy
 from ko_tui.backend.cluster.pods import SCHEMA, Database
 from ko_tui.backend.cluster.runner import TO_A_FILE
 from ko_tui.backend.cluster.southbound import SOCKETS
@@ -89,7 +90,7 @@ def backup(
                 raise BadBackup.of("backup_failed", status=run.exit_code, stderr_=stderr[-1])
             # With one remote ovsdb-client does not look at the server's role: it may have lost the lead.
             moved = leader.certain and not cluster.leads_still(database, leader)
-            if not moved:
+            if not moved or is_heavy(run):  # a heavy read may have caused the election
                 break
         out.flush()
         rows = _verify(new.part, database)

@@ -11,6 +11,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.database_size import max_flows
 from ko_tui.backend.cluster.endpoints import Endpoint, node_endpoint, pod_endpoints, service_endpoint, within
 from ko_tui.backend.cluster.node_state import ask_switches, silent_controllers
 from ko_tui.backend.cluster.pods import node_is_ready
@@ -45,7 +46,6 @@ from ko_tui.ovn.packet import (
     split_port,
     with_port,
 )
-from ko_tui.regex import regex
 from ko_tui.texts import Phrase, say
 
 NEW_CONNECTION = ("new",) * 4  # every pass through conntrack finds a new connection, as kubectl-ko assumes
@@ -315,10 +315,6 @@ def _about_port(source: Endpoint, request: TraceRequest) -> str:
 
 # -- The engine: ovn-trace in the pod that leads, or the simulator here --
 
-SIZE_AGE = 600.0  # seconds for which a database size is used again
-CELLS_OF_A_ROW = 12  # columns of Logical_Flow with _uuid and _version (ovn-sb(5))
-_CELLS = regex(r"\bcells:(\d+)")
-
 
 class Proposal(NamedTuple):
     engine: Engine
@@ -333,25 +329,16 @@ def propose_engine(cluster: Connection, threshold: int) -> Proposal:
     """
     if not cluster.live:
         return Proposal("local", None, Phrase.of("tracing.snapshots_always_traced_by_ko"))
-    flows = cluster.answers.get("southbound-size", lambda: _max_flows(cluster), max_age=SIZE_AGE).value
+    try:
+        flows = max_flows(cluster)
+    except KoError:
+        flows = None
     if flows is None:
         return Proposal("ovn-trace", None, Phrase.of("tracing.size_of_southbound_database"))
     size = Phrase.of("tracing.southbound_database_at_most", flows=flows)
     if not threshold or flows <= threshold:
         return Proposal("ovn-trace", flows, Phrase("{size}.", size=size))
     return Proposal("local", flows, Phrase.of("tracing.ovn_trace_would_read", size=size))
-
-
-def _max_flows(cluster: Connection) -> int | None:
-    """Return an upper bound for the rows of Logical_Flow, from the server's memory/show; None when unknown."""
-    try:
-        leader = cluster.leader("sb")
-        argv = ("ovn-appctl", "-t", "/var/run/ovn/ovnsb_db.ctl", "memory/show")
-        run = cluster.run(leader.pod, argv, timeout=8)
-    except KoError:
-        return None
-    cells = _CELLS.search(run.stdout)
-    return int(cells[1]) // CELLS_OF_A_ROW if cells is not None else None
 
 
 # -- Where a packet from outside of the cluster enters OVN: through the physical network, a NAT gateway or a node --

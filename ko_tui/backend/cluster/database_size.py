@@ -1,0 +1,37 @@
+"""The size of the southbound database, from counters of its server: reading them costs it nothing."""
+
+from __future__ import annotations
+
+from ko_tui.backend.cluster.connection import Connection, check
+from ko_tui.errors import KoError
+from ko_tui.regex import regex
+
+SIZE_AGE = 60.0  # seconds for which a size is used again
+LARGE_FLOWS = (
+    50_000  # about 7,000 pods, or a file of 20 MB; reading all of them takes the server over a second
+)
+CELLS_OF_A_ROW = 12  # columns of Logical_Flow with _uuid and _version (ovn-sb(5))
+_MEMORY = ("ovn-appctl", "-T", "5", "-t", "/var/run/ovn/ovnsb_db.ctl", "memory/show")
+_CELLS = regex(r"\bcells:(\d+)")
+
+
+def max_flows(cluster: Connection) -> int | None:
+    """Return an upper bound for the rows of Logical_Flow of a live cluster; None when the server prints no size.
+
+    Raises ClusterError kinds.
+    """
+
+    def ask() -> int | None:
+        run = check(cluster.run(cluster.leader("sb").pod, _MEMORY, timeout=8))
+        cells = _CELLS.search(run.stdout)
+        return int(cells[1]) // CELLS_OF_A_ROW if cells is not None else None
+
+    return cluster.answers.get("southbound-size", ask, max_age=SIZE_AGE).value
+
+
+def is_large(cluster: Connection) -> bool:
+    """Return whether reading all logical flows would burden the cluster; True when its server does not respond."""
+    try:
+        return cluster.live and (max_flows(cluster) or 0) > LARGE_FLOWS
+    except KoError:
+        return True

@@ -1,0 +1,67 @@
+"""Keep a read that has overloaded one database server away from the next one.
+
+ovsdb-server has one thread, so it sends no Raft heartbeat while it serves a read. A long read can cause an election,
+and the same read on the new leader another one.
+"""
+
+from __future__ import annotations
+
+from typing import Protocol, Unpack
+
+from ko_tui.backend.cluster.answers import Answers
+from ko_tui.backend.cluster.runner import CommandRun, RunOptions
+from ko_tui.backend.cluster.unasked import is_unasked
+from ko_tui.backend.source import ExecInterrupted, ExecTimeout, PodRef, program
+from ko_tui.clock import now
+from ko_tui.errors import ClusterError
+from ko_tui.ovn.output.cluster_status import gave_up
+
+HEAVY_SECONDS = 3.0  # with Kube-OVN's election timer of 5 s, a shorter read cannot cause an election
+PAUSE_SECONDS = 60.0  # before a heavy read that failed is made again unasked
+
+
+class ReadPaused(ClusterError):
+    """The same read timed out a moment ago."""
+
+
+class Reader(Protocol):
+    """The part of a connection that runs commands and caches answers."""
+
+    answers: Answers
+
+    def run(self, pod: PodRef, argv: tuple[str, ...], **options: Unpack[RunOptions]) -> CommandRun: ...
+
+
+def is_heavy(run: CommandRun) -> bool:
+    """Return whether a command timed out, or ran long enough to cause an election."""
+    return run.duration_ms >= HEAVY_SECONDS * 1000 or gave_up(run.stderr)
+
+
+def timed_out(cluster: Reader, argv: tuple[str, ...]) -> bool:
+    """Return whether the last run of a read was heavy and failed, within PAUSE_SECONDS and since the last refresh."""
+    return cluster.answers.recent(("timed out", argv), PAUSE_SECONDS) is not None
+
+
+def run_read(
+    cluster: Reader, pod: PodRef, argv: tuple[str, ...], **options: Unpack[RunOptions]
+) -> CommandRun:
+    """Run a command on a database server, and note it for :func:`timed_out`; one that ``writes`` is not noted.
+
+    Raises ReadPaused for unasked work that would repeat such a read, and the errors of the command.
+    """
+    if options.get("writes"):
+        return cluster.run(pod, argv, **options)
+    if is_unasked() and timed_out(cluster, argv):
+        raise ReadPaused.of("read_paused", tool=program(argv), seconds=PAUSE_SECONDS)
+    key = ("timed out", argv)
+    cluster.answers.forget(key)
+    started = now()
+    try:
+        run = cluster.run(pod, argv, **options)
+    except (ExecTimeout, ExecInterrupted) as error:
+        if error.begun and now() - started >= HEAVY_SECONDS:
+            cluster.answers.put(key, True)
+        raise
+    if run.exit_code != 0 and is_heavy(run):
+        cluster.answers.put(key, True)
+    return run

@@ -1,0 +1,107 @@
+"""Status, Pods and Flows make no heavy read unasked, and a read that timed out is not repeated."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+
+import pytest
+
+from ko_tui.backend import port_states
+from ko_tui.backend.cluster import heavy_reads
+from ko_tui.backend.cluster.heavy_reads import ReadPaused
+from ko_tui.backend.cluster.unasked import unasked
+from ko_tui.backend.flows import flow_counts
+from ko_tui.backend.health.collect import collect
+from ko_tui.backend.openflow import dump_flows
+from ko_tui.backend.operations.all_nodes import ask_all
+from ko_tui.backend.session import Session
+from ko_tui.backend.source import ExecInterrupted, ExecResult, ExecTimeout
+from ko_tui.errors import ClusterError, KoError
+from ko_tui.screens.questions import may_retry
+from tests.screens.recorded import NODES
+from tests.unit.scripted_cluster import Scripted, scripted
+
+LARGE, SMALL = 1_680_000, 12_000  # cells
+READ = ("ovn-sbctl", "list", "Port_Binding")
+LOST = b"ovn-sbctl: unix:/var/run/ovn/ovnsb_db.sock: database connection failed ()\n"
+
+
+def with_cells(cells: int) -> tuple[Session, Scripted]:
+    size = ExecResult(f"atoms:1 cells:{cells} monitors:4\n".encode(), b"", 0, 1.0)
+    return scripted(lambda argv: size if "memory/show" in argv else None)
+
+
+def failing_after(seconds: float) -> tuple[Session, Scripted]:
+    return scripted(lambda argv: ExecResult(b"", LOST, 1, seconds * 1000) if argv == READ else None)
+
+
+def read(session: Session) -> None:
+    session.run_on_leader("sb", lambda _: READ)
+
+
+def test_status_estimates_the_flows() -> None:
+    session, source = with_cells(LARGE)
+    health = collect(session, deep=False)
+    assert source.count("count-flows") == 0
+    assert health.logical_flows == 140_000
+    assert health.flows_estimated
+
+
+def test_flows_of_a_large_cluster_are_not_counted() -> None:
+    session, source = with_cells(LARGE)
+    dump_flows(session, NODES[0])
+    with pytest.raises(ClusterError):
+        flow_counts(session)
+    assert source.count("count-flows") == 0
+
+
+@pytest.mark.parametrize(("cells", "copies"), [(LARGE, 0), (SMALL, 1)])
+def test_pods_copies_only_a_small_database_and_pauses_after_an_error(cells: int, copies: int) -> None:
+    session, source = with_cells(cells)  # the copy is empty, which is an error
+    known = port_states.Known()
+    list(port_states.read_ports(session, known))
+    list(port_states.read_connections(session, known))
+    list(port_states.read_connections(session, known))
+    assert source.count("backup") == copies
+
+
+@pytest.mark.parametrize(("seconds", "runs"), [(0.1, 3), (5.0, 1)])
+def test_only_a_quick_refusal_is_repeated(seconds: float, runs: int) -> None:
+    session, source = failing_after(seconds)
+    read(session)
+    assert source.ran.count(READ) == runs
+
+
+def test_a_stream_that_broke_after_a_long_read_is_not_repeated(monkeypatch: pytest.MonkeyPatch) -> None:
+    def script(argv: tuple[str, ...]) -> None:
+        if argv == READ:
+            raise ExecInterrupted("The stream ended.")
+
+    monkeypatch.setattr(heavy_reads, "now", iter(range(0, 100, 10)).__next__)
+    session, source = scripted(script)
+    with suppress(ExecInterrupted):
+        read(session)
+    assert source.ran.count(READ) == 1
+
+
+def test_unasked_work_pauses_a_read_that_timed_out_until_a_refresh() -> None:
+    session, source = failing_after(5.0)
+    read(session)
+    with unasked():
+        answers: list[KoError | None] = [answer for _, answer in ask_all([session], read)]
+        assert isinstance(answers[0], ReadPaused)
+        session.answers.renew()
+        read(session)
+    assert source.ran.count(READ) == 2
+
+
+def test_a_person_may_repeat_it_at_once() -> None:
+    session, source = failing_after(5.0)
+    read(session)
+    read(session)
+    assert source.ran.count(READ) == 2
+
+
+@pytest.mark.parametrize("begun", [True, False])
+def test_a_screen_retries_only_a_command_that_never_began(begun: bool) -> None:
+    assert may_retry(ExecTimeout("No end.", begun=begun)) is not begun
