@@ -20,6 +20,7 @@ from ko_tui.backend.cluster.connection import Connection, ToolFailed
 from ko_tui.backend.cluster.endpoints import Endpoint, Inventory
 from ko_tui.backend.cluster.long_running import failure, long_command, run_long
 from ko_tui.backend.cluster.pods import CNI
+from ko_tui.backend.cluster.unasked import unasked
 from ko_tui.backend.drops import CARRIED_OUT, DENY_ALL, LOG_TO_PHY, OWN, ROUTINE, Drop, Rule, Rules, look
 from ko_tui.backend.flows import NorthboundRows, datapaths
 from ko_tui.backend.operations.all_nodes import PARALLEL
@@ -236,7 +237,6 @@ class PacketNames:
         if rule.reason == "port_security" or DENY_ALL in rule.match:  # one rule for all ports
             port = receiver if rule.stage.startswith("ls_out") else sender
             owner = port_object(port.lsp) if port is not None and port.lsp else owner
-        flow = _flow_of(sample)
         return DroppedPacket(
             sample.time,
             sample.node,
@@ -248,7 +248,7 @@ class PacketNames:
             rule.reason,
             rule.text,
             owner,
-            flow.cookie,
+            _flow_of(sample).cookie,
             sample.datapath,
             addresses,
             _question(sender, addresses[1], record),
@@ -279,7 +279,7 @@ class PacketNames:
                 engine="local",
             )
             self._traced[key] = None
-            with suppress(KoError):
+            with suppress(KoError), unasked():
                 self._traced[key] = self._trace(request, sample, stage)
         return self._traced[key]
 

@@ -197,7 +197,7 @@ def read_connections(
     """Trace who resolves names, then whom policies keep from others, if something has changed; yield the states.
 
     That takes a tenth of a processor at most. Clusters with more than MOST_PORTS are left out, and those whose
-    southbound database is large and not at hand.
+    southbound database is large and not at hand. No ARP request is sent.
     """
     try:
         if _is_due(cluster, known):

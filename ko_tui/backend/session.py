@@ -11,6 +11,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Answer, Connection
 from ko_tui.backend.cluster.options import SessionOptions as SessionOptions
+from ko_tui.backend.cluster.unasked import unasked
 from ko_tui.backend.source import Cancel, Source
 
 if TYPE_CHECKING:
@@ -46,6 +47,11 @@ class Session(Connection):
         from ko_tui.backend.tracing.plan import make_plan
 
         return make_plan(self, request)
+
+    @unasked()
+    def preview(self, request: TraceRequest) -> TracePlan:
+        """Return :meth:`plan` without sending an ARP request. Raises ProbeNotAllowed where it would take one."""
+        return self.plan(request)
 
     def trace(
         self, plan: TracePlan, *, cancel: Cancel | None = None, connections: Tracker | None = None

@@ -302,7 +302,7 @@ class BuilderScreen(FormScreen):
         def question(session: Session, _cancel: Cancel) -> tuple[TracePlan, Iterable[str]]:
             from ko_tui.backend.cluster.policies import pods_behind
 
-            plan = session.plan(request)
+            plan = session.preview(request)
             return plan, pods_behind(session, plan.destination).values()
 
         def arrived(found: tuple[TracePlan, Iterable[str]]) -> None:

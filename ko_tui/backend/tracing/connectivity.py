@@ -18,6 +18,7 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.connection import Connection
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.policies import host_of
+from ko_tui.backend.cluster.unasked import unasked
 from ko_tui.backend.source import Cancel, NotFound
 from ko_tui.backend.tracing.cause import allowing_rule
 from ko_tui.backend.tracing.local import borrowed, judge_local, simulator
@@ -275,10 +276,11 @@ class WatchedTests:
         self._seen: tuple[object, ...] = ()
         self._pause_until = 0.0  # time.monotonic()
 
+    @unasked()
     def results(self, cluster: Connection, *, cancel: Cancel | None = None) -> list[ConnectivityResult]:
         """Return the results. Paths are simulated again only when the file, the flows or the pods have changed.
 
-        On a cluster that changes all the time that takes a quarter of a processor at most.
+        On a cluster that changes all the time that takes a quarter of a processor at most. No ARP request is sent.
 
         Raises BadTests, and ClusterError kinds when the cluster cannot be read.
         """

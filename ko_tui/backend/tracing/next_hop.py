@@ -17,6 +17,7 @@ from ko_tui.backend.cluster.connection import Connection
 from ko_tui.backend.cluster.endpoints import Endpoint, is_routed, networks, within
 from ko_tui.backend.cluster.port_bindings import current_bindings, port_bindings, switch_ports
 from ko_tui.backend.cluster.runner import CommandRun
+from ko_tui.backend.cluster.unasked import is_unasked
 from ko_tui.backend.source import SUBNETS
 from ko_tui.backend.tracing.bindings import cut_off, read_bindings
 from ko_tui.backend.tracing.lookup import owner_of_address
@@ -185,6 +186,8 @@ def _probe(cluster: Connection, source: Endpoint, address: str) -> ChosenMac:
         raise NoDestinationMac(fault.text(), fault.next_step())
     if not cluster.live or cluster.options.mode == "strict":
         raise ProbeNotAllowed.of("next_hop_physical_network", address=address)
+    if is_unasked():
+        raise ProbeNotAllowed.of("next_hop_not_probed", address=address)
     ports = switch_ports(cluster, source.node)
     netns = next((port.netns for port in ports.ports if port.lsp == source.lsp), "")
     ends: dict[str, Any] = {"key": source.key, "node": source.node, "address": address}

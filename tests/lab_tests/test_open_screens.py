@@ -1,0 +1,54 @@
+"""What screens do by themselves sends no packet from an underlay pod, and counts no flows."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from ko_tui.backend.port_states import read_states
+from ko_tui.backend.session import Session
+from ko_tui.backend.tracing.next_hop import ProbeNotAllowed
+from ko_tui.backend.tracing.request import parse_line
+from tests.lab.running import RunningLab
+from tests.unit.source_lab import opened
+
+pytestmark = pytest.mark.lab
+Watched = tuple[Session, set[str]]
+
+
+@pytest.fixture
+def watched(running_lab: RunningLab) -> Iterator[Watched]:
+    """A session, and all words of the commands that it has run."""
+    words = set[str]()
+    with opened(running_lab) as source:
+        session = Session(source, audit=lambda run, _allowed, _reason: words.update(run.argv))
+        yield session, words
+        session.close()
+
+
+def test_pods(watched: Watched) -> None:
+    session, words = watched
+    assert "default/underlay" in read_states(session)
+    assert "backup" in words  # connections were traced
+    assert not words & {"arping", "ndisc6", "count-flows"}
+
+
+def test_network_tests(watched: Watched, tmp_path: Path) -> None:
+    session, words = watched
+    file = tmp_path / "tests.toml"
+    file.write_text('[[test]]\nname = "out"\nto = "default/server icmp"\nallow = "default/underlay"\n')
+    (result,) = session.network_tests(str(file))
+    assert len(result.unknown) == 1
+    assert "arping" not in words
+
+
+def test_the_trace_form_probes_only_when_the_trace_is_run(watched: Watched) -> None:
+    session, words = watched
+    request = parse_line("default/underlay 198.51.100.7 icmp")
+    with pytest.raises(ProbeNotAllowed):
+        session.preview(request)
+    assert "arping" not in words
+    session.plan(request)
+    assert "arping" in words
