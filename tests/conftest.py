@@ -136,16 +136,6 @@ def no_earlier_connections(request: pytest.FixtureRequest) -> None:
 
 @pytest.fixture(autouse=True)
 def no_unrelated_findings(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Keep out of the findings: the faults of earlier tests, which stay in the logs of a shared lab, and a node that
-    responds a second after the others because this machine is busy (see ``late_nodes``)."""
+    """Keep out of the findings the faults of earlier tests, which stay in the logs of a shared lab."""
     if request.node.get_closest_marker("lab") or "running_lab" in request.fixturenames:
         monkeypatch.setattr("ko_tui.backend.health.collect.LOG_SECONDS", -3600.0)
-        monkeypatch.setattr("ko_tui.backend.operations.all_nodes.LATE_SECONDS", 10.0)
-
-
-@pytest.fixture
-def late_nodes(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Give up on a node that responds later than the others as soon as the program does."""
-    from ko_tui.backend.cluster.pods import LATE_SECONDS
-
-    monkeypatch.setattr("ko_tui.backend.operations.all_nodes.LATE_SECONDS", LATE_SECONDS)

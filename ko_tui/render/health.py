@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
@@ -202,7 +202,14 @@ def _members(health: Health, width: int) -> list[Line]:
         for words, who in told.items():
             rows = _wrapped(f"{', '.join(who)}: {tr(words)}", max(20, width - 5)) if words else ()
             lines += [[(f"   {row}", "warn")] for row in rows]
+        lines += _slow(of)
     return section(f" {head}NORTHD", lines)
+
+
+def _slow(members: Mapping[str, Member]) -> list[Line]:
+    """Return a line that names the databases of a pod that responded slowly; none when there are none."""
+    names = ", ".join(database.upper() for database, member in sorted(members.items()) if member.slow)
+    return [[(f"   {tr('{names}: slow to respond', names=names)}", "dim")]] if names else []
 
 
 def _northd(one: NorthdHealth | None) -> Piece:

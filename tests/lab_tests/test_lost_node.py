@@ -14,7 +14,7 @@ from tests.lab.running import RunningLab
 from tests.lab.topology import NAMESPACE
 from tests.lab_tests.command_line import CommandLine
 
-pytestmark = [pytest.mark.lab, pytest.mark.usefixtures("late_nodes")]
+pytestmark = pytest.mark.lab
 
 
 def ready(status: str) -> Callable[[dict[str, Any]], None]:

@@ -28,7 +28,7 @@ from tests.screens.conftest import Driven, own_files
 from tests.unit.source_lab import opened
 
 __all__ = ["own_files"]
-pytestmark = [pytest.mark.lab, pytest.mark.usefixtures("late_nodes")]
+pytestmark = pytest.mark.lab
 SURVIVOR = 1
 SCHEMA = {"nb": "OVN_Northbound", "sb": "OVN_Southbound"}
 

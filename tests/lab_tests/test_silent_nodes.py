@@ -35,7 +35,7 @@ from tests.lab.topology import NODES, WORKER
 from tests.lab_tests.command_line import CommandLine
 from tests.unit.source_lab import opened
 
-pytestmark = [pytest.mark.lab, pytest.mark.usefixtures("late_nodes")]
+pytestmark = pytest.mark.lab
 MADE = 15
 SILENT = (0, 5, 9, 10, 14)
 NAMES = {node_name(number) for number in SILENT}
@@ -164,7 +164,7 @@ def test_a_snapshot(session: Session, tmp_path: Path, monkeypatch: pytest.Monkey
     missing: dict[str, list[str]] = {}
     for failure in manifest.failed:
         if failure.what.startswith(("logs of ", "status of ")):
-            continue  # made nodes have no logs; a member of a database may be late on a busy machine
+            continue  # made nodes have no logs; a member of a database may time out on a busy machine
         missing.setdefault(next(n for n in NAMES if n in failure.what), []).append(failure.reason)
     assert set(missing) == NAMES
     assert all(

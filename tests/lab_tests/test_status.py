@@ -188,16 +188,15 @@ def test_a_dead_member(broken: RunningLab) -> None:
     health_when(broken, lambda h: not keys(h))
 
 
-@pytest.mark.usefixtures("late_nodes")
 def test_a_stuck_member(broken: RunningLab) -> None:
-    """It runs and says nothing: its silence holds nobody else up, and proves nothing."""
+    """It runs and says nothing: its own time limit shows that."""
     victim = next(i for i in range(3) if broken.cluster.role(i, "nb") == "follower")
     pid = broken.cluster.member_pid(victim, "nb")
     broken.cluster.freeze(pid)
     try:
         health = health_when(broken, lambda h: "raft.stale_member" in keys(h))
         problems = [m.problem for m in health.members["nb"] if m.problem]
-        assert len(problems) == 1 and "had not ended when most others had" in problems[0]
+        assert len(problems) == 1 and "stuck" in problems[0]
         assert list(health.members) == ["nb", "sb"]
     finally:
         broken.cluster.thaw(pid)
@@ -366,7 +365,6 @@ def test_a_saved_cluster_has_the_findings_of_its_nodes(broken: RunningLab, tmp_p
     health_when(broken, lambda h: not keys(h))
 
 
-@pytest.mark.usefixtures("late_nodes")
 def test_an_active_northd_that_hangs(broken: RunningLab) -> None:
     """It holds the lock, so no other takes over. Its node responds."""
     pid = broken.cluster.northd_pid(next(i for i in range(3) if broken.cluster.northd(i) == "active"))

@@ -37,7 +37,7 @@ class OneHangs:
 
 @pytest.mark.parametrize("begun", [True, False])
 def test_a_hung_daemon_is_given_up_after_the_others(begun: bool, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(all_nodes, "LATE_SECONDS", 0.01)
+    monkeypatch.setattr(all_nodes, "SLOW_SECONDS", 0.01)
     cluster: Any = OneHangs(begun=begun)
     late = Cancel()
     answers = dict(
@@ -74,4 +74,5 @@ def test_a_leader_that_is_slower_than_the_followers_is_found(monkeypatch: pytest
     ]
     with ThreadPoolExecutor(3) as pool:
         leader = pods.find_leader("sb", central, run, pool)
-    assert leader.certain and leader.pod.name == PODS[0].name and waits[0] == pods.LATE_SECONDS
+    assert leader.certain and leader.pod.name == PODS[0].name and waits[0] == pods.HEAD_START
+    assert waits[-1] is None, "it gets its whole time limit"

@@ -178,8 +178,8 @@ def _similar_first(name: str, known: Sequence[str]) -> list[str]:
 
 Database = Literal["nb", "sb"]
 SCHEMA = {"nb": "OVN_Northbound", "sb": "OVN_Southbound"}
-LATE_SECONDS = 1.0
-"""How much longer than its peers a server may take to answer. Then it counts as hung and is no longer waited for."""
+HEAD_START = 1.0  # seconds for which the labelled leader is asked alone
+CUT_OFF_SECONDS = 1.0  # for which the other servers are waited for once one has lost its cluster
 Run = Callable[[PodRef, Sequence[str]], CommandRun]
 
 
@@ -255,7 +255,7 @@ def find_leader(database: Database, central: Sequence[KubeObject], run: Run, poo
     from concurrent.futures import wait
 
     first = pool.submit(_status, database, labelled[0], run, failed) if len(labelled) == 1 else None
-    hung = first is not None and not wait([first], LATE_SECONDS).done
+    hung = first is not None and not wait([first], HEAD_START).done
     status = first.result() if first is not None and not hung else None
     if status and leads(status):
         is_leader = role_of(status) == "leader"
@@ -267,7 +267,12 @@ def find_leader(database: Database, central: Sequence[KubeObject], run: Run, poo
         return Leader(ref(labelled[0]), True, Phrase("{name} {how}.", name=labelled[0].name, how=how))
     others = [p for p in ready if not (status or hung) or p.name != labelled[0].name]
     statuses = _statuses(database, others, run, failed, pool)
-    if hung and first and not any(leads(each) for _, each in statuses) and wait([first], LATE_SECONDS).done:
+    if (
+        hung
+        and first
+        and not any(leads(each) for _, each in statuses)
+        and wait([first], _time_left(statuses)).done
+    ):
         status = first.result()  # slow, not hung
     if status:
         statuses.append((labelled[0], status))
@@ -283,10 +288,15 @@ def find_leader(database: Database, central: Sequence[KubeObject], run: Run, poo
                 note=_label_note(label, central, labelled),
             )
             return Leader(ref(pod), True, reason)
+    running = len(ready) + len(unready)
     if followers := [(pod, status) for pod, status in statuses if role_of(status)]:
         pod, status = min(followers, key=lambda each: (role_of(each[1]) == "unknown", is_cut_off(each[1])))
         cut_off = is_cut_off(status)
-        those = Phrase.of("cluster.server_of_responded") if failed else Phrase.of("cluster.server_of")
+        those = (
+            Phrase.of("cluster.server_of")
+            if len(statuses) == running
+            else Phrase.of("cluster.server_of_responded")
+        )
         reason = Phrase.of(
             "cluster.no_reports_itself_leader",
             those=Phrase(those, schema=SCHEMA[database]),
@@ -297,7 +307,6 @@ def find_leader(database: Database, central: Sequence[KubeObject], run: Run, poo
     refused = [error for error in failed if isinstance(error, (Forbidden, NotAuthorised, PolicyRefusal))]
     if refused:
         raise refused[0]
-    running = len(ready) + len(unready)
     if failed and all(is_inconclusive(error) and not isinstance(error, NotInSnapshot) for error in failed):
         raise PodUnreached(
             Phrase.of(
@@ -318,6 +327,12 @@ def find_leader(database: Database, central: Sequence[KubeObject], run: Run, poo
     raise NoSuchPart.of("pods_none_running", running=running, schema=SCHEMA[database], because=because)
 
 
+def _time_left(statuses: Sequence[tuple[KubeObject, CommandRun]]) -> float | None:
+    """Return the seconds to wait for a slow leader: None, its whole time limit, unless the others have lost it."""
+    is_followed = any(not is_cut_off(status) for _, status in statuses if role_of(status))
+    return CUT_OFF_SECONDS if statuses and not is_followed else None
+
+
 def _runs(pod: KubeObject) -> bool:
     return not pod.metadata.deletion_timestamp and pod.status.get("phase") == "Running"
 
@@ -335,7 +350,7 @@ def _statuses(
 ) -> list[tuple[KubeObject, CommandRun]]:
     """Return the status of each pod that responds, asked at the same time.
 
-    Once one leads, the others are not waited for. Once one is cut off, they are waited for LATE_SECONDS seconds only:
+    Once one leads, the others are not waited for. Once one is cut off, they are waited for CUT_OFF_SECONDS only:
     then their nodes may well be lost.
     """
     from concurrent.futures import FIRST_COMPLETED, wait
@@ -357,7 +372,7 @@ def _statuses(
             if leads(status):
                 return statuses
             if is_cut_off(status) and deadline is None:
-                deadline = time.monotonic() + LATE_SECONDS
+                deadline = time.monotonic() + CUT_OFF_SECONDS
     return statuses
 
 

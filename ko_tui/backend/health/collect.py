@@ -36,7 +36,7 @@ from ko_tui.backend.health.model import (
 )
 from ko_tui.backend.health.ports import disabled_ports, interface_faults, read_ports, read_services
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.operations.all_nodes import ask_all, run_or_late
+from ko_tui.backend.operations.all_nodes import ask_all
 from ko_tui.backend.operations.env_check import mtu_facts
 from ko_tui.backend.operations.logs import TAIL, LogLine, read_daemon_logs
 from ko_tui.backend.operations.members import ask_members, leader_endpoints
@@ -47,7 +47,6 @@ from ko_tui.backend.source import (
     NODES,
     PODS,
     Cancel,
-    ExecTimeout,
     Forbidden,
     NoSuchContainer,
     NotInSnapshot,
@@ -188,21 +187,16 @@ def read_members(cluster: Connection, health: Health, database: Database) -> Non
 def northd(cluster: Connection, central: Sequence[KubeObject]) -> list[NorthdHealth]:
     def ask(pod: KubeObject) -> NorthdHealth:
         argv = ("ovn-appctl", "-T", "5", "-t", "ovn-northd", "status")
-        run = run_or_late(cluster, ref(pod), argv, timeout=SECONDS, late=late)
+        run = cluster.run(ref(pod), argv, timeout=SECONDS)
         status = parse_northd(run.stdout, run.stderr)
         return NorthdHealth(pod.name, node_of(pod), status.state, status.problem)
 
-    late: Cancel | None = Cancel()
-    answers = list(ask_all(central, ask, late=late))
+    answers = list(ask_all(central, ask))
     refused = [answer for _, answer in answers if isinstance(answer, Forbidden)]
     if refused and len(refused) == len(answers):
         raise refused[0]
     states = []
     for pod, answer in answers:
-        if isinstance(answer, ExecTimeout) and answer.begun:  # its own limit tells whether it hangs
-            late = None
-            with suppress(KoError):
-                answer = ask(pod)
         if isinstance(answer, KoError):
             advice = advice_for_inconclusive(answer)
             answer = NorthdHealth(pod.name, node_of(pod), "", _problem(answer, pod), advice)

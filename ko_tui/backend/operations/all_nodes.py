@@ -10,11 +10,9 @@ from contextvars import copy_context
 from typing import TypeVar
 
 from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.pods import LATE_SECONDS
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.source import Cancel, ExecCancelled, ExecTimeout, PodRef, program
 from ko_tui.errors import ClusterError, KoError
-from ko_tui.texts import Phrase
 
 T = TypeVar("T")
 K = TypeVar("K")
@@ -22,6 +20,9 @@ Ask = Callable[[PodRef, Sequence[str]], CommandRun]
 PARALLEL = 16
 SECONDS = 15.0  # for one command
 NODE_SECONDS = 40.0  # for all commands of a check on one node; nobody else waits for it
+SLOW_SECONDS = (
+    15.0  # for which a slow node is waited for after the others, where the rest is useful without it
+)
 
 
 class NodeSilent(ClusterError):
@@ -39,7 +40,8 @@ def ask_all(
     """Call ``ask`` for every place at once and yield the answers as they come; a KoError is an answer too.
 
     ``ask`` must limit its own time. Once most places have answered without an error, ``late`` is cancelled when the
-    next answer takes LATE_SECONDS, or half as long as all before: see run_or_late.
+    next answer takes SLOW_SECONDS, or half as long as all before: see run_or_late. Never pass ``late`` where a
+    missing answer would be judged as a fault.
     """
     pool = ThreadPoolExecutor(parallel, thread_name_prefix="ko-fanout")
     try:
@@ -48,7 +50,7 @@ def ask_all(
         while waiting:
             # A refusal comes at once, and says nothing of how long an answer takes.
             most = 2 * answered > len(flights)
-            left = max(LATE_SECONDS, (time.monotonic() - began) / 2) if most and late is not None else None
+            left = max(SLOW_SECONDS, (time.monotonic() - began) / 2) if most and late is not None else None
             done, waiting = wait(waiting, left, FIRST_COMPLETED)
             if not done and late is not None:
                 late.cancel()
@@ -80,12 +82,9 @@ def run_or_late(
     try:
         return cluster.run(pod, argv, timeout=timeout, cancel=late)
     except ExecCancelled as cancelled:
-        if cancelled.begun:
-            raise ExecTimeout.of("tool_late", tool=program(argv), pod=pod) from None
-        next_step = Phrase.of("operations.check_kubelet_of_node")
-        raise ExecTimeout(
-            Phrase.of("operations.no_command_begins_in"), next_step, pod=pod, begun=False
-        ) from None
+        slow = ExecTimeout.of("tool_late", tool=program(argv), pod=pod)
+        slow.begun = cancelled.begun
+        raise slow from None
 
 
 def run_within(cluster: Connection, node: str, cancel: Cancel | None = None) -> Ask:

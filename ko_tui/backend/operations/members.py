@@ -24,13 +24,14 @@ from ko_tui.backend.cluster.pods import (
     why_down,
 )
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.operations.all_nodes import ask_all, run_or_late
-from ko_tui.backend.source import ENDPOINT_SLICES, Cancel, Forbidden, NoSuchContainer, advice_for_inconclusive
+from ko_tui.backend.operations.all_nodes import ask_all
+from ko_tui.backend.source import ENDPOINT_SLICES, Forbidden, NoSuchContainer, advice_for_inconclusive
 from ko_tui.errors import ClusterError, KoError, UsageError
 from ko_tui.ovn.output.cluster_status import NOT_RUNNING, RaftStatus, parse_status, quorum
 from ko_tui.texts import Phrase
 
 SECONDS = 8.0
+SLOW_MS = 2000  # a member that takes so long to respond is shown as slow
 LEADER_SERVICES = ("ovn-nb", "ovn-sb", "ovn-northd")
 REMOVED = Phrase.of("operations.removed_from_cluster_and_closed")
 
@@ -54,6 +55,7 @@ class Member(Struct, frozen=True):
     forbidden: bool = False  # it could not be asked, for the cluster does not let this user
     unreached: str = ""  # nothing is known of its server, which may be well: what to do about that
     ended: bool = False  # its server does not run, by the word of Kubernetes or of its socket
+    slow: bool = False  # it responded, but late: not a fault
 
     @property
     def well(self) -> bool:
@@ -77,6 +79,7 @@ class Member(Struct, frozen=True):
             "servers": [each.nick for each in s.servers],
             "storage": self.storage,
             "problem": self.problem,
+            "slow": self.slow,
         }
 
 
@@ -91,10 +94,13 @@ class KickPlan(Struct, frozen=True):
 
 
 def ask_members(cluster: Connection, database: Database) -> list[Member]:
-    """Return the state of every ovn-central pod, sorted by name; ``problem`` says why one did not respond."""
+    """Return the state of every ovn-central pod, sorted by name; ``problem`` says why one did not respond.
+
+    Each command gets its whole time limit, however fast the other members are.
+    """
     pods = cluster.app_pods(CENTRAL, max_age=2.0)
-    members, late = [], Cancel()
-    for pod, answer in ask_all(pods, lambda p: _ask(cluster, database, p, late), late=late):
+    members = []
+    for pod, answer in ask_all(pods, lambda p: _ask(cluster, database, p)):
         if isinstance(answer, KoError):
             why = why_down(pod) if isinstance(answer, NoSuchContainer) else ""
             answer = _member(
@@ -123,9 +129,9 @@ def _member(pod: KubeObject, status: RaftStatus, **more: Any) -> Member:
     return Member(pod.name, node_of(pod), is_ready(pod), status, **more)
 
 
-def _ask(cluster: Connection, database: Database, pod: KubeObject, late: Cancel) -> Member:
+def _ask(cluster: Connection, database: Database, pod: KubeObject) -> Member:
     where = ref(pod)
-    answer = run_or_late(cluster, where, role_command(database), timeout=SECONDS, late=late)
+    answer = cluster.run(where, role_command(database), timeout=SECONDS)
     status = parse_status(answer.stdout, answer.stderr)
     if status.kind == "silent":  # it would not answer the next question either, and that takes as long
         return _member(pod, status, problem=status.problem, ended=status.problem.startswith(NOT_RUNNING))
@@ -136,11 +142,12 @@ def _ask(cluster: Connection, database: Database, pod: KubeObject, late: Cancel)
     problem = status.problem if status.kind == "unreadable" else ""
     words, storage = (answer.stdout or answer.stderr).rstrip(), ""
     with suppress(KoError):  # the first answer stands
-        stored = run_or_late(cluster, where, storage_status, timeout=SECONDS, late=late)
+        stored = cluster.run(where, storage_status, timeout=SECONDS)
         words += f"\n{(stored.stdout or stored.stderr).rstrip()}"
         if not stored.exit_code:  # "ok", or why it failed
             storage = stored.stdout.strip().partition("\n")[0].removeprefix("status: ")
-    return _member(pod, status, storage=storage, problem=problem, said=words)
+    slow = answer.duration_ms >= SLOW_MS
+    return _member(pod, status, storage=storage, problem=problem, said=words, slow=slow)
 
 
 def ctl(database: Database) -> str:

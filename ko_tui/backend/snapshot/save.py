@@ -205,8 +205,6 @@ class _Saver(Struct):
 
     def _save_health(self) -> None:
         health = collect(self.inner, logs=self.with_logs, cancel=self.cancel)
-        if any(one.unreached for one in health.central()):
-            health = collect(self.inner, deep=False, cancel=self.cancel)  # some are late while much is saved
         for database, members in health.members.items():
             if silent := silent_members(members):
                 self.writer.failed.append(Failure(f"status of {SCHEMA[database]}", silent))

@@ -1,0 +1,29 @@
+"""An ovn-central pod that responds later than the others is slow, not a fault."""
+
+from __future__ import annotations
+
+import pytest
+
+from ko_tui.backend.health.collect import collect
+from ko_tui.backend.session import Session
+from ko_tui.render.health import health_lines
+from tests.lab.running import RunningLab
+from tests.unit.source_lab import opened
+
+pytestmark = pytest.mark.lab
+
+
+def test_a_slow_leader(running_lab: RunningLab) -> None:
+    with opened(running_lab) as source:
+        session = Session(source)
+        pod = session.leader("sb").pod.name
+        session.forget_leader("sb")
+        with running_lab.faults.active("latency", path=f"/{pod}/exec", seconds=2.5):
+            health = collect(session, deep=False)
+        leader = session.leader("sb")
+        session.close()
+    assert leader.certain
+    assert health.findings == []
+    assert health.exit_code == 0
+    assert pod in {member.pod for member in health.members["sb"] if member.slow}
+    assert any("slow" in text for line in health_lines(health, 80) for text, _ in line)
