@@ -11,7 +11,7 @@ import pytest
 
 from ko_tui.backend.cluster import connection as leading
 from ko_tui.backend.cluster.pods import Database
-from ko_tui.backend.cluster.runner import CommandRun
+from ko_tui.backend.cluster.runner import CommandRun, Runner
 from ko_tui.backend.cluster.tools import prepare, run_tool
 from ko_tui.backend.operations.backup import backup
 from ko_tui.backend.session import Session, SessionOptions
@@ -98,6 +98,8 @@ def test_rows_and_a_trace_follow(moving: Moving) -> None:
 
 
 def test_a_write_is_not_run_twice(moving: Moving) -> None:
+    audit = lambda run, _allowed, _reason: moving.ran.append(run)  # noqa: E731
+    moving.session.runner = Runner(moving.session.source, audit=audit, mode="allow-write")
     moving.session.leader("nb")
     new = moving.pod(moving.move("nb"))
     call = prepare(["nbctl", "set", "NB_Global", ".", "external_ids:moved=1"], "allow-write")

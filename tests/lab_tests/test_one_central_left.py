@@ -63,6 +63,7 @@ class Patient:
 
     def __init__(self, source: LiveSource) -> None:
         self._source = source
+        self.info = source.info
 
     def exec(self, pod: PodRef, argv: Sequence[str], **options: Any) -> ExecResult:
         return self._source.exec(pod, argv, **(options | {"timeout": 600.0}))
