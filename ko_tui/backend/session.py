@@ -11,6 +11,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Answer, Connection
 from ko_tui.backend.cluster.options import SessionOptions as SessionOptions
+from ko_tui.backend.cluster.unasked import unasked
 from ko_tui.backend.source import Cancel, Source
 
 if TYPE_CHECKING:
@@ -46,6 +47,11 @@ class Session(Connection):
         from ko_tui.backend.tracing.plan import make_plan
 
         return make_plan(self, request)
+
+    @unasked()
+    def preview(self, request: TraceRequest) -> TracePlan:
+        """Return :meth:`plan` without sending an ARP request. Raises ProbeNotAllowed where it would take one."""
+        return self.plan(request)
 
     def trace(
         self, plan: TracePlan, *, cancel: Cancel | None = None, connections: Tracker | None = None
@@ -172,7 +178,6 @@ def _options_of_other(options: SessionOptions) -> SessionOptions:
 
 def _open_one(options: SessionOptions) -> Session:
     from ko_tui.backend.cluster.runner import AuditLog
-    from ko_tui.backend.policy import guard_for
 
     if options.snapshot or options.demo:
         from ko_tui.backend.snapshot.source import demo_path, open_snapshot
@@ -193,7 +198,7 @@ def _open_one(options: SessionOptions) -> Session:
         options = replace(options, central_context=central)
         remote = open_live(options.kubeconfig or None, central, impersonate)
         source = cast("Source", RemoteCentralSource(source, remote))
-    return Session(source, options, guard=guard_for(options.mode), audit=AuditLog(source.info))
+    return Session(source, options, audit=AuditLog(source.info))
 
 
 def _configured_central(context: str, file: str) -> str:

@@ -28,7 +28,7 @@ from tests.screens.conftest import Driven, own_files
 from tests.unit.source_lab import opened
 
 __all__ = ["own_files"]
-pytestmark = [pytest.mark.lab, pytest.mark.usefixtures("late_nodes")]
+pytestmark = pytest.mark.lab
 SURVIVOR = 1
 SCHEMA = {"nb": "OVN_Northbound", "sb": "OVN_Southbound"}
 
@@ -63,6 +63,7 @@ class Patient:
 
     def __init__(self, source: LiveSource) -> None:
         self._source = source
+        self.info = source.info
 
     def exec(self, pod: PodRef, argv: Sequence[str], **options: Any) -> ExecResult:
         return self._source.exec(pod, argv, **(options | {"timeout": 600.0}))

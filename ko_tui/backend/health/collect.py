@@ -14,11 +14,13 @@ from typing import TYPE_CHECKING, Any, cast
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Connection, RowQuery, check
+from ko_tui.backend.cluster.database_size import max_flows
 from ko_tui.backend.cluster.node_state import interfaces_down, misplaced
 from ko_tui.backend.cluster.pods import CENTRAL, Database, is_ready, node_of, ref, why_down
 from ko_tui.backend.cluster.port_bindings import SwitchPort, switch_ports
 from ko_tui.backend.cluster.routes import read_links
 from ko_tui.backend.cluster.runner import CommandRun, kubectl_line
+from ko_tui.backend.cluster.unasked import unasked
 from ko_tui.backend.health.components import History, components, leases, present, remember, scheduled_seconds
 from ko_tui.backend.health.custom_resources import missing_rows, read_objects
 from ko_tui.backend.health.findings import WAITING_LONG, find
@@ -34,7 +36,7 @@ from ko_tui.backend.health.model import (
 )
 from ko_tui.backend.health.ports import disabled_ports, interface_faults, read_ports, read_services
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.operations.all_nodes import ask_all, run_or_late
+from ko_tui.backend.operations.all_nodes import ask_all
 from ko_tui.backend.operations.env_check import mtu_facts
 from ko_tui.backend.operations.logs import TAIL, LogLine, read_daemon_logs
 from ko_tui.backend.operations.members import ask_members, leader_endpoints
@@ -45,7 +47,6 @@ from ko_tui.backend.source import (
     NODES,
     PODS,
     Cancel,
-    ExecTimeout,
     Forbidden,
     NoSuchContainer,
     NotInSnapshot,
@@ -67,7 +68,6 @@ if TYPE_CHECKING:
 
 SECONDS = 8.0
 NODES_ASKED = 200  # with more nodes, only their rows in the databases are read
-COUNTS_AGE = 600.0  # counting all flows is a burden on the database: no more often than this, in seconds
 TUNNELS_AGE = 60.0  # seconds for which a node's tunnels are used again
 _ENCAP = regex(r'ovn-encap-(ip|type)="?([^"},]+|[^"]+(?="))')
 LOG_SECONDS, REPEATED = 3600.0, 3  # so many lines within so many seconds are a finding
@@ -89,6 +89,7 @@ TUNNEL_DEVICE = "ovn.kubernetes.io/tunnel_interface"  # annotation of a node
 LEADER_LABELS = ("ovn-nb-leader", "ovn-sb-leader", "ovn-northd-leader")
 
 
+@unasked()
 def collect(
     cluster: Connection,
     *,
@@ -186,21 +187,16 @@ def read_members(cluster: Connection, health: Health, database: Database) -> Non
 def northd(cluster: Connection, central: Sequence[KubeObject]) -> list[NorthdHealth]:
     def ask(pod: KubeObject) -> NorthdHealth:
         argv = ("ovn-appctl", "-T", "5", "-t", "ovn-northd", "status")
-        run = run_or_late(cluster, ref(pod), argv, timeout=SECONDS, late=late)
+        run = cluster.run(ref(pod), argv, timeout=SECONDS)
         status = parse_northd(run.stdout, run.stderr)
         return NorthdHealth(pod.name, node_of(pod), status.state, status.problem)
 
-    late: Cancel | None = Cancel()
-    answers = list(ask_all(central, ask, late=late))
+    answers = list(ask_all(central, ask))
     refused = [answer for _, answer in answers if isinstance(answer, Forbidden)]
     if refused and len(refused) == len(answers):
         raise refused[0]
     states = []
     for pod, answer in answers:
-        if isinstance(answer, ExecTimeout) and answer.begun:  # its own limit tells whether it hangs
-            late = None
-            with suppress(KoError):
-                answer = ask(pod)
         if isinstance(answer, KoError):
             advice = advice_for_inconclusive(answer)
             answer = NorthdHealth(pod.name, node_of(pod), "", _problem(answer, pod), advice)
@@ -578,6 +574,11 @@ def _count_bindings(cluster: Connection, health: Health) -> None:
 
 
 def _count_flows(cluster: Connection, health: Health) -> None:
+    """Estimate the flows of a live cluster: counting them blocks the southbound leader of a large one for seconds."""
+    if cluster.live:
+        health.logical_flows = max_flows(cluster)
+        health.flows_estimated = True
+        return
     from ko_tui.backend.flows import flow_counts  # slow to import; this runs beside other queries
 
-    health.logical_flows = sum(flow_counts(cluster, COUNTS_AGE).value.values())
+    health.logical_flows = sum(flow_counts(cluster).value.values())
