@@ -24,6 +24,7 @@ from ko_tui.backend.cluster.connection import Connection, check
 from ko_tui.backend.cluster.pods import CENTRAL, SCHEMA, Database, ref
 from ko_tui.backend.cluster.policies import KINDS
 from ko_tui.backend.cluster.southbound import AHEAD_MB, AHEAD_SECONDS, BACKUP_SECONDS
+from ko_tui.backend.history_check import differing_rows, is_far_from_saved
 from ko_tui.backend.operations.members import ask_members
 from ko_tui.backend.source import SERVICES, Cancel, Forbidden, NotInSnapshot, PodRef
 from ko_tui.errors import ClusterError, KoError, UsageError
@@ -63,6 +64,7 @@ class Past(Struct, frozen=True):
     pod: str = ""
     packed: bytes = b""  # the file
     skew: float = 0.0  # of a southbound one: seconds by which its clock is ahead of the northbound one
+    unverified: bool = False  # its end could not be compared with the database
 
 
 def present(cluster: Connection) -> float:
@@ -171,9 +173,10 @@ def past(cluster: Connection, database: Database, **options: Any) -> Past:
             raise NoHistory.of("history_not_saved", name=cluster.info.label) from None
         try:
             with gzip.open(io.BytesIO(packed)) as stream:
-                return Past(read_history(stream, file_of(database)), pod, packed)  # type: ignore[arg-type]
+                history = read_history(stream, file_of(database))  # type: ignore[arg-type]
         except (OSError, EOFError, zlib.error) as error:
             raise NoHistory.of("history_cut_off", pod=pod, error=error) from None
+        return _verified(cluster, database, Past(history, pod, packed))
 
     def ask() -> Past:
         known, root = read(), f"{database.upper()}_Global"
@@ -187,6 +190,30 @@ def past(cluster: Connection, database: Database, **options: Any) -> Past:
 
     age = MAX_AGE if cluster.live else inf
     return cluster.answers.get(("history", database), ask, max_age=age).value
+
+
+def _verified(cluster: Connection, database: Database, known: Past) -> Past:
+    """Return a history whose end is the database of now, or mark it ``unverified``. Raises NoHistory if they differ."""
+    try:
+        differs = _differs(cluster, database, known)
+    except KoError:
+        differs = None
+    if differs:
+        raise NoHistory.of("history_differs", schema=SCHEMA[database], pod=known.pod)
+    return replace(known, unverified=differs is None)
+
+
+def _differs(cluster: Connection, database: Database, known: Past) -> bool | None:
+    """Return whether the end of a history differs from the database; None when that is unknown. Raises KoError."""
+    if not cluster.live:
+        return is_far_from_saved(cluster, database, known.history)
+    differing = differing_rows(cluster, database, known.history)
+    if not differing:
+        return False
+    # The database was read after the file: rows that were written meanwhile are no difference.
+    pod = next((ref(pod) for pod in cluster.app_pods(CENTRAL) if pod.name == known.pod), None)
+    new = _appended(cluster, pod, database, gzip.decompress(known.packed)) if pod else None
+    return None if new is None else any(uuid.encode() not in new for uuid in differing)
 
 
 def both_pasts(cluster: Connection, **options: Any) -> tuple[Past, Past]:
@@ -249,11 +276,9 @@ def fetch_log(
     kept = gzip.decompress(before.value.packed) if before and before.value.pod == pod.name else b""
     # else the whole is less to send
     if before and len(kept) > OVERLAP and len(kept) <= size < len(kept) * 1.2:
-        new, tail = bytearray(), ("tail", "-c", f"+{len(kept) - OVERLAP + 1}", file_of(database))
-        with suppress(Forbidden):  # by an older admission policy
-            check(cluster.run(pod, tail, cancel=cancel, on_stdout=new.extend))
-        if new.startswith(kept[-OVERLAP:]):  # else it was compacted
-            return pod.name, before.value.packed + gzip.compress(new[OVERLAP:], 1)
+        new = _appended(cluster, pod, database, kept, cancel)
+        if new is not None:
+            return pod.name, before.value.packed + gzip.compress(new, 1)
     if size > (limit or ASK_MB) * 1e6 and (limit or not cluster.agree(size, pod.name)):
         raise LargeLog.of("history_large", size=size / 1e6, pod=pod.name, schema=SCHEMA[database])
     packed, argv = bytearray(), ("nice", "gzip", "-c", file_of(database))
@@ -261,6 +286,18 @@ def fetch_log(
     if run.exit_code != 2 or not packed:  # a warning: the file grew meanwhile
         check(run)
     return pod.name, bytes(packed)
+
+
+def _appended(
+    cluster: Connection, pod: PodRef, database: Database, kept: bytes, cancel: Cancel | None = None
+) -> bytes | None:
+    """Return what a member's file has behind ``kept``; None when it was compacted or may not be read in part."""
+    overlap = kept[-OVERLAP:]
+    new = bytearray()
+    tail = ("tail", "-c", f"+{len(kept) - len(overlap) + 1}", file_of(database))
+    with suppress(Forbidden):  # by an older admission policy
+        check(cluster.run(pod, tail, cancel=cancel, on_stdout=new.extend))
+    return bytes(new[len(overlap) :]) if new.startswith(overlap) else None
 
 
 def _longest(cluster: Connection, database: Database) -> PodRef:

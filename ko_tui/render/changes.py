@@ -87,6 +87,8 @@ def origin(past: Past, now: float) -> list[Phrase]:
     text = "No history from {begin} to {end}: what changed then has the time {end}."
     gaps = [gap for gap in past.history.gaps if gap[1] > past.history.since]
     texts += [Phrase(text, begin=moment_text(begin, now), end=moment_text(end, now)) for begin, end in gaps]
+    if past.unverified:
+        texts.append(Phrase("The history could not be compared with the database: it may be incomplete."))
     return texts + clock_notes(past)
 
 

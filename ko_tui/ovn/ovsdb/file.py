@@ -107,6 +107,8 @@ Row = dict[str, Any]
 T = TypeVar("T")
 _RawRows = msgspec.json.Decoder(dict[str, msgspec.Raw])
 _NULL = b"null"
+CONVERSION = "_schema"
+"""The key of a transaction that converts the database: its value is the new schema."""
 UNREADABLE = (ValueError, TypeError, LookupError, AttributeError, RecursionError)
 """What JSON of an unexpected form raises, while it is decoded or used."""
 
@@ -179,6 +181,16 @@ class Table:
         other._rows = self._rows.copy()
         return other
 
+    def converted(self, columns: dict[str, Column]) -> Table:
+        """Return a copy with the columns of another schema. Values of columns that it lacks are dropped."""
+        other = self.copy()
+        other.columns = columns
+        if self.columns.keys() - columns.keys():
+            for uuid in self:
+                row = msgspec.json.decode(self.raw(uuid))
+                other.put(uuid, {name: value for name, value in row.items() if name in columns})
+        return other
+
     def put(self, uuid: str, row: Row | None) -> None:
         """Set a whole row, columns as a file spells them; None deletes it."""
         if row is None:
@@ -222,10 +234,11 @@ class Table:
 class Database:
     """A database read from a file. ``name`` is OVN_Northbound, OVN_Southbound or Open_vSwitch."""
 
-    def __init__(self, name: str, version: str, tables: dict[str, Table]) -> None:
+    def __init__(self, name: str, version: str, tables: dict[str, Table], schema: Any = None) -> None:
         self.name = name
         self.version = version
         self.tables = tables
+        self.schema = schema  # as decoded JSON
 
     def table(self, name: str) -> Table:
         """Return a table; an empty one when this release's schema does not have it."""
@@ -234,15 +247,24 @@ class Database:
 
     def after(self, transactions: Iterable[msgspec.Raw], only: Sequence[str] = ()) -> Database:
         """Return this database after these transactions, or ``only`` some tables. What did not change is shared."""
-        tables = dict(self.tables)
+        base, tables = self, dict(self.tables)
         for transaction in transactions:
             changes = _RawRows.decode(transaction)
+            if CONVERSION in changes:
+                base = Database(self.name, "", tables).converted(msgspec.json.decode(changes[CONVERSION]))
+                tables = dict(base.tables)
             is_diff = "_is_diff" in changes and bytes(changes["_is_diff"]) == b"true"
-            for name in changes.keys() & (only or tables):
-                if tables[name] is self.tables[name]:
+            for name in changes.keys() & tables.keys() & {*(only or changes)}:
+                if tables[name] is base.tables[name]:
                     tables[name] = tables[name].copy()
                 tables[name].apply(changes[name], is_diff, "_is_whole" in changes)
-        return Database(self.name, self.version, tables)
+        return Database(self.name, base.version, tables, base.schema)
+
+    def converted(self, schema: Any) -> Database:
+        """Return the rows in another schema, as ``ovsdb-client convert`` does: what that lacks is dropped."""
+        specs = schema["tables"].items()
+        tables = {name: self.table(name).converted(columns_of(spec)) for name, spec in specs}
+        return Database(schema["name"], schema.get("version", ""), tables, schema)
 
     def changed(self, changes: Iterable[tuple[str, str, Row | None]]) -> Database:
         """Return another database with these rows: table, UUID, and columns as a file spells them (None: deleted).
@@ -257,7 +279,7 @@ class Database:
             if table is self.tables[name]:
                 table = tables[name] = table.copy()
             table.put(uuid, row)
-        return Database(self.name, self.version, tables)
+        return Database(self.name, self.version, tables, self.schema)
 
     def find(
         self, table: str, columns: Sequence[str] = (), where: Sequence[str] = (), record: str = ""
@@ -313,7 +335,8 @@ def read(stream: BinaryIO, name: str) -> Database:
 def read_log(stream: BinaryIO, name: str) -> tuple[Database, list[_Entry]]:
     """Return the database without rows, and what was written to it, in order: first its contents, then transactions.
 
-    That is all since the last compaction, or since the schema was last replaced.
+    That is all since the last compaction, or since a conversion that wrote all rows again (standalone files, and
+    clustered ones before Open vSwitch 3.2). Other conversions are transactions; see CONVERSION.
     """
     schema: Any = None
     entries: list[_Entry] = []
@@ -329,8 +352,7 @@ def read_log(stream: BinaryIO, name: str) -> tuple[Database, list[_Entry]]:
         schema = schema or (entries[replaced].schema if entries else None)
         if schema is None:
             raise DatabaseFileError.of("file_holds_data", name=name)
-        tables = {name: Table(name, columns_of(spec)) for name, spec in schema["tables"].items()}
-        empty = Database(schema["name"], schema.get("version", ""), tables)
+        empty = Database(name, "", {}).converted(schema)
         return empty, [entry for entry in entries[replaced:] if bytes(entry.data) != _NULL]
 
 
@@ -357,14 +379,21 @@ def _add_raft_record(body: bytes, entries: list[_Entry], *, first: bool) -> None
     An entry with an index that was seen before replaces what came from there on: the log was cut back.
     """
     record = _RawRows.decode(body)
+    number = record.get("prev_index" if first else "index")
+    if number is None:
+        return  # a vote, a new leader or a commit
+    index = int(bytes(number))
+    while entries and entries[-1].number >= index:
+        entries.pop()
     data = record.get("prev_data" if first else "data")
     if data is None or bytes(data) == _NULL:
         return
-    index = int(bytes(record["prev_index" if first else "index"]))
-    while entries and entries[-1].number >= index:
-        entries.pop()
-    schema, contents = msgspec.json.decode(data, type=tuple[msgspec.Raw, msgspec.Raw])
-    entries.append(_Entry(index, msgspec.json.decode(schema), contents))
+    schema, contents = msgspec.json.decode(data, type=tuple[Any, msgspec.Raw])
+    if schema and entries and bytes(contents) == _NULL:  # a conversion: the rows live on
+        Database("", "", {}).converted(schema)  # refuses an invalid schema while the file is read
+        entries.append(_Entry(index, None, msgspec.Raw(msgspec.json.encode({CONVERSION: schema}))))
+    else:
+        entries.append(_Entry(index, schema, contents))
 
 
 # -- The datapaths of a logical flow, by itself or in a group --

@@ -7,13 +7,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from functools import cached_property
-from typing import BinaryIO
+from typing import Any, BinaryIO
 
 import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.ovn.ovsdb.file import Database, Table, read_log
+from ko_tui.ovn.ovsdb.file import CONVERSION, Database, Table, read_log
 
 _MILLISECONDS = 1 << 31  # files of old releases have seconds
 JUMP = 1.0  # seconds by which the clocks of servers may differ unnoticed
@@ -87,9 +87,8 @@ class History(Struct, frozen=True, dict=True):
         last = self.transactions[-1] if self.transactions else Transaction(0, self.since, "", msgspec.Raw())
         later, end, gaps = later.after(last.time), self.at(), self.gaps
         rest = [*later.transactions]
-        rows = {name: _other(end.table(name), new) for name, new in later.begin.tables.items()}
-        if any(rows.values()):
-            data = msgspec.Raw(msgspec.json.encode({**rows, "_is_whole": True}))
+        if written := _difference(end, later.begin):
+            data = msgspec.Raw(msgspec.json.encode({**written, "_is_whole": True}))
             rest.insert(0, Transaction(last.number + 1, later.since, "", data))
             gaps += ((until, later.since),) * (until < later.since)
         for place, each in enumerate(rest):  # those of a standalone file begin again
@@ -109,13 +108,27 @@ class History(Struct, frozen=True, dict=True):
 def read_history(stream: BinaryIO, name: str) -> History:
     """Read a database file with its past. Raises DatabaseFileError."""
     empty, entries = read_log(stream, name)
-    made = []
+    made: list[Transaction] = []
     for number, _, data in entries:
         head = _head.decode(data)
         time = head.date / 1000 if head.date > _MILLISECONDS else float(head.date)
+        if made and not time:  # a conversion has no time of its own
+            time = made[-1].time
         made.append(Transaction(number, time, head.comment, data))
     since = next((each.time for each in made if each.time), 0.0)
     return History(empty.after(each.data for each in made[:1]), since, made[1:])
+
+
+def _difference(old: Database, new: Database) -> dict[str, Any]:
+    """Return the schema and the rows that differ, as a transaction has them; empty when both are equal."""
+    written: dict[str, Any] = {}
+    if old.schema != new.schema:
+        old = old.converted(new.schema)
+        written[CONVERSION] = new.schema
+    for name, table in new.tables.items():
+        if rows := _other(old.table(name), table):
+            written[name] = rows
+    return written
 
 
 def _other(old: Table, new: Table) -> dict[str, msgspec.Raw]:
