@@ -386,14 +386,17 @@ def _add_raft_record(body: bytes, entries: list[_Entry], *, first: bool) -> None
     while entries and entries[-1].number >= index:
         entries.pop()
     data = record.get("prev_data" if first else "data")
-    if data is None or bytes(data) == _NULL:
-        return
+    if data is not None and bytes(data) != _NULL:
+        entries.append(_raft_entry(index, data, follows=bool(entries)))
+
+
+def _raft_entry(index: int, data: msgspec.Raw, *, follows: bool) -> _Entry:
+    """Return the entry for the schema and rows of a Raft record. ``follows``: it is not the first of its log."""
     schema, contents = msgspec.json.decode(data, type=tuple[Any, msgspec.Raw])
-    if schema and entries and bytes(contents) == _NULL:  # a conversion: the rows live on
+    if schema and follows and bytes(contents) == _NULL:  # a conversion: the rows live on
         Database("", "", {}).converted(schema)  # refuses an invalid schema while the file is read
-        entries.append(_Entry(index, None, msgspec.Raw(msgspec.json.encode({CONVERSION: schema}))))
-    else:
-        entries.append(_Entry(index, schema, contents))
+        return _Entry(index, None, msgspec.Raw(msgspec.json.encode({CONVERSION: schema})))
+    return _Entry(index, schema, contents)
 
 
 # -- The datapaths of a logical flow, by itself or in a group --
