@@ -85,6 +85,7 @@ class Decoded(Struct, frozen=True):
     size: int = 0  # of the innermost IP packet, in bytes
     # The same wherever it passes: its IP identification, and TCP or echo sequence.
     mark: tuple[int, int] = (0, 0)
+    headers: int = 0  # of a TCP packet: the bytes of ``size`` that are IP and TCP headers, with their options
 
     def line(self) -> str:
         vlan = f"vlan {self.vlan} " if self.vlan is not None else ""
@@ -191,7 +192,7 @@ def _ipv4(content: bytes) -> Decoded:
     if offset:
         return Decoded("ip", source, destination, f"fragment at {offset * 8}")
     decoded = _transport(head[9], content[size:], source, destination, f"ttl {head[8]}")
-    return _marked(decoded, _u16(head, 2), _u16(head, 4), content[size:])
+    return _marked(decoded, _u16(head, 2), _u16(head, 4), content, size)
 
 
 def _ipv6(content: bytes) -> Decoded:
@@ -201,7 +202,7 @@ def _ipv6(content: bytes) -> Decoded:
     while following in (0, 43, 60):  # hop-by-hop, routing, destination options
         following, at = _take(content, at, 2)[0], at + 8 + content[at + 1] * 8
     decoded = _transport(following, content[at:], source, destination, f"hlim {head[7]}")
-    return _marked(decoded, _u16(head, 4) + 40, _identification(head, following, content[at:]), content[at:])
+    return _marked(decoded, _u16(head, 4) + 40, _identification(head, following, content[at:]), content, at)
 
 
 def _identification(head: bytes, protocol: int, content: bytes) -> int:
@@ -222,15 +223,17 @@ def _identification(head: bytes, protocol: int, content: bytes) -> int:
     return zlib.crc32(own)
 
 
-def _marked(decoded: Decoded, size: int, number: int, content: bytes) -> Decoded:
+def _marked(decoded: Decoded, size: int, number: int, packet: bytes, ip_header: int) -> Decoded:
     if decoded.tunnel:
         return decoded
+    content = packet[ip_header:]
     # Address translation may change the identifier of an echo, which is before its sequence.
     field = {"tcp": content[4:8], "icmp": content[6:8], "icmp6": content[6:8]}.get(decoded.protocol, b"")
     sequence = int.from_bytes(field)
     if decoded.protocol == "tcp" and not number:  # as of each RST that refuses a connection
         number = int.from_bytes(content[8:12])
-    return replace(decoded, size=size, mark=(number, sequence))
+    headers = ip_header + (content[12] >> 4) * 4 if decoded.protocol == "tcp" else 0
+    return replace(decoded, size=size, mark=(number, sequence), headers=headers)
 
 
 def _transport(protocol: int, content: bytes, source: str, destination: str, life: str) -> Decoded:

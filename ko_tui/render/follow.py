@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from rich.cells import cell_len
 
 from ko_tui.backend.cluster.endpoints import within
+from ko_tui.backend.follow.segments import arrived_count
 from ko_tui.backend.tracing.request import is_address
 from ko_tui.render.lines import BLANK, Line, Piece, glyphs, padded, spaced, text_lines, warnings
 from ko_tui.text import one_line, visible
@@ -16,6 +17,7 @@ from ko_tui.texts import Phrase, tr
 if TYPE_CHECKING:
     from ko_tui.backend.follow.model import Followed, Loss, Place
 
+NEARLY_ALL = 0.9  # a capture may miss one of ten packets
 _NONE = Phrase("No packets from {source} to {target} in {seconds:.0f} s.")
 _NAMES = {"tunnel": Phrase("tunnel"), "outside": Phrase("physical network")}
 
@@ -54,20 +56,33 @@ def verdict_lines(way: Followed) -> list[Line]:
     if way.loss is not None:
         return _loss_lines(way, way.loss)
     if way.sent and not way.refusal:
-        arrived = tr(
-            "Packets to {target} arrive: {count} of {count}.", count=len(way.sent), target=_ends(way)[1]
-        )
-        answers = tr("Replies arrive.") if way.answers[way.watched[0]] else tr("No replies were seen.")
-        if way.differs is not None:
-            lines = text_lines(f"{arrived} {answers}", tone="warn", indent=f" {g.warn} ")
-            why, step = way.differs
-            return (
-                lines + text_lines(why, tone="strong", indent="   ") + text_lines(step, indent=f" {g.arrow} ")
-            )
-        return [[(f" {g.ok} {visible(arrived)} {answers}", "good")]]
+        return _arrival_lines(way)
     text, step = _not_seen(way)
     lines = text_lines(text, tone="warn", indent=f" {g.warn if way.refusal else g.unknown} ")
     return lines + text_lines(step, indent=f" {g.arrow} ")
+
+
+def _arrival_lines(way: Followed) -> list[Line]:
+    """Return how many packets arrive, by the counts of the table. Only nearly all of them get a tick."""
+    g = glyphs()
+    count = arrived_count(way)
+    facts = {"target": _ends(way)[1], "count": count, "sent": len(way.sent)}
+    answers = tr("Replies arrive.") if way.answers[way.watched[0]] else tr("No replies were seen.")
+    is_most = count >= len(way.sent) * NEARLY_ALL
+    if is_most:
+        arrived = tr("Packets to {target} arrive: {count} of {sent}.", **facts)
+    else:
+        arrived = tr("Only {count} of {sent} packets were seen at {target}.", **facts)
+    lines: list[Line] = [[(f" {g.ok} {visible(arrived)} {answers}", "good")]]
+    if way.differs is not None or not is_most:
+        lines = text_lines(f"{arrived} {answers}", tone="warn", indent=f" {g.warn} ")
+    if way.differs is not None:
+        why, step = way.differs
+        lines += text_lines(why, tone="strong", indent="   ") + text_lines(step, indent=f" {g.arrow} ")
+    if count > len(way.requests[way.watched[-1]]):
+        joined = tr("The counts below differ because TCP segments were joined on the way.")
+        lines += text_lines(joined, tone="dim", indent="   ")
+    return lines
 
 
 def _not_seen(way: Followed) -> tuple[Phrase, Phrase]:

@@ -70,6 +70,17 @@ for port in itertools.cycle({}):
     client.sendto(bytes({}), ("{}", port))
     time.sleep(0.05)'"""
 """The packets are alike, and the kernel gives those of sockets without a connection no identification."""
+TCP_SINK = """python3 -c '
+import socket, time
+server = socket.create_server(("", 9000))
+time.sleep(40)' >/dev/null 2>&1 & until ss -ltn | grep -q :9000; do sleep 0.1; done"""
+FIRST_WRITE = """python3 -c '
+import socket, time
+clients = []
+while True:
+    clients.append(socket.create_connection(("10.16.0.12", 9000)))
+    clients[-1].sendall(bytes(8000))
+    time.sleep(6)'"""
 
 FAULTS = (
     Fault(
@@ -186,6 +197,12 @@ FAULTS = (
         "the network loses a third", "default/client default/web-0 icmp", f"{WORKER} tunnel", "loses some of them",
         [f"wire: {WIRE.format('ip saddr 172.18.0.3 ip daddr 172.18.0.4 udp dport 6081 numgen random mod 3 0 drop')}"],
         [f"wire: {NO_WIRE}"],
+    ),
+    Fault(
+        "MTU black hole at the first write", "default/client default/web-0 tcp 9000", f"{WORKER} tunnel",
+        "and carries those of",
+        ["wire: ip link set x-eth0 mtu 1300", f"default/web-0: {TCP_SINK}"], ["wire: ip link set x-eth0 mtu 1500"],
+        FIRST_WRITE,
     ),
     Fault(
         "small MTU", "default/client default/web-0 icmp", f"{WORKER} tunnel", "and carries those of",

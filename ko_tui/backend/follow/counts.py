@@ -116,6 +116,7 @@ def count(
             if port != packet.dst_port or (endpoint not in targets if endpoint else not strays):
                 continue  # to another endpoint
         (answers if answer else requests).setdefault(place, {}).setdefault(one.mark, one.size)
+        way.headers[one.mark] = one.headers
         if one.tunnel not in ("", one.node):
             way.sent_to[one.node, one.mark] = one.tunnel
             hops[(one.tunnel, one.node) if answer else (one.node, one.tunnel)] += 1

@@ -21,6 +21,7 @@ from ko_tui.backend.drops import OWN, Drop, Drops, look
 from ko_tui.backend.follow.counts import addresses_of, server_ports
 from ko_tui.backend.follow.kernel import Kernel, KernelDrops, stale_mac, wrong_inside, wrong_settings
 from ko_tui.backend.follow.model import ANY_MAC, Cause, Followed, Loss, Mark, Place, cause
+from ko_tui.backend.follow.segments import is_stalled, missing_packets
 from ko_tui.backend.health.collect import collect
 from ko_tui.backend.health.model import Health, UnreadyObject
 from ko_tui.backend.tracing.cause import acl_match, gateway_node
@@ -41,12 +42,12 @@ STATUS = "status of packets"  # what it is cached as
 SWITCH_SECONDS = 5  # after which an ovs-vswitchd counts as silent
 ENOUGH = 30  # packets from which a cause may be told;
 ENOUGH_OF_ONE = 10  # of these, those to one endpoint of a Service
+LEAST_MTU = 576  # bytes that every network carries (RFC 791)
 ANSWERED = {53, 123}  # UDP ports whose protocols answer each request: DNS, NTP
 # Checks of Status on what loses packets: of a node, and of a pod or its subnet.
 _OF_NODES = regex(r"(chassis|bfd|mtu)\.|node\.(address|interface)")
 _OF_ENDS = regex(r"(port|object)\.|subnet\.(tag|gateway)")
 _METER = regex(r"\bset_meter\((\d+)")
-HEADERS = 40  # bytes of IP and TCP at least
 _LIMIT = regex(r"^zone=(\d+),limit=(\d+),count=(\d+)", re.MULTILINE)
 
 
@@ -125,6 +126,11 @@ def few(cluster: Connection, way: Followed) -> Cause | None:
     return from_status(cluster, way) or cause("few", count=count, enough=ENOUGH, line=way.line)
 
 
+def may_be_missed(count: int) -> int:
+    """Return how many of ``count`` packets a capture may have missed."""
+    return max(count // ENOUGH, count >= ENOUGH_OF_ONE)
+
+
 def find_loss(
     cluster: Connection, way: Followed, before: Drops, kernels: KernelDrops | None = None
 ) -> Loss | None:
@@ -137,20 +143,17 @@ def find_loss(
     for answer, seen, order in ((False, way.requests, watched), (True, way.answers, watched[::-1])):
         for number, at in enumerate(order[:-1], 1):
             later = {mark: size for index in order[number:] for mark, size in seen[index].items()}
-            merged = _merged(seen[at], later) if way.result.plan.packet.protocol is Protocol.TCP else set()
-            missing = {
-                mark: size for mark, size in seen[at].items() if mark not in later and mark not in merged
-            }
-            arrived = [size for mark, size in seen[at].items() if mark in later]
+            missing = missing_packets(way, seen[at], later)
+            # A network card may have split a large one.
+            arrived = [min(size, later[mark]) for mark, size in seen[at].items() if mark in later]
             if arrived and way.places[order[number]].kind == "outside":
                 # A gateway drops some while it asks for the MAC address of the next hop.
                 for mark in [*takewhile(missing.__contains__, seen[at])]:
                     del missing[mark]
-            unseen = max(len(seen[at]) // ENOUGH, len(seen[at]) >= ENOUGH_OF_ONE)  # that may have been missed
             # Most have replies: they take another way, to an endpoint that OVN keeps for this client.
             if not (answer or arrived or way.refusal) and len(way.answers[at]) * 2 > len(missing):
                 continue
-            if len(missing) > unseen:
+            if len(missing) > may_be_missed(len(seen[at])):
                 leg = _Leg(cluster, way, before, kernels, at, order[number], answer, missing, arrived)
                 return leg.explain()
         count = len(way.requests[last])
@@ -193,12 +196,6 @@ def shared_port(cluster: Connection, place: Place) -> Cause | None:
     return None
 
 
-def _merged(here: Mapping[Mark, int], there: Mapping[Mark, int]) -> set[Mark]:
-    """Return the TCP packets that a network card has joined to the one before them (segmentation offload, GRO)."""
-    spans = [(sequence, sequence + size - HEADERS) for (_, sequence), size in there.items()]
-    return {mark for mark in here.keys() - there.keys() if any(first < mark[1] < end for first, end in spans)}
-
-
 class _Leg(Struct, frozen=True):
     """The way between two places, with the packets that did not pass it, and the sizes of those that did."""
 
@@ -229,7 +226,7 @@ class _Leg(Struct, frozen=True):
         for node in dict.fromkeys((here.node, there.node)):
             if silent_switch(self.cluster, node):
                 return cause("ovs_silent", node=node)
-        if too_few := few(self.cluster, self.way):
+        if not is_stalled(self.way) and (too_few := few(self.cluster, self.way)):
             return too_few
         if here.kind in ("tunnel", "outside") and here.node != there.node:
             nodes = () if self.arrived else (here.node, there.node)
@@ -278,7 +275,7 @@ class _Leg(Struct, frozen=True):
 
     def _wire(self, here: str, there: str) -> Cause:
         """Return why packets are lost between two nodes."""
-        if self.arrived and min(self.missing.values()) > max(self.arrived):
+        if self.arrived and min(self.missing.values()) > max(*self.arrived, LEAST_MTU):
             sizes = {"small": max(self.arrived), "large": min(self.missing.values())}
             return cause("mtu", here=here, there=there, **sizes)
         if self.arrived:

@@ -54,6 +54,7 @@ class Sighting(Struct, frozen=True):
     info: str
     at: float
     time: float = 0.0
+    headers: int = 0  # of a TCP packet: the bytes of ``size`` that are no data
 
 
 def sighting(
@@ -63,7 +64,7 @@ def sighting(
     ports = int(sport or 0), int(dport or 0)
     return Sighting(
         node, interface, tunnel, source, target, ports, decoded.size, decoded.mark,
-        decoded.info, at, time,
+        decoded.info, at, time, decoded.headers,
     )  # fmt: skip
 
 
@@ -107,6 +108,7 @@ class Followed(Struct):
     receivers: Mapping[int, str] = field(default_factory=dict)  # client port -> endpoint of a Service
     requests: list[dict[Mark, int]] = field(default_factory=list)
     answers: list[dict[Mark, int]] = field(default_factory=list)
+    headers: dict[Mark, int] = field(default_factory=dict)  # TCP packet -> bytes of its IP and TCP headers
     # Node, packet -> where its tunnel takes it.
     sent_to: dict[tuple[str, Mark], str] = field(default_factory=dict)
     others: int = 0  # packets to other endpoints of the Service

@@ -11,7 +11,6 @@ import time
 from collections import Counter
 from collections.abc import Callable, Collection, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
 from math import inf
 
 from msgspec.structs import replace
@@ -24,18 +23,15 @@ from ko_tui.backend.capture import (
     CapturePlace,
     CaptureRequest,
     decode,
-    find_place,
     listen,
 )
 from ko_tui.backend.cluster.connection import Connection, check
-from ko_tui.backend.cluster.endpoints import Endpoint, within
 from ko_tui.backend.cluster.long_running import LongCommand, end_long
 from ko_tui.backend.cluster.node_state import ask_switches, silent_switch
-from ko_tui.backend.cluster.policies import host_of
-from ko_tui.backend.cluster.port_bindings import BRIDGE, node_names, node_of_tunnel, switch_ports
+from ko_tui.backend.cluster.port_bindings import BRIDGE, node_of_tunnel, switch_ports
 from ko_tui.backend.cluster.routes import read_links
 from ko_tui.backend.drops import look
-from ko_tui.backend.follow.counts import addresses_of, count, has_bursts, misses_some, server_ports
+from ko_tui.backend.follow.counts import addresses_of, count, misses_some, server_ports
 from ko_tui.backend.follow.kernel import MOST_REPEATED, KernelDrops, explain_silence, receivers
 from ko_tui.backend.follow.loss import (
     ENOUGH,
@@ -49,20 +45,20 @@ from ko_tui.backend.follow.loss import (
     unknown_hop,
 )
 from ko_tui.backend.follow.model import ANY_MAC, Followed, Loss, Mark, Place, Sighting, cause, sighting
+from ko_tui.backend.follow.places import nodes_to_watch, ways_of
 from ko_tui.backend.follow.sampling import Share, share_of
+from ko_tui.backend.follow.segments import is_fast, is_stalled
 from ko_tui.backend.operations.all_nodes import ask_all
 from ko_tui.backend.operations.temporary_objects import need_write
 from ko_tui.backend.source import Cancel, PodRef
-from ko_tui.backend.tracing.bindings import read_bindings
 from ko_tui.backend.tracing.cause import service_endpoints
 from ko_tui.backend.tracing.model import TraceResult
-from ko_tui.backend.tracing.nat_gateway import gateway_behind, interface_to
 from ko_tui.backend.tracing.plan import make_plan
 from ko_tui.backend.tracing.trace import run_trace
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.ovn.frame import frame
 from ko_tui.ovn.output.trace_model import Verdict
-from ko_tui.ovn.packet import PORT_PROTOCOLS, Protocol
+from ko_tui.ovn.packet import PORT_PROTOCOLS
 from ko_tui.texts import Phrase, join
 
 MOST_NODES = 30  # that are watched
@@ -135,7 +131,7 @@ def follow(
     cancel = cancel or Cancel()
     if result.balanced:  # the trace is that of a later packet, to an endpoint
         result = replace(result, plan=make_plan(cluster, result.plan.request))
-    ways = _ways(cluster, result)
+    ways = ways_of(cluster, result)
     watch = _Watch(cluster, ways, cancel, on_text, on_counts)
     first = ways[0].places[0]
     why = cause("ovs_silent", node=first.node) if probe and first.node in watch.silent else None
@@ -186,97 +182,6 @@ def follow(
     return tuple(used)
 
 
-# -- Where the packets can be --
-
-
-def _ways(cluster: Connection, result: TraceResult) -> list[Followed]:
-    """Return the first and the last place of the way to each endpoint of a Service that OVN may choose, else of one."""
-    plan = result.plan
-    offered, used = service_endpoints(result), sorted({*receivers(cluster, plan).values()})
-    named = [plan.lb_dst] if plan.request.backend else [*(result.explained.endpoints or offered), *used]
-    kept = {*used}.difference(offered, result.explained.endpoints) if result.explained.stages else ()
-    others = [one for one in dict.fromkeys(named) if host_of(one) != plan.packet.ip_src]
-    ways = [Followed(result, [], endpoint=one, kept=one in kept) for one in others] or [Followed(result, [])]
-    for way in ways:
-        last = _last_place(cluster, way)
-        if plan.source.node:
-            first = _place_of(cluster, plan.source)
-        else:  # outside of the cluster: the packet comes in by a gateway
-            first = Place("outside", next(iter(result.explained.nodes), last.node if last else ""), "")
-        way.places = [first] if last in (None, first) else [first, last]
-    return ways
-
-
-def _last_place(cluster: Connection, way: Followed) -> Place | None:
-    """Return where the packets should arrive: at a pod, at a node or outside; None when OVN itself replies."""
-    plan, explained = way.result.plan, way.result.explained
-    if explained.verdict is Verdict.REPLIED:
-        return None
-    ends, host = cluster.inventory().endpoints, host_of(way.endpoint)
-    ports = {one.port for one in explained.outcomes if one.verdict is Verdict.DELIVERED}
-    if host:
-        found = [end for end in ends if end.lsp and host in end.ips and end.vpc == plan.source.vpc]
-        if not found and any(within(host, end.cidr) for end in ends):
-            return None  # no port has the address
-    else:
-        found = [end for end in ends if end.lsp and end.lsp in ports] or [plan.destination]
-    end = found[0] if found else plan.destination
-    leaves = explained.nodes[-1] if explained.nodes else plan.source.node
-    if not end.lsp:
-        inner = end.kind == "service" or within(plan.packet.ip_dst, plan.source.cidr)
-        stays = inner and not (host or plan.source.vlan) and explained.verdict is Verdict.DROPPED
-        return None if stays else Place("outside", leaves, "")
-    if end.kind != "node":
-        return _behind_gateway(cluster, way.result, end) or _place_of(cluster, end)
-    return _place_of(cluster, end) if addresses_of(way)[1] & {*end.ips} else Place("outside", end.node, "")
-
-
-def _place_of(cluster: Connection, end: Endpoint) -> Place:
-    """Return the interface of an endpoint on its node; "" is that of one which has none."""
-    name = ""
-    with suppress(ClusterError):  # it is named by the node's database, which may be out of reach too
-        name = switch_ports(cluster, end.node).of(end).name
-    return (
-        Place("node", end.node, name, name) if end.kind == "node" else Place("pod", end.node, end.key, name)
-    )
-
-
-def _nodes(cluster: Connection, result: TraceResult, ways: Sequence[Followed]) -> list[str]:
-    """Return the nodes where packets may pass, the likely ones first.
-
-    They are those of both ends and of the trace, those that have claimed the ports of the ends, and the gateways of
-    packets that leave OVN.
-    """
-    nodes = [*(place.node for way in ways for place in way.places), *result.explained.nodes]
-    ports = {result.plan.source.lsp, result.plan.destination.lsp, *result.explained.trace.outputs}
-    leaves = any(place.kind == "outside" for way in ways for place in way.places)
-    with suppress(KoError):
-        names = node_names(cluster)
-        nodes += [
-            names.get(port.chassis, "")
-            for port in read_bindings(cluster).ports.values()
-            if port.name in ports or (leaves and port.type == "chassisredirect")
-        ]
-    return list(dict.fromkeys(filter(None, nodes)))
-
-
-def _behind_gateway(cluster: Connection, result: TraceResult, endpoint: Endpoint) -> Place | None:
-    """Return the interface by which the gateway pod of a VPC sends a packet out; None where it does not."""
-    found = gateway_behind(cluster, endpoint.lsp)
-    target = result.explained.last_packet.get(f"ip{result.plan.packet.family}.dst", "")
-    if found is None or result.continued is not None or target in endpoint.ips:
-        return None
-    with suppress(KoError):
-        interface = interface_to(cluster, found[1], target or result.plan.packet.ip_dst)
-        netns = find_place(cluster, endpoint).netns
-        if netns and interface and interface != "lo":
-            return Place("outside", endpoint.node, endpoint.key, interface, netns)
-    return None
-
-
-# -- The packets --
-
-
 class _Watch:
     """Captures on several nodes at once, and what they see."""
 
@@ -290,7 +195,7 @@ class _Watch:
     ) -> None:
         self.cluster, self.cancel, self.on_text, self.on_counts = cluster, cancel, on_text, on_counts
         self.ways = ways
-        nodes = _nodes(cluster, ways[0].result, ways)
+        nodes = nodes_to_watch(cluster, ways[0].result, ways)
         left_out = Phrase.of("follow.too_many_nodes", most=MOST_NODES)
         self.failed: dict[str, str] = dict.fromkeys(nodes[MOST_NODES:], left_out)
         nodes = nodes[:MOST_NODES]
@@ -381,16 +286,16 @@ class _Watch:
             # Of a share it is known that more packets passed, even when none was of the share.
             way.crowded = crowded or share is not None
             way.seconds, way.probed, way.failed = until - began, self.probed, self.failed
-            way.fast = way.result.plan.packet.protocol is Protocol.TCP and has_bursts(self.sightings)
+            way.fast = is_fast(way, self.sightings)
             way.loss = (
                 None if self.cancel.cancelled else find_loss(self.cluster, way, self.before, self.kernels)
             )
         return used
 
     def _is_enough(self, began: float, quiet: float) -> bool:
-        """Return whether each endpoint has had ENOUGH packets; when time goes on, any, or whether none has come."""
+        """Return whether each endpoint has had ENOUGH packets or one is stalled; later any, or none has come."""
         counts, now = [max(len(way.sent), len(way.answers[0])) for way in self.ways], time.monotonic()
-        if now > quiet and not any(counts):
+        if (now > quiet and not any(counts)) or any(map(is_stalled, self.ways)):
             return True
         new = any(
             way.sent and not (way.answers[0] and (way.acknowledged or way.refusal)) for way in self.ways
