@@ -11,7 +11,7 @@ from typing import IO
 
 import pytest
 
-from ko_tui.backend.snapshot.save import Redactor
+from ko_tui.backend.snapshot.redaction import Redactor
 from ko_tui.backend.snapshot.source import Archive, demo_path, writing
 from ko_tui.cli import main
 from ko_tui.texts import Phrase, filled
