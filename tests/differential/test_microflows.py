@@ -139,17 +139,10 @@ def cluster() -> Iterator[tuple[ScratchOvn, Simulator]]:
         yield ovn, Simulator(loads(ovn.southbound(), "southbound"))
 
 
-# ovn-trace finds the only port of a range, and leaves out a part of an ICMP type; since 24.03 also an address that a
-# network beside it holds.
-REFUSED = {
-    'inport == "p" && {10.0.0.0/24, 10.0.0.1} == arp.spa',
-    'inport == "p" && 1 < tcp.dst < 3 && ip4',
-    'inport == "p" && ip4 && tcp && tcp.src > 79 && tcp.src < 81',
-    'inport == "p" && icmp4.type == 0x10/0xf0',
-    'inport == "p" && is_chassis_resident("p")',
-}
-# The rest of the packet decides, which ovn-trace does not see.
+# The rest of the packet decides, which ovn-trace does not see. Since 24.03 it drops an address that a network beside it
+# holds.
 TAKEN = {
+    'inport == "p" && {10.0.0.0/24, 10.0.0.1} == arp.spa',
     'inport == "p" && (ct.trk || rarp || inport == "" || inport == "p")',
     'inport == "p" || inport == "p"',
 }
@@ -165,6 +158,6 @@ def test_the_same_packet(datapath: str | None, microflow: str, cluster: tuple[Sc
     made = simulator.run(datapath, microflow)
     if made.failed:
         assert made.text.startswith(("error parsing flow: ", "unknown "))
-        assert not real.stdout.startswith("# ") or microflow in REFUSED
+        assert not real.stdout.startswith("# ")
     elif microflow not in TAKEN:
         assert made.text == real.stdout

@@ -9,8 +9,9 @@ import pytest
 
 from ko_tui.cli.language_check import answer_lines, evaluate_line
 from ko_tui.ovn.language.match import ExpressionError, parse
-from ko_tui.ovn.simulate.clauses import MicroflowError, View, clauses, evaluate, packet_of, read
+from ko_tui.ovn.simulate.clauses import View, clauses, evaluate
 from ko_tui.ovn.simulate.matching import Scope
+from ko_tui.ovn.simulate.microflow import MicroflowError, packet_of, read
 from ko_tui.ovn.versions import DEFAULT
 
 TCP = 'inport == "a" && eth.src == 0a:00:00:00:00:01 && ip4.src == 10.0.0.1 && ip4.dst == 10.0.0.2 && tcp.dst == 80'

@@ -14,9 +14,10 @@ from ko_tui.ovn.output.ovn_trace import Builder
 from ko_tui.ovn.output.trace_model import Line, Trace, Verdict, judge, states_for_answer
 from ko_tui.ovn.ovsdb.file import Database
 from ko_tui.ovn.packet import TCP_SYN
-from ko_tui.ovn.simulate.clauses import MicroflowError, as_traced, fields_of, find_datapath, next_hop_of, read
+from ko_tui.ovn.simulate.clauses import fields_of, next_hop_of
 from ko_tui.ovn.simulate.flow_index import FlowIndex, Step
 from ko_tui.ovn.simulate.matching import UNMATCHED, Scope
+from ko_tui.ovn.simulate.microflow import MicroflowError, as_traced, find_datapath, read
 from ko_tui.ovn.simulate.network import NetworkWalker
 from ko_tui.ovn.simulate.options import Options, choices, ct_state
 from ko_tui.ovn.simulate.packet_state import (
