@@ -14,7 +14,7 @@ import pytest
 from ko_tui.app import KoTuiApp
 from ko_tui.backend.cluster.runner import Runner
 from ko_tui.backend.kubernetes.client import LiveSource
-from ko_tui.backend.kubernetes.exec import Timing
+from ko_tui.backend.kubernetes.exec import ExecTiming
 from ko_tui.backend.session import Session, SessionOptions
 from ko_tui.backend.source import ExecResult, PodRef
 from ko_tui.backend.tracing.request import parse_line
@@ -179,7 +179,7 @@ def test_lost_nodes_are_not_waited_for(left: RunningLab) -> None:
     names = central(left)
     hung = left.faults.add("no_handshake", pod=f"({names[0]}|{names[2]})$")
     try:
-        with opened(left, timing=Timing(handshake=600.0)) as source:
+        with opened(left, timing=ExecTiming(handshake=600.0)) as source:
             session = Session(source, SessionOptions())
             session.runner = Runner(Patient(source))  # type: ignore[arg-type]
             assert session.leader("nb").pod.name == names[SURVIVOR] and hung.hits

@@ -19,7 +19,7 @@ import pytest
 
 from ko_tui.backend.health import collect
 from ko_tui.backend.health.diagnose import diagnose
-from ko_tui.backend.kubernetes.exec import Timing
+from ko_tui.backend.kubernetes.exec import ExecTiming
 from ko_tui.backend.operations import all_nodes, env_check, logs
 from ko_tui.backend.operations.model import Check, Severity
 from ko_tui.backend.session import Session, SessionOptions
@@ -69,7 +69,7 @@ def many() -> Iterator[ManyNodes]:
 
 @pytest.fixture
 def session(many: ManyNodes) -> Iterator[Session]:
-    with opened(many, timing=Timing(handshake=LIMIT)) as source:
+    with opened(many, timing=ExecTiming(handshake=LIMIT)) as source:
         found = Session(source, SessionOptions())
         yield found
         found.close()
@@ -89,7 +89,7 @@ def test_the_others_are_there_while_the_silent_ones_are_waited_for(
 
     monkeypatch.setattr(all_nodes, "SECONDS", 120.0)
     monkeypatch.setattr(all_nodes, "NODE_SECONDS", 120.0)
-    with opened(many, timing=Timing(handshake=120.0)) as source:
+    with opened(many, timing=ExecTiming(handshake=120.0)) as source:
         session = Session(source, SessionOptions())
         report = env_check.env_check(session, on_checks=take, cancel=cancel)
         session.close()
@@ -179,7 +179,7 @@ def test_a_snapshot(session: Session, tmp_path: Path, monkeypatch: pytest.Monkey
 def test_who_waits_behind_a_silent_one_does_not_wait_again(api_lab: ApiOnlyLab) -> None:
     """Four commands at a time are let into a pod: the others end with them, and a later one tries again."""
     fault = api_lab.faults.add("no_handshake", pod="client$")
-    with opened(api_lab, timing=Timing(handshake=3.0)) as source:
+    with opened(api_lab, timing=ExecTiming(handshake=3.0)) as source:
 
         def ask() -> bool:
             with pytest.raises(ExecTimeout) as caught:

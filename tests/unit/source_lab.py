@@ -10,7 +10,7 @@ import pytest
 import yaml
 
 from ko_tui.backend.kubernetes.client import LiveSource
-from ko_tui.backend.kubernetes.exec import Timing
+from ko_tui.backend.kubernetes.exec import ExecTiming
 from ko_tui.backend.kubernetes.kubeconfig import Impersonation, load
 from ko_tui.backend.kubernetes.lists import Pace
 from ko_tui.backend.source import PodRef
@@ -39,7 +39,7 @@ def opened(
     context: str = "admin",
     *,
     impersonate: Impersonation | None = None,
-    timing: Timing | None = None,
+    timing: ExecTiming | None = None,
     pace: Pace | None = None,
     kubeconfig: str = "",
 ) -> Iterator[LiveSource]:

@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from ko_tui.backend.kubernetes.client import SHORT_PER_POD, LiveSource
-from ko_tui.backend.kubernetes.exec import Timing
+from ko_tui.backend.kubernetes.exec import ExecTiming
 from ko_tui.backend.kubernetes.kubeconfig import Impersonation
 from ko_tui.backend.source import (
     PODS,
@@ -162,7 +162,7 @@ def test_without_the_right_to_exec_the_server_says_so(lab: ApiOnlyLab) -> None:
 def test_a_handshake_that_is_never_answered(lab: ApiOnlyLab) -> None:
     lab.faults.add("no_handshake")
     with (
-        opened(lab, timing=Timing(handshake=0.4)) as source,
+        opened(lab, timing=ExecTiming(handshake=0.4)) as source,
         pytest.raises(ExecTimeout, match="did not begin"),
     ):
         source.exec(CLIENT, ["true"])
@@ -201,7 +201,7 @@ def test_a_frozen_program_meets_its_deadline(lab: ApiOnlyLab, source: LiveSource
 def test_a_peer_that_falls_silent_is_noticed(lab: ApiOnlyLab) -> None:
     lab.faults.add("silent_peer", after=10)
     with (
-        opened(lab, timing=Timing(ping=0.05, silence=0.4)) as source,
+        opened(lab, timing=ExecTiming(ping=0.05, silence=0.4)) as source,
         pytest.raises(ExecInterrupted) as caught,
     ):
         source.exec(CLIENT, ["sh", "-c", "printf 01234; sleep 0.3; printf 56789; sleep 60"], timeout=50)
@@ -209,7 +209,7 @@ def test_a_peer_that_falls_silent_is_noticed(lab: ApiOnlyLab) -> None:
 
 
 def test_a_quiet_command_is_left_alone_while_the_peer_answers(lab: ApiOnlyLab) -> None:
-    with opened(lab, timing=Timing(ping=0.05, silence=0.3)) as source:
+    with opened(lab, timing=ExecTiming(ping=0.05, silence=0.3)) as source:
         done = source.exec(CLIENT, ["sh", "-c", "sleep 1; echo late"])
     assert done.stdout == b"late\n"
 

@@ -33,7 +33,7 @@ from ko_tui.backend.source import (
 )
 
 if TYPE_CHECKING:
-    from ko_tui.backend.kubernetes.exec import Timing
+    from ko_tui.backend.kubernetes.exec import ExecTiming
     from ko_tui.backend.kubernetes.http import Rest
     from ko_tui.backend.kubernetes.lists import Pace
 
@@ -75,7 +75,7 @@ class LiveSource(Struct, eq=False, dict=True):
 
     _target: Target
     environment: Mapping[str, str] | None = None
-    timing: Timing | None = None
+    timing: ExecTiming | None = None
     pace: Pace | None = None
     user_now: Callable[[], Section] | None = None
 
@@ -137,7 +137,7 @@ class LiveSource(Struct, eq=False, dict=True):
 
         Cancelling closes the stream at once.
         """
-        from ko_tui.backend.kubernetes.exec import Request, Timing, not_begun, run
+        from ko_tui.backend.kubernetes.exec import ExecTiming, Request, not_begun, run
 
         request = Request(pod, argv, **options)
         gate = self._long if request.timeout > LONG_S else self._short
@@ -150,7 +150,7 @@ class LiveSource(Struct, eq=False, dict=True):
                 # Who has waited for a place behind one that was never begun need not find out again.
                 raise not_begun(silent[1])
             try:
-                return run(self._rest, request, abort, self.timing or Timing())
+                return run(self._rest, request, abort, self.timing or ExecTiming())
             except ExecTimeout as error:
                 if not error.begun:
                     self._silent[key] = (time.monotonic(), error.what)

@@ -97,7 +97,7 @@ def handshake_refused(status: int, body: bytes, what: str) -> KoError:
 V5, V4 = "v5.channel.k8s.io", "v4.channel.k8s.io"
 
 
-class Timing(Struct, frozen=True):
+class ExecTiming(Struct, frozen=True):
     """Seconds. ``silence`` counts only after a first pong: a server that is busy writing may never answer pings."""
 
     handshake: float = 15.0
@@ -142,7 +142,7 @@ def exec_path(request: Request) -> str:
 
 
 def open_stream(
-    rest: http.Rest, request: Request, abort: Abort, timing: Timing, deadline: float
+    rest: http.Rest, request: Request, abort: Abort, timing: ExecTiming, deadline: float
 ) -> tuple[http.Wire, str]:
     """Return the connection after the handshake, and the protocol agreed on. Renews the credentials once on 401."""
     for last in (False, True):
@@ -291,7 +291,7 @@ STATUS_LIMIT = 1024 * 1024
 CANCELLED = Phrase.of("kubernetes.cancelled_output_incomplete")
 
 
-def run(rest: http.Rest, request: Request, abort: Abort, timing: Timing) -> source.ExecResult:
+def run(rest: http.Rest, request: Request, abort: Abort, timing: ExecTiming) -> source.ExecResult:
     """Run one command to its end. Raises the errors of :mod:`ko_tui.backend.source`, with its output so far."""
     started = time.monotonic()
     deadline = started + request.timeout
@@ -316,7 +316,7 @@ class Stream(Struct, eq=False, dict=True):
     _protocol: str
     _request: Request
     _abort: Abort
-    _timing: Timing
+    _timing: ExecTiming
     _deadline: float
     stdout: list[bytes] = field(default_factory=list)
     stderr: list[bytes] = field(default_factory=list)
