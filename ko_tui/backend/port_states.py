@@ -70,9 +70,7 @@ class Known(Struct):
     basis: Sequence[object] = ()  # what the connections were traced on
     pause_until: float = 0.0  # time.monotonic() until which they are not traced again
     table: Table | None = None  # of the followed database, which the bindings are from
-    started: frozenset[str] | None = (
-        None  # endpoints that ran when the bindings were read, where these may be old
-    )
+    started: frozenset[str] | None = None  # endpoints that ran when the bindings were read, if cached
 
 
 def port_states(ends: Iterable[Endpoint], known: Known) -> dict[str, Check]:
@@ -108,9 +106,11 @@ def port_states(ends: Iterable[Endpoint], known: Known) -> dict[str, Check]:
 def _state_without_faults(known: Known) -> Check | None:
     """Return the state of an endpoint for which no fault was found; None while the first reads are under way."""
     is_read = known.bindings is not None and known.health is not None and "ports" not in known.health.unread
-    if is_read and not known.trace_failed:
-        return found("network.well" if known.judged else "network.checking")
-    return found("network.unread") if known.complete else None
+    if not is_read or known.trace_failed:
+        return found("network.unread") if known.complete else None
+    if not known.judged:
+        return found("network.checking")
+    return found("network.well" if known.basis else "network.untraced")
 
 
 def _without_port(end: Endpoint, known: Known) -> Check:

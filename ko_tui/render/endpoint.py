@@ -34,6 +34,7 @@ _STATES: dict[str, tuple[str, Tone]] = {
     "info": ("dot", "dim"),
     "ok": ("ok", "good"),
     "network.checking": ("ellipsis", "dim"),
+    "network.untraced": ("dot", "dim"),
 }
 
 
@@ -43,7 +44,8 @@ def state_piece(state: Check | None, *, brief: bool = True) -> Piece:
         return "", ""
     name, tone = _STATES.get(state.key) or _STATES[state.severity]
     sign = getattr(glyphs(), name)
-    return (sign if brief and state.severity == "ok" else f"{sign} {tr(state.title)}"), tone
+    is_obvious = state.key in ("network.well", "network.checking")
+    return (sign if brief and is_obvious else f"{sign} {tr(state.title)}"), tone
 
 
 def state_rank(state: Check | None) -> tuple[int, str]:

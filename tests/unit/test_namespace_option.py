@@ -86,3 +86,9 @@ def test_pods_whose_connections_cannot_be_traced_are_unknown(monkeypatch: pytest
     monkeypatch.setattr(port_states, "simulator", fail)
     states = port_states.read_states(changed_demo())
     assert states["prod/api-6b9f7"].key == "network.unread"
+
+
+def test_pods_of_a_cluster_too_large_to_trace_get_no_tick(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(port_states, "MOST_PORTS", 5)
+    states = port_states.read_states(changed_demo())
+    assert states["prod/api-6b9f7"].key == "network.untraced"

@@ -61,7 +61,7 @@ def test_the_states_of_the_demo(demo: Session) -> None:
 def test_a_finding_concerns_the_endpoints_of_its_object(
     demo: Session, fault: Fault, end: str, severity: str, reason: str
 ) -> None:
-    known = Known(port_bindings(demo), Health(0.0, faults=[fault]), judged=True)
+    known = Known(port_bindings(demo), Health(0.0, faults=[fault]), judged=True, basis=[demo])
     state = port_states(demo.inventory().endpoints, known)[end]
     assert state.severity == severity and state.title.startswith(reason)
 
