@@ -5,31 +5,31 @@ The ``conftest.py`` of each folder of that target imports them.
 
 from __future__ import annotations
 
-import sys
 import tempfile
 from collections.abc import Generator, Iterator
+from functools import partial
 from pathlib import Path
-from typing import Any
+from typing import NoReturn
 
 import pytest
 
 __all__ = ["own_home", "pytest_runtest_setup", "pytest_runtest_teardown"]
 
-FORBIDDEN = frozenset(
-    {
-        "os.exec",
-        "os.fork",
-        "os.forkpty",
-        "os.posix_spawn",
-        "os.system",
-        "socket.bind",
-        "socket.connect",
-        "socket.getaddrinfo",
-        "socket.sendto",
-        "subprocess.Popen",
-    }
+FORBIDDEN = (
+    "os.execv",
+    "os.execve",
+    "os.fork",
+    "os.forkpty",
+    "os.posix_spawn",
+    "os.system",
+    "socket.getaddrinfo",
+    "socket.socket.bind",
+    "socket.socket.connect",
+    "socket.socket.connect_ex",
+    "socket.socket.sendto",
+    "subprocess.Popen._execute_child",
 )
-"""Audit events of Python (PEP 578). The socket pair with which asyncio wakes itself raises none of them."""
+"""The socket pair with which asyncio wakes itself needs none of these."""
 
 SETTINGS = (
     "FORCE_COLOR",
@@ -42,39 +42,32 @@ SETTINGS = (
 )
 
 
-class Sandbox:
-    """An audit hook that refuses the FORBIDDEN events while it is active, and remembers them."""
-
-    def __init__(self) -> None:
-        self.active = False
-        self.refused: list[str] = []
-
-    def audit(self, event: str, arguments: tuple[Any, ...]) -> None:
-        if event in FORBIDDEN and self.active:
-            self.refused.append(f"{event}{arguments[:2]}")
-            raise PermissionError(f"{event} is not allowed in make test")
+_patches = pytest.MonkeyPatch()
+_refused: list[str] = []
 
 
-sandbox = Sandbox()
-sys.addaudithook(sandbox.audit)
+def _refuse(name: str, *arguments: object, **_: object) -> NoReturn:
+    _refused.append(f"{name}{arguments[:1]}")
+    raise PermissionError(f"{name} is not allowed in make test")
 
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtest_setup() -> None:
-    """Activate the sandbox, also for the fixtures."""
-    sandbox.refused.clear()
-    sandbox.active = True
+    """Replace the FORBIDDEN functions, also for the fixtures of a wider scope."""
+    _refused.clear()
+    for name in FORBIDDEN:
+        _patches.setattr(name, partial(_refuse, name))
 
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_teardown() -> Generator[None, None, None]:
-    """Fail a test that the sandbox refused something, even if the program handled the error."""
+    """Fail a test that called one of them, even if the program handled the error."""
     try:
         yield
     finally:
-        sandbox.active = False
-    if sandbox.refused:
-        pytest.fail(f"Move this test to tests/integration. It used: {', '.join(sandbox.refused)}")
+        _patches.undo()
+    if _refused:
+        pytest.fail(f"Move this test to tests/integration. It used: {', '.join(_refused)}")
 
 
 @pytest.fixture(autouse=True)
