@@ -556,8 +556,7 @@ def _ask_node(cluster: Connection, node: str) -> ChassisHealth:
     ovs = cluster.ovs(node)
     status = ("ovn-appctl", "-T", "5", "-t", "ovn-controller", "connection-status")
     controller = cluster.run(ovs, status, timeout=SECONDS)
-    count_flows = ("ovs-ofctl", "--timeout=5", "dump-aggregate", "br-int")
-    counted = cluster.run(ovs, count_flows, timeout=SECONDS)
+    counted = cluster.run(ovs, ("ovs-ofctl", "--timeout=5", "dump-aggregate", "br-int"), timeout=SECONDS)
     flows = re.search(r"flow_count=(\d+)", counted.stdout)
     connection = controller.stdout.strip()
     if controller.exit_code != 0:
