@@ -20,7 +20,7 @@ PYTEST := $(BIN)/python -m pytest --dist loadfile --no-loadscope-reorder --max-w
 # The folder of a test decides its target. Folders that take long come first.
 QUICK       := tests/journeys tests/outputs tests/unit
 INTEGRATION := tests/e2e tests/screens tests/integration
-LAB         := tests/lab_tests tests/lab_screens tests/differential tests/differential_language
+LAB         := tests/lab_tests tests/lab_screens tests/ovn_tools tests/differential tests/differential_language
 RELEASE     := tests/release
 # What depends most on the release of OVN.
 BY_RELEASE  := $(addprefix tests/lab_tests/test_,faults.py drops.py trace_ovs.py saved_rows.py)
@@ -60,7 +60,7 @@ test-release: $(STAMP)
 record: $(STAMP)
 	@./tests/install-packages
 	@$(BIN)/python -m pytest -q --snapshot-update tests/outputs tests/journeys tests/screens/test_snapshots.py \
-	  tests/lab_tests/test_northd_outputs.py
+	  tests/ovn_tools/test_outputs.py
 
 ## make lint: style, types, import rules, and the limits on complexity
 lint: $(STAMP)

@@ -5,9 +5,7 @@ Tests that break things start a lab of their own; those that share one leave it 
 
 from __future__ import annotations
 
-import contextlib
 import gc
-import importlib
 import os
 import signal
 import tempfile
@@ -51,17 +49,6 @@ def pytest_configure() -> None:
         signal.signal(signal.SIGINT, signal.default_int_handler)
     if signal.getsignal(signal.SIGHUP) is signal.SIG_IGN:
         signal.signal(signal.SIGHUP, lambda _number, _frame: None)
-
-
-@pytest.hookimpl(tryfirst=True)
-def pytest_collection(session: pytest.Session) -> None:
-    """Every worker reads all test files, and compiling them takes longest. The second worker of a whole run begins at
-    the other end, so that each finds half of them compiled by the other."""
-    if os.environ.get("PYTEST_XDIST_WORKER") == "gw1" and session.config.args == ["tests"]:
-        root = Path(__file__).parent
-        for file in sorted(root.rglob("test_*.py"), reverse=True):
-            with contextlib.suppress(Exception):  # collecting it will tell
-                importlib.import_module(".".join(file.relative_to(root.parent).with_suffix("").parts))
 
 
 def pytest_collection_finish() -> None:

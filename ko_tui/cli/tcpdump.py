@@ -11,7 +11,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import IO
 
-from ko_tui.backend import capture
+from ko_tui.backend import capture, pcap
 from ko_tui.cli.messages import note
 from ko_tui.cli.options import Options, opened, refuse_saved, refuse_strict
 from ko_tui.cli.signals import cancelled_by_signals
@@ -32,20 +32,20 @@ class Lines:
         self._many, self._stamp, self._macs, self._hex = many, stamp, macs, hexadecimal
         self._first = self._last = 0.0
 
-    def put(self, seen: capture.Seen) -> None:
+    def put(self, seen: pcap.Seen) -> None:
         """Print it, at once."""
         lines = [self.line_of(seen)]
         if self._hex:
-            lines += [f"    {row}" for row in capture.hexdump(seen.packet.content)]
+            lines += [f"    {row}" for row in pcap.hexdump(seen.packet.content)]
         print("\n".join(visible(line) for line in lines), flush=True)
 
-    def line_of(self, seen: capture.Seen) -> str:
+    def line_of(self, seen: pcap.Seen) -> str:
         """The packet without its bytes."""
         packet = seen.packet
         parts = [self._time(packet.time)]
         if self._many:
             parts.append(f"{seen.endpoint.key}:")
-        if self._macs and packet.linktype == capture.LINKTYPE_ETHERNET and len(packet.content) >= 12:
+        if self._macs and packet.linktype == pcap.LINKTYPE_ETHERNET and len(packet.content) >= 12:
             parts.append(f"{packet.content[6:12].hex(':')} > {packet.content[:6].hex(':')},")
         return " ".join(part for part in [*parts, seen.decoded.line()] if part)
 
@@ -62,9 +62,9 @@ class Lines:
             case "since":
                 return f"{seconds - self._first:.6f}"
             case "date":
-                return f"{time.strftime('%Y-%m-%d', time.localtime(seconds))} {capture.clock(seconds)}"
+                return f"{time.strftime('%Y-%m-%d', time.localtime(seconds))} {pcap.clock(seconds)}"
             case _:
-                return capture.clock(seconds)
+                return pcap.clock(seconds)
 
     def close(self) -> None:
         """Nothing is held back."""
@@ -78,9 +78,9 @@ class PcapOut:
             out.write(content)
             out.flush()
 
-        self._pcap = capture.PcapWriter(write)
+        self._pcap = pcap.PcapWriter(write)
 
-    def put(self, seen: capture.Seen) -> None:
+    def put(self, seen: pcap.Seen) -> None:
         self._pcap.put(seen.packet)
 
     def close(self) -> None:
@@ -228,11 +228,11 @@ def run(args: argparse.Namespace) -> int:
             kept = "the first {snaplen} bytes of each packet are kept; -s 0 keeps all."
             note(Phrase(kept, snaplen=capture.SNAPLEN))
 
-        def say(packets: Sequence[capture.Seen]) -> None:
+        def say(packets: Sequence[pcap.Seen]) -> None:
             for due in packets:
                 out.put(due)
 
-        def show(seen: capture.Seen) -> None:
+        def show(seen: pcap.Seen) -> None:
             say(order.put(seen) if many else [seen])
 
         with cancelled_by_signals("stopping") as cancel, _now_and_then(lambda: say(order.due())):

@@ -200,7 +200,7 @@ MOST_WIDTH = 48  # of a column of names
 
 def _time(packet: DroppedPacket) -> str:
     """Return the node's time in the zone of this machine."""
-    from ko_tui.backend.capture import clock
+    from ko_tui.backend.pcap import clock
 
     return clock(packet.time)[:12]
 

@@ -24,8 +24,9 @@ from ko_tui.widgets.form import ChoiceList, Field, FieldInput, fitting_words
 from ko_tui.widgets.line_view import LineView, TextView
 
 if TYPE_CHECKING:
-    from ko_tui.backend.capture import Interleaved, Seen
+    from ko_tui.backend.capture import Interleaved
     from ko_tui.backend.cluster.endpoints import Inventory
+    from ko_tui.backend.pcap import Seen
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
 
@@ -301,7 +302,7 @@ class CaptureScreen(FormScreen):
         if seen is None:
             self.tell("Select a packet first, or press a to start a capture.", "warn")
             return
-        from ko_tui.backend.capture import details
+        from ko_tui.backend.pcap import details
         from ko_tui.screens.text import TextScreen
 
         self.app.push_screen(TextScreen("capture", "packet", "\n".join(map(tr, details(seen).split("\n")))))
@@ -312,7 +313,7 @@ class CaptureScreen(FormScreen):
         if seen is None:
             self.tell("Select a packet first, or press a to start a capture.", "warn")
             return
-        from ko_tui.backend.capture import traced_as
+        from ko_tui.backend.pcap import traced_as
         from ko_tui.ovn.packet import split_port
 
         address = split_port(seen.decoded.source)[0]
@@ -332,7 +333,7 @@ class CaptureScreen(FormScreen):
 
 
 def _line(seen: Seen, many: bool) -> str:
-    from ko_tui.backend.capture import clock
+    from ko_tui.backend.pcap import clock
 
     place = f"{seen.endpoint.key}: " if many else ""
     return f"{clock(seen.packet.time)} {place}{seen.decoded.line()}"

@@ -15,12 +15,12 @@ import pytest
 import yaml
 
 from tests.e2e.terminal import ROOT
+from tests.integration.source_lab import changed_config
 from tests.lab.outage import Relay
 from tests.lab.places import run, until
 from tests.lab.running import RunningLab
 from tests.lab_tests.command_line import Process
 from tests.lab_tests.test_ops_tcpdump import WEB0, remote
-from tests.unit.source_lab import changed_config
 
 pytestmark = pytest.mark.lab
 PING = 98  # bytes of a frame with an echo request of the usual size

@@ -18,9 +18,9 @@ from ko_tui.backend.session import Session, SessionOptions
 from ko_tui.backend.source import Cancel, ExecCancelled
 from ko_tui.backend.tracing.request import parse_line
 from ko_tui.ovn.output.trace_model import Verdict
+from tests.integration.source_lab import opened
 from tests.lab.places import until
 from tests.lab.running import RunningLab
-from tests.unit.source_lab import opened
 
 pytestmark = pytest.mark.lab
 LINE = "default/client default/server icmp"

@@ -19,13 +19,13 @@ from ko_tui.backend.session import Session, SessionOptions
 from ko_tui.backend.source import ExecResult, PodRef
 from ko_tui.backend.tracing.request import parse_line
 from ko_tui.ovn.output.trace_model import Verdict
+from tests.integration.source_lab import opened
 from tests.lab.central_pods import DAEMONS, daemon_pid
 from tests.lab.places import end, until
 from tests.lab.running import RunningLab
 from tests.lab.topology import NAMESPACE, NODES
 from tests.lab_tests.command_line import CommandLine
 from tests.screens.conftest import Driven, own_files
-from tests.unit.source_lab import opened
 
 __all__ = ["own_files"]
 pytestmark = pytest.mark.lab

@@ -11,8 +11,8 @@ from ko_tui.backend.port_states import read_states
 from ko_tui.backend.session import Session
 from ko_tui.backend.tracing.next_hop import ProbeNotAllowed
 from ko_tui.backend.tracing.request import parse_line
+from tests.integration.source_lab import opened
 from tests.lab.running import RunningLab
-from tests.unit.source_lab import opened
 
 pytestmark = pytest.mark.lab
 Watched = tuple[Session, set[str]]

@@ -32,11 +32,11 @@ from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.source import Cancel
 from ko_tui.cli import main
 from tests.e2e.terminal import PROGRAM, Terminal, why_unavailable
+from tests.integration.test_preflight import RBAC
 from tests.lab.api.identity import User
 from tests.lab.places import NETNS, LabFailed, until
 from tests.lab.running import RunningLab
 from tests.lab.topology import CONTROL, NAMESPACE, WORKER, WORKER2
-from tests.unit.test_preflight import RBAC
 
 pytestmark = pytest.mark.lab
 

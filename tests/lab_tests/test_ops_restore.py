@@ -19,12 +19,12 @@ from ko_tui.backend.operations.temporary_objects import find_leftovers
 from ko_tui.backend.policy.rbac import objects
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.cli import main
+from tests.integration.test_preflight import RBAC
 from tests.lab.api import execution
 from tests.lab.api.store import Entry
 from tests.lab.places import end, until
 from tests.lab.running import RunningLab
 from tests.lab.topology import NAMESPACE, NODES
-from tests.unit.test_preflight import RBAC
 
 pytestmark = pytest.mark.lab
 NB = "/etc/ovn/ovnnb_db.db"

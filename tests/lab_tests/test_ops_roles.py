@@ -10,11 +10,11 @@ import yaml
 
 from ko_tui.backend.kubernetes.client import open_live
 from ko_tui.backend.policy.rbac import PROFILES, objects
+from tests.integration.test_preflight import RBAC
 from tests.lab.api.identity import User
 from tests.lab.places import until
 from tests.lab.running import RunningLab
 from tests.lab_tests.command_line import CommandLine
-from tests.unit.test_preflight import RBAC
 
 pytestmark = pytest.mark.lab
 ROLES = PROFILES

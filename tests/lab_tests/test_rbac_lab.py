@@ -22,9 +22,9 @@ from ko_tui.backend.snapshot.save import save_snapshot
 from ko_tui.backend.source import PODS, Forbidden, PodRef, Resource, program
 from ko_tui.backend.tracing.request import parse_line
 from ko_tui.errors import PolicyRefusal
+from tests.integration.test_preflight import RBAC
 from tests.lab.api.identity import User
 from tests.lab.running import RunningLab
-from tests.unit.test_preflight import RBAC
 
 pytestmark = pytest.mark.lab
 POLICY = ("admissionregistration.k8s.io", "v1")

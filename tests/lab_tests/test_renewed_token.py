@@ -19,13 +19,13 @@ from ko_tui.backend.source import NODES, PODS, Cancel, NotAuthorised, PodRef, Wa
 from ko_tui.backend.tracing.request import parse_line
 from ko_tui.errors import KoError
 from ko_tui.ovn.output.trace_model import Verdict
+from tests.integration.source_lab import changed_config, opened
 from tests.lab.api.identity import MASTERS, User
 from tests.lab.handle import ApiOnlyLab
 from tests.lab.places import until
 from tests.lab.running import RunningLab
 from tests.lab.scale import ScaleLab
 from tests.lab_tests.test_pods_live import QUICK, ask, own_files, pod, pods_screen
-from tests.unit.source_lab import changed_config, opened
 
 __all__ = ["own_files"]
 V1 = "client.authentication.k8s.io/v1"

@@ -9,11 +9,11 @@ from ko_tui.backend.kubernetes import http as rest
 from ko_tui.backend.kubernetes.cancel import Silence
 from ko_tui.backend.session import Session, SessionOptions
 from ko_tui.screens import base as place
+from tests.integration.source_lab import opened
 from tests.lab.handle import ApiOnlyLab
 from tests.lab.places import until
 from tests.lab_tests.command_line import CommandLine
 from tests.screens.conftest import Driven, own_files
-from tests.unit.source_lab import opened
 
 __all__ = ["own_files"]
 

@@ -25,6 +25,7 @@ from ko_tui.backend.operations.model import Check, Severity
 from ko_tui.backend.session import Session, SessionOptions
 from ko_tui.backend.snapshot import save
 from ko_tui.backend.source import Cancel, ExecTimeout, PodRef
+from tests.integration.source_lab import opened
 from tests.lab.api.runtime import Runtime, Sandbox
 from tests.lab.central_pods import ClusterRuntime
 from tests.lab.handle import ApiOnlyLab
@@ -33,7 +34,6 @@ from tests.lab.running import RunningLab
 from tests.lab.scale import ScaleLab, node_name
 from tests.lab.topology import NODES, WORKER
 from tests.lab_tests.command_line import CommandLine
-from tests.unit.source_lab import opened
 
 pytestmark = pytest.mark.lab
 MADE = 15

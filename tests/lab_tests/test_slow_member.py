@@ -7,8 +7,8 @@ import pytest
 from ko_tui.backend.health.collect import collect
 from ko_tui.backend.session import Session
 from ko_tui.render.health import health_lines
+from tests.integration.source_lab import opened
 from tests.lab.running import RunningLab
-from tests.unit.source_lab import opened
 
 pytestmark = pytest.mark.lab
 

@@ -15,10 +15,10 @@ from ko_tui.backend.session import Session, SessionOptions
 from ko_tui.backend.snapshot.save import save_snapshot
 from ko_tui.backend.source import ExecOutputLimit
 from ko_tui.errors import PolicyRefusal
+from tests.integration.source_lab import opened
 from tests.lab.running import RunningLab
 from tests.lab_tests.command_line import CommandLine
 from tests.lab_tests.test_ops_tool_places import audited
-from tests.unit.source_lab import opened
 
 pytestmark = pytest.mark.lab
 

@@ -6,9 +6,9 @@ import pytest
 
 from ko_tui.backend.session import Session, SessionOptions
 from ko_tui.backend.tracing.request import parse_line
+from tests.integration.source_lab import opened
 from tests.lab.running import RunningLab
 from tests.lab_tests.command_line import CommandLine
-from tests.unit.source_lab import opened
 
 pytestmark = pytest.mark.lab
 PING = ("default/client", "default/server", "icmp")

@@ -10,14 +10,13 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.session import Session, SessionOptions
 from ko_tui.config import Settings
 from ko_tui.render.lines import plain
 from ko_tui.screens.completion import completions, node_of
 from ko_tui.screens.console import differences
 from ko_tui.screens.questions import Answered, Failed, Heard
 from ko_tui.widgets.prompt import PromptLine
-from tests.lab.running import RunningLab
 from tests.screens.conftest import Driven, Running, open_demo
 from tests.screens.driving import drives
 from tests.screens.recorded import Recorded
@@ -326,25 +325,6 @@ async def test_tab_goes_through_what_is_offered(running: Running) -> None:
         await driven.sees("kube-ovn-worker2")
         await driven.press("tab")
         assert field.value == "vsctl kube-ovn-worker"
-
-
-@pytest.mark.lab
-async def test_on_the_real_cluster_bridges_are_offered_and_output_comes(
-    running: Running, running_lab: RunningLab
-) -> None:
-    options = SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin")
-    async with running(
-        (120, 40), open_session=lambda: open_session(options), settings=STARTS, settle=False
-    ) as driven:
-        await driven.until(lambda: driven.app.known.get("node"))
-        await driven.until(lambda: driven.app.screen.query_one(PromptLine).sign)
-        await driven.paste("ofctl kube-ovn-worker dump-flows ")
-        await driven.sees("br-provider", "br-int")
-        await driven.paste("br-int")
-        await driven.press("enter")
-        await driven.sees("cookie=0x", " lines")
-        await give(driven, "sbctl --columns=hostname list Chassis")
-        await driven.sees("hostname", "kube-ovn-worker2")
 
 
 async def test_what_writes_is_run_once_after_its_target_was_typed(running: Running) -> None:

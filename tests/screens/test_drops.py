@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import asyncio
 import threading
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -12,15 +10,11 @@ from msgspec import structs
 
 from ko_tui.backend.dropped_packets import DroppedPacket
 from ko_tui.backend.drops import Drops, look
-from ko_tui.backend.operations.temporary_objects import COLLECTOR_SET
-from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.session import Session
 from ko_tui.config import Settings
 from ko_tui.screens.builder import BuilderScreen
-from ko_tui.screens.dialogs import TypedConfirmation
 from ko_tui.screens.drops import DropsScreen, PacketsScreen
 from ko_tui.screens.questions import Answered
-from tests.lab.running import RunningLab
-from tests.lab_tests.test_drops import KINDS, send
 from tests.screens.conftest import Driven, Running, open_demo
 from tests.screens.driving import drives
 
@@ -193,60 +187,3 @@ async def test_the_newest_packets_stay_in_sight(running: Running, monkeypatch: p
         await arrive(*range(100, 130))  # the packet whose details are open stays the current one
         await driven.sees("130 packets, 7 lost")
         assert screen.table.current == dropped(99)
-
-
-@pytest.mark.lab
-@drives(
-    "drops.packets",
-    "packets.details",
-    "packets.pane",
-    "packets.trace",
-    "packets.logical",
-    "packets.object",
-    "packets.filter",
-)
-async def test_packets_one_by_one(
-    running: Running, running_lab: RunningLab, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
-) -> None:
-    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
-
-    def opened() -> Session:
-        kubeconfig = str(running_lab.kubeconfig)
-        return open_session(SessionOptions(kubeconfig=kubeconfig, context="admin", mode="allow-write"))
-
-    async with running((160, 48), open_session=opened, settings=STARTS, settle=False) as driven:
-        await driven.until(lambda: driven.app.session_holder.opened)
-        await driven.press("m")
-        await driven.until(lambda: isinstance(driven.app.screen, TypedConfirmation))
-        await driven.sees("Everything is restored at the end.")
-        await driven.paste("drops")
-        await driven.press("enter")
-        await driven.sees("receiving from 3 of 3 nodes")
-        assert COLLECTOR_SET in running_lab.cluster.nbctl("list", "NB_Global")
-        screen = driven.app.screen
-        assert isinstance(screen, PacketsScreen)
-        await driven.press("d")  # before there is any packet
-        await asyncio.to_thread(send, running_lab.cluster, KINDS[0])
-        await driven.sees("Packet ")  # the pane is filled with the first one
-        await driven.press("d")
-        await driven.sees("default/server", "prod/api-6b9f7", "blocked by NetworkPolicy prod/np1")
-        await driven.press("slash")
-        await driven.type("np1")
-        await driven.press("enter")
-        await driven.until(lambda: {packet.reason for packet in screen.table.shown()} == {"acl"})
-        await driven.press("enter")
-        await driven.sees("Allowed traffic", "Selected pods")
-        await driven.press("tab", "tab", "d")
-        assert not screen.pane.display
-        await driven.press("o")
-        await driven.sees("kind: NetworkPolicy", "name: np1")
-        await driven.press("escape", "P")
-        await driven.sees("ls_out_acl")
-        await driven.press("9", "t")
-        await driven.until(lambda: isinstance(driven.app.screen, BuilderScreen))
-        await driven.until(lambda: driven.app.screen.field("source").value == "default/server")
-        await driven.press("escape", "9")
-        await driven.until(lambda: driven.app.screen is screen)
-        await driven.press("escape", "escape")
-        await driven.until(lambda: isinstance(driven.app.screen, DropsScreen))
-        await driven.until(lambda: COLLECTOR_SET not in running_lab.cluster.nbctl("list", "NB_Global"))

@@ -35,8 +35,8 @@ def test_every_command_of_a_screen_or_widget_is_listed() -> None:
 
 
 def test_every_command_is_driven_by_a_test() -> None:
-    for path in sorted(Path(__file__).parent.glob("test_*.py")):
-        importlib.import_module(f"tests.screens.{path.stem}")
+    for path in sorted(Path(__file__).parents[1].glob("*screens/test_*.py")):
+        importlib.import_module(f"tests.{path.parent.name}.{path.stem}")
     driven = set(DRIVEN)
     for name, (module, test) in ELSEWHERE.items():
         assert callable(getattr(importlib.import_module(module), test))

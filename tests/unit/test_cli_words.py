@@ -2,17 +2,12 @@
 
 from __future__ import annotations
 
-import shlex
-import subprocess
-import sys
 from pathlib import Path
 
 import pytest
 
 from ko_tui.cli import MOST_CRASHES, main, unexpected
 from ko_tui.cli.options import WORDS
-
-KO_TUI = (sys.executable, "-m", "ko_tui")
 
 
 def ended(*words: str) -> int:
@@ -72,25 +67,6 @@ def test_a_mistake_is_told_in_few_lines(words: str, told: str, capsys: pytest.Ca
     assert told in said and said.count("\n") <= 3 and f"See ko-tui {words.split()[0]} --help." in said
 
 
-def test_the_screen_does_not_paint_into_a_pipe() -> None:
-    done = subprocess.run([*KO_TUI, "--demo"], stdin=subprocess.DEVNULL, capture_output=True, text=True)
-    assert (
-        done.returncode == 2 and "needs a terminal" in done.stderr and "\x1b" not in done.stdout + done.stderr
-    )
-
-
-@pytest.mark.parametrize("words", ["trace default/client default/server icmp", "status", "config"])
-def test_a_reader_that_has_enough(words: str) -> None:
-    """Not 1, which would say that the packet is dropped, and not a word about it."""
-    with subprocess.Popen(
-        [*KO_TUI, "--demo", *words.split()], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True
-    ) as process:
-        assert process.stdout is not None and process.stderr is not None
-        process.stdout.close()
-        assert process.stderr.read() == ""
-        assert process.wait(30) == 141
-
-
 @pytest.mark.parametrize("words", ["tcpdump default/client", "env-check", "log all", "tuning check"])
 def test_what_strict_leaves_nothing_of_is_refused_before_any_cluster(
     words: str, capsys: pytest.CaptureFixture[str]
@@ -122,14 +98,6 @@ def test_nodes_of_a_saved_cluster_are_not_checked(words: str, capsys: pytest.Cap
     assert ended("--demo", *words.split()) == 3  # nothing was checked
     said = capsys.readouterr().out
     assert "1 skipped" in said and "need the live cluster" in said
-
-
-@pytest.mark.parametrize("closed", ["<&-", ">&-", "2>&-", "<&- >&- 2>&-"])
-def test_a_closed_stream_is_no_defect(closed: str) -> None:
-    line = shlex.join([*KO_TUI, "--demo", "nb", "status"])
-    done = subprocess.run(["sh", "-c", f"{line} {closed}"], capture_output=True, text=True)
-    assert (done.returncode, done.stderr) == (0, "")
-    assert (">&-" in closed.split()) != ("OVN_Northbound" in done.stdout)
 
 
 def test_what_is_kept_of_defects_stays_small(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -129,19 +129,3 @@ def test_from_the_other_cluster_traces_go_on_in_the_first(tmp_path: Path) -> Non
     options = SessionOptions(kubeconfig=str(config), continue_in="az2")
     assert in_context(options, "az2").continue_in == "az1"
     assert in_context(options, "az3").continue_in == "az2"
-
-
-def test_a_cluster_that_does_not_answer(
-    zones: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> None:
-    config = tmp_path / "config"
-    config.write_text(json.dumps(CONFIG))
-    monkeypatch.setenv("KUBECONFIG", str(config))
-    words = ["--snapshot", f"{zones}/az1-sb.db", "trace", "-v", "client", "10.17.0.12", "tcp", "80"]
-    assert main([*words, "--continue-in", "az2"]) == 3  # unknown
-    said = capsys.readouterr().out
-    assert "Not traced in cluster az2." in said and "127.0.0.1:1" in said and "ls_in_l2_lkup" in said
-    assert main([*words[:3], "--microflow", "tcp", "--continue-in", "az2"]) == 2
-    assert "--microflow" in capsys.readouterr().err
-    assert main([*words, "--continue-in", "az9"]) == 2
-    assert "az9" in capsys.readouterr().err

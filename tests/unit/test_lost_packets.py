@@ -8,7 +8,6 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.capture import LINKTYPE_ETHERNET, CapturedPacket, decode
 from ko_tui.backend.cluster.connection import Answers, Connection
 from ko_tui.backend.cluster.endpoints import Inventory
 from ko_tui.backend.cluster.port_bindings import SwitchPort, SwitchPorts
@@ -22,6 +21,7 @@ from ko_tui.backend.follow.model import Followed, Loss, Mark, Place, Sighting, c
 from ko_tui.backend.follow.packets import capture_filter
 from ko_tui.backend.follow.sampling import share_of
 from ko_tui.backend.health.model import Health
+from ko_tui.backend.pcap import LINKTYPE_ETHERNET, CapturedPacket, decode
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.source import Cancel, PodRef
 from ko_tui.backend.tracing.request import parse_line

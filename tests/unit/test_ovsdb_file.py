@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import hashlib
 import json
-import shutil
-import subprocess
 from pathlib import Path
 from typing import Any
 
@@ -14,7 +12,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from ko_tui.errors import KoError, UsageError
-from ko_tui.ovn.ovsdb.file import DatabaseFileError, load, loads, missing_end
+from ko_tui.ovn.ovsdb.file import DatabaseFileError, loads, missing_end
 
 SCHEMA = {
     "name": "Toy",
@@ -158,34 +156,3 @@ def test_rows_are_found_as_the_tools_find_them() -> None:
     assert database.find("T", ["name"], ["many=[]"]) == [{"name": "y"}]
     with pytest.raises(UsageError):
         database.find("T", ["nothing"])
-
-
-@pytest.mark.skipif(shutil.which("ovsdb-tool") is None, reason="Open vSwitch is not installed here")
-def test_the_real_tools_files_are_read(tmp_path: Path) -> None:
-    schema, db = tmp_path / "s.json", tmp_path / "t.db"
-    schema.write_text(json.dumps(SCHEMA))
-    subprocess.run(["ovsdb-tool", "create", db, schema], check=True)
-
-    def transact(*operations: Any) -> None:
-        done = subprocess.run(
-            ["ovsdb-tool", "transact", db, json.dumps(["Toy", *operations])],
-            check=True, capture_output=True, text=True,
-        )  # fmt: skip
-        assert "error" not in done.stdout
-
-    row = {"name": "x", "many": ["set", ["a", "b"]], "map": ["map", [["k", "1"]]]}
-    transact({"op": "insert", "table": "T", "row": row})
-    transact(
-        {
-            "op": "mutate",
-            "table": "T",
-            "where": [],
-            "mutations": [["many", "delete", "a"], ["many", "insert", "c"]],
-        },
-        {"op": "update", "table": "T", "where": [], "row": {"map": ["map", [["k", "2"], ["l", "3"]]]}},
-    )
-    (found,) = load(db).table("T").rows()
-    assert (set(found["many"]), found["map"]) == ({"b", "c"}, {"k": "2", "l": "3"})
-    clustered = tmp_path / "c.db"
-    subprocess.run(["ovsdb-tool", "create-cluster", clustered, db, "unix:x"], check=True)
-    assert [r["name"] for r in load(clustered).table("T").rows()] == ["x"]

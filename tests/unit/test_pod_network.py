@@ -73,34 +73,6 @@ def test_a_nic_without_the_name_of_its_subnet_has_that_of_its_network() -> None:
 
 
 @pytest.mark.parametrize(
-    ("pod", "status", "text"),
-    [
-        (
-            "default/client",
-            0,
-            "default/client has a network. All steps are done:\n ✔ ok      Node  kube-ovn-worker\n",
-        ),
-        ("default/multi@net1", 0, "Set by kube-ovn-controller  net1.default.ovn.kubernetes.io/allocated"),
-        ("default/vm1", 0, "Logical switch port  vm1.default"),
-        ("default/host-agent", 0, "it uses the network of its node (hostNetwork)"),
-        ("default/completed", 0, "The pod has ended (Succeeded)"),
-        ("default/pending", 1, "0/3 nodes are available: 3 Insufficient memory."),
-        ("vpc2/tenant-b", 1, "No interface on kube-ovn-worker2 has the port tenant-b.vpc2\n"),
-        ("default/web-0", 1, "a static route takes its traffic to 203.0.113.1"),
-        ("default/web-0", 1, "ko-tui --demo fix default/web-0 svc/kube-system/kube-dns udp 53"),
-        ("vpc2/tenant-b", 1, " WARNING  No interface on"),  # as in Status
-        ("vpc2/tenant-b", 1, "ovn-controller released the port at 2026-12-23 01:07:41"),
-        ("vpc2/tenant-b", 1, "add port request for pod vpc2/tenant-b"),
-    ],
-)
-def test_the_command_shows_the_steps(
-    pod: str, status: int, text: str, capsys: pytest.CaptureFixture[str]
-) -> None:
-    assert main(["--demo", "why", pod]) == status
-    assert text in capsys.readouterr().out
-
-
-@pytest.mark.parametrize(
     ("line", "advice"),
     [
         ("why svc/default/empty", "ko-tui reach svc/default/empty"),

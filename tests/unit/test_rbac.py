@@ -99,27 +99,6 @@ def policies() -> dict[str, Admission]:
 READER, CAPTURER, OTHER = ["ko-tui:read-only"], ["ko-tui:capture"], ["system:authenticated"]
 
 
-def test_the_admission_policy_admits_what_the_client_runs(policies: dict[str, Admission]) -> None:
-    sample = [w for w in ALLOWED if w not in QUERY and w[0] != "tcpdump"][::6]
-    sample.append(("timeout", "-k", "2", "30", "ovn-trace", "--ct=new", "ovn-default", 'inport=="a"'))
-    for words in sample:
-        assert policies["read-only"].admits({"command": list(words)}, READER), shlex.join(words)
-
-
-def test_the_admission_policy_denies_the_rest(policies: dict[str, Admission]) -> None:
-    policy = policies["read-only"]
-    for words in REFUSED[::12]:
-        assert not policy.admits({"command": list(words)}, READER), shlex.join(words)
-        assert policy.admits({"command": list(words)}, OTHER)
-    show = {"command": ["ovn-nbctl", "show"]}
-    assert not policy.admits({**show, "stdin": True}, READER)
-    assert not policy.admits({**show, "tty": True}, READER)
-    assert not policy.admits({}, READER)
-    assert not policy.admits(show, READER, "attach")
-    assert not policy.admits({"command": ["ovn-nbctl", f"show{SEPARATOR}--{SEPARATOR}show"]}, READER)
-    assert not policy.admits({"command": ["ovn-nbctl", "show\nx"]}, READER)
-
-
 def test_capture_is_a_profile_of_its_own(policies: dict[str, Admission]) -> None:
     capture = {"command": ["timeout", "-k", "2", "60.123456", "tcpdump", "-nn", "-i", "eth0", "-w", "-"]}
     assert not policies["read-only"].admits(capture, READER)

@@ -2,10 +2,6 @@
 
 from __future__ import annotations
 
-import shutil
-import subprocess
-from pathlib import Path
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -72,16 +68,6 @@ def test_a_backup_is_told_from_a_member() -> None:
     assert examine("a", standalone(3), NB).kind == "standalone"
     assert examine("a", standalone(3), "OVN_Southbound").problem == f"it holds {NB}, not OVN_Southbound"
     assert examine("a", standalone(0), NB).problem == "it holds no rows at all"
-
-
-@pytest.mark.skipif(shutil.which("ovsdb-tool") is None, reason="Open vSwitch is not installed here")
-def test_the_real_tool_reads_the_same_of_a_members_file(tmp_path: Path) -> None:
-    """The tests' own files are what ovsdb-tool takes for a member's; it makes of them what is expected."""
-    (tmp_path / "in").write_bytes(member(6))
-    argv = ["ovsdb-tool", "cluster-to-standalone", str(tmp_path / "out"), str(tmp_path / "in")]
-    done = subprocess.run(argv, capture_output=True, text=True)
-    assert done.returncode == 0, done.stderr
-    assert examine("a", (tmp_path / "out").read_bytes(), NB).rows == {"Logical_Switch": 6}
 
 
 @pytest.mark.parametrize("name", ["ovnnb_db.db", "ovnsb_db.db", "ko-restore-20260102030405-12.db"])

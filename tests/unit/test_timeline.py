@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import multiprocessing
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any, cast
@@ -93,23 +92,6 @@ def test_a_day_is_kept_within_bounds() -> None:
     assert timeline.began == START + DAY - 60
     quiet = after(query(0), query(3 * DAY))
     assert [one.since for one in quiet.leaders["nb"]] == [START], "who leads since long ago is still known"
-
-
-def _look(label: str, at: int) -> None:
-    remember(cluster(label), query(at))
-
-
-def test_processes_share_the_file(file: Path) -> None:
-    spawn = multiprocessing.get_context("fork")
-    others = [spawn.Process(target=_look, args=(f"c{number}", number)) for number in range(6)]
-    for process in others:
-        process.start()
-    for process in others:
-        process.join()
-        assert process.exitcode == 0
-    for number in range(6):
-        assert remember(cluster(f"c{number}"), query(100)).began == START + number
-    assert file.stat().st_mode & 0o777 == 0o600
 
 
 @pytest.mark.parametrize("content", [b"", b"{", b'{"x": 3}', b"\xff\x00", b"[]"])

@@ -17,7 +17,6 @@ from ko_tui.cli import main
 from ko_tui.cli.options import GLOBAL, ONE_OF, SCREEN, WORDS, Options
 from ko_tui.texts import Phrase, join, plural, read, speak, texts_in, tr, translation
 from tests.shown_texts import Shown, shown_texts
-from tests.unit.test_imports import loaded_by
 
 TEXTS = Path(ko_tui.texts.__file__).parent
 CHINESE = TEXTS / "zh"
@@ -163,15 +162,6 @@ def test_a_text_is_found_by_its_template(english: str, chinese: str) -> None:
     assert tr(english) == english
     speak("zh")
     assert tr(english) == chinese
-
-
-def test_english_reads_no_file() -> None:
-    assert "tomllib" not in loaded_by("from ko_tui.texts import tr; tr('Pods')")
-
-
-def test_the_first_paint_reads_one_file() -> None:
-    code = "from ko_tui.texts import read, speak, tr; speak('zh'); tr('Pods'); tr('NAMESPACE')"
-    assert "ko_tui.texts" in loaded_by(f"{code}; assert read.cache_info().currsize == 1")
 
 
 def _help_texts(options: Options) -> Iterator[str]:

@@ -24,7 +24,7 @@ class ReadPaused(ClusterError):
     """The same read timed out a moment ago."""
 
 
-class Reader(Protocol):
+class CommandRunner(Protocol):
     """The part of a connection that runs commands and caches answers."""
 
     answers: Answers
@@ -37,13 +37,13 @@ def is_heavy(run: CommandRun) -> bool:
     return run.duration_ms >= HEAVY_SECONDS * 1000 or gave_up(run.stderr)
 
 
-def timed_out(cluster: Reader, argv: tuple[str, ...]) -> bool:
+def timed_out(cluster: CommandRunner, argv: tuple[str, ...]) -> bool:
     """Return whether the last run of a read was heavy and failed, within PAUSE_SECONDS and since the last refresh."""
     return cluster.answers.recent(("timed out", argv), PAUSE_SECONDS) is not None
 
 
 def run_read(
-    cluster: Reader, pod: PodRef, argv: tuple[str, ...], **options: Unpack[RunOptions]
+    cluster: CommandRunner, pod: PodRef, argv: tuple[str, ...], **options: Unpack[RunOptions]
 ) -> CommandRun:
     """Run a command on a database server, and note it for :func:`timed_out`; one that ``writes`` is not noted.
 

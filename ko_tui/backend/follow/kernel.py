@@ -14,21 +14,14 @@ from itertools import pairwise
 
 from msgspec import Struct, field
 
-from ko_tui.backend.capture import (
-    LINKTYPE_ETHERNET,
-    CapturedPacket,
-    CapturePlace,
-    CaptureRequest,
-    decode,
-    find_place,
-    listen,
-)
+from ko_tui.backend.capture import CapturePlace, CaptureRequest, find_place, listen
 from ko_tui.backend.cluster.connection import Connection
 from ko_tui.backend.cluster.endpoints import within
 from ko_tui.backend.cluster.port_bindings import tunnel_address
 from ko_tui.backend.cluster.routes import Route, inside, read_links, route_to
 from ko_tui.backend.follow.counts import addresses_of, server_ports
 from ko_tui.backend.follow.model import Cause, Followed, Place, cause
+from ko_tui.backend.pcap import LINKTYPE_ETHERNET, CapturedPacket, decode
 from ko_tui.backend.source import Cancel, PodRef
 from ko_tui.backend.tracing.model import TracePlan
 from ko_tui.errors import KoError

@@ -7,7 +7,7 @@ from typing import Any, Literal
 
 from msgspec import Struct, field, to_builtins
 
-from ko_tui.backend.capture import Decoded
+from ko_tui.backend.pcap import Decoded
 from ko_tui.backend.tracing.model import TraceResult
 from ko_tui.ovn.packet import split_port
 from ko_tui.texts import Phrase, encode_phrase

@@ -15,16 +15,7 @@ from math import inf
 
 from msgspec.structs import replace
 
-from ko_tui.backend.capture import (
-    LINKTYPE_ETHERNET,
-    LINKTYPE_LINUX_SLL2,
-    NEIGHBOUR,
-    CapturedPacket,
-    CapturePlace,
-    CaptureRequest,
-    decode,
-    listen,
-)
+from ko_tui.backend.capture import CapturePlace, CaptureRequest, listen
 from ko_tui.backend.cluster.connection import Connection, check
 from ko_tui.backend.cluster.long_running import LongCommand, end_long
 from ko_tui.backend.cluster.node_state import ask_switches, silent_switch
@@ -50,6 +41,7 @@ from ko_tui.backend.follow.sampling import Share, share_of
 from ko_tui.backend.follow.segments import is_fast, is_stalled
 from ko_tui.backend.operations.all_nodes import ask_all
 from ko_tui.backend.operations.temporary_objects import need_write
+from ko_tui.backend.pcap import LINKTYPE_ETHERNET, LINKTYPE_LINUX_SLL2, NEIGHBOUR, CapturedPacket, decode
 from ko_tui.backend.source import Cancel, PodRef
 from ko_tui.backend.tracing.cause import service_endpoints
 from ko_tui.backend.tracing.model import TraceResult

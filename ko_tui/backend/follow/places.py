@@ -5,9 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from contextlib import suppress
 
-from ko_tui.backend.capture import (
-    find_place,
-)
+from ko_tui.backend.capture import find_place
 from ko_tui.backend.cluster.connection import Connection
 from ko_tui.backend.cluster.endpoints import Endpoint, within
 from ko_tui.backend.cluster.policies import host_of
@@ -26,7 +24,8 @@ from ko_tui.ovn.output.trace_model import Verdict
 def ways_of(cluster: Connection, result: TraceResult) -> list[Followed]:
     """Return the first and the last place of the way to each endpoint of a Service that OVN may choose, else of one."""
     plan = result.plan
-    offered, used = service_endpoints(result), sorted({*receivers(cluster, plan).values()})
+    offered = service_endpoints(result)
+    used = sorted({*receivers(cluster, plan).values()})
     named = [plan.lb_dst] if plan.request.backend else [*(result.explained.endpoints or offered), *used]
     kept = {*used}.difference(offered, result.explained.endpoints) if result.explained.stages else ()
     others = [one for one in dict.fromkeys(named) if host_of(one) != plan.packet.ip_src]
@@ -43,10 +42,12 @@ def ways_of(cluster: Connection, result: TraceResult) -> list[Followed]:
 
 def _last_place(cluster: Connection, way: Followed) -> Place | None:
     """Return where the packets should arrive: at a pod, at a node or outside; None when OVN itself replies."""
-    plan, explained = way.result.plan, way.result.explained
+    plan = way.result.plan
+    explained = way.result.explained
     if explained.verdict is Verdict.REPLIED:
         return None
-    ends, host = cluster.inventory().endpoints, host_of(way.endpoint)
+    ends = cluster.inventory().endpoints
+    host = host_of(way.endpoint)
     ports = {one.port for one in explained.outcomes if one.verdict is Verdict.DELIVERED}
     if host:
         found = [end for end in ends if end.lsp and host in end.ips and end.vpc == plan.source.vpc]

@@ -23,7 +23,7 @@ import msgspec
 
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.policy import tables as tools
-from ko_tui.backend.snapshot.row_names import Names
+from ko_tui.backend.snapshot.row_names import PrivateNames
 from ko_tui.backend.snapshot.source import (
     SavedRun,
 )
@@ -91,9 +91,9 @@ class Redactor:
             if item.labels.get("app", "") not in _PUBLIC:
                 for value in item.labels.values():
                     self._learn(value)
-        self.learn(Names(ovn=set(ovn)))
+        self.learn(PrivateNames(ovn=set(ovn)))
 
-    def learn(self, names: Names) -> None:
+    def learn(self, names: PrivateNames) -> None:
         """Replace these names too from now on. Short ones come first: longer ones may be composed of them."""
         for name in names.objects:
             self._learn(name)
@@ -104,7 +104,7 @@ class Redactor:
 
     def learn_file(self, name: str, content: BinaryIO) -> None:
         """Replace the names that any transaction of a database file has too. Raises DatabaseFileError."""
-        names = Names()
+        names = PrivateNames()
         for transaction in _written(name, content):
             names.add_transaction(transaction)
         self.learn(names)
@@ -156,14 +156,17 @@ class Redactor:
     def _replaced(self, word: str, change: Callable[[str], str]) -> str:
         """Return ``word`` with each longest run of parts that is a name passed through ``change``."""
         spans = [(match.start(), match.end()) for match in _PART.finditer(word)]
-        pieces, at, number = [], 0, 0
+        pieces = []
+        at = 0
+        number = 0
         while number < len(spans):
             start = spans[number][0]
             for last in range(min(number + self._longest, len(spans)) - 1, number - 1, -1):
                 end = spans[last][1]
                 if word[start:end] in self._names:
                     pieces += [word[at:start], change(word[start:end])]
-                    at, number = end, last
+                    at = end
+                    number = last
                     break
             number += 1
         return "".join([*pieces, word[at:]])

@@ -38,7 +38,7 @@ _tables = msgspec.json.Decoder(dict[str, msgspec.Raw] | None)
 _rows = msgspec.json.Decoder(dict[str, dict[str, Any] | None])
 
 
-class Names(Struct):
+class PrivateNames(Struct):
     """``objects`` are names and namespaces of Kubernetes objects. ``ovn`` are OVN's own, often composed of those."""
 
     objects: set[str] = field(default_factory=set)
@@ -76,9 +76,9 @@ def _object_names(pairs: Mapping[str, str]) -> Iterator[str]:
         yield from pairs.get(key, "").replace(",", "/").split("/")
 
 
-def live_names(cluster: Connection) -> Names:
+def live_names(cluster: Connection) -> PrivateNames:
     """Return the names in OVN's databases, skipping tables that a release lacks. Raises ClusterError."""
-    names = Names()
+    names = PrivateNames()
     for database, table, columns in COLUMNS:
         try:
             rows = cluster.rows(database, table, columns).value

@@ -46,7 +46,8 @@ def records(stream: BinaryIO, name: str) -> Iterator[tuple[Magic, bytes]]:
     A last record that was cut off in writing is left out, as ovsdb-server does, if whole records precede it.
     Raises DatabaseFileError when the file is none, is damaged before its end, or holds not one whole record.
     """
-    position, count = 0, 0
+    position = 0
+    count = 0
     while True:
         header = stream.readline(HEADER_LIMIT)
         if not header:

@@ -12,9 +12,9 @@ from ko_tui.backend.kubernetes.client import LiveSource
 from ko_tui.backend.policy.rbac import PERMISSIONS, PROFILES, objects, preflight
 from ko_tui.backend.source import Forbidden, PodRef, Resource
 from ko_tui.cli import main
+from tests.integration.source_lab import changed_config, lab, module_lab, opened
 from tests.lab.api.identity import User
 from tests.lab.handle import ApiOnlyLab
-from tests.unit.source_lab import changed_config, lab, module_lab, opened
 
 __all__ = ["lab", "module_lab"]
 RBAC = {

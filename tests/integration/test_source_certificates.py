@@ -8,10 +8,10 @@ import pytest
 
 from ko_tui.backend.kubernetes.connect import client_certificate_ended
 from ko_tui.backend.source import PODS, ApiUnavailable
+from tests.integration.source_lab import changed_config, lab, module_lab, opened
 from tests.lab.api import certificates
 from tests.lab.api.identity import MASTERS
 from tests.lab.handle import ApiOnlyLab
-from tests.unit.source_lab import changed_config, lab, module_lab, opened
 
 __all__ = ["lab", "module_lab"]
 

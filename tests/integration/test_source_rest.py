@@ -40,10 +40,10 @@ from ko_tui.backend.source import (
     PodRef,
     Resource,
 )
+from tests.integration.source_lab import changed_config, lab, module_lab, opened, source
 from tests.lab.api.identity import MASTERS, User
 from tests.lab.handle import ApiOnlyLab
 from tests.lab.places import until
-from tests.unit.source_lab import changed_config, lab, module_lab, opened, source
 
 __all__ = ["lab", "module_lab", "source"]
 
@@ -474,7 +474,7 @@ def test_insecure_only_when_told(lab: ApiOnlyLab, recwarn: pytest.WarningsRecord
 
 
 def test_through_a_proxy_all_three_ways(lab: ApiOnlyLab) -> None:
-    from tests.unit.test_source_dial import http_proxy, server, socks_proxy
+    from tests.integration.test_source_dial import http_proxy, server, socks_proxy
 
     said: list[str] = []
     asked: list[object] = []
@@ -497,7 +497,7 @@ def test_through_a_proxy_that_speaks_tls(
     lab: ApiOnlyLab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """TLS to the proxy, TLS to the server inside it, and megabytes both ways."""
-    from tests.unit.test_source_dial import http_proxy, server
+    from tests.integration.test_source_dial import http_proxy, server
 
     certificate, key = lab.server.authority.server()
     (tmp_path / "proxy.pem").write_bytes(certificate + key)
@@ -538,7 +538,7 @@ def test_through_a_proxy_that_speaks_tls(
 
 def test_a_server_that_hangs_up_amid_the_handshake(lab: ApiOnlyLab) -> None:
     """As one does that starts, or is too busy: asked once more, and never told as a certificate that is bad."""
-    from tests.unit.test_source_dial import relay, server
+    from tests.integration.test_source_dial import relay, server
 
     hang_up = [True]
     address = urlsplit(lab.url)

@@ -21,9 +21,9 @@ from ko_tui.backend.source import (
     Resource,
     WatchEvent,
 )
+from tests.integration.source_lab import lab, module_lab, opened
 from tests.lab.handle import ApiOnlyLab
 from tests.lab.places import until
-from tests.unit.source_lab import lab, module_lab, opened
 
 __all__ = ["lab", "module_lab"]
 QUICK = Pace(first=0.02, most=0.1, healthy=0.05, read=10)

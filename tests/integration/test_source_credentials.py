@@ -22,8 +22,8 @@ from ko_tui.backend.kubernetes.credentials import (
 from ko_tui.backend.kubernetes.kubeconfig import Section, Target
 from ko_tui.backend.source import NODES, NotAuthorised
 from ko_tui.errors import KoError
+from tests.integration.source_lab import changed_config, lab, module_lab, opened
 from tests.lab.handle import ApiOnlyLab
-from tests.unit.source_lab import changed_config, lab, module_lab, opened
 
 __all__ = ["lab", "module_lab"]
 

@@ -18,8 +18,8 @@ from ko_tui.backend.kubernetes.client import LiveSource
 from ko_tui.backend.kubernetes.kubeconfig import Impersonation, KubeconfigError
 from ko_tui.backend.source import NODES, PODS, ApiUnavailable, PodRef
 from ko_tui.errors import KoError
+from tests.integration.source_lab import changed_config, lab, module_lab, opened
 from tests.lab.handle import ApiOnlyLab
-from tests.unit.source_lab import changed_config, lab, module_lab, opened
 
 __all__ = ["lab", "module_lab"]
 TOKEN = "the-token-of-this-person"

@@ -33,9 +33,9 @@ from ko_tui.backend.source import (
     PodUnreached,
     is_inconclusive,
 )
+from tests.integration.source_lab import CLIENT, changed_config, lab, module_lab, opened, source
 from tests.lab.handle import ApiOnlyLab
 from tests.lab.places import until
-from tests.unit.source_lab import CLIENT, changed_config, lab, module_lab, opened, source
 
 __all__ = ["lab", "module_lab", "source"]
 MB = 1_000_000

@@ -1,0 +1,68 @@
+"""The tests of ``tests/unit/test_port_states.py`` that take long."""
+
+from __future__ import annotations
+
+import json
+from typing import Any
+
+import pytest
+
+from ko_tui.backend.operations.model import Check
+from ko_tui.backend.port_states import Known, read_connections, read_findings, read_ports
+from ko_tui.backend.session import Session
+from ko_tui.cli import main
+from tests.changed_demo import NO_NODE, changed_demo
+from tests.unit.test_port_states import demo
+
+__all__ = ["demo"]
+
+
+def look(session: Session) -> list[dict[str, Check]]:
+    """Return the states after each part of what decides them."""
+    known = Known()
+    return [
+        states for read in (read_ports, read_findings, read_connections) for states in read(session, known)
+    ]
+
+
+def test_the_states_of_the_demo(demo: Session) -> None:
+    first, *_, last = look(demo)
+    assert "default/client" not in first, "it is not well before the findings of Status are known"
+    assert first["vpc2/tenant-b"].title == "no node has this port"
+    reasons = {
+        key: (str(state.severity), state.title) for key, state in last.items() if state.severity != "ok"
+    }
+    assert reasons == {
+        "default/pending": ("info", "not scheduled to a node"),
+        "default/web-0": ("critical", "a static route takes its traffic to 203.0.113.1"),
+        "prod/api-6b9f7": ("warning", "blocked by prod/np1 from 15 of 20 sources"),
+        "prod/db-0": ("warning", "blocked by sg1 from 5 of 20 sources"),
+        "svc/default/empty": ("info", "no endpoints"),
+        "vpc2/tenant-b": ("critical", "no interface has this port"),
+    }
+    assert not {"default/completed", "svc/default/web"} & last.keys(), "they have no network"
+
+
+def test_a_port_that_is_on_no_node_any_more() -> None:
+    assert (
+        look(changed_demo(("sb", "Port_Binding", "server.default", NO_NODE)))[0]["default/server"].severity
+        == "critical"
+    )
+
+
+def test_the_command_lists_problems_first(capsys: pytest.CaptureFixture[str]) -> None:
+    assert main(["--demo", "pods"]) == 1
+    rows = capsys.readouterr().out.splitlines()
+    assert "tenant-b" in rows[2] and rows[2].endswith("✖ no interface has this port")
+    assert main(["--demo", "pods", "^default/[^w]", "--json"]) == 0
+    found: list[dict[str, Any]] = json.loads(capsys.readouterr().out)
+    assert {one["network"] for one in found} == {"ok", "info"}
+    assert main(["--demo", "pods", "--by", "workload"]) == 1
+    worst = capsys.readouterr().out.splitlines()[1].split(maxsplit=4)
+    assert worst == ["default", "web", "2", "1", "✖ a static route takes its traffic to 203.0.113.1"]
+    assert main(["--demo", "pods", "--by", "namespace", "--json"]) == 1
+    counts = {one["namespace"]: (one["pods"], one["problems"]) for one in json.loads(capsys.readouterr().out)}
+    assert counts["kube-system"] == (21, 0) and counts["vpc2"] == (2, 1)
+    assert main(["--demo", "pods", "multi$|multi@|empty", "--by", "workload", "--json"]) == 0
+    counts = {one["workload"]: one["pods"] for one in json.loads(capsys.readouterr().out)}
+    assert counts == {"empty": 0, "multi": 1}, "neither a Service nor a second NIC is a pod"

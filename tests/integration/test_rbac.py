@@ -1,0 +1,34 @@
+"""The tests of ``tests/unit/test_rbac.py`` that take long."""
+
+from __future__ import annotations
+
+import shlex
+
+from ko_tui.backend.policy.rbac import (
+    SEPARATOR,
+)
+from tests.lab.api.admission import Admission
+from tests.unit.test_rbac import ALLOWED, OTHER, QUERY, READER, REFUSED, policies
+
+__all__ = ["policies"]
+
+
+def test_the_admission_policy_admits_what_the_client_runs(policies: dict[str, Admission]) -> None:
+    sample = [w for w in ALLOWED if w not in QUERY and w[0] != "tcpdump"][::6]
+    sample.append(("timeout", "-k", "2", "30", "ovn-trace", "--ct=new", "ovn-default", 'inport=="a"'))
+    for words in sample:
+        assert policies["read-only"].admits({"command": list(words)}, READER), shlex.join(words)
+
+
+def test_the_admission_policy_denies_the_rest(policies: dict[str, Admission]) -> None:
+    policy = policies["read-only"]
+    for words in REFUSED[::12]:
+        assert not policy.admits({"command": list(words)}, READER), shlex.join(words)
+        assert policy.admits({"command": list(words)}, OTHER)
+    show = {"command": ["ovn-nbctl", "show"]}
+    assert not policy.admits({**show, "stdin": True}, READER)
+    assert not policy.admits({**show, "tty": True}, READER)
+    assert not policy.admits({}, READER)
+    assert not policy.admits(show, READER, "attach")
+    assert not policy.admits({"command": ["ovn-nbctl", f"show{SEPARATOR}--{SEPARATOR}show"]}, READER)
+    assert not policy.admits({"command": ["ovn-nbctl", "show\nx"]}, READER)

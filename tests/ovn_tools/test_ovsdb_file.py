@@ -1,0 +1,45 @@
+"""Database files that the real ovsdb-tool writes."""
+
+from __future__ import annotations
+
+import json
+import shutil
+import subprocess
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from ko_tui.ovn.ovsdb.file import load
+from tests.unit.test_ovsdb_file import SCHEMA
+
+
+@pytest.mark.skipif(shutil.which("ovsdb-tool") is None, reason="Open vSwitch is not installed here")
+def test_the_real_tools_files_are_read(tmp_path: Path) -> None:
+    schema, db = tmp_path / "s.json", tmp_path / "t.db"
+    schema.write_text(json.dumps(SCHEMA))
+    subprocess.run(["ovsdb-tool", "create", db, schema], check=True)
+
+    def transact(*operations: Any) -> None:
+        done = subprocess.run(
+            ["ovsdb-tool", "transact", db, json.dumps(["Toy", *operations])],
+            check=True, capture_output=True, text=True,
+        )  # fmt: skip
+        assert "error" not in done.stdout
+
+    row = {"name": "x", "many": ["set", ["a", "b"]], "map": ["map", [["k", "1"]]]}
+    transact({"op": "insert", "table": "T", "row": row})
+    transact(
+        {
+            "op": "mutate",
+            "table": "T",
+            "where": [],
+            "mutations": [["many", "delete", "a"], ["many", "insert", "c"]],
+        },
+        {"op": "update", "table": "T", "where": [], "row": {"map": ["map", [["k", "2"], ["l", "3"]]]}},
+    )
+    (found,) = load(db).table("T").rows()
+    assert (set(found["many"]), found["map"]) == ({"b", "c"}, {"k": "2", "l": "3"})
+    clustered = tmp_path / "c.db"
+    subprocess.run(["ovsdb-tool", "create-cluster", clustered, db, "unix:x"], check=True)
+    assert [r["name"] for r in load(clustered).table("T").rows()] == ["x"]
