@@ -251,26 +251,35 @@ UUIDS_AT_ONCE = 200
 
 
 class NorthboundRows(NbRows):
-    """The northbound rows of a cluster, live or saved; tables read within ``max_age`` seconds are used again."""
+    """The northbound rows of a cluster, live or saved; tables read within ``max_age`` seconds are used again.
 
-    def __init__(self, cluster: Connection, max_age: float = OWNER_AGE) -> None:
+    A table that cannot be read counts as empty, since a release may lack it; for the table ``required`` the error is
+    raised.
+    """
+
+    def __init__(self, cluster: Connection, max_age: float = OWNER_AGE, *, required: str = "") -> None:
         super().__init__(self._table)
-        self._cluster, self._max_age = cluster, max_age
+        self._cluster = cluster
+        self._max_age = max_age
+        self._required = required
 
     def _table(self, table: str) -> Iterable[Row]:
         try:
             return self._cluster.rows("nb", table, max_age=self._max_age).value
         except KoError:
-            return ()  # a table that this release does not have
+            if table == self._required:
+                raise
+            return ()
 
 
 def flow_objects(
-    cluster: Connection, uuids: Sequence[str], *, cancel: Cancel | None = None
+    cluster: Connection, uuids: Sequence[str], *, cancel: Cancel | None = None, required: str = ""
 ) -> dict[str, ObjectRef]:
     """Return the object behind each logical flow that has one, by the flow's UUID (first eight digits).
 
     Flows name it in ``stage-hint`` (ovn-sb(5), Logical_Flow, external_ids). Equal flows of several datapaths are one,
     with the hint of only one of them: what belongs to a single datapath is left out there. Cancelled, so is the rest.
+    Raises ClusterError kinds if the northbound table ``required`` cannot be read.
     """
     hints: dict[str, tuple[str, str, int]] = {}
     shared = set[str]()
@@ -280,7 +289,7 @@ def flow_objects(
             hints[str(row["_uuid"])[:8]] = (str(hint), str(row["match"]), int(row["priority"]))
         if not row["logical_datapath"]:
             shared.add(str(row["_uuid"])[:8])
-    rows = NorthboundRows(cluster)
+    rows = NorthboundRows(cluster, required=required)
     objects = {hint: find_owner(hint[0], rows, *hint[1:]) for hint in set(hints.values())}
     return {
         uuid: owner

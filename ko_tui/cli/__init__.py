@@ -27,6 +27,7 @@ from ko_tui.cli.options import (
     WORDS,
     add_options,
     help_text,
+    note_unused_namespace,
     read_options,
 )
 from ko_tui.errors import KoError, PolicyRefusal, UsageError
@@ -240,6 +241,7 @@ def _word(word: str, before: list[str], after: list[str]) -> int:
     from ko_tui.backend.kubernetes.cancel import Silence
 
     AuditLog.told = Silence.told = note
+    note_unused_namespace(args)
     _tell_leftovers(word)
     try:
         with unwinding():

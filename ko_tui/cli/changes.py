@@ -28,6 +28,10 @@ def run(args: argparse.Namespace) -> int:
 
     with opened(args) as session, cancelled_by_signals("stopping") as cancel:
         found, past = changes_since(session, args.since, args.object, everything=args.all, cancel=cancel)
+        if args.namespace:  # a Subnet or a Vpc has none, and may concern every namespace
+            found.listed = [
+                change for change in found.listed if change.thing.namespace in ("", args.namespace)
+            ]
         now = present(session)
         effects = [effect(session, change, cancel=cancel) for change in found.listed] if args.effects else []
     print_result(

@@ -28,7 +28,7 @@ def run(args: argparse.Namespace) -> int:
     with opened(args) as session:
         unread: list[str] = []
         found = find_leftovers(session, unread=unread)
-        for problem in unread:
+        for problem in sorted(unread):
             note(Phrase("not read: {problem}", problem=problem))
         if args.json:
             print(json.dumps([leftover.to_json() for leftover in found], indent=2))

@@ -49,14 +49,17 @@ def run(args: argparse.Namespace) -> int:
     elif not args.manifest:
         print_lines(repair_lines(request, found, repairs, session.options.aimed))
     elif 0 < args.manifest <= len(repairs):
-        _print_manifest(repairs[args.manifest - 1])
+        return _print_manifest(repairs[args.manifest - 1])
     else:
         raise UsageError.of("no_such_repair", number=args.manifest, count=len(repairs))
     return 0 if found.reached or repairs else 3 if found.reached is None else 1
 
 
-def _print_manifest(repair: Repair) -> None:
-    """Print a repair for ``kubectl apply``; its warnings and the commands that it also needs go to standard error."""
+def _print_manifest(repair: Repair) -> int:
+    """Print a repair for ``kubectl apply``; its warnings and the commands that it also needs go to standard error.
+
+    Return the exit status: 1 if the manifest is not the whole repair.
+    """
     sys.stdout.write("---\n".join(edit.manifest() for edit in repair.edits))
     for text in repair.selects:
         note(text)
@@ -65,3 +68,4 @@ def _print_manifest(repair: Repair) -> None:
     for edit in repair.edits:
         if edit.command:
             note(Phrase.of("what_if.repair.not_in_manifest", name=str(edit), command=edit.command))
+    return 1 if any(edit.command for edit in repair.edits) else 0

@@ -149,9 +149,9 @@ def pattern(option: str, text: str) -> re.Pattern[str]:
         raise UsageError.of("reach_expression", option=option, text=text, error=error) from error
 
 
-def selection(args: argparse.Namespace, names: re.Pattern[str]) -> Callable[[Endpoint], bool]:
-    """Return the test for the rows of a list: the name matches, and the namespace is that of ``-n``, if given."""
-    return lambda end: args.namespace in ("", end.namespace) and bool(names.search(end.key))
+def selection(names: re.Pattern[str], namespace: str) -> Callable[[Endpoint], bool]:
+    """Return the test for the rows of a list: the name matches, and the namespace too unless it is ""."""
+    return lambda end: namespace in ("", end.namespace) and bool(names.search(end.key))
 
 
 @contextmanager
@@ -219,6 +219,30 @@ WORDS: dict[str, tuple[str, str]] = {
 """The commands: word -> module and summary."""
 PASS_THROUGH = frozenset(word for word, (module, _) in WORDS.items() if module.endswith(".tool"))
 """Those that hand on all words that follow."""
+NAMESPACED = frozenset(
+    {
+        "changes",
+        "fix",
+        "follow",
+        "mcp",
+        "ovn-trace",
+        "pods",
+        "reach",
+        "tcpdump",
+        "trace",
+        "what-if",
+        "when",
+        "why",
+    }
+)
+"""Those that use ``-n``."""
+
+
+def note_unused_namespace(args: argparse.Namespace) -> None:
+    """Print a note if ``-n`` was given to a command that covers the whole cluster."""
+    if args.namespace and args.word not in NAMESPACED:
+        text = "-n has no effect on {word}. To name the namespace of Kube-OVN, use --kube-ovn-namespace."
+        note(Phrase(text, word=args.word))
 
 
 def note_ping(session: Session, request: TraceRequest, end: Endpoint) -> None:

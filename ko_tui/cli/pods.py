@@ -3,10 +3,15 @@
 from __future__ import annotations
 
 import argparse
+from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING
 
 from ko_tui.cli.options import Options, opened, pattern, selection
 from ko_tui.cli.signals import cancelled_by_signals
 from ko_tui.errors import UsageError
+
+if TYPE_CHECKING:
+    from ko_tui.backend.cluster.endpoints import Endpoint
 
 SUMMARY = """List pods, VMs, attachment NICs and nodes with the state of their network and the reason, problems first.
 Exit status 0: no problem; 1: some have a problem; 3: the state of some is unknown."""
@@ -26,14 +31,11 @@ def run(args: argparse.Namespace) -> int:
     from ko_tui.cli.output import exit_status, print_result
     from ko_tui.render.endpoint import state_lines, state_rank
 
-    is_selected = selection(args, pattern("pods", args.pods))
+    is_selected = selection(pattern("pods", args.pods), args.namespace)
     with opened(args) as session, cancelled_by_signals("stopping") as cancel:
+        ends = _selected(session.inventory(cancel=cancel).endpoints, is_selected, args.namespace)
         states = read_states(session, cancel)
-        ends = [end for end in session.inventory().endpoints if end.key in states and is_selected(end)]
-    if args.namespace and not ends:
-        raise UsageError(
-            "No pods found in namespace {name}.", "Omit -n for all namespaces.", name=args.namespace
-        )
+    ends = [end for end in ends if end.key in states]
     well = PASSED | {Severity.INFO}
     found = [
         (end, states[end.key]) for end in ends if not (args.problems and states[end.key].severity in well)
@@ -59,3 +61,12 @@ def run(args: argparse.Namespace) -> int:
     return exit_status(
         None if state.severity is Severity.UNKNOWN else state.severity in well for _, state in found
     )
+
+
+def _selected(
+    ends: Sequence[Endpoint], is_selected: Callable[[Endpoint], bool], namespace: str
+) -> list[Endpoint]:
+    """Return the selected endpoints. Raises UsageError if a namespace was named and has none."""
+    if namespace and not any(end.namespace == namespace for end in ends):
+        raise UsageError("No pods found in namespace {name}.", "Omit -n for all namespaces.", name=namespace)
+    return [end for end in ends if is_selected(end)]

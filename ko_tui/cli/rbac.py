@@ -7,8 +7,8 @@ import sys
 import textwrap
 
 from ko_tui.backend.cluster.options import kube_ovn_namespace
+from ko_tui.backend.policy.tables import FIXED, PINGER, PINGER_OPTIONS
 from ko_tui.cli.options import ONE_OF, Options
-from ko_tui.errors import UsageError
 
 SUMMARY = (
     "Print the RBAC that ko-tui needs, and an admission policy that limits its users to read-only commands."
@@ -25,16 +25,15 @@ OPTIONS: Options = {
 
 
 def run(args: argparse.Namespace) -> int:
-    if args.namespace:
-        raise UsageError(
-            "rbac does not take -n.", "Did you mean --kube-ovn-namespace {name}?", name=args.namespace
-        )
     if args.explain:
         from ko_tui.backend.policy import listing
 
         for tool, commands in listing().items():
             print(textwrap.fill(" ".join(commands), 100, initial_indent=f"{tool}: ", subsequent_indent="    ",
                                 break_on_hyphens=False))  # fmt: skip
+        print("Other commands, with a regular expression for each word:")
+        print("\n".join(f"    {' '.join(entry.words)}" for entry in FIXED))
+        print(f"    {PINGER} {' '.join(PINGER_OPTIONS)}")
         return 0
     from ko_tui.backend.policy.rbac import Profile, document
 

@@ -41,17 +41,17 @@ def _to_all(args: argparse.Namespace) -> int:
     from ko_tui.cli.output import layout_width, print_json, print_lines
     from ko_tui.render.grid import grid_csv, grid_html, grid_lines, reason_lines
 
-    sources, services = pattern("--from", args.sources), pattern("--to", args.to)
+    # -n is the namespace of the sources where some are named, else that of the Services.
+    is_source = selection(pattern("--from", args.sources), args.namespace if args.sources else "")
+    is_target = selection(pattern("--to", args.to), "" if args.sources else args.namespace)
     args.by = args.by or ("pod" if args.sources else "namespace")
     columns: list[Column] = []
     with opened(args) as session, cancelled_by_signals("stopping; results so far:") as cancel:
-        wanted = targets(session, is_target=selection(args, services), cancel=cancel)
+        wanted = targets(session, is_target=is_target, cancel=cancel)
         if not wanted:
             raise UsageError("No Service matches.", "Omit --to and -n for all Services.")
         progress(Phrase("0 of {count:,} Services traced", count=len(wanted)))
-        for column in reach_grid(
-            session, wanted, is_source=lambda end: bool(sources.search(end.key)), cancel=cancel
-        ):
+        for column in reach_grid(session, wanted, is_source=is_source, cancel=cancel):
             columns.append(column)
             progress(Phrase("{done:,} of {count:,} Services traced", done=len(columns), count=len(wanted)))
         label = session.source.info.label

@@ -32,6 +32,7 @@ from ko_tui.render.endpoint import (
 from ko_tui.render.lines import Line, Piece, Tone, glyphs, plain
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.notices import FIRST
+from ko_tui.screens.pod_filter import KIND_CELLS, read_wanted
 from ko_tui.screens.questions import SETTLED, beside_keys
 from ko_tui.screens.registry import make_screen
 from ko_tui.screens.table import DetailsScreen, filter_command
@@ -290,14 +291,6 @@ class InventoryUpdates:
 
 # -- The columns of an endpoint --
 
-_KIND_CELLS = {
-    "pod": "pod",
-    "attachment": "nic",
-    "vm": "vm",
-    "node": "node",
-    "service": "svc",
-    "address": "ip",
-}
 _WELL = frozenset({"Running", "Ready", "Succeeded", "Completed", ""})
 
 
@@ -328,7 +321,7 @@ def _name_tone(endpoint: Endpoint) -> Tone:
 def _columns(states: Mapping[str, Check]) -> list[Column[Endpoint]]:
     """Return the columns; ``states`` are those of the networks, by the keys of the endpoints."""
     return [
-        Column("KIND", lambda e: _KIND_CELLS.get(e.kind, e.kind), "dim", 4, 4),
+        Column("KIND", lambda e: KIND_CELLS.get(e.kind, e.kind), "dim", 4, 4),
         Column("NAMESPACE", lambda e: e.namespace, "dim", 11, 24),
         Column("NAME", lambda e: e.short_name, _name_tone, 23, 52, middle=True),
         Column(
@@ -417,43 +410,6 @@ KINDS = {
     "node": Phrase("nodes"),
     "svc": Phrase("Services"),
 }
-_OPTION = regex(r"\s*-(?P<name>[nlk])(?:\s+(?:'(?P<quoted>[^']*)'?|(?P<plain>\S*))|$)\s*")
-
-
-@dataclass(frozen=True, slots=True)
-class Wanted:
-    """A filter: ``-n NAMESPACE``, ``-l SELECTOR`` and ``-k KIND`` as kubectl has them, then words to search for."""
-
-    namespace: str = ""
-    selector: str = ""
-    kind: str = ""
-    words: str = ""
-
-    def test(self, uids: frozenset[str] | None) -> Callable[[Endpoint], bool] | None:
-        """Return the test for a row; ``uids``: the objects with the labels of the selector, None if not known."""
-        if not (self.namespace or self.kind or uids is not None):
-            return None
-        return lambda e: (
-            self.namespace in ("", e.namespace)
-            and self.kind in ("", _KIND_CELLS.get(e.kind))
-            and (uids is None or e.uid in uids)
-        )
-
-    def __str__(self) -> str:
-        options = {"-n": self.namespace, "-l": self.selector, "-k": self.kind}
-        given = (f"{name} {shlex.quote(value)}" for name, value in options.items() if value)
-        return " ".join([*given, *([self.words] if self.words else [])])
-
-
-def read_wanted(text: str) -> Wanted:
-    """Return the filter that was typed; options come before the words."""
-    found: dict[str, str] = {}
-    while option := _OPTION.match(text):
-        found[option["name"]] = option["quoted"] or option["plain"] or ""
-        text = text[option.end() :]
-    return Wanted(found.get("n", ""), found.get("l", ""), found.get("k", ""), text)
-
-
 NAMES_SECONDS = 10.0  # after which completion has the names of new endpoints
 FIRST_ROWS = 100  # of a long list are shown while the others are on their way
 MORE_ROWS = 8  # and again when it is so many times longer
@@ -620,8 +576,8 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         first = self.inventory is None
         self.inventory = inventory
         self.table.show(inventory.endpoints, haystack)
-        if first and self.session is not None and self.session.options.demo and not self.table.narrowed:
-            self.table.move_to([end.key for end in self.table.shown()].index(FIRST))
+        if first:
+            _show_first_rows(self)
         self._offer_names()
         self.updates.follow(inventory)
         if first:
@@ -955,3 +911,14 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         if self.updates.live:
             facts.append((Phrase("live"), "good"))
         return facts
+
+
+def _show_first_rows(screen: PodsScreen) -> None:
+    """Filter by the namespace of ``-n``; without one, the demo begins at its first fault."""
+    if screen.session is None or screen.table.narrowed:
+        return
+    options = screen.session.options
+    if options.namespace:
+        screen.filter_changed(f"-n {options.namespace}")
+    elif options.demo:
+        screen.table.move_to([end.key for end in screen.table.shown()].index(FIRST))

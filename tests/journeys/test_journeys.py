@@ -12,6 +12,7 @@ import pytest
 import time_machine
 from syrupy.assertion import SnapshotAssertion
 
+from ko_tui.backend.session import SessionOptions, open_session
 from ko_tui.commands import PLACES
 from tests.outputs.recording import NOW
 from tests.screens.conftest import TIMING, Driven, Running, open_demo, own_files, running
@@ -87,3 +88,9 @@ async def test_journey(running: Running, snapshot: SnapshotAssertion, name: str)
 
 def test_every_place_has_a_journey() -> None:
     assert {place.mode for place in PLACES} <= JOURNEYS.keys()
+
+
+async def test_pods_opens_on_the_namespace_of_n(running: Running) -> None:
+    session = open_session(SessionOptions(demo=True, namespace="prod"))
+    async with running(open_session=lambda: session, timing=TIMING._replace(start_task=run_now)) as driven:
+        assert {end.namespace for end in driven.app.screen.table.shown()} == {"prod"}

@@ -26,6 +26,7 @@ NOW = datetime(2026, 12, 23, 2, 0, tzinfo=ZoneInfo("UTC"))  # an hour after the 
 _READ_AT = re.compile(
     r'(?<="taken_at": ")2026-12-23T01:[45]\d:\d\dZ'
 )  # NOW less the time that the command took
+_DURATION = re.compile(r'(?<="duration_ms": )[\d.]+')
 
 Compare = Callable[[str], None]
 
@@ -63,7 +64,7 @@ def compare(
         out, err = capsys.readouterr()
         transcript = f"$ ko-tui {line}\n{out}--- standard error\n{err}--- exit status {status}\n"
         transcript = _READ_AT.sub("2026-12-23T02:00:00Z", transcript).replace(str(Path.home()), "~")
-        assert transcript == snapshot(extension_class=TextFile)
+        assert _DURATION.sub("0", transcript) == snapshot(extension_class=TextFile)
 
     monkeypatch.chdir(INPUTS)
     monkeypatch.setenv("COLUMNS", "100")

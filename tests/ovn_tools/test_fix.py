@@ -144,7 +144,7 @@ def test_a_route_that_no_object_has_is_removed(fix: Fix) -> None:
     )  # the replies of its floating IP take this route
     assert "--manifest" not in text
     command = "kubectl ko nbctl remove Logical_Router ovn-cluster static_routes 328e7b99-"
-    assert command in text and fix(*packet, "--manifest", "1").startswith(f"# {command}")
+    assert command in text and fix(*packet, "--manifest", "1", status=1).startswith(f"# {command}")
 
 
 def test_a_cluster_network_policy_gets_a_first_rule(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -269,7 +269,7 @@ def test_nat_routes_gateways_and_endpoints(
 
 def test_a_repair_that_allows_more_is_named(fix: Fix) -> None:
     text = fix("default/client", "prod/db-0", "tcp", "22")
-    assert "Repair 1: change SecurityGroup sg1.\nOnly this repair changes nothing else.\n" in text
+    assert "Repair 1: change SecurityGroup sg1.\nThis is the only repair without side effects.\n" in text
     assert "Repair 2: change Pod prod/db-0.\nIt allows more than this connection.\n" in text
     assert "-    ovn.kubernetes.io/security_groups: sg1\n" in text
 

@@ -6,6 +6,7 @@ import asyncio
 import os
 import time
 import unicodedata
+from asyncio import FIRST_COMPLETED
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from pathlib import Path
@@ -13,10 +14,11 @@ from typing import Any
 
 import pytest
 from textual._context import visible_screen_stack
-from textual.app import ScreenStackError
+from textual.app import ScreenStackError, UnknownModeError
 from textual.events import Key, Paste
 from textual.keys import _character_to_key, _get_unicode_name_from_key
 from textual.message import Message
+from textual.message_pump import MessagePump
 from textual.pilot import Pilot
 from textual.widgets import Input
 
@@ -38,7 +40,7 @@ TIMING = Timing(first_paint=0.01, reaction=0.0, connections_delay=3600.0)
 """Tests press a key when its target is there. The network column of Pods does not change at a random moment."""
 ALL_POD_STATES = TIMING._replace(connections_delay=0.01)
 
-ROUNDS = 3  # a key, what the widget tells its screen, and what the screen does then
+ROUNDS = 20  # at most, of messages that cause other messages: a screen that follows a cluster never rests
 
 
 def open_demo() -> Session:
@@ -66,6 +68,12 @@ def own_files(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     speak("en")
 
 
+def is_idle(node: MessagePump) -> bool:
+    """Return whether a widget waits for its next message. Pilot asks every widget instead, which is much slower."""
+    queue = node._message_queue
+    return not node.is_running or (queue.empty() and bool(queue.ready_event._waiters))
+
+
 class Driven:
     """A running program with the messages that its widgets sent."""
 
@@ -80,7 +88,6 @@ class Driven:
             if time.monotonic() > ends:
                 raise AssertionError(f"never came true: {what or condition}\n{self.text()}")
             await self.handled()
-            # To ask every widget is work, which would keep the threads that are waited for from theirs.
             await asyncio.sleep(pause)
             pause = min(0.04, pause * 1.5)
         await self.handled()
@@ -96,7 +103,28 @@ class Driven:
     async def handled(self) -> None:
         """Wait until every widget has dealt with what it was sent, and with what came of that."""
         for _ in range(ROUNDS):
-            await self.pilot._wait_for_screen()
+            await asyncio.sleep(0)  # a driver posts its key from a task of its own
+            await asyncio.sleep(0)
+            busy = [node for node in self._nodes() if not is_idle(node)]
+            if not busy:
+                return
+            await self._catch_up(busy)
+
+    def _nodes(self) -> list[MessagePump]:
+        try:
+            return [self.app, *self.app.screen.walk_children(with_self=True)]
+        except (ScreenStackError, UnknownModeError):
+            return [self.app]
+
+    async def _catch_up(self, nodes: list[MessagePump]) -> None:
+        """Wait until each node has handled the messages that it has now, or has ended."""
+        for node in nodes:
+            reached = asyncio.get_running_loop().create_future()
+            if node._task is not None and node.call_later(reached.set_result, None):
+                done, _ = await asyncio.wait(
+                    [reached, node._task], timeout=DEADLINE, return_when=FIRST_COMPLETED
+                )
+                assert done, f"{node} handles no messages"
 
     async def settled(self) -> None:
         """Wait until nothing is asked any more."""

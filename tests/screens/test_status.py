@@ -254,7 +254,7 @@ async def test_what_is_behind_it(running: Running, monkeypatch: pytest.MonkeyPat
     async with running((100, 30), open_session=Looked().open) as driven:
         await at_status(driven)
         await driven.press("e")
-        await driven.sees("ko-tui status --json")
+        await driven.sees("ko-tui --kube-ovn-namespace kube-system status --json")
         await driven.press("escape", "R")
         await driven.sees('"severity": "warning"')
         await driven.press("escape", "s")

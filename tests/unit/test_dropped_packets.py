@@ -218,7 +218,7 @@ def cni(session: Session, *args: str) -> None:
         status={"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]},
     )
     source: Any = session.source
-    source.objects = {"daemonsets": [daemons], "pods": [pod]}
+    source.objects = {"daemonsets": [daemons], "pods": [pod, *session.app_pods("ovs")]}
 
 
 def test_listening_gives_each_cookie(sampling: Session, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -10,6 +10,7 @@ import pytest
 from ko_tui.backend import port_states
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.cluster.pods import NoSuchPart, SwitchNotReady
+from ko_tui.backend.flows import flow_objects
 from ko_tui.backend.health.pod_network import pod_network
 from ko_tui.backend.operations.model import Severity
 from ko_tui.backend.tracing.lookup import find_endpoint
@@ -26,11 +27,10 @@ def answer(capsys: pytest.CaptureFixture[str], line: str) -> tuple[int, Any]:
 @pytest.mark.parametrize(
     ("short", "qualified"),
     [
-        ("why client -n default", "why default/client"),
+        ("reach -n prod --from api", "reach --from prod/api"),
         ("why tenant-b -n vpc2", "why vpc2/tenant-b"),
         ("-n prod reach api-6b9f7 tcp 80", "reach prod/api-6b9f7 tcp 80"),
         ("reach -n kube-system", "reach --to kube-system/"),
-        ("pods -n prod", "pods ^prod/"),
     ],
 )
 def test_n_qualifies_names(capsys: pytest.CaptureFixture[str], short: str, qualified: str) -> None:
@@ -43,13 +43,26 @@ def test_n_qualifies_both_ends_of_a_trace(capsys: pytest.CaptureFixture[str]) ->
     assert "db-0.prod" in capsys.readouterr().out
 
 
+def test_pods_lists_one_namespace(capsys: pytest.CaptureFixture[str]) -> None:
+    _, rows = answer(capsys, "pods -n prod")
+    assert {row["namespace"] for row in rows} == {"prod"}
+
+
 def test_a_namespace_without_pods_is_not_healthy() -> None:
     assert main(["--demo", "pods", "-n", "nosuch"]) == 2
 
 
-def test_rbac_refuses_n(capsys: pytest.CaptureFixture[str]) -> None:
-    assert main(["rbac", "-n", "net-system"]) == 2
-    assert "--kube-ovn-namespace net-system" in capsys.readouterr().err
+@pytest.mark.parametrize("word", ["rbac", "drops", "map"])
+def test_n_is_not_ignored_silently(capsys: pytest.CaptureFixture[str], word: str) -> None:
+    main(["--demo", word, "-n", "prod"])
+    assert "--kube-ovn-namespace" in capsys.readouterr().err
+
+
+def test_changes_keeps_objects_without_a_namespace(capsys: pytest.CaptureFixture[str]) -> None:
+    main(["--demo", "changes", "-n", "prod"])
+    printed = capsys.readouterr().out
+    assert "Vpc ovn-cluster" in printed
+    assert "default/empty" not in printed
 
 
 def test_rbac_reads_the_variable(capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> None:
@@ -92,3 +105,20 @@ def test_pods_of_a_cluster_too_large_to_trace_get_no_tick(monkeypatch: pytest.Mo
     monkeypatch.setattr(port_states, "MOST_PORTS", 5)
     states = port_states.read_states(changed_demo())
     assert states["prod/api-6b9f7"].key == "network.untraced"
+
+
+def test_an_acl_that_cannot_be_read_is_not_called_removed(monkeypatch: pytest.MonkeyPatch) -> None:
+    session = changed_demo()
+    read_rows = session.rows
+
+    def without_northbound(database: Any, *arguments: Any, **options: Any) -> Any:
+        if database == "nb":
+            raise ClusterError("No answer.")
+        return read_rows(database, *arguments, **options)
+
+    flows = read_rows("sb", "Logical_Flow", ("_uuid", "external_ids")).value
+    of_acls = (flow for flow in flows if flow["external_ids"]["stage-name"] == "ls_out_acl")
+    uuid = next(str(flow["_uuid"])[:8] for flow in of_acls if "stage-hint" in flow["external_ids"])
+    monkeypatch.setattr(session, "rows", without_northbound)
+    with pytest.raises(ClusterError):
+        flow_objects(session, [uuid], required="ACL")

@@ -20,6 +20,7 @@ from msgspec import Struct
 from ko_tui.backend.cluster.connection import Connection, check
 from ko_tui.backend.cluster.pods import is_ready, node_of, ref
 from ko_tui.backend.cluster.policies import LIST_INTERFACES
+from ko_tui.backend.health.check_groups import CheckGroup, run_groups
 from ko_tui.backend.health.collect import collect, node_messages
 from ko_tui.backend.health.findings import passed
 from ko_tui.backend.objects import KubeObject
@@ -41,7 +42,6 @@ from ko_tui.backend.source import (
     Forbidden,
     JsonObject,
     NotFound,
-    NotInSnapshot,
     Resource,
 )
 from ko_tui.errors import KoError, UsageError
@@ -82,15 +82,8 @@ def diagnose(
         report.checks += checks
         on_checks(list(checks))
 
-    def take_all(groups: Sequence[tuple[str, str, Callable[[], list[Check]]]]) -> None:
-        """Take the checks of groups: name, node or "", and what makes them. An error becomes a check."""
-        for (name, node, _), answer in ask_all(groups, lambda group: group[2](), cancel=cancel):
-            if isinstance(answer, NotInSnapshot):
-                not_saved.append(name)
-            elif isinstance(answer, KoError):
-                take([unread(name, answer.what, answer.next_step, about=node)])
-            else:
-                take(answer)
+    def take_all(groups: Sequence[CheckGroup]) -> None:
+        report.checks += run_groups(groups, on_checks, not_saved, cancel)
 
     if scope == "IPPorts":
         run_pingers(cluster, take, target_ip_ports=check_targets(target), probes=probes, cancel=cancel)

@@ -99,7 +99,7 @@ class Report(Struct):
     def partial(self) -> list[str]:
         """Return what did not answer, with the reason."""
         unknown = (check for check in self.checks if check.severity is Severity.UNKNOWN)
-        return [join(": ", (check.object or check.title, check.evidence)) for check in unknown]
+        return [join(": ", filter(None, (check.object or check.title, check.evidence))) for check in unknown]
 
     @property
     def worst(self) -> Severity:

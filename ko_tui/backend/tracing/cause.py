@@ -159,7 +159,7 @@ class _Case(Struct, frozen=True):
             spec = _spec(self.cluster, subnet)
             there = packet.get(f"ip{self.plan.packet.family}.dst", "") if direction == "ingress" else ""
             return Cause(private_subnet(spec, subnet.name, peer, there, bool(self.with_end)), subnet)
-        row = flow_objects(self.cluster, [stage.uuid]).get(stage.uuid) if stage.uuid else None
+        row = flow_objects(self.cluster, [stage.uuid], required="ACL").get(stage.uuid) if stage.uuid else None
         if row is None and stage.uuid:
             return Cause(say("cause.acl_gone", name=subnet.name), subnet)
         if _TIER not in stage.match and group is None:
