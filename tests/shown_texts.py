@@ -10,7 +10,10 @@ from __future__ import annotations
 import ast
 import gc
 import re
+from collections.abc import Iterable
 from dataclasses import dataclass, field
+from functools import cache
+from itertools import chain
 from pathlib import Path
 from string import Formatter
 
@@ -79,18 +82,21 @@ def parsed(path: Path) -> ast.Module:
         gc.enable()
 
 
+@cache
 def shown_texts(root: Path = ROOT) -> Shown:
-    """Read all modules."""
-    trees = {str(path.relative_to(root)): parsed(path) for path in sorted(root.rglob("*.py"))}
-    errors = _error_classes(trees.values())
+    """Read all modules, once. Do not change the result."""
+    modules = {
+        str(path.relative_to(root)): list(ast.walk(parsed(path))) for path in sorted(root.rglob("*.py"))
+    }
+    errors = _error_classes(chain(*modules.values()))
     shown = Shown(errors=errors)
-    for name, tree in trees.items():
+    for name, nodes in modules.items():
         if name.startswith(("backend", "ovn")):
-            shown.behind |= _strings(tree)
-        for function in ast.walk(tree):
+            shown.behind |= _strings(nodes)
+        for function in nodes:
             if isinstance(function, ast.FunctionDef):
                 _fill_in_templates(function)
-        for node in ast.walk(tree):
+        for node in nodes:
             if isinstance(node, ast.Call):
                 _read_call(node, name, errors, shown)
                 _check_key(node, name, errors, shown)
@@ -99,12 +105,12 @@ def shown_texts(root: Path = ROOT) -> Shown:
     return shown
 
 
-def _strings(tree: ast.AST) -> set[str]:
+def _strings(nodes: list[ast.AST]) -> set[str]:
     """Return the strings of a module, without docstrings."""
-    alone = {id(node.value) for node in ast.walk(tree) if isinstance(node, ast.Expr)}
+    alone = {id(node.value) for node in nodes if isinstance(node, ast.Expr)}
     return {
         node.value
-        for node in ast.walk(tree)
+        for node in nodes
         if isinstance(node, ast.Constant) and isinstance(node.value, str) and id(node) not in alone
     }
 
@@ -112,7 +118,8 @@ def _strings(tree: ast.AST) -> set[str]:
 def _fill_in_templates(function: ast.FunctionDef) -> None:
     """Put the plain texts that a function assigns to a variable in the place of that variable in its calls."""
     texts: dict[str, list[ast.expr]] = {}
-    for node in ast.walk(function):
+    nodes = list(ast.walk(function))
+    for node in nodes:
         match node:
             case ast.Assign(targets=[ast.Tuple(elts=targets)], value=ast.Tuple(elts=values)):
                 pairs = list(zip(targets, values, strict=False))
@@ -127,7 +134,7 @@ def _fill_in_templates(function: ast.FunctionDef) -> None:
                 and isinstance(value.value, str)
             ):
                 texts.setdefault(target.id, []).append(value)
-    for node in ast.walk(function):
+    for node in nodes:
         if isinstance(node, ast.Call):
             node.args = [
                 ast.copy_location(ast.BoolOp(ast.Or(), texts[arg.id]), arg)
@@ -237,9 +244,9 @@ def _blanks(text: ast.expr) -> set[str]:
     return {name for _, name, _, _ in Formatter().parse(text.value) if name is not None}
 
 
-def _error_classes(trees: object) -> frozenset[str]:
+def _error_classes(nodes: Iterable[ast.AST]) -> frozenset[str]:
     """KoError and all that is made from it."""
-    made = [node for tree in trees for node in ast.walk(tree) if isinstance(node, ast.ClassDef)]  # type: ignore[attr-defined]
+    made = [node for node in nodes if isinstance(node, ast.ClassDef)]
     known, size = {"KoError"}, 0
     while size != len(known):
         size = len(known)
