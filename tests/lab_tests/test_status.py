@@ -182,7 +182,7 @@ def test_a_namespace_without_kube_ovn_is_unknown(
         "status",
     ]
     assert main(base) == 3
-    assert "unknown" in capsys.readouterr().out
+    assert "in namespace 'nosuch'" in capsys.readouterr().err
 
 
 def test_a_dead_member(broken: RunningLab) -> None:

@@ -159,7 +159,7 @@ def collect(
     both = (health.members.get("nb"), health.members.get("sb"))
     health.blind = "chassis" in health.unread or any(not members or is_unknown(members) for members in both)
     health.commands = recorder.commands()
-    health.members = dict(sorted(health.members.items()))  # they came in any order
+    health.put_in_order()
     history = History()
     if nodes:
         health.keep(nodes, subnet)

@@ -288,6 +288,12 @@ class Health(Struct):
         """Return the pod where Open vSwitch and ovn-controller of a node run; "" when it is not known."""
         return next((c.pod for c in self.chassis if c.node == node), "")
 
+    def put_in_order(self) -> None:
+        """Sort what parallel reads have added, so that the same state is always shown the same way."""
+        self.members = dict(sorted(self.members.items()))
+        self.unread = dict(sorted(self.unread.items()))
+        self.faults.sort(key=lambda fault: (fault.key, fault.name))
+
     def to_json(self) -> dict[str, Any]:
         """Return all that was collected, without the raw outputs."""
         plain = msgspec.to_builtins(replace(self, members={}), enc_hook=encode_phrase)

@@ -207,6 +207,9 @@ def _prefixes(op: str, bound: int, width: int) -> Iterator[tuple[int, int]]:
     As in OVN, the bound of ``<=`` is a choice of its own.
     """
     most = (1 << width) - 1
+    if bound > most:  # OVN takes any constant for a single bit, as in reg0[0] < 70000
+        yield from [(0, 0)] if op.startswith("<") else []
+        return
     if op.startswith(">"):  # the same as "less than" with all bits flipped
         flipped = _prefixes(op.replace(">", "<"), most - bound, width)
         yield from ((~value & mask, mask) for value, mask in flipped)
