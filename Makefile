@@ -23,7 +23,7 @@ INTEGRATION := tests/e2e tests/screens tests/integration
 LAB         := tests/lab_tests tests/lab_screens tests/ovn_tools tests/differential tests/differential_language
 RELEASE     := tests/release
 # What depends most on the release of OVN.
-BY_RELEASE  := $(addprefix tests/lab_tests/test_,faults.py drops.py trace_ovs.py saved_rows.py)
+BY_RELEASE  := tests/release/test_faults.py $(addprefix tests/lab_tests/test_,drops.py trace_ovs.py saved_rows.py)
 # The given folders with ARGS; ARGS alone when it names tests.
 tests = $(if $(filter tests/%,$(ARGS)),,$(1)) $(ARGS)
 

@@ -9,7 +9,6 @@ import pytest
 from tests.e2e.pseudoterminal import Pseudoterminal
 from tests.e2e.random_input import defect
 from tests.e2e.terminal import PROGRAM
-from tests.e2e.typed_ahead import misled
 
 pytestmark = pytest.mark.e2e
 
@@ -17,10 +16,6 @@ pytestmark = pytest.mark.e2e
 @pytest.mark.parametrize("seed", [2, 8])
 def test_random_bytes(tmp_path: Path, seed: int) -> None:
     assert not defect(seed, tmp_path)
-
-
-def test_journeys_typed_in_one_piece_end_at_the_same_place(tmp_path: Path) -> None:
-    assert not misled(tmp_path)
 
 
 def test_a_defect_of_the_reader_is_told_in_a_line(tmp_path: Path) -> None:

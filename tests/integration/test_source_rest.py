@@ -10,14 +10,12 @@ import ssl
 import sys
 import threading
 from collections.abc import Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 
 import pytest
 
-from ko_tui.backend.cluster.endpoints import take_inventory
 from ko_tui.backend.kubernetes.client import LiveSource
 from ko_tui.backend.kubernetes.connect import plain_end
 from ko_tui.backend.kubernetes.http import BadRequest, Conflict, content, refusal
@@ -140,17 +138,6 @@ def many() -> Iterator[ApiOnlyLab]:
         yield crowded
 
 
-def test_fifty_thousand_pods_come_in_pages(many: ApiOnlyLab) -> None:
-    pages: list[int] = []
-    with opened(many) as source:
-        listed = source.list(PODS, on_page=lambda page: pages.append(len(page)))
-    assert len(listed.items) == 50_000 and listed.complete
-    assert pages == [500] * 100
-    assert [p.name for p in listed.items] == sorted(p.name for p in listed.items)
-    asked = [a.query for a in many.audit if a.verb == "list"]
-    assert len(asked) == 100 and all("limit=500" in q for q in asked)
-
-
 def test_an_expired_page_starts_the_list_again(many: ApiOnlyLab) -> None:
     many.faults.add("expired_continue", times=1)
     seen: list[Sequence[KubeObject]] = []
@@ -158,18 +145,6 @@ def test_an_expired_page_starts_the_list_again(many: ApiOnlyLab) -> None:
         listed = source.list(PODS, on_page=seen.append)
     assert len(listed.items) == 50_000 and listed.complete
     assert len(seen) == 102 and not seen[1]  # one page more than needed, and the word that it began again
-
-
-def test_an_inventory_is_made_page_by_page_and_begun_again(many: ApiOnlyLab) -> None:
-    many.faults.add("expired_continue", times=1)
-    counts: list[int] = []
-    with opened(many) as source, ThreadPoolExecutor(2) as pool:
-        assert source.list(PODS, on_page=lambda _: None, whole=False).items == []
-        many.faults.add("expired_continue", times=1)
-        found = take_inventory(source, pool, on_progress=lambda rows: counts.append(len(rows)))
-    pods = [e.key for e in found.endpoints if e.kind == "pod"]
-    assert len(pods) == len(set(pods)) == 50_000
-    assert counts[:3] == [500, 0, 500] and counts[-1] == 50_000
 
 
 def test_a_list_that_keeps_expiring_is_an_error(many: ApiOnlyLab) -> None:

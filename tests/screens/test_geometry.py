@@ -12,15 +12,13 @@ from textual.events import Paste
 
 from ko_tui.backend.session import Session, SessionOptions
 from ko_tui.backend.source import ApiUnavailable
-from ko_tui.commands import PLACES
 from ko_tui.config import Settings
 from ko_tui.ovn.output.lflow_list import FlowStore
 from ko_tui.render.lines import plain
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.dialogs import TypedConfirmation, Window
-from ko_tui.screens.pipeline import FlowsScreen, StagesScreen
+from ko_tui.screens.pipeline import FlowsScreen
 from ko_tui.screens.text import TextScreen
-from ko_tui.screens.trace import TraceScreen
 from ko_tui.widgets.bars import CrumbBar, KeyBar
 from ko_tui.widgets.line_view import TextView
 from ko_tui.widgets.prompt import PromptLine
@@ -81,37 +79,6 @@ async def test_where_one_is_outlasts_what_the_connection_is(
         assert cell_len(line) <= 80 and "aaa… › bbbb" in line and line.endswith(f"{age} · may write"), line
         bar.place(["a", "b" * 90], [("1 stage " * 7, ""), (age, "dim"), ("may write", "warn")])
         assert cell_len(plain(bar.shown)) <= 80 and plain(bar.shown).endswith("may write"), plain(bar.shown)
-
-
-async def test_every_screen_fits(running: Running) -> None:
-    size = SMALL
-    async with running(size, open_session=open_demo) as driven:
-        for one in PLACES:
-            await driven.go(one)
-            await driven.settled()
-            assert one.tab in fits(driven, size, one.mode).split("\n")[0]  # "" for one without a number
-            for key in ("question_mark", "colon", "slash"):
-                await driven.press("escape", key)
-                await driven.settled()
-                fits(driven, size, f"{one.mode}, {key}")
-                await driven.press("escape")
-                await driven.until(lambda: len(driven.app.screen_stack) == 1)
-        for line, wanted in (
-            ("trace default/server prod/api-6b9f7 tcp 80", TraceScreen),
-            ("lflow ovn-default", StagesScreen),
-            ("lflow ovn-default ls_in_acl", FlowsScreen),
-        ):
-            await driven.press("escape")
-            await driven.command(line)
-            await driven.until(lambda kind=wanted: isinstance(driven.app.screen, kind))
-            await driven.settled()
-            fits(driven, size, line)
-            for key in ("d", "w", "z", "e"):
-                await driven.press(key)
-                await driven.settled()
-                fits(driven, size, f"{line}, {key}")
-                while isinstance(driven.app.screen, TextScreen):
-                    await driven.press("escape")
 
 
 async def test_dialogs_fit_with_whatever_they_say(running: Running) -> None:
@@ -237,25 +204,3 @@ async def test_hostile_flows_are_shown_and_not_obeyed(running: Running) -> None:
         await driven.press("R")
         await driven.until(lambda: isinstance(driven.app.screen, TextScreen))
         assert not set(driven.text()) & set(FORBIDDEN)
-
-
-async def test_a_plain_terminal_gets_plain_signs_everywhere(
-    running: Running, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setenv("LANG", "C")
-    monkeypatch.setenv("LC_ALL", "C")
-    from ko_tui.render.lines import use_glyphs
-
-    try:
-        async with running(open_session=open_demo) as driven:
-            for one in PLACES:
-                await driven.go(one)
-                await driven.settled()
-                strange = {c for c in driven.text() if not c.isascii()}
-                assert not strange, (one.mode, strange)
-                assert driven.app.screen.query_one(PromptLine).region.height == 1
-            driven.app.screen.run_line("trace default/client svc/kube-system/kube-dns udp 53")
-            await driven.sees("Delivered: 2 of 2 endpoints", "Source port security: check")
-            assert not {c for c in driven.text() if not c.isascii()}, driven.text()
-    finally:
-        use_glyphs("unicode")

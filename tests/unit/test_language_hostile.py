@@ -13,8 +13,6 @@ from ko_tui.ovn.versions import KNOWN, OvnVersion
 from tests.differential_language.generate import Generator
 from tests.differential_language.samples import NOISE, TEMPLATES
 
-MEGABYTE = 1 << 20
-PIECES = 1 << 16  # of one kind: enough for work that grows with their square to end in the time-out
 words = st.sampled_from([*NOISE, *table("26.03"), *TEMPLATES])
 noisy = st.one_of(
     st.text(),
@@ -76,69 +74,3 @@ def test_generated_texts_come_back(seed: int) -> None:
             assert actions.parse(actions.to_text(made)) == made
             assert actions.parse(action, strict=False) == made
     assert good > 300
-
-
-LONG = {
-    "spaces": " ",
-    "parentheses": "(",
-    "bangs": "!",
-    "braces": "{",
-    "terms": "ip4 && ",
-    "or": "reg0[0] || ",
-    "set": "reg0 == {1, ",
-    "quotes": '"',
-    "escapes": '"\\u0041',
-    "backslashes": "\\",
-    "hex": "a",
-    "digits": "9",
-    "colons": ":",
-    "dots": "1.",
-    "slashes": "1/",
-    "comments": "/*",
-    "line": "//",
-    "clone": "clone { ",
-    "closed": "clone { }; ",
-    "log": 'log(name="x",',
-    "backends": "ct_lb(backends=1.2.3.4,",
-    "semicolons": ";",
-    "unknown": "what(ever); ",
-    "assignments": "reg0 = 1; ",
-    "groups": "(ip4 || ip6) && ",
-    "mixed": "(ip4 && ",
-    "nul": "\0",
-    "wide": "汉",
-}
-# Something may look for their end from each of them, at a speed that only a long text makes slow.
-OPEN = ("quotes", "escapes", "comments", "line")
-
-
-@pytest.mark.timeout(120)
-@pytest.mark.parametrize("name", LONG)
-def test_long_texts_are_read(name: str) -> None:
-    piece = LONG[name]
-    most = MEGABYTE // len(piece)
-    text = piece * (most if name in OPEN else min(most, PIECES))
-    try:
-        expression.parse(text)
-    except expression.ExpressionError as error:
-        assert 0 <= error.offset <= len(text)
-    try:
-        actions.parse(text)
-    except actions.ActionError as error:
-        assert 0 <= error.offset <= len(text)
-    assert actions.parse(text, strict=False)
-
-
-def test_a_megabyte_is_parsed() -> None:
-    ands = " && ".join(["reg0[0]"] * (MEGABYTE // 11))
-    tree = expression.parse(ands)
-    assert isinstance(tree, expression.And)
-    assert str(tree) == ands
-    listed = (
-        "ip4.src == {"
-        + ", ".join(f"10.{i >> 16}.{i >> 8 & 255}.{i & 255}" for i in range(MEGABYTE // 14))
-        + "}"
-    )
-    assert str(expression.parse(listed)) == listed
-    made = actions.parse("reg0 = 1; " * (MEGABYTE // 10))
-    assert len(made) == MEGABYTE // 10

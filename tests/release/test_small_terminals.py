@@ -1,0 +1,68 @@
+"""Every screen in a very small terminal, and in one without Unicode."""
+
+from __future__ import annotations
+
+import pytest
+
+from ko_tui.commands import PLACES
+from ko_tui.screens.pipeline import FlowsScreen, StagesScreen
+from ko_tui.screens.text import TextScreen
+from ko_tui.screens.trace import TraceScreen
+from ko_tui.widgets.prompt import PromptLine
+from tests.screens.conftest import Running, open_demo, own_files, running
+from tests.screens.test_geometry import SMALL, fits
+
+__all__ = ["own_files", "running"]
+
+
+async def test_every_screen_fits(running: Running) -> None:
+    size = SMALL
+    async with running(size, open_session=open_demo) as driven:
+        for one in PLACES:
+            await driven.go(one)
+            await driven.settled()
+            assert one.tab in fits(driven, size, one.mode).split("\n")[0]  # "" for one without a number
+            for key in ("question_mark", "colon", "slash"):
+                await driven.press("escape", key)
+                await driven.settled()
+                fits(driven, size, f"{one.mode}, {key}")
+                await driven.press("escape")
+                await driven.until(lambda: len(driven.app.screen_stack) == 1)
+        for line, wanted in (
+            ("trace default/server prod/api-6b9f7 tcp 80", TraceScreen),
+            ("lflow ovn-default", StagesScreen),
+            ("lflow ovn-default ls_in_acl", FlowsScreen),
+        ):
+            await driven.press("escape")
+            await driven.command(line)
+            await driven.until(lambda kind=wanted: isinstance(driven.app.screen, kind))
+            await driven.settled()
+            fits(driven, size, line)
+            for key in ("d", "w", "z", "e"):
+                await driven.press(key)
+                await driven.settled()
+                fits(driven, size, f"{line}, {key}")
+                while isinstance(driven.app.screen, TextScreen):
+                    await driven.press("escape")
+
+
+async def test_a_plain_terminal_gets_plain_signs_everywhere(
+    running: Running, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("LANG", "C")
+    monkeypatch.setenv("LC_ALL", "C")
+    from ko_tui.render.lines import use_glyphs
+
+    try:
+        async with running(open_session=open_demo) as driven:
+            for one in PLACES:
+                await driven.go(one)
+                await driven.settled()
+                strange = {c for c in driven.text() if not c.isascii()}
+                assert not strange, (one.mode, strange)
+                assert driven.app.screen.query_one(PromptLine).region.height == 1
+            driven.app.screen.run_line("trace default/client svc/kube-system/kube-dns udp 53")
+            await driven.sees("Delivered: 2 of 2 endpoints", "Source port security: check")
+            assert not {c for c in driven.text() if not c.isascii()}, driven.text()
+    finally:
+        use_glyphs("unicode")
