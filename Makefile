@@ -119,7 +119,7 @@ $(DEMO): pyproject.toml constraints.txt
 
 $(STAMP): pyproject.toml constraints.txt | $(DEMO)
 	@echo "Installing linters and test tools into $(VENV), once."
-	@$(PIP) -e '.[dev]'
+	@$(PIP) --no-compile -e '.[dev]'
 	@touch $(STAMP)
 
 clean:

@@ -2,7 +2,7 @@
 
 The files are ``LANGUAGE/AREA.toml``: ``no_port = "Port {port} not found."`` in ``en/tracing.toml`` is the text
 ``tracing.no_port``. The explanations of OVN are in ``explain.toml``, under the whole key. The same files in another
-language have the same keys and the same blanks; what they lack stays English, and tests/unit/test_translation.py names it.
+language have the same keys and blanks; what they lack stays English, and tests/unit/test_translation.py names it.
 
 Results carry a :class:`Phrase`: the key and its facts. :func:`tr` gives its words in the person's language when they
 are shown; logs and JSON have the English ones. Labels and messages that are written where they are shown, in screens,
