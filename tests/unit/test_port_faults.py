@@ -535,7 +535,7 @@ def test_endpoints_that_the_health_check_of_ovn_has_taken_out_are_named(port: in
 
 
 def test_a_load_balancer_of_a_router_serves_no_pods() -> None:
-    """As OvnDnatRule makes it; real connections: tests/lab_tests/test_told_alike.py."""
+    """As OvnDnatRule makes it; real connections: tests/release/test_told_alike.py."""
     session = changed_demo()
     assert isinstance(session.source, SnapshotSource)
     session.rows("nb", "Load_Balancer", ("name",))  # it is read now
