@@ -39,21 +39,22 @@ demo: $(DEMO)
 test: $(STAMP)
 	@$(PYTEST) -n 2 $(call tests,$(QUICK))
 
-## make test-integration: the API stand-in, terminals, signals, screens in depth, and tests that take long
+## make test-integration: the API stand-in, terminals, signals, and screens in depth
 test-integration: $(STAMP)
 	@./tests/install-packages --terminal
-	@$(PYTEST) -n 3 $(call tests,$(INTEGRATION))
+	@$(PYTEST) -n 3 $(call tests,-m "not slow" $(INTEGRATION))
 
 # Three workers on two cores, since these tests also wait.
 ## make test-lab: real OVN, installed from Debian's packages; needs root; OVN=25.03: on that release
 test-lab: $(STAMP)
 	@./tests/install-packages
-	@$(if $(OVN),./tests/with-ovn $(OVN)) $(PYTEST) -n 3 $(call tests,$(LAB))
+	@$(if $(OVN),./tests/with-ovn $(OVN)) $(PYTEST) -n 3 $(call tests,-m "not slow" $(LAB))
 
-## make test-release: the one-file program, the lab itself, long runs, and a second release of OVN; needs root
+## make test-release: the one-file program, the lab itself, long runs, tests marked slow, and a second release of OVN; needs root
 test-release: $(STAMP)
 	@./tests/install-packages
 	@$(PYTEST) -n 3 $(call tests,$(RELEASE))
+	@$(if $(ARGS),,$(PYTEST) -n 3 -m slow $(LAB) $(INTEGRATION))
 	@$(if $(ARGS),,./tests/with-ovn 25.03 $(PYTEST) -n 3 $(BY_RELEASE))
 
 ## make record: renew the recorded outputs of all commands and the pictures of all screens; then read git diff

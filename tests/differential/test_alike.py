@@ -66,6 +66,7 @@ def ends(
     return found, steps
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.parametrize("seed", range(4))
 def test_alike_ports_send_alike(seed: int) -> None:
     random = Random(seed)

@@ -15,7 +15,6 @@ SECONDS = 40  # a slow machine compares fewer packets, not for longer
 pytestmark = pytest.mark.skipif(shutil.which("ovn-trace") is None, reason="OVN is not installed here")
 
 
-@pytest.mark.slow
 def test_random_clusters_give_the_text_of_ovn_trace() -> None:
     tally = run(PACKETS, SEED, per_cluster=30, seconds=SECONDS)
     assert not tally.differences, "\n\n".join(map(str, tally.differences[:3]))

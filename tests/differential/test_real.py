@@ -27,7 +27,6 @@ missing = [name for name in PROGRAMS if shutil.which(name, path=f"{os.environ['P
 pytestmark = pytest.mark.skipif(bool(missing), reason=f"not installed: {missing}")
 
 
-@pytest.mark.slow
 def test_sent_packets_fare_as_the_verdict_says() -> None:
     judgement = judge(PACKETS, SEED, seconds=SECONDS)
     assert not judgement.wrong, "\n\n".join(map(str, judgement.wrong[:3]))

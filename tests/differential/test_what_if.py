@@ -91,6 +91,7 @@ def _served(service: Endpoint, protocol: Protocol) -> set[int]:
     return {int(number) for number, name in ports if name == protocol.upper()}
 
 
+@pytest.mark.slow
 def test_the_quick_comparison_finds_the_same() -> None:
     assert check(CHANGES[0], 4, 31)
 

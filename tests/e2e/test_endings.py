@@ -104,6 +104,7 @@ def test_suspended_and_brought_back(tmp_path: Path) -> None:
         terminal.wait("shell> ", "told")
 
 
+@pytest.mark.slow
 def test_the_start_is_interrupted_at_any_moment() -> None:
     """A sample; ``python -m tests.e2e.interrupts 1000`` takes longer."""
     assert main(8, secrets.randbelow(1 << 32)) == 0

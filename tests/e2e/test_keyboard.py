@@ -13,6 +13,7 @@ from tests.e2e.terminal import PROGRAM
 pytestmark = pytest.mark.e2e
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", [2, 8])
 def test_random_bytes(tmp_path: Path, seed: int) -> None:
     assert not defect(seed, tmp_path)

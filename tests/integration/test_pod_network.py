@@ -7,6 +7,7 @@ import pytest
 from ko_tui.cli import main
 
 
+@pytest.mark.sample(every=5)
 @pytest.mark.parametrize(
     ("pod", "status", "text"),
     [

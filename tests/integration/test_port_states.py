@@ -50,6 +50,7 @@ def test_a_port_that_is_on_no_node_any_more() -> None:
     )
 
 
+@pytest.mark.slow
 def test_the_command_lists_problems_first(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["--demo", "pods"]) == 1
     rows = capsys.readouterr().out.splitlines()

@@ -13,6 +13,7 @@ from tests.screens.conftest import TIMING, Driven
 from tests.screens.driving import drives
 
 
+@pytest.mark.slow
 @pytest.mark.lab
 @drives("app.context")
 async def test_another_context_is_completed_checked_and_opened(running_lab: RunningLab) -> None:

@@ -85,6 +85,7 @@ async def test_the_openflow_of_a_trace_as_a_tree(running: Running, running_lab: 
         assert "tun_metadata0=" in driven.app.screen.save_text()
 
 
+@pytest.mark.slow
 @lab
 @drives("trace.counts", "trace.no-counts", "datapath.counts")
 async def test_packets_are_counted_at_each_stage(running: Running, running_lab: RunningLab) -> None:
@@ -126,6 +127,7 @@ async def test_packets_are_counted_at_each_stage(running: Running, running_lab: 
         assert driven.app.screen.steps.counts
 
 
+@pytest.mark.slow
 @lab
 @drives("trace.logical", "datapath.logical", "datapath.flow", "openflow.logical")
 async def test_from_a_flow_to_its_logical_flow_and_back(running: Running, running_lab: RunningLab) -> None:
@@ -165,6 +167,7 @@ async def logical_flow(driven: Driven, uuid: str) -> None:
     assert [f.uuid for f in driven.app.screen.table.shown()] == [uuid]
 
 
+@pytest.mark.slow
 @lab
 @drives("trace.object", "datapath.object", "openflow.object", "flows.object")
 async def test_the_object_behind_a_flow_as_yaml(running: Running, running_lab: RunningLab) -> None:
@@ -213,6 +216,7 @@ async def test_where_they_part_is_shown_first(running: Running, running_lab: Run
         await driven.sees("a flow of ls_in_l2_lkup that OVN did not make", "Paths diverge here.")
 
 
+@pytest.mark.slow
 @lab
 @drives("builder.engine")
 async def test_the_engine_is_proposed_and_switched(running: Running, running_lab: RunningLab) -> None:

@@ -19,6 +19,7 @@ from tests.screens.driving import drives
 from tests.screens.test_drops import STARTS
 
 
+@pytest.mark.slow
 @pytest.mark.lab
 @drives(
     "drops.packets",

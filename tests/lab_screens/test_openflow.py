@@ -12,6 +12,7 @@ from tests.screens.conftest import Running
 from tests.screens.driving import drives
 
 
+@pytest.mark.slow
 @pytest.mark.lab
 @drives("openflow.filter", "openflow.words", "openflow.details", "openflow.pane", "openflow.hot", "openflow.object",
         "app.raw")  # fmt: skip

@@ -22,6 +22,7 @@ def on(lab: RunningLab, mode: Any = "read-only") -> Callable[[], Session]:
     return lambda: open_session(SessionOptions(kubeconfig=str(lab.kubeconfig), context="admin", mode=mode))
 
 
+@pytest.mark.slow
 @pytest.mark.lab
 @drives("operations.passed", "app.save", "app.refresh")
 async def test_a_diagnosis_of_the_real_cluster(
@@ -79,6 +80,7 @@ async def test_a_backup_of_the_real_database(
         assert (tmp_path / "nb.db").read_bytes().startswith(b"OVSDB ")
 
 
+@pytest.mark.slow
 @pytest.mark.lab
 async def test_a_member_is_removed_only_after_checking_and_typing(
     running: Running, running_lab: RunningLab
@@ -120,6 +122,7 @@ async def test_a_member_is_removed_only_after_checking_and_typing(
         assert len(ask_members(session, "sb")[0].status.servers) == 3
 
 
+@pytest.mark.slow
 @pytest.mark.lab
 async def test_what_was_typed_is_done(running: Running) -> None:
     """On a cluster of its own: a follower really leaves."""

@@ -55,6 +55,7 @@ def test_a_killed_run_is_undone(running_lab: RunningLab, lab_cluster: Lab, line:
     lab_cluster.nbctl("remove", "NB_Global", ".", "options", DOMAIN)
 
 
+@pytest.mark.slow
 def test_another_machine_can_restore_it(
     running_lab: RunningLab,
     lab_cluster: Lab,

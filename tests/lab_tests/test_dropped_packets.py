@@ -112,6 +112,7 @@ def test_another_process_sends_to_the_listener(watching: Watching, lab_cluster: 
     until(lambda: watching.named(KINDS[0]) >= PACKETS, "the packets behind them", 10)
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.parametrize("kind", KINDS, ids=lambda kind: kind.name)
 def test_each_packet_is_named(watching: Watching, lab_cluster: Lab, kind: Kind) -> None:
     watching.packets.clear()

@@ -139,6 +139,7 @@ def named(drops: Drops, kind: Kind) -> int:
     return sum(d.new or 0 for d in drops.rows if (d.reason, d.object, d.node, d.where) == wanted)
 
 
+@pytest.mark.sample(every=5)
 @pytest.mark.parametrize("kind", KINDS + REPLACED, ids=lambda kind: kind.name)
 def test_the_rule_and_the_object_are_named(session: Session, lab_cluster: Lab, kind: Kind) -> None:
     before = look(session)

@@ -300,6 +300,7 @@ FAULTS = (
 )  # fmt: skip
 
 
+@pytest.mark.sample(every=6)
 @pytest.mark.parametrize("fault", FAULTS, ids=lambda fault: fault.made.__name__)
 def test_the_fault_is_located(running_lab: RunningLab, session: Session, fault: Fault) -> None:
     with fault.made(running_lab):
@@ -332,6 +333,7 @@ def test_probes_of_five_minutes_have_different_ports() -> None:
     assert firsts[0] >= 32768 and firsts[-1] + ENOUGH <= 61000
 
 
+@pytest.mark.slow
 def test_a_switch_that_does_not_respond(
     session: Session, running_lab: RunningLab, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -355,6 +357,7 @@ def test_a_node_where_no_command_may_run(session: Session, running_lab: RunningL
     assert "kube-ovn-worker2 was not watched: No exec there" in text((way,))
 
 
+@pytest.mark.slow
 def test_a_capture_that_does_not_start_is_no_loss(
     session: Session, running_lab: RunningLab, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -367,18 +370,21 @@ def test_a_capture_that_does_not_start_is_no_loss(
     assert "kube-ovn-worker2 was not watched: tcpdump did not respond" in text((way,))
 
 
+@pytest.mark.slow
 def test_a_closed_port_is_refused(running_lab: RunningLab, line: CommandLine) -> None:
     words = ("--probe", "--yes", "default/client", "default/client", "default/server", "tcp", "8099")
     said = line(running_lab, "--allow-write", "follow", *words)
     assert said.status == 1 and "default/server receives the packets and refuses the connection." in said.out
 
 
+@pytest.mark.slow
 def test_each_endpoint_of_a_service_is_followed(session: Session, running_lab: RunningLab) -> None:
     ways = probe(session, "default/server svc/default/web tcp 80")
     assert {way.places[-1].name for way in ways} <= {"default/client", "default/web-0", "default/web-1"}
     assert all(way.loss is None and way.requests[-1] for way in ways), text(ways)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("late", [0.0, 1.2], ids=["at once", "late"])
 def test_packets_of_the_pod_itself(session: Session, running_lab: RunningLab, late: float) -> None:
     """A busy cluster may pass on late what a capture has seen: that is no loss."""
@@ -397,6 +403,7 @@ def test_packets_of_the_pod_itself(session: Session, running_lab: RunningLab, la
     assert way.answers[0] and all(seen == way.answers[0] for seen in way.answers)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("known", [True, False], ids=["known", "unknown"])
 def test_packets_from_outside(session: Session, running_lab: RunningLab, known: bool) -> None:
     """Until the gateway knows the MAC address of the next hop, OVN keeps a few replies and drops the others."""
@@ -443,6 +450,7 @@ def test_on_the_command_line(running_lab: RunningLab, line: CommandLine) -> None
     assert refused.status == 2 and "--allow-write" in refused.err
 
 
+@pytest.mark.slow
 async def test_on_the_trace_screen(
     running_lab: RunningLab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -465,6 +473,7 @@ async def test_on_the_trace_screen(
         await driven.until(lambda: "Packets to default/web-0 arrive: 30 of 30." in driven.text())
 
 
+@pytest.mark.slow
 def test_ctrl_c_ends_it_with_what_was_counted(running_lab: RunningLab, line: CommandLine) -> None:
     """A second one ends it at once, while a slow API server holds up the end of the captures."""
     for slow in (False, True):

@@ -44,6 +44,7 @@ def test_one_sender_that_cannot_be_resolved_does_not_end_the_others(
     assert sum(bool(one["reached"]) for one in found.values()) > 10
 
 
+@pytest.mark.slow
 def test_a_snapshot_says_that_a_node_is_not_in_it(
     running_lab: RunningLab, line: CommandLine, tmp_path: Path
 ) -> None:

@@ -189,6 +189,7 @@ def test_lost_nodes_are_not_waited_for(left: RunningLab) -> None:
         left.faults.remove(hung)
 
 
+@pytest.mark.slow
 async def test_the_status_screen(left: RunningLab) -> None:
     messages: list[Any] = []
     with opened(left) as source:

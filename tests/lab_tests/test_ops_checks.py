@@ -140,6 +140,7 @@ def test_a_service_without_endpoints_is_not_waited_for(
     assert "service.empty" in line(running_lab, "status", "--json").out
 
 
+@pytest.mark.slow
 def test_dns_and_who_serves_services(
     own_api: ApiOnlyLab, line: CommandLine, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -177,6 +178,7 @@ def test_strict_sends_nothing(running_lab: RunningLab, line: CommandLine) -> Non
     assert not execs, execs
 
 
+@pytest.mark.slow
 def test_what_is_wrong_is_found(running_lab: RunningLab, line: CommandLine) -> None:
     cluster = running_lab.cluster
     words = ("diagnose", "node", WORKER, "--no-probes")

@@ -78,6 +78,7 @@ def test_nobody_is_kicked(single: RunningLab, line: CommandLine) -> None:
     assert done.status == 2 and "is a standalone database here" in done.err
 
 
+@pytest.mark.slow
 def test_health_and_diagnosis(single: RunningLab, line: CommandLine) -> None:
     said = json.loads(line(single, "status", "--json").out)
     assert not [f for f in said["findings"] if f["key"].startswith("raft.")], said["findings"]

@@ -295,6 +295,7 @@ def repairs_of(session: Session, packet: str) -> list[Repair]:
     return find_repairs(session, OvnCopy(session), parse_line(packet), lambda _done, _all: None)[1]
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("described")
 def test_a_missing_snat_rule_is_repaired(lab_cluster: Lab, session: Session, gateway: str) -> None:
     enter = ("ip", "netns", "exec", gateway, *NAT.split())
@@ -402,6 +403,7 @@ def writing(running_lab: RunningLab, tmp_path: Path, monkeypatch: pytest.MonkeyP
     opened.close()
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.parametrize(
     ("place", "change", "why"),
     [

@@ -52,6 +52,7 @@ def member(running_lab: RunningLab, tmp_path_factory: pytest.TempPathFactory) ->
         session.close()
 
 
+@pytest.mark.slow
 def test_reading_works_and_stays_within_the_admission_policy(
     running_lab: RunningLab, member: Session, tmp_path: Path
 ) -> None:

@@ -51,6 +51,7 @@ def sessions(
     live.close()
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.parametrize("line", REQUESTS)
 def test_a_saved_cluster_gives_the_live_clusters_trace(sessions: tuple[Session, Session], line: str) -> None:
     request = parse_line(line)
@@ -81,6 +82,7 @@ def test_the_history_is_saved(sessions: tuple[Session, Session], database: Datab
     assert [each.time for each in saved.transactions] == times
 
 
+@pytest.mark.slow
 def test_a_redacted_snapshot_is_still_a_kube_ovn_cluster(
     sessions: tuple[Session, Session], tmp_path: Path
 ) -> None:

@@ -95,6 +95,7 @@ def test_a_well_cluster(running_lab: RunningLab) -> None:
     }
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(shutil.which("kubectl") is None, reason="kubectl is not installed")
 def test_the_commands_that_were_run_can_be_run_by_hand(running_lab: RunningLab) -> None:
     """One of a kind is: they differ by pod and database alone."""
@@ -112,6 +113,7 @@ def test_the_commands_that_were_run_can_be_run_by_hand(running_lab: RunningLab) 
         assert done.returncode == 0 and done.stdout, f"{line}\n{done.stderr}"
 
 
+@pytest.mark.slow
 def test_the_command_line(running_lab: RunningLab, capsys: pytest.CaptureFixture[str]) -> None:
     base = ["status", "--kubeconfig", str(running_lab.kubeconfig), "--context", "admin"]
     assert main([*base, "--json"]) == 0
@@ -139,6 +141,7 @@ def test_who_may_not_exec_learns_nothing_bad(
 DIALS = "error dialing backend: dial tcp 172.18.0.2:10250: connect: connection refused"
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.parametrize(
     ("asked", "status"),
     [("8hq4z", 1), ("2kx7p", 1), ("nobody", 3)],
@@ -231,6 +234,7 @@ def test_no_quorum(broken: RunningLab, capsys: pytest.CaptureFixture[str]) -> No
     health_when(broken, lambda h: not keys(h))
 
 
+@pytest.mark.slow
 def test_northd_paused_and_gone(broken: RunningLab, tmp_path: Path) -> None:
     """Diagnose and a snapshot have the same findings."""
     broken.cluster.sbctl("chassis-add", "11111111-2222-3333-4444-555555555555", "geneve", "172.18.0.99")
@@ -256,6 +260,7 @@ def test_northd_paused_and_gone(broken: RunningLab, tmp_path: Path) -> None:
     health_when(broken, lambda h: not keys(h))
 
 
+@pytest.mark.slow
 def test_a_stuck_node_without_a_tunnel(broken: RunningLab, monkeypatch: pytest.MonkeyPatch) -> None:
     """Its ovn-controller answers and does nothing, so it does not restore the tunnel either."""
     cluster = broken.cluster
@@ -285,6 +290,7 @@ def test_a_stuck_node_without_a_tunnel(broken: RunningLab, monkeypatch: pytest.M
     health_when(broken, lambda h: not keys(h))
 
 
+@pytest.mark.slow
 def test_the_ends_of_tunnels(broken: RunningLab) -> None:
     """A tunnel address that no device of its node has, also that of another node; and a device with a small MTU."""
     node, other, third = NODES
@@ -318,6 +324,7 @@ def test_the_ends_of_tunnels(broken: RunningLab) -> None:
     health_when(broken, lambda h: not keys(h))
 
 
+@pytest.mark.slow
 def test_a_node_whose_ovsdb_server_hangs(broken: RunningLab) -> None:
     """Its switch forwards on, and new pods there get no network."""
     place = broken.cluster.node_place(NODES[1].name)
@@ -331,6 +338,7 @@ def test_a_node_whose_ovsdb_server_hangs(broken: RunningLab) -> None:
     health_when(broken, lambda h: not keys(h))
 
 
+@pytest.mark.slow
 def test_a_node_whose_ovn0_is_down(broken: RunningLab) -> None:
     place, node = broken.cluster.node_place(NODES[1].name), NODES[1]
     place.run("ip", "link", "set", "ovn0", "down")
@@ -341,6 +349,7 @@ def test_a_node_whose_ovn0_is_down(broken: RunningLab) -> None:
     health_when(broken, lambda h: not keys(h))
 
 
+@pytest.mark.slow
 def test_interfaces_that_are_down_or_on_two_nodes(broken: RunningLab) -> None:
     place, other = (broken.cluster.node_place(node.name) for node in NODES[1:])
     interface = ("find", "Interface", "external_ids:iface-id=client.default")
@@ -361,6 +370,7 @@ def test_interfaces_that_are_down_or_on_two_nodes(broken: RunningLab) -> None:
     health_when(broken, lambda h: not keys(h))
 
 
+@pytest.mark.slow
 def test_a_saved_cluster_has_the_findings_of_its_nodes(broken: RunningLab, tmp_path: Path) -> None:
     place = broken.cluster.node_place(NODES[1].name)
     place.run("ip", "link", "set", "eth1", "down")
@@ -373,6 +383,7 @@ def test_a_saved_cluster_has_the_findings_of_its_nodes(broken: RunningLab, tmp_p
     health_when(broken, lambda h: not keys(h))
 
 
+@pytest.mark.slow
 def test_an_active_northd_that_hangs(broken: RunningLab) -> None:
     """It holds the lock, so no other takes over. Its node responds."""
     pid = broken.cluster.northd_pid(next(i for i in range(3) if broken.cluster.northd(i) == "active"))
@@ -385,6 +396,7 @@ def test_an_active_northd_that_hangs(broken: RunningLab) -> None:
     health_when(broken, lambda h: not keys(h))
 
 
+@pytest.mark.slow
 def test_a_pod_without_a_logical_port(broken: RunningLab) -> None:
     cluster = broken.cluster
     port = ("--columns=addresses", "--bare", "list", "Logical_Switch_Port", "hostile.default")
@@ -398,6 +410,7 @@ def test_a_pod_without_a_logical_port(broken: RunningLab) -> None:
     health_when(broken, lambda h: not keys(h))
 
 
+@pytest.mark.slow
 def test_a_vm_that_is_left_on_two_nodes(broken: RunningLab) -> None:
     broken.cluster.nbctl(
         "set", "Logical_Switch_Port", "vm1.default", "options:requested-chassis=kube-ovn-worker2,x"
@@ -414,6 +427,7 @@ def test_a_label_on_a_dead_pod(broken: RunningLab) -> None:
     broken.labels.follow()
 
 
+@pytest.mark.slow
 def test_clocks_that_differ(running_lab: RunningLab, monkeypatch: pytest.MonkeyPatch) -> None:
     """Ours is ahead: nothing is wrong with the cluster. A node's is behind: its lease is renewed all the same."""
     for module in (leases, rest):  # the lab lives in this process, with the clock as it is
@@ -446,6 +460,7 @@ def test_a_blind_controller(broken: RunningLab, monkeypatch: pytest.MonkeyPatch)
     broken.labels.follow()
 
 
+@pytest.mark.slow
 def test_a_controller_that_renews_its_lease_and_serves_nobody(
     broken: RunningLab, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -481,6 +496,7 @@ def test_a_controller_that_renews_its_lease_and_serves_nobody(
     health_when(broken, lambda h: not keys(h))
 
 
+@pytest.mark.slow
 def test_a_chassis_without_a_node(broken: RunningLab) -> None:
     broken.cluster.sbctl("chassis-add", "11111111-2222-3333-4444-555555555555", "geneve", "172.18.0.99")
     health = health_when(broken, lambda h: "chassis.stray" in keys(h))
@@ -499,6 +515,7 @@ def test_what_was_counted_is_kept(running_lab: RunningLab) -> None:
     }
 
 
+@pytest.mark.slow
 def test_an_ovn_central_that_crashes_over_and_over(
     running_lab: RunningLab, capsys: pytest.CaptureFixture[str]
 ) -> None:

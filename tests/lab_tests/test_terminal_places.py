@@ -12,6 +12,7 @@ from tests.lab.running import RunningLab
 pytestmark = [pytest.mark.e2e, pytest.mark.lab, pytest.mark.skipif(bool(why_unavailable()), reason="no tmux")]
 
 
+@pytest.mark.slow
 def test_the_reply_is_one_key_away(running_lab: RunningLab, tmp_path: Path) -> None:
     with Terminal(PROGRAM, tmp_path, width=160, height=48, environment=running_lab.environment()) as terminal:
         terminal.wait(" items", "client")

@@ -129,6 +129,7 @@ def test_errors_on_the_command_line_have_no_traceback(
     assert main([*base, "default/client", "default/server"]) == 0
 
 
+@pytest.mark.slow
 def test_a_dead_leader_and_then_no_quorum() -> None:
     with RunningLab() as lab:
         session = open_session(SessionOptions(kubeconfig=str(lab.kubeconfig), context="admin"))

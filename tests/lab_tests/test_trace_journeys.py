@@ -67,6 +67,7 @@ JOURNEYS = [
 ]
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.parametrize(("line", "changes", "verdict", "end"), JOURNEYS, ids=lambda v: str(v)[:40])
 def test_journeys(
     session: Session, line: str, changes: dict[str, object], verdict: Verdict | None, end: str

@@ -57,6 +57,7 @@ WAYS = [
 ]  # fmt: skip
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.parametrize(("line", "changes", "nodes", "end", "ends"), WAYS, ids=lambda v: str(v)[:40])
 def test_the_nodes_agree(
     session: Session, line: str, changes: dict[str, object], nodes: list[str], end: str, ends: str
@@ -224,6 +225,7 @@ def test_a_node_that_does_not_do_what_the_southbound_says(running_lab: RunningLa
         opened.close()
 
 
+@pytest.mark.slow
 def test_a_tunnel_whose_next_hop_must_be_asked_for() -> None:
     """A switch in userspace drops what it would send before ARP has told it the next hop's MAC address."""
     line, hop = "default/client default/web-0 icmp", "172.18.0.4 on br-phys"
@@ -253,6 +255,7 @@ def test_a_tunnel_whose_next_hop_must_be_asked_for() -> None:
             opened.close()
 
 
+@pytest.mark.slow
 def test_a_controller_that_stopped_and_an_interface_that_is_gone() -> None:
     """A lab of its own: the southbound moves on without a node, and a pod's interface loses its port."""
     line = "default/client default/server icmp"

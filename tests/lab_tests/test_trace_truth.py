@@ -67,6 +67,7 @@ def answered(lab: RunningLab, connections: Iterable[tuple[str, str, int]]) -> li
         return [*pool.map(lambda each: bool(lab.cluster.ask(*each, seconds=0.3)), connections)]
 
 
+@pytest.mark.sample(every=5)
 @pytest.mark.parametrize("source", SOURCES)
 def test_the_verdict_is_what_happens(running_lab: RunningLab, session: Session, source: str) -> None:
     targets = [
@@ -130,6 +131,7 @@ def test_a_ping_does_what_the_trace_says_or_the_trace_says_why_not(
     assert why in told if why else explained.verdict in (Verdict.DELIVERED, Verdict.REPLIED)
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.parametrize(
     "line",
     [
@@ -235,6 +237,7 @@ def test_a_service_of_the_overlay_called_from_the_underlay(running_lab: RunningL
     assert len(endpoints) == 2 and all("has no route to" in why for why in endpoints.values())
 
 
+@pytest.mark.slow
 def test_what_nodes_lose_is_told() -> None:
     with RunningLab() as lab:
         session = open_session(SessionOptions(kubeconfig=str(lab.kubeconfig), context="admin"))

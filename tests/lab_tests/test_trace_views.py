@@ -23,6 +23,7 @@ def by_itself(lab: RunningLab, *options: str) -> str:
     return run.stdout
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.parametrize("word", ["trace", "ovn-trace"])
 @pytest.mark.parametrize(
     "options", [("--summary",), ("--minimal",), ("--detailed",), ("--minimal", "--summary"), ("--all",)]

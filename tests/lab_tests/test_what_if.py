@@ -60,6 +60,7 @@ def test_the_api_server_checks_a_file_without_saving_it(running_lab: RunningLab,
     assert tried and running_lab.get("NetworkPolicy", "np1", "prod") == before
 
 
+@pytest.mark.slow
 def test_a_repair_mends_a_real_connection(
     changed_lab: RunningLab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -77,6 +77,7 @@ ROUTE_BACK = "{priority: 31500, match: 'ip4.dst == 10.16.0.10', action: drop}"
 ROUTE = "{priority: 31500, match: 'ip4.dst == 10.17.0.0/16', action: drop}"
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.parametrize(
     ("fault", "packet", "changes"),
     [
@@ -122,6 +123,7 @@ def test_the_smallest_change_of_each_kind(fault: str, packet: str, changes: str,
         assert text not in before and text in after
 
 
+@pytest.mark.slow
 def test_a_selector_with_a_typing_mistake_and_a_missing_port(tmp_path: Path, fix: Fix) -> None:
     fault = "{kind: Service, metadata: {name: web}, spec: {selector: {app: wbe}}}"
     request = parse_line("default/server svc/default/web tcp 80")
@@ -135,6 +137,7 @@ def test_a_selector_with_a_typing_mistake_and_a_missing_port(tmp_path: Path, fix
     )
 
 
+@pytest.mark.slow
 def test_a_route_that_no_object_has_is_removed(fix: Fix) -> None:
     packet = ("default/web-0", "svc/kube-system/kube-dns", "udp", "53")
     text = fix(*packet)
@@ -147,6 +150,7 @@ def test_a_route_that_no_object_has_is_removed(fix: Fix) -> None:
     assert command in text and fix(*packet, "--manifest", "1", status=1).startswith(f"# {command}")
 
 
+@pytest.mark.slow
 def test_a_cluster_network_policy_gets_a_first_rule(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(trial, "kube_ovn_release", lambda _cluster: (1, 16))
     deny = "{action: Deny, from: [{namespaces: {}}]}"
@@ -190,6 +194,7 @@ TO_EIP, OUT = "198.51.100.7 203.0.113.10 tcp 8080", "default/dhcp-pod 198.51.100
 TO_WEB = "default/server svc/default/web tcp 80"
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.parametrize(
     ("fault", "packet", "added"),
     [
@@ -267,6 +272,7 @@ def test_nat_routes_gateways_and_endpoints(
         assert added[name] in after and before != after and "tier" not in after
 
 
+@pytest.mark.slow
 def test_a_repair_that_allows_more_is_named(fix: Fix) -> None:
     text = fix("default/client", "prod/db-0", "tcp", "22")
     assert "Repair 1: change SecurityGroup sg1.\nThis is the only repair without side effects.\n" in text
@@ -274,6 +280,7 @@ def test_a_repair_that_allows_more_is_named(fix: Fix) -> None:
     assert "-    ovn.kubernetes.io/security_groups: sg1\n" in text
 
 
+@pytest.mark.slow
 def test_a_repair_with_the_address_of_a_pod_is_named(fix: Fix) -> None:
     first = fix("default/client", "prod/db-0", "tcp", "22").partition("Repair 2")[0]
     assert "It names the address of default/client, which may change" in first

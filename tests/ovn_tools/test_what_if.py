@@ -103,6 +103,7 @@ def test_a_manifest_of_another_shape_is_refused(tmp_path: Path, capsys: pytest.C
 CLIENT = "{{kind: Pod, metadata: {{name: client, {}}}}}"
 
 
+@pytest.mark.sample(every=3)
 @needs_ovn
 @pytest.mark.parametrize(
     ("text", "status", "told"),
@@ -136,6 +137,7 @@ def test_pods_and_nat_rules(
     assert told in "".join(capsys.readouterr())
 
 
+@pytest.mark.slow
 @needs_ovn
 def test_a_floating_ip_has_callers_outside(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["--demo", "what-if", "--", "nbctl", "lr-nat-del", "ovn-cluster", "dnat_and_snat"]) == 1
@@ -151,6 +153,7 @@ WEB = (
 VPC2 = "{{kind: Vpc, metadata: {{name: vpc2}}, spec: {}}}"
 
 
+@pytest.mark.sample(every=5)
 @needs_ovn
 @pytest.mark.parametrize(
     ("text", "told"),
@@ -190,6 +193,7 @@ def test_a_mistake_is_named(text: str, told: str, tmp_path: Path, capsys: pytest
     assert told in told_of(text, tmp_path, capsys)[1]
 
 
+@pytest.mark.slow
 @needs_ovn
 def test_a_route_replaces_one_without_a_policy(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     """Kube-OVN takes an empty policy for dst-ip, as OVN does (pkg/ovs, AddLogicalRouterStaticRoute, 1.14)."""

@@ -24,6 +24,7 @@ def open_with_history() -> Session:
     return session
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("size", [(80, 24), (160, 48)])
 @drives("go.changes", "changes.details", "changes.unfold", "changes.pane", "changes.filter", "changes.object")
 async def test_changes_with_their_effect(running: Running, size: tuple[int, int]) -> None:
@@ -119,6 +120,7 @@ async def test_status_reads_the_last_change_again(running: Running, monkeypatch:
         await driven.sees("Last change: a newer one")
 
 
+@pytest.mark.slow
 @drives("app.at")
 async def test_all_screens_go_back_in_time_and_return(running: Running) -> None:
     async with running((80, 24), open_session=open_demo) as driven:

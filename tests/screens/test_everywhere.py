@@ -33,6 +33,7 @@ def prompt(driven: Driven) -> PromptLine:
 # -- going --------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @drives(*(place.command.id for place in PLACES))
 async def test_every_place_is_reached_by_digit_function_key_and_name(running: Running) -> None:
     async with running(open_session=open_demo, settings=Settings(start="status")) as driven:

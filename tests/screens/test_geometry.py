@@ -60,6 +60,7 @@ def fits(driven: Driven, size: tuple[int, int], where: str) -> str:
     return shown
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.parametrize("age", ["now", "59 min ago", "47 h ago", "1234 d ago"])
 async def test_where_one_is_outlasts_what_the_connection_is(
     running: Running, monkeypatch: pytest.MonkeyPatch, age: str
@@ -132,6 +133,7 @@ def hostile() -> tuple[Hostile, Callable[[], Session]]:
     return source, lambda: Session(source, SessionOptions(kube_ovn_namespace="kube-system"))  # type: ignore[arg-type]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("size", [SMALL, (120, 40)], ids=lambda s: f"{s[0]}x{s[1]}")
 async def test_hostile_names_are_shown_and_not_obeyed(
     running: Running, hostile: tuple[Hostile, Callable[[], Session]], size: tuple[int, int]

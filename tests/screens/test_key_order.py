@@ -35,6 +35,7 @@ async def builder(driven: Driven) -> BuilderScreen:
     return screen
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.parametrize(
     ("typed", "left"),
     [
@@ -98,6 +99,7 @@ async def test_what_is_typed_while_a_trace_runs_is_not_for_its_form(running: Run
         assert driven.app.focused is not None, "and the cursor is back where it was"
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.parametrize(
     ("typed", "mode"),
     [("\x1b2", "pods"), ("\x1b\x1b4", "pipeline"), ("\x1b:status\r", "status"), ("\x1b1", "status")],

@@ -142,6 +142,7 @@ async def test_a_text_that_is_cut_says_how_to_see_the_rest(running: Running) -> 
         assert "sideways" not in driven.text()
 
 
+@pytest.mark.slow
 async def test_shifting_to_the_right_stops_at_the_widest_line(running: Running) -> None:
     async with running(open_session=open_demo) as driven:
         for line, shown in (("status", "ovn-central"), ("pods", "client"), ("lflow ovn-default", "ls_in")):

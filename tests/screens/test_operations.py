@@ -18,6 +18,7 @@ async def begin(driven: Driven, name: str) -> None:
     await driven.command(f"operations {name}")
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.parametrize("name", [o.name for o in OPERATIONS if o.propose])
 @drives("go.operations")
 async def test_what_changes_the_cluster_is_refused_with_the_reason(running: Running, name: str) -> None:

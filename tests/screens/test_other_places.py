@@ -98,6 +98,7 @@ async def test_the_builder_by_its_keys(running: Running) -> None:
         assert driven.app.focused is screen.field("source").input
 
 
+@pytest.mark.slow
 async def test_a_pod_is_traced_to_what_is_typed_next(running: Running) -> None:
     """The form keeps the ends of the trace before."""
     async with running((120, 40), open_session=open_demo) as driven:
@@ -122,6 +123,7 @@ async def test_a_pod_is_traced_to_what_is_typed_next(running: Running) -> None:
             assert builder.field("port").value == port, "a pod does not take over the port of a Service"
 
 
+@pytest.mark.slow
 @drives("trace.pane", "trace.zoom", "trace.picture", "trace.filter", "stages.only-changes", "stages.only-drops",
         "stages.unfold", "trace.name", "trace.export")  # fmt: skip
 async def test_a_result_by_its_keys(running: Running, tmp_path: Path) -> None:
@@ -169,6 +171,7 @@ async def test_a_result_by_its_keys(running: Running, tmp_path: Path) -> None:
         await driven.sees("Cannot write (Not a directory)")
 
 
+@pytest.mark.slow
 @drives("trace.reply", "trace.again", "trace.edit", "trace.object", "app.exact", "app.raw")
 async def test_a_result_leads_on(running: Running) -> None:
     async with running((120, 40), open_session=open_demo) as driven:
@@ -260,6 +263,7 @@ async def test_capture_by_its_keys(running: Running) -> None:
         await driven.sees(" match")
 
 
+@pytest.mark.slow
 @drives("pods.object", "pipeline.object", "nodes.object")
 async def test_o_and_Y_open_any_object_as_yaml_and_esc_returns(running: Running) -> None:
     async with running((80, 24), open_session=open_demo) as driven:
@@ -295,6 +299,7 @@ async def test_the_logs_start_at_the_pod_wrap_and_explain_the_current_line(runni
         await driven.sees("harmless: Port tenant-b.vpc2 was released", "controller/binding.c")
 
 
+@pytest.mark.slow
 @drives("logs.details", "pods.logs", "nodes.logs", "trace.logs", "openflow.logs", "status.logs")
 async def test_the_logs_of_the_right_node_are_followed(
     running: Running, monkeypatch: pytest.MonkeyPatch

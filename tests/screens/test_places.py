@@ -23,6 +23,7 @@ async def test_it_starts_on_the_pods_with_count_and_age(running: Running) -> Non
         assert [m for m in driven.heard(Answered) if m.topic == "inventory"]
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.parametrize("place", PLACES, ids=lambda p: p.mode)
 async def test_every_place_opens_by_its_key_and_names_itself(running: Running, place) -> None:
     async with running() as driven:

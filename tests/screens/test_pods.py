@@ -290,6 +290,7 @@ async def test_problems_come_first_with_their_reason(running: Running) -> None:
         await driven.sees("default/web-0: ✖ a static route takes its traffic to 203.0.113.1")
 
 
+@pytest.mark.slow
 @drives("pods.groups", "groups.by", "groups.filter")
 async def test_workloads_and_namespaces_have_the_worst_state_of_their_pods(running: Running) -> None:
     async with running((80, 24), open_session=open_demo, timing=ALL_POD_STATES) as driven:

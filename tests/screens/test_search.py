@@ -42,6 +42,7 @@ async def test_policies_and_groups_are_listed_with_their_rules(running: Running)
         await driven.sees("sg1", "TCP 5432 from 10.16.0.0/16")
 
 
+@pytest.mark.slow
 @drives("pipeline.openflow", "nodes.logical", "app.back")
 async def test_esc_goes_back_to_where_one_came_from(running: Running) -> None:
     async with running((80, 24), open_session=open_demo) as driven:
@@ -85,6 +86,7 @@ async def test_a_number_opens_the_place_and_not_what_lay_over_it(running: Runnin
         await mode(driven, "status")
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.parametrize(
     ("text", "told"),
     [

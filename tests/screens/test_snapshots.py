@@ -85,6 +85,7 @@ async def test_looks(running: Running, snapshot: SnapshotAssertion, size: tuple[
         assert not pictures.differ, f"look at them, then make record: {', '.join(pictures.differ)}"
 
 
+@pytest.mark.slow
 async def test_looks_without_colours(
     running: Running, snapshot: SnapshotAssertion, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -96,6 +97,7 @@ async def test_looks_without_colours(
         assert not pictures.differ, f"look at them, then make record: {', '.join(pictures.differ)}"
 
 
+@pytest.mark.slow
 async def test_looks_in_chinese(running: Running, snapshot: SnapshotAssertion) -> None:
     """Characters of two cells: columns stand below their titles, and the key bar ends with a whole word."""
     async with running((80, 24), open_session=open_demo, settings=Settings(lang="zh")) as driven:
@@ -116,6 +118,7 @@ def colours(driven: Driven) -> set[str]:
     return {c.type.name.lower() for s in styles for c in (s.color, s.bgcolor) if c is not None}
 
 
+@pytest.mark.slow
 async def test_a_poor_terminal_gets_only_its_own_sixteen_colours(
     running: Running, monkeypatch: pytest.MonkeyPatch
 ) -> None:

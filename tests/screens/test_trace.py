@@ -364,6 +364,7 @@ async def test_enter_gives_the_explanation_the_whole_screen_and_esc_takes_it_bac
         await driven.until(lambda: pane.display and not screen.stages.display and driven.app.focused is pane)
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.parametrize(
     ("field", "word", "said"),
     [

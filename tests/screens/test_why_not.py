@@ -31,6 +31,7 @@ async def asked(driven: Driven) -> str:
     return " ".join(" ".join(view.texts).split())
 
 
+@pytest.mark.sample(every=3)
 @pytest.mark.parametrize("size", SIZES, ids=lambda s: f"{s[0]}x{s[1]}")
 @drives("trace.why-not", "app.back")
 async def test_a_drop_says_whose_it_is_and_what_came_near(running: Running, size: tuple[int, int]) -> None:
