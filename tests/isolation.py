@@ -13,6 +13,8 @@ from typing import NoReturn
 
 import pytest
 
+from ko_tui.render.lines import use_glyphs
+
 __all__ = ["own_home", "pytest_runtest_setup", "pytest_runtest_teardown"]
 
 FORBIDDEN = (
@@ -72,8 +74,10 @@ def pytest_runtest_teardown() -> Generator[None, None, None]:
 
 @pytest.fixture(autouse=True)
 def own_home(monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
-    """Return an empty home folder, which replaces the user's configuration, kubeconfig, state and locale."""
+    """Return an empty home folder, which replaces the user's configuration, kubeconfig, state, locale and terminal."""
     monkeypatch.setenv("LC_ALL", "C.UTF-8")
+    monkeypatch.setenv("TERM", "xterm-256color")
+    use_glyphs("unicode")  # an earlier test may have chosen others
     for name in (*SETTINGS, "LANGUAGE", "XDG_CACHE_HOME", "XDG_CONFIG_HOME", "XDG_STATE_HOME"):
         monkeypatch.delenv(name, raising=False)
     with tempfile.TemporaryDirectory(prefix="ko-home-", ignore_cleanup_errors=True) as home:
