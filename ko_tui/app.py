@@ -135,6 +135,8 @@ class KoTuiApp(App[int], inherit_bindings=False):
         variables.setdefault("ko-code", variables.get("foreground", "ansi_default"))
         variables.setdefault("ko-bar", variables.get("panel", "ansi_default"))
         variables["text-muted"] = muted(variables)
+        variables.setdefault("ko-border", variables["text-muted"])
+        variables.setdefault("ko-change", variables["secondary"])
         if self.theme == ANSI:  # its blue is hardly seen on black
             variables["primary"] = "ansi_bright_blue"
         elif self.console.color_system == "256" and not self.theme.startswith("ansi"):

@@ -62,7 +62,7 @@ STYLES: dict[Tone, str] = {
     "strong": "bold",
     "match": "reverse",
     "code": "$ko-code",
-    "change": "bold $warning",
+    "change": "$ko-change",
 }
 
 

@@ -1,0 +1,34 @@
+"""A part of a screen inside a titled border."""
+
+from __future__ import annotations
+
+from textual.containers import Vertical
+from textual.content import Content
+from textual.widget import Widget
+
+from ko_tui.render.lines import in_use
+from ko_tui.text import one_line
+from ko_tui.texts import tr
+
+
+class Panel(Vertical):
+    """A titled border around widgets. It has the accent colour while one of them has the focus."""
+
+    def __init__(
+        self, *children: Widget, title: str = "", id: str | None = None, classes: str | None = None
+    ) -> None:
+        super().__init__(*children, id=id, classes=classes)
+        self.titles = ("", "")
+        self.set_titles(title)
+
+    def set_titles(self, title: str, footer: str = "") -> None:
+        """Show ``title`` at the top left and ``footer`` at the bottom right. Neither is read as markup."""
+        if (title, footer) == self.titles:
+            return
+        self.titles = (title, footer)
+        self.border_title = _label(title)
+        self.border_subtitle = _label(footer)
+
+
+def _label(text: str) -> Content | None:
+    return Content(in_use(one_line(tr(text)))) if text else None
