@@ -60,15 +60,9 @@ class Session(Connection):
 
         Raises ClusterError kinds; a dropped packet is a result.
         """
-        from ko_tui.backend.tracing.reach import with_endpoints
-        from ko_tui.backend.tracing.trace import continue_trace, run_trace
+        from ko_tui.backend.tracing.whole import trace_whole_path
 
-        result = with_endpoints(
-            self, run_trace(self, plan, cancel=cancel, connections=connections), cancel=cancel
-        )
-        if self.other is None:
-            return result
-        return continue_trace(self, self.other, result, cancel=cancel)
+        return trace_whole_path(self, self.other, plan, cancel=cancel, connections=connections)
 
     def datapath(self, result: TraceResult, *, cancel: Cancel | None = None) -> DatapathTrace:
         """Trace the same packet through the OpenFlow of its nodes, and compare it with the logical trace.

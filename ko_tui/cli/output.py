@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 STYLES: dict[Tone, str] = {
     "dim": "2", "name": "36", "good": "32", "bad": "1;31", "warn": "33", "accent": "35", "head": "1;34", "strong": "1",
-    "match": "7", "change": "33",
+    "match": "7", "change": "36",
 }  # fmt: skip
 """Tone -> parameters of SGR (ECMA-48), which every terminal with colours has."""
 WIDE = 160  # columns to lay out for where standard output is no terminal

@@ -30,7 +30,7 @@ Exit status 0: delivered, or leaves OVN; 1: dropped, reply lost, or a difference
 TOOL = "ovn-trace"
 LATER = (
     "ko_tui.backend.tracing.plan",
-    "ko_tui.backend.tracing.reach",
+    "ko_tui.backend.tracing.whole",
     "ko_tui.cli.output",
     "ko_tui.render.trace",
 )
@@ -258,7 +258,7 @@ def _print(args: argparse.Namespace, session: Session, result: TraceResult) -> T
     from ko_tui.render.trace import (
         command_lines,
         note_lines,
-        trace_lines,
+        path_lines,
         verdict_words,
         way_back_words,
         way_in_lines,
@@ -268,7 +268,7 @@ def _print(args: argparse.Namespace, session: Session, result: TraceResult) -> T
     result = replace(result, way_back=(back := _way_back(args, session, result)))
     print_lines([verdict_words(explained, back), *([[way_back_words(back)]] if back else [])])
     is_long = args.verbose or args.objects
-    path = trace_lines(explained, layout_width(), stages=is_long)
+    path = path_lines(explained, layout_width(), verbose=is_long)
     print_lines([*way_in_lines(result), *note_lines(explained), *path])
     if result.datapath is not None:
         print_lines([BLANK, *datapath_lines(result.datapath, everything=False)])

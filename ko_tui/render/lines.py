@@ -16,7 +16,7 @@ from ko_tui.text import one_line, visible
 from ko_tui.texts import Phrase, tr
 
 Tone = Literal[
-    "", "dim", "name", "good", "bad", "warn", "accent", "head", "strong", "match", "code", "change"
+    "", "dim", "name", "good", "bad", "warn", "accent", "head", "strong", "match", "code", "change", "marked"
 ]
 Piece = tuple[str, Tone]
 Line = Sequence[Piece]
@@ -228,6 +228,10 @@ class Glyphs(NamedTuple):
     changed: str = "∆"
     dot: str = "·"
     arrow: str = "→"
+    left: str = "←"
+    filled: str = "●"
+    hollow: str = "○"
+    dashed: str = "╎"
     crumb: str = "›"
     open: str = "▾"
     closed: str = "▸"
@@ -252,6 +256,7 @@ UNICODE = Glyphs()
 ASCII = Glyphs(
     ok="+", bad="X", warn="!", unknown="?", changed="*", dot="-", arrow="->", crumb=">", open="v", closed=">",
     bullet="*", line="-", down="|", joint="+", corner="`", tee="|", tee_left="|", box_tl="+", box_tr="+", box_bl="+",
+    left="<-", filled="@", hollow="o", dashed=":",
     box_br="+", heavy="=", head=">", ellipsis="..", spark="_.-=+*#@",
 )  # fmt: skip
 _ASCII_SIGNS = str.maketrans(

@@ -57,7 +57,7 @@ def _tone(hop: Hop) -> Tone:
 
 def _label(hop: Hop) -> str:
     sign = _sign(hop.kind)
-    name = one_line(hop.name or tr(_WORDS.get(hop.kind, hop.kind)))
+    name = one_line(hop.label or hop.name or tr(_WORDS.get(hop.kind, hop.kind)))
     return f"{sign} {name}" if sign else name
 
 
@@ -124,9 +124,9 @@ def _notes(hops: Sequence[Hop]) -> list[Line]:
     lines: list[Line] = []
     for hop in hops:
         if hop.note and (hop.kind != "router" or "->" in hop.note):  # not a next hop alone
-            tone: Tone = _ENDS.get(hop.kind, "warn")
+            tone: Tone = _ENDS.get(hop.kind, "change")
             sign = _sign(hop.kind) or g.changed
-            place = f"{one_line(hop.name)}: " if hop.name and hop.kind not in _ENDS else ""
+            place = f"{one_line(hop.label or hop.name)}: " if hop.name and hop.kind not in _ENDS else ""
             note = one_line(hop.note).replace("->", g.arrow)
             lines.append([(f" {sign} ", tone), (place, "dim"), (note, tone)])
     return lines

@@ -5,7 +5,6 @@ from __future__ import annotations
 import shlex
 import time
 from collections.abc import Iterator, Mapping, Sequence
-from types import MappingProxyType
 from typing import TYPE_CHECKING
 
 from msgspec import Struct
@@ -13,12 +12,14 @@ from msgspec.structs import replace
 
 from ko_tui.errors import KoError
 from ko_tui.ovn.explain.comparison import compare, rows
+from ko_tui.ovn.explain.model import EndpointRemark, Remark
+from ko_tui.ovn.explain.rail import make_rail
 from ko_tui.ovn.explain.symbolic_packet import UNKNOWN, register_bits
 from ko_tui.ovn.explain.verdict import main_outcome
 from ko_tui.ovn.packet import DEFAULT_TTL, TCP_SYN, Protocol
 from ko_tui.regex import regex
 from ko_tui.render.changes import moment_text
-from ko_tui.render.flow import behind_lines, purpose_lines, rule_lines, sentence_lines
+from ko_tui.render.flow import behind_lines, clause_lines, purpose_lines, rule_lines, sentence_lines
 from ko_tui.render.highlight import code_line, highlight
 from ko_tui.render.lines import (
     BLANK,
@@ -27,13 +28,16 @@ from ko_tui.render.lines import (
     Tone,
     glyphs,
     padded,
+    points,
     section,
     spaced,
     text_lines,
     warnings,
 )
-from ko_tui.render.openflow import summary_lines
+from ko_tui.render.packet import state_lines
 from ko_tui.render.path import picture
+from ko_tui.render.rail import verbose_rail_lines
+from ko_tui.render.stage_card import read_items
 from ko_tui.text import one_line, visible
 from ko_tui.texts import Phrase, say, tr
 
@@ -44,23 +48,26 @@ if TYPE_CHECKING:
     from ko_tui.ovn.explain.comparison import Comparison
     from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace, Hop
 
-_PACKET_FIRST = ("inport", "outport", "eth", "vlan", "ip", "arp", "nd", "icmp", "tcp", "udp", "sctp", "ct")
+STATE_CELLS = 72
 
 
 # -- The whole trace, for a terminal or a text file --
 
 
-def trace_lines(
-    trace: ExplainedTrace, width: int, *, everything: bool = False, stages: bool = True
-) -> list[Line]:
-    """The way of the packet for ``width`` cells, then its ``stages``: in brief, or with ``everything`` in full.
+def path_lines(trace: ExplainedTrace, width: int, *, verbose: bool) -> list[Line]:
+    """Return the path of the packet for ``width`` cells: as a chain of names, or ``verbose`` as its whole rail."""
+    if verbose:
+        return section(say("ui.stages"), verbose_rail_lines(make_rail(trace), width))
+    ending = trace.resumed or trace
+    return picture(_untold(replace(ending, headline=trace.headline)), width, boxes=False, nodes=ending.nodes)
+
+
+def trace_lines(trace: ExplainedTrace, width: int, *, everything: bool = False) -> list[Line]:
+    """Return the path of the packet for ``width`` cells, then its flows: in brief, or with ``everything`` in full.
 
     In brief, stages that only go on to the next one are counted.
     """
-    path = picture(_untold(trace), width, boxes=stages, nodes=trace.nodes)
-    if not stages:
-        return path
-    lines = list(section(say("ui.way"), path))
+    lines = list(section(say("ui.way"), picture(_untold(trace), width, nodes=trace.nodes)))
     if trace.stages:
         lines += [BLANK, [(say("ui.stages"), "head")]]
     quiet = 0
@@ -94,11 +101,19 @@ def _untold(trace: ExplainedTrace) -> list[Hop]:
 def note_lines(explained: ExplainedTrace) -> list[Line]:
     """The flow that dropped the packet, and what to know about the trace."""
     cause = text_lines(*explained.cause.splitlines(), tone="strong")
-    decided = text_lines(f"{explained.decided} {_flow_age(explained)}".strip(), tone="dim")
-    return cause + decided + warnings(dict.fromkeys(explained.notes), "")
+    decided = text_lines(f"{explained.decided} {flow_age(explained)}".strip(), tone="dim")
+    return (
+        cause + decided + [line for note in dict.fromkeys(explained.notes) for line in _note(note, explained)]
+    )
 
 
-def _flow_age(explained: ExplainedTrace) -> str:
+def _note(note: str, explained: ExplainedTrace) -> list[Line]:
+    """Return a doubt as a warning and a remark in grey. A random endpoint is a doubt if no other was traced."""
+    is_doubt = not isinstance(note, Remark) or (isinstance(note, EndpointRemark) and not explained.endpoints)
+    return warnings([note], "") if is_doubt else text_lines(note, tone="dim")
+
+
+def flow_age(explained: ExplainedTrace) -> str:
     """Return since when the deciding flow exists; "" when that is not known."""
     text = (
         "This flow exists since before {time}."
@@ -174,7 +189,7 @@ def brief_lines(stage: ExplainedStage) -> list[Line]:
     changed = [f"{n} = {stage.packet[n]}" for n in fields if stage.packet.get(n, UNKNOWN) != UNKNOWN]
     notes: list[tuple[str, str, Tone]] = [("ui.now", ", ".join(changed), "change")] if changed else []
     notes += [("ui.object", f"{thing.kind} {thing.path}", "name") for thing in stage.objects]
-    notes += [("ui.assumed", text, "warn") for text in stage.assumptions]
+    notes += [("ui.assumed", text, "dim") for text in stage.assumptions]
     return [
         [
             (f"{stage.stage.table:>4} ", "dim"),
@@ -190,13 +205,13 @@ def brief_lines(stage: ExplainedStage) -> list[Line]:
 
 
 def stage_lines(trace: ExplainedTrace, number: int) -> list[Line]:
-    """All that is known of stage ``number`` of a trace."""
+    """Return all that is known of stage ``number`` of a trace."""
     stage = trace.stages[number]
     flow, pipeline = stage.stage, stage.pipeline or "pipeline"
     place = say("pane.place", table=flow.table, pipeline=pipeline, datapath=datapath_words(stage))
     priority = say("pane.priority", priority=flow.priority) if flow.priority is not None else ""
     facts = "  ".join(filter(None, (priority, flow.uuid, flow.source)))
-    when = [] if stage.match is None else sentence_lines([stage.match], source=False)
+    when = [] if stage.match is None else clause_lines([stage.match], " ")
     when += [code_line(flow.match, "match")] if flow.match else []
     if flow.no_match:
         when = text_lines(say("pane.so_dropped"))
@@ -205,26 +220,18 @@ def stage_lines(trace: ExplainedTrace, number: int) -> list[Line]:
         [(one_line(flow.name), "name"), (f"  {one_line(place)}", "dim")],
         *_ending(trace, stage),
         *spaced(text_lines("" if stage.known else say("pane.unknown_stage"), tone="warn")),
+        *section(say("pane.table_for"), purpose_lines(stage.purpose) if stage.purpose else []),
         *section(say("pane.no_flow" if flow.no_match else "pane.when"), when),
+        *section(tr("Reads"), ([(" ", ""), *item] for item in read_items(trace.stages, number))),
         *section(say("pane.then_head"), sentence_lines(stage.actions)),
         *section(say("pane.set_here"), _registers(stage)),
-        *section(say("pane.packet_after"), _packet(packet_before(trace, number), stage)),
+        *section(say("pane.packet_after"), state_lines(trace.stages, number, STATE_CELLS)),
         *behind_lines(stage.objects),
-        *section(say("pane.assumed"), warnings(stage.assumptions)),
-        *section(say("pane.table_for"), purpose_lines(stage.purpose) if stage.purpose else []),
+        *section(say("pane.assumed"), points(stage.assumptions)),
         BLANK,
         [(say("pane.the_flow"), "head"), (f"  {one_line(facts)}", "dim")],
         *text_lines(stage.use),
     ]
-
-
-def packet_before(trace: ExplainedTrace, number: int) -> Mapping[str, str]:
-    """The packet as it came to a stage: as the stage before it on the same branch left it."""
-    depth = trace.stages[number].depth
-    for earlier in range(number - 1, -1, -1):
-        if trace.stages[earlier].depth <= depth:
-            return trace.stages[earlier].packet
-    return {}
 
 
 def _ending(trace: ExplainedTrace, stage: ExplainedStage) -> Iterator[Line]:
@@ -252,33 +259,6 @@ def _registers(stage: ExplainedStage) -> Iterator[Line]:
             (visible(register.title), ""),
             (meaning, "dim"),
         ]
-
-
-def _packet(before: Mapping[str, str], stage: ExplainedStage) -> Iterator[Line]:
-    g, none = glyphs(), say("pane.none")
-    names = sorted(filter(_header, {**before, **stage.packet}), key=_rank)
-    for name in names:
-        then, now = before.get(name, ""), stage.packet.get(name, "")
-        if (then or now) and (name in stage.changed or then != now):
-            yield [
-                (f" {g.changed} ", "change"),
-                (f"{one_line(name):<11} ", "name"),
-                (f"{one_line(then) or none} {g.arrow} ", "dim"),
-                (one_line(now) or none, "change"),
-            ]
-        elif now:
-            yield [("   ", ""), (f"{one_line(name):<11} ", "dim"), (one_line(now), "")]
-    registers = [f"{n}={v}" for n, v in stage.packet.items() if not _header(n) and v not in ("", "0")]
-    if names and registers:
-        yield [(f"   {say('pane.registers')}   ", "dim"), (one_line("  ".join(registers)), "dim")]
-
-
-def _header(name: str) -> bool:
-    return name.startswith(_PACKET_FIRST)
-
-
-def _rank(name: str) -> int:
-    return next(number for number, prefix in enumerate(_PACKET_FIRST) if name.startswith(prefix))
 
 
 # -- Notes name options of the command line; on the screen, the keys that do the same --
@@ -340,49 +320,6 @@ def stage_facts(trace: ExplainedTrace) -> list[StageFacts]:
 
 
 _TONES: dict[str, Tone] = {"delivered": "good", "replied": "good", "dropped": "bad", "left": "accent"}
-_ROWS = {"Logical_Router_Static_Route": "row.route", "Logical_Router_Policy": "row.policy"}
-NO_KEYS: Mapping[str, str] = MappingProxyType({})
-MOST = 3  # notes, and differences
-
-
-def verdict_lines(
-    result: TraceResult, width: int, *, way: bool, boxes: bool, keys: Mapping[str, str] = NO_KEYS
-) -> list[Line]:
-    """The verdict first, for ``width`` cells. ``way`` draws the picture, with ``boxes`` where they fit; ``keys`` are
-    those of the commands here, by their ids."""
-    explained, g = result.whole, glyphs()
-    lines: list[Line] = [[(" ", ""), *verdict_words(explained, result.way_back)]]
-    if result.way_back is not None:
-        said = way_back_words(result.way_back)
-        if result.way_back.why:
-            lines.append([(" ", ""), said])
-        else:
-            lines[0] = [*lines[0], ("  ", ""), said]
-    lines += [[(" ", ""), *line] for line in way_in_lines(result)]
-    lines += text_lines(explained.cause, tone="strong", indent=" ")
-    lines += text_lines("" if explained.decided_earlier else _flow_age(explained), tone="dim", indent=" ")
-    # Where a pod or Service that was named got it, OVN has done its part: the keys at the foot say enough.
-    named = result.plan.destination.kind not in ("address", "node")
-    arrives = named and str(explained.verdict) == "delivered"
-    if explained.cause_object is not None and "trace.object" in keys:
-        thing = explained.cause_object
-        # A northbound row has no name of its own.
-        name = say(_ROWS.get(thing.kind, "row.other")) if "_" in thing.kind else f"{thing.kind} {thing.path}"
-        may_fix = "_" not in thing.kind and "trace.fix" in keys
-        key = "cause.open_or_fix" if may_fix else "cause.open"
-        words = say(key, press=keys["trace.object"], name=name, fix=keys.get("trace.fix", ""))
-        lines.append([(f" {g.arrow} {visible(words)}", "")])
-    elif explained.next_steps and not arrives:
-        lines.append([(f" {g.arrow} {visible(with_keys(explained.next_steps[0], keys))}", "")])
-    if way:
-        lines += picture(_untold(explained), width, boxes=boxes, nodes=explained.nodes)
-    lines += warnings(with_keys(note, keys) for note in explained.notes[:MOST])
-    if len(explained.notes) > MOST:
-        lines.append([(tr("   and {count} more notes: e", count=len(explained.notes) - MOST), "dim")])
-    lines += warnings(result.differences[:MOST])
-    if result.datapath is not None:
-        lines += summary_lines(result.datapath)[:2]
-    return lines
 
 
 def verdict_words(explained: ExplainedTrace, back: WayBack | None = None) -> Line:

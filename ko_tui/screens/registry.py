@@ -41,7 +41,7 @@ _INNER: dict[str, tuple[str, str]] = {
     "stages": ("ko_tui.screens.pipeline", "StagesScreen"),
     "flows": ("ko_tui.screens.pipeline", "FlowsScreen"),
     "node flows": ("ko_tui.screens.openflow", "NodeFlowsScreen"),
-    "datapath": ("ko_tui.screens.trace", "DatapathScreen"),
+    "datapath": ("ko_tui.screens.datapath", "DatapathScreen"),
     "packets": ("ko_tui.screens.drops", "PacketsScreen"),
     "text": ("ko_tui.screens.text", "TextScreen"),
     "follow": ("ko_tui.screens.text", "FollowScreen"),
@@ -95,13 +95,14 @@ def every_command() -> Iterator[tuple[str, Command]]:
     """Yield all commands with their screen, for the list of key ids."""
     from ko_tui.widgets.line_table import SORTING
     from ko_tui.widgets.line_view import MOVES
-    from ko_tui.widgets.stage_list import FOLDING, StepList
+    from ko_tui.widgets.step_list import StepList
 
     yield from (("everywhere", command) for command in EVERYWHERE)
     yield from (("lists", command) for command in (*MOVES, *SORTING))
     sideways: tuple[Command, ...] = importlib.import_module("ko_tui.screens.reach").SIDEWAYS
     yield from (("grid", command) for command in sideways)
-    yield from (("trace result", command) for command in FOLDING)
+    stepping: tuple[Command, ...] = importlib.import_module("ko_tui.widgets.rail_view").STEPPING
+    yield from (("trace result", command) for command in stepping)
     yield from (("datapath", command) for command in StepList.commands if command not in MOVES)
     for name in (*_MODES, *_INNER):
         screen = _load(name)

@@ -1,4 +1,4 @@
-"""Traces of a packet: its steps with their explanation, counters, and why it was dropped."""
+"""The trace of a packet through the logical flows: its verdict, its rail, and where to go from there."""
 
 from __future__ import annotations
 
@@ -8,170 +8,55 @@ from pathlib import Path
 from typing import TYPE_CHECKING, ClassVar
 
 from msgspec.structs import replace
-from textual.containers import Container
 from textual.widget import Widget
 from textual.widgets import Static
 
+from ko_tui.backend.tracing.service import with_endpoint
+from ko_tui.backend.tracing.trace import QUICK_MS
 from ko_tui.clock import to_record
 from ko_tui.commands import Command, logs_command, object_command
-from ko_tui.render.lines import Line, Piece, plain
-from ko_tui.render.openflow import datapath_lines, pass_lines, step_lines, summary_lines
-from ko_tui.render.path import picture
-from ko_tui.render.trace import (
-    BEFORE,
-    commands_of,
-    renewed_words,
-    stage_lines,
-    two_traces_lines,
-    verdict_lines,
-)
-from ko_tui.screens.base import BaseScreen
+from ko_tui.ovn.explain.model import Weight
+from ko_tui.ovn.explain.rail import make_rail
+from ko_tui.render import export
+from ko_tui.render.lines import Line, plain
+from ko_tui.render.rail import rail_lines
+from ko_tui.render.trace import BEFORE, commands_of, renewed_words, stage_lines, two_traces_lines
+from ko_tui.render.trace_head import head_lines
+from ko_tui.screens.counting import CountingScreen
 from ko_tui.screens.links import behind_flow, datapath_object
 from ko_tui.screens.registry import keys_of, make_screen
 from ko_tui.text import visible
 from ko_tui.texts import Phrase, tr
-from ko_tui.widgets.line_view import LineView
-from ko_tui.widgets.side_pane import SidePane, Words
-from ko_tui.widgets.stage_list import StageList, StepList
+from ko_tui.widgets.rail_view import RailView
+from ko_tui.widgets.side_pane import Words
+from ko_tui.widgets.trace_view import TraceView
 
 if TYPE_CHECKING:
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
-    from ko_tui.backend.tracing.model import DatapathTrace, TraceResult, WayBack
-    from ko_tui.backend.tracing.ofproto import LiveCounts
+    from ko_tui.backend.tracing.model import DatapathTrace, ServiceEndpoint, TraceResult, WayBack
     from ko_tui.ovn.explain.model import ObjectRef
     from ko_tui.screens.links import Found
 
-
-class StepsScreen(BaseScreen):
-    """Subclasses give the list of steps and :meth:`explanation`, and count packets."""
-
-    mode = "trace"
-    enter = "explain"
-
-    def __init__(self, result: TraceResult) -> None:
-        super().__init__()
-        self.result = result
-        self.counted: LiveCounts | None = None
-
-    def panes(self, steps: LineView) -> Iterable[Widget]:
-        """Yield the verdict, and below it the steps with their explanation."""
-        yield Static(id="verdict", markup=False)
-        with Container(classes="panes"):
-            yield steps
-            yield SidePane(id="explanation")
-
-    def list_view(self) -> LineView:
-        return self.query_one("#stages", LineView)
-
-    # -- explaining -----------------------------------------------------------------------------------------
-
-    def explanation(self) -> list[Line]:
-        """Return the explanation of the step under the cursor."""
-        return []
-
-    def explain(self, *, stay: bool = False) -> None:
-        """Show the explanation, from its beginning unless to ``stay``."""
-        self.pane.show(self.explanation(), stay=stay)
-        self.show_place()
-
-    show_details = explain
-
-    def open_line(self) -> None:
-        self.pane.display = True
-        self.set_focus(self.pane)
-        self.list_view().display = False
-
-    def show_both_panes(self) -> None:
-        self.pane.display = self.list_view().display = True
-        self.list_view().focus()
-
-    def action_other_pane(self) -> None:
-        if self.focused is self.pane:
-            self.show_both_panes()
-        else:
-            self.pane.display = True
-            self.pane.focus()
-
-    async def action_back(self) -> None:
-        if not (self.pane.display and self.list_view().display) or self.focused is self.pane:
-            self.show_both_panes()
-        else:
-            await super().action_back()
-
-    def copy_text(self) -> str:
-        if self.focused is self.pane:
-            return "".join(f"{plain(line)}\n" for line in self.explanation())
-        return self.summary()
-
-    def summary(self) -> str:
-        """Return what ``y`` copies while the steps have the focus."""
-        return self.save_text()
-
-    # -- counting -------------------------------------------------------------------------------------------
-
-    def action_counts(self) -> None:
-        """Count the packets at each step, or those since the last count."""
-
-    def count_regularly(self) -> None:
-        """Count again as often as the setting says, once packets were counted."""
-
-        def count() -> None:
-            if self.is_current and self.counted is not None and not self.questions:
-                self.action_counts()
-
-        if seconds := self.ko.settings.openflow_seconds:
-            self.set_interval(max(5, seconds), count)
-
-    def count(self, datapath: DatapathTrace) -> None:
-        """Count the packets at each step of a trace through the nodes, or those since the last count."""
-        before = self.counted
-
-        def question(session: Session, cancel: Cancel) -> LiveCounts:
-            from ko_tui.backend.tracing.ofproto import live_counts
-
-            return live_counts(session, datapath, before, cancel=cancel)
-
-        def arrived(counted: LiveCounts) -> None:
-            self.counted = counted
-            self.show_counts()
-            nodes, seconds = ", ".join(counted.nodes), counted.seconds
-            if seconds is None:
-                words = Phrase("Counted on {nodes}. Press # again for the delta.", nodes=nodes)
-            elif counted.grown:
-                words = Phrase("Delta over {seconds:.0f} s on {nodes}: see +.", seconds=seconds, nodes=nodes)
-            else:
-                words = Phrase(
-                    "No packets in {seconds:.0f} s (counters update about once a second).", seconds=seconds
-                )
-            self.tell(words, "good" if counted.grown else "")
-
-        self.ask("counts", question, arrived, label="counting packets")
-
-    def show_counts(self) -> None:
-        """Show what was counted last; None removes it."""
+TALL = 30  # rows of a terminal that has room for more than the verdict and its cause
+HEAD_ROWS = (3, 8)  # that advice and remarks may fill up, on a short and on a tall terminal
+COPIED_CELLS = 100
 
 
-# -- The trace through logical flows --
-
-
-TALL = 30  # rows from which the picture has boxes
-
-
-class TraceScreen(StepsScreen):
+class TraceScreen(CountingScreen):
     """One result. ``kind`` names it in the title line: "", or "reply"."""
 
     file_forms = (".txt", ".md", ".json", ".html")
     commands: ClassVar[tuple[Command, ...]] = (
         Command("trace.why-not", "w", "Show why other flows did not match", "why not"),
         Command("trace.fix", "full_stop", "Show which objects to change so that it connects", "fix", colon=("fix",)),
+        Command("trace.edit", "E", "Edit the packet and trace again", "edit"),
+        object_command("trace"),
         Command(
             "trace.follow", "f", "Count the real packets at each point of the path", "follow", colon=("follow",)
         ),
         Command("trace.probe", "X", "Send a few packets and count them at each point", colon=("probe",)),
-        object_command("trace"),
         Command("trace.logical", "P", "Open its logical flow", "flow"),
-        Command("trace.edit", "E", "Edit the packet and trace again", "edit"),
         Command(
             "trace.openflow", "O", "Trace the packet through the nodes' OpenFlow", "OpenFlow", colon=("ofproto",)
         ),
@@ -185,9 +70,7 @@ class TraceScreen(StepsScreen):
         Command("trace.counts", "number_sign", "Show packet counters (again: delta)", "counts"),
         Command("trace.no-counts", "", "Hide counters", colon=("no-counts",)),
         logs_command("trace"),
-        Command("trace.zoom", "z", "Toggle full-screen pane", "zoom"),
-        Command("trace.pane", "tab", "Switch between list and explanation", action="other_pane"),
-        Command("trace.picture", "p", "Toggle the picture of the path", action="toggle_picture"),
+        Command("trace.zoom", "Z", "Hide or show the selected stage", action="zoom"),
         Command("trace.filter", "slash", "Find in the stages; n next, N previous", "/find", action="filter"),
         Command("trace.name", "", "Give this trace a name", action="name", colon=("name",), usage="NAME"),
         Command(
@@ -199,24 +82,37 @@ class TraceScreen(StepsScreen):
     def __init__(self, result: TraceResult, kind: str = "") -> None:
         super().__init__(result)
         self.kind = kind
-        self.with_picture = True
         self.before: TraceResult | None = None  # as it was before it was traced again
+        self._wanted_endpoint: ServiceEndpoint | None = None  # while its trace runs
 
     def body(self) -> Iterable[Widget]:
-        yield from self.panes(StageList(id="stages", open_quiet=self.ko.settings.show_quiet_stages))
+        yield Static(id="verdict", markup=False)
+        yield TraceView(make_rail(self.result.whole), unfolded=self.ko.settings.show_quiet_stages)
 
     @property
-    def stages(self) -> StageList:
-        return self.query_one(StageList)
+    def trace_view(self) -> TraceView:
+        return self.query_one(TraceView)
+
+    @property
+    def stages(self) -> RailView:
+        return self.trace_view.rail_view
+
+    def hints(self) -> Sequence[tuple[str, str]]:
+        keys = {name: shown[0] for name, shown in keys_of(self).items()}
+        registers = f"{keys.get('stages.setter', '')} {keys.get('stages.reader', '')}"
+        return (
+            ("enter", Phrase("all")),
+            (keys.get("stages.unfold", ""), Phrase("unfold")),
+            (registers, Phrase("register")),
+        )
 
     def crumbs(self) -> Sequence[str]:
         return (self.result.plan.request.line(), tr(self.kind))
 
     def on_mount(self) -> None:
         super().on_mount()
-        self.stages.show(self.result.whole)
+        self.trace_view.show(self.stages.rail)
         self._head()
-        self.explain()
         self.guide("result", self.result.plan.request.destination)
         self.count_regularly()
 
@@ -224,8 +120,7 @@ class TraceScreen(StepsScreen):
         if fresh:
             self.action_again()
             return
-        count = len(self.result.whole.stages)
-        self.had(Phrase("{count} stages", count=count), self.taken_at or None)
+        self.had("", self.taken_at or None)
         self._find_objects()
         if str(self.result.explained.verdict) == "dropped":
             self._ask_why()
@@ -234,8 +129,6 @@ class TraceScreen(StepsScreen):
 
     def _look_back(self) -> None:
         """Trace the reply too, once the trace is on the screen and where that is quick."""
-        from ko_tui.backend.tracing.trace import QUICK_MS
-
         result = self.result
         if result.duration_ms > QUICK_MS:
             return
@@ -286,48 +179,59 @@ class TraceScreen(StepsScreen):
                 for stage in part.explained.stages:
                     if not stage.objects and (thing := objects.get(stage.stage.uuid)) is not None:
                         stage.objects = [thing]
-            self.explain(stay=True)
+            self.show_details()
 
         self.ask("objects", question, arrived)
-
-    def facts(self) -> list[Piece]:
-        facts = super().facts()
-        if only := {"changes": "only changes", "drops": "verdicts only"}.get(self.stages.show_only):
-            facts.append((only, "warn"))
-        return facts
-
-    # -- drawing ----------------------------------------------------------------------------------------------
 
     def on_resize(self) -> None:
         if self.is_mounted:
             self._head()
 
     def _head(self) -> None:
-        size = self.app.size
+        width, height = self.app.size
         keys = {name: shown[0] for name, shown in keys_of(self).items()}
-        boxes = size.height >= TALL
-        lines = verdict_lines(self.result, size.width, way=self.with_picture, boxes=boxes, keys=keys)
+        lines = head_lines(self.result, width, HEAD_ROWS[height >= TALL], keys)
         self.query_one("#verdict", Static).update(Words(lines))
 
-    def explanation(self) -> list[Line]:
-        number = self.stages.current_number
-        if number < 0:
-            return [[(tr("The trace has no stages."), "dim")]]
-        return stage_lines(self.result.whole, number)
+    def _show(self, result: TraceResult) -> None:
+        """Show another trace of the same request."""
+        for topic in ("way-back", "why-dropped", "objects", "datapath"):  # of the packet as it went before
+            self.cancel_question(topic)
+        self.result = result
+        self.counted = self.stages.counts = None
+        self.trace_view.show(make_rail(result.whole))
+        self._head()
+        self.load()
 
-    # -- panes ------------------------------------------------------------------------------------------------
+    def show_details(self) -> None:
+        self.trace_view.show_stage()
+
+    def open_line(self) -> None:
+        """Show all that is known of the selected stage."""
+        if (stage := self.stages.current) is not None:
+            rail = self.stages.rail
+            trace = replace(rail.trace, stages=list(rail.stages), outcomes=rail.ending.outcomes)
+            self.show_text(stage.stage.name, lines=stage_lines(trace, self.stages.current_number))
 
     def action_zoom(self) -> None:
-        if not (self.pane.display and self.stages.display):
-            self.pane.display = self.stages.display = True
-        else:
-            (self.stages if self.focused is self.pane else self.pane).display = False
+        self.trace_view.toggle_details()
 
-    def action_toggle_picture(self) -> None:
-        self.with_picture = not self.with_picture
-        self._head()
+    def on_rail_view_refused(self, event: RailView.Refused) -> None:
+        self.tell(event.reason)
 
-    # -- doing ------------------------------------------------------------------------------------------------
+    def on_rail_view_endpoint_wanted(self, event: RailView.EndpointWanted) -> None:
+        result, choices = self.result, self.result.choices
+        if not choices:
+            self.tell(Phrase("This trace has no other endpoints to choose from."))
+            return
+        current = self._wanted_endpoint if "trace" in self.questions else result.shown_endpoint(choices)
+        position = choices.index(current) + event.step if current in choices else 0
+        self._wanted_endpoint = wanted = choices[position % len(choices)]
+
+        def question(session: Session, cancel: Cancel) -> TraceResult:
+            return with_endpoint(session, result, wanted.address, cancel=cancel)
+
+        self.ask("trace", question, self._show, label="tracing")
 
     def _began_elsewhere(self) -> bool:
         """Return whether the packet was sent in another cluster than this screen's, and say so."""
@@ -371,15 +275,9 @@ class TraceScreen(StepsScreen):
             return session.trace(session.plan(request), cancel=cancel)
 
         def renewed(result: TraceResult) -> None:
-            for topic in ("way-back", "datapath"):  # of the packet as it went before
-                self.cancel_question(topic)
-            self.before, self.result = self.result, result
+            self.before = self.result
             self.taken_at = 0.0
-            self.counted = self.stages.counts = None
-            self.stages.show(result.whole)
-            self._head()
-            self.explain()
-            self.load()
+            self._show(result)
             self.tell(*renewed_words(self.before, result))
 
         self.ask("trace", question, renewed, label="tracing")
@@ -405,7 +303,8 @@ class TraceScreen(StepsScreen):
 
     def action_why_not(self) -> None:
         """Show which flows of a stage came near."""
-        if self.stages.current is None:
+        if self.stages.current is None or self.stages.current.assumed:
+            self.tell(Phrase("Select a stage that the packet is known to reach."))
             return
         result, number, found = self.result, self.stages.current_number, self.object_here()
         stage = result.whole.stages[number].stage.name
@@ -446,7 +345,7 @@ class TraceScreen(StepsScreen):
         if stage is None:
             return None
         decided = self.result.explained.cause_object
-        if decided is not None and self.stages.facts[self.stages.current_number].ends:
+        if decided is not None and self._is_decisive():
             return decided
         named, uuid = stage.objects[0] if stage.objects else None, stage.stage.uuid
         return lambda session: (
@@ -455,19 +354,24 @@ class TraceScreen(StepsScreen):
             or datapath_object(session, stage.datapath)
         )
 
+    def _is_decisive(self) -> bool:
+        """Return whether the selected stage decides on the packet, or ends it."""
+        rail = self.stages.rail
+        return self.stages.current_number in (rail.deciding_stage(), rail.path[-1])
+
     def node_here(self) -> str:
-        """Return the receiver's node for what OVN does there, else the sender's."""
+        """Return the node of the selected stage; if that is not known, the receiver's or the sender's."""
         plan, stage = self.result.plan, self.stages.current
         if stage is not None and stage.cluster:
             return ""
+        if stage is not None and stage.node:
+            return stage.node
         receives = stage is not None and stage.pipeline == "egress"
         return (plan.destination.node if receives else "") or plan.source.node
 
     def port_here(self) -> str:
         plan = self.result.plan
         return (plan.source if plan.source.node == self.node_here() else plan.destination).lsp
-
-    # -- on the nodes ----------------------------------------------------------------------------------------
 
     def _with_datapath(self, then: Callable[[TraceResult], object]) -> None:
         """Trace the packet through the nodes' OpenFlow, if it was not yet."""
@@ -535,13 +439,12 @@ class TraceScreen(StepsScreen):
         self._with_datapath(counted)
 
     def show_counts(self) -> None:
-        self.stages.show_counts(self.counted.stages if self.counted is not None else None)
+        self.stages.counts = self.counted.stages if self.counted is not None else None
+        self.stages.refresh()
 
     def action_no_counts(self) -> None:
         self.counted = None
         self.show_counts()
-
-    # -- another packet ---------------------------------------------------------------------------------------
 
     def action_compare(self) -> None:
         """Prompt for the other sender, or another packet."""
@@ -576,23 +479,19 @@ class TraceScreen(StepsScreen):
         self.note_trace(request, str(self.result.whole.verdict), name=words)
         self.tell(Phrase("Saved as {words!r}; the trace form lists it first.", words=words), "good")
 
-    def summary(self) -> str:
-        from ko_tui.render.export import head_lines
-
-        whole = self.result.whole
-        way = [plain(line) for line in picture(whole.hops, 100, nodes=whole.nodes)]
-        return "\n".join([*head_lines(self.result), *way]) + "\n"
+    def copy_text(self) -> str:
+        """Return the verdict and the folded rail."""
+        rows = rail_lines(self.stages.rail, COPIED_CELLS, Weight.MINOR)
+        return "\n".join([*export.head_lines(self.result), *(plain(row).rstrip() for row in rows)]) + "\n"
 
     def file_text(self, path: Path) -> str:
-        from ko_tui.render.export import FORMS, export
-
         info = self.session.info if self.session is not None else None
-        return export(self.result, FORMS.get(path.suffix, "text"), info, to_record(self.taken_at))
+        return export.export(
+            self.result, export.FORMS.get(path.suffix, "text"), info, to_record(self.taken_at)
+        )
 
     def save_text(self) -> str:
-        from ko_tui.render.export import as_text
-
-        return as_text(self.result)
+        return export.as_text(self.result)
 
     def exact_commands(self) -> list[str]:
         notes = [f"# {visible(note)}" for note in self.result.whole.notes]
@@ -601,140 +500,3 @@ class TraceScreen(StepsScreen):
 
     def raw_text(self) -> tuple[str, str]:
         return "\n".join(part.explained.trace.text for part in self.result.parts), "trace"
-
-
-NO_LOOKUP = Phrase("Select a table first.")
-
-
-class DatapathScreen(StepsScreen):
-    """The datapath trace of a result. ``stage`` is the stage of the logical trace to begin at."""
-
-    commands: ClassVar[tuple[Command, ...]] = (
-        Command("datapath.counts", "number_sign", "Show packet counters (again: delta)", "counts"),
-        Command("datapath.logical", "P", "Open its logical flow", "flow"),
-        object_command("datapath"),
-        Command("datapath.flow", "F", "This flow among the node's flows, in OpenFlow", "on the node"),
-        Command("datapath.again", "a", "Refresh from the nodes", action="again"),
-        Command("datapath.pane", "tab", "Switch between list and explanation", action="other_pane"),
-        Command(
-            "datapath.filter", "slash", "Find in the tables; n next, N previous", "/find", action="filter"
-        ),
-    )
-
-    def __init__(self, result: TraceResult, stage: int = -1) -> None:
-        super().__init__(result)
-        self._stage = stage
-
-    @property
-    def trace(self) -> DatapathTrace:
-        assert self.result.datapath is not None
-        return self.result.datapath
-
-    def body(self) -> Iterable[Widget]:
-        yield from self.panes(StepList(id="stages", open_quiet=self.ko.settings.show_quiet_stages))
-
-    @property
-    def steps(self) -> StepList:
-        return self.query_one(StepList)
-
-    def crumbs(self) -> Sequence[str]:
-        return (self.result.plan.request.line(), "OpenFlow")
-
-    def on_mount(self) -> None:
-        super().on_mount()
-        self._show(self._stage)
-        self.count_regularly()
-
-    def load(self, *, fresh: bool = False) -> None:
-        if fresh:
-            self.action_again()
-
-    def _show(self, stage: int = -1) -> None:
-        trace = self.trace
-        self.query_one("#verdict", Static).update(Words(summary_lines(trace)))
-        self.steps.show(trace, stage)
-        lookups = sum(len(part.steps) for part in trace.passes)
-        nodes = len({part.node for part in trace.passes})
-        self.had(
-            Phrase("{lookups} tables on {nodes} nodes", lookups=lookups, nodes=nodes)
-            if nodes > 1
-            else Phrase("{lookups} tables on {nodes} node", lookups=lookups, nodes=nodes)
-        )
-        self.explain()
-
-    def explanation(self) -> list[Line]:
-        here = self.steps.current
-        if here is None:
-            return [[(tr("No flow to explain."), "dim")]]
-        part, step = here
-        if step is None:
-            return pass_lines(part)
-        key = self.steps.rows[self.steps.cursor].key
-        count = self.counted.steps.get(key) if self.counted is not None else None
-        return step_lines(self.trace, part, step, count)
-
-    # -- doing ------------------------------------------------------------------------------------------------
-
-    def action_counts(self) -> None:
-        self.count(self.trace)
-
-    def show_counts(self) -> None:
-        self.steps.show_counts(self.counted.steps if self.counted is not None else None)
-        self.explain(stay=True)
-
-    def action_again(self) -> None:
-        result = self.result
-
-        def renewed(trace: DatapathTrace) -> None:
-            self.result = replace(result, datapath=trace)
-            self.counted = self.steps.counts = None
-            self._show()
-            self.tell("Refreshed.", "good")
-
-        self.ask("datapath", lambda session, cancel: session.datapath(result, cancel=cancel), renewed,
-                 label="tracing on the nodes")  # fmt: skip
-
-    def action_logical(self) -> None:
-        here = self.steps.current
-        step = here[1] if here is not None else None
-        if step is None or not step.logical:
-            self.tell("No logical flow for this one." if step is not None else NO_LOOKUP, "warn")
-            return
-        self.visit_logical(step.rule.match, step.stage, step.uuid)
-
-    def object_here(self) -> Found:
-        here = self.steps.current
-        step = here[1] if here is not None else None
-        if step is None or not step.uuid:
-            return None
-        # A verdict is carried out by another flow than the one that set it, which is the one with an object.
-        decided = {
-            outcome.stage.uuid: outcome.decided.uuid
-            for outcome in self.result.explained.outcomes
-            if outcome.stage is not None and outcome.decided is not None
-        }
-        return lambda session: behind_flow(session, decided.get(step.uuid) or step.uuid)
-
-    def action_flow(self) -> None:
-        here = self.steps.current
-        step = here[1] if here is not None else None
-        if here is None or step is None:
-            self.tell(NO_LOOKUP, "warn")
-            return
-        part = here[0]
-        words = f"{part.node} table={step.rule.table}"
-        if step.uuid:
-            words += f" cookie=0x{step.uuid}"
-        self.begin_visit("openflow", words)
-
-    # -- taking it away ---------------------------------------------------------------------------------------
-
-    def save_text(self) -> str:
-        return "\n".join(plain(line).rstrip() for line in datapath_lines(self.trace)) + "\n"
-
-    def exact_commands(self) -> list[str]:
-        runs = self.counted.runs if self.counted is not None else ()
-        return [run.kubectl() for run in (*self.trace.commands, *runs)]
-
-    def raw_text(self) -> tuple[str, str]:
-        return self.trace.text, "openflow"

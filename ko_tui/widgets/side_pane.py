@@ -61,6 +61,7 @@ STYLES: dict[Tone, str] = {
     "head": "bold $primary",
     "strong": "bold",
     "match": "reverse",
+    "marked": "bold underline $accent",
     "code": "$ko-code",
     "change": "$ko-change",
 }

@@ -5,6 +5,7 @@ ovn-trace takes every port as bound, so it delivers to ports where nothing is.
 
 from __future__ import annotations
 
+from collections.abc import Mapping, Sequence
 from concurrent.futures import Future
 from concurrent.futures import TimeoutError as NotReady
 from contextlib import suppress
@@ -34,7 +35,7 @@ from ko_tui.backend.tracing.lookup import known_names, receiver
 from ko_tui.backend.tracing.model import TracePlan
 from ko_tui.errors import KoError
 from ko_tui.ovn.explain.catalogue import infer_version
-from ko_tui.ovn.explain.model import Diagnosis, ExplainedTrace
+from ko_tui.ovn.explain.model import Diagnosis, ExplainedStage, ExplainedTrace
 from ko_tui.ovn.explain.objects import said
 from ko_tui.ovn.explain.verdict import egress_port, main_outcome, next_hop
 from ko_tui.ovn.output.trace_model import (
@@ -156,7 +157,7 @@ def _lost_between(trace: Trace, bindings: PortBindings) -> Outcome | None:
 def nodes_passed(
     cluster: Connection, explained: ExplainedTrace, inport: str, bindings: PortBindings
 ) -> tuple[str, ...]:
-    """Return the nodes that a packet passes, in order; () where they are not known.
+    """Return the nodes that a packet passes, in order; () where they are not known. Set ``node`` of its stages.
 
     The egress pipeline of a switch runs on the node of the output port: what is dropped there has come so far.
     """
@@ -172,6 +173,7 @@ def nodes_passed(
         names = node_names(cluster)
     except KoError:
         return ()
+    _place_stages(explained.stages, inport, bindings, names)
     copies = [
         names[one] for port in outputs if port in bindings.ports for one in bindings.ports[port].copied_to
     ]
@@ -179,6 +181,21 @@ def nodes_passed(
         explained.hops[-1].note = say("hop.migrated", nodes=say("join.list").join(copies))
     passed = [one for one in chassis if one in names]
     return tuple(names[one] for number, one in enumerate(passed) if not number or passed[number - 1] != one)
+
+
+def _place_stages(
+    stages: Sequence[ExplainedStage], inport: str, bindings: PortBindings, nodes: Mapping[str, str]
+) -> None:
+    """Set the node of each stage: a packet moves to that of its output port for the egress pipeline."""
+
+    def node_of(port: str) -> str:
+        return nodes.get(bindings.ports[port].chassis, "") if port in bindings.ports else ""
+
+    for index, stage in enumerate(stages):
+        previous = stages[index - stage.distance] if index >= stage.distance else None
+        stage.node = previous.node if previous is not None else node_of(inport)
+        if previous is not None and (previous.pipeline, stage.pipeline) == ("ingress", "egress"):
+            stage.node = node_of(previous.packet.get("outport", "")) or stage.node
 
 
 def _recirculated(

@@ -25,7 +25,7 @@ from ko_tui.backend.tracing.ends import is_translated, judge_ends
 from ko_tui.backend.tracing.lookup import check_port, known_names, missing_port
 from ko_tui.backend.tracing.model import TraceFailed, TracePlan, TraceResult
 from ko_tui.errors import KoError
-from ko_tui.ovn.explain.model import ExplainedTrace, fields_of
+from ko_tui.ovn.explain.model import ExplainedTrace, Remark, fields_of
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.explain.verdict import headline, main_outcome, reason_text
 from ko_tui.ovn.output.cluster_status import parse_status
@@ -182,7 +182,8 @@ def run_local(
         printed = closest(ready, *packet, text, first=printed, flow_line=False) if text else printed
         simulation = printed
         if connections is None:
-            simulation = in_network(ready, printed, begins=not plan.request.ct) or printed
+            begins = not plan.request.ct
+            simulation = in_network(ready, printed, begins=begins, any_path=plan.through_balancer) or printed
         equal = equal_priority_notes(ready, simulation)
     trace = simulation.trace()
     trace.text = printed.text
@@ -247,7 +248,9 @@ def copy_notes(cluster: Connection) -> list[str]:
 
 def _packet(plan: TracePlan, connections: Tracker | None = None) -> tuple[None, str, Options]:
     """Return what the simulator is given. The switch is that of the port: a router may have its name."""
-    options = Options(plan.packet.ct, plan.lb_dst, plan.request.select_id)
+    options = Options(
+        plan.packet.ct, plan.lb_dst, plan.request.select_id, next_hop_replies=plan.next_hop_replies
+    )
     if connections is not None:
         options = replace(options, ct=(), lb_dst="", tracker=connections)
     return None, plan.packet.microflow(), options
@@ -310,7 +313,7 @@ def is_doubtful(trace: Trace, plan: TracePlan) -> bool:
 def correction_notes(simulation: Simulation) -> list[str]:
     """Return why ovn-trace reports another result, and the rules on the way that name an unknown address set."""
     return [
-        *(say(f"note.network.{key}") for key in simulation.corrections[:1]),
+        *(Remark(say(f"note.network.{key}")) for key in simulation.corrections[:1]),
         *(say("note.skipped_set", match=match) for match in simulation.without_set),
     ]
 

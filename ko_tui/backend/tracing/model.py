@@ -12,7 +12,7 @@ from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.tracing.request import VIEWS, Engine, TraceRequest
 from ko_tui.errors import ClusterError
-from ko_tui.ovn.packet import Packet
+from ko_tui.ovn.packet import Packet, split_port
 
 if TYPE_CHECKING:
     from ko_tui.ovn.explain.model import ExplainedTrace
@@ -40,6 +40,9 @@ class TracePlan(Struct, frozen=True):
     warnings: tuple[str, ...] = ()
     commands: tuple[CommandRun, ...] = ()  # what ran to resolve it
     lb_dst: str = ""  # --lb-dst
+    # With --lb-dst, ovn-trace rewrites the packet before the load balancer. The simulator can show the real path.
+    through_balancer: bool = False
+    next_hop_replies: bool = False  # assume a MAC binding where there is none; only the simulator can
 
     @property
     def ovn_trace(self) -> tuple[str, ...]:
@@ -51,6 +54,15 @@ class TracePlan(Struct, frozen=True):
         options += [f"--lb-dst={self.lb_dst}"] if self.lb_dst else []
         options += [f"--select-id={select_id}"] if select_id else []
         return ("ovn-trace", *options, *filter(None, [self.packet.datapath]), self.packet.microflow())
+
+
+class ServiceEndpoint(Struct, frozen=True):
+    """An endpoint that a load balancer can pick. ``responds`` is None if it was not traced."""
+
+    address: str  # with its port
+    pod: str = ""  # namespace/name, if known
+    responds: bool | None = None
+    is_sender: bool = False
 
 
 class TraceResult(Struct, frozen=True):
@@ -70,6 +82,13 @@ class TraceResult(Struct, frozen=True):
     steps: tuple[Sequence[SimulatedStep], ...] = ()  # the tables visited, of each simulation that was made
     balanced: Sequence[str] = ()  # the endpoints of a Service with session affinity
     continued: Continuation | None = None  # in another cluster, or behind a NAT gateway
+    choices: tuple[ServiceEndpoint, ...] = ()  # of a Service with several endpoints
+
+    def shown_endpoint(self, choices: Sequence[ServiceEndpoint]) -> ServiceEndpoint | None:
+        """Return the one of the ``choices`` that the traced packet goes to; None if it was lost before."""
+        address = self.explained.last_packet.get(f"ip{self.plan.packet.family}.dst")
+        address = split_port(self.plan.lb_dst)[0] or address
+        return next((choice for choice in choices if split_port(choice.address)[0] == address), None)
 
     @property
     def parts(self) -> tuple[TraceResult, ...]:

@@ -7,7 +7,6 @@ is tried, since a connection may be sent to any of them.
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 from msgspec import Struct, field
@@ -17,18 +16,18 @@ from ko_tui.backend.cluster.connection import Connection
 from ko_tui.backend.cluster.endpoints import Endpoint, by_address
 from ko_tui.backend.cluster.node_state import ask_switches, interfaces_down, node_fault, silent_controllers
 from ko_tui.backend.cluster.pods import NoSuchPart
-from ko_tui.backend.cluster.policies import host_of, pods_behind, stale_endpoints
+from ko_tui.backend.cluster.policies import stale_endpoints
 from ko_tui.backend.source import Cancel, ExecTimeout, PodUnreached
 from ko_tui.backend.tracing.cause import Cause, Peer, cause, service_endpoints
 from ko_tui.backend.tracing.ends import LOST_REPLY, ended, on_lost_node, reason_key
-from ko_tui.backend.tracing.local import at_hand, borrowed, judge_local
-from ko_tui.backend.tracing.lookup import NotTraceable, find_destination, owner_of_address, pods_of
+from ko_tui.backend.tracing.local import borrowed, judge_local
+from ko_tui.backend.tracing.lookup import NotTraceable, find_destination
 from ko_tui.backend.tracing.model import TraceFailed, TracePlan, TraceResult
 from ko_tui.backend.tracing.nat_gateway import Passed, pass_gateway, treats_alike
 from ko_tui.backend.tracing.next_hop import NoDestinationMac, ProbeNotAllowed
-from ko_tui.backend.tracing.plan import make_plan, plan_between
+from ko_tui.backend.tracing.plan import plan_between
 from ko_tui.backend.tracing.request import TraceRequest, check_request
-from ko_tui.backend.tracing.trace import QUICK_MS, by_all_hops, plan_reply, run_trace, settled, trace_way_back
+from ko_tui.backend.tracing.trace import by_all_hops, plan_reply, settled, trace_way_back
 from ko_tui.errors import KoError, UsageError
 from ko_tui.ovn.explain.model import Diagnosis, ObjectRef
 from ko_tui.ovn.output.trace_model import Verdict
@@ -97,7 +96,7 @@ def judge(cluster: Connection, request: TraceRequest, source: Endpoint) -> tuple
     request = replace(check_request(request), engine="local")
     destination = find_destination(cluster, request.destination, request.namespace)
     endpoints = {end.key: end for end in cluster.inventory().endpoints}
-    tracer = _Tracer(cluster, request, destination, endpoints, None)
+    tracer = Tracer(cluster, request, destination, endpoints, None)
     found, why = tracer.reach_from(source), tracer.cause
     if why.thing is None and tracer.lost is not None:
         why = cause(cluster, tracer.lost.plan, tracer.lost.explained)
@@ -144,7 +143,7 @@ class Reachability:
         nodes = {end.node for end in (*sources, destination)}
         ask_switches(self._cluster, nodes)
         doubts = self._doubts(nodes)
-        tracer = _Tracer(self._cluster, request, destination, self._endpoints, self._cancel, self._reasons)
+        tracer = Tracer(self._cluster, request, destination, self._endpoints, self._cancel, self._reasons)
         results: list[Reach] = []
         if len(sources) < FEW:
             groups = [[source] for source in sources]
@@ -189,7 +188,7 @@ class Reachability:
 
     # -- Sources that the flows treat alike: one is traced for all --
 
-    def _is_proven(self, first: Reach, others: Sequence[Endpoint], tracer: _Tracer) -> bool:
+    def _is_proven(self, first: Reach, others: Sequence[Endpoint], tracer: Tracer) -> bool:
         """Trace some of the others, to see that the result of the first is theirs too."""
         if not tracer.planned:
             return False  # so none is traced for the others either
@@ -302,7 +301,7 @@ def reach_json(results: Sequence[Reach]) -> list[dict[str, object]]:
     ]
 
 
-class _Tracer(Struct):
+class Tracer(Struct):
     cluster: Connection
     request: TraceRequest
     destination: Endpoint
@@ -533,123 +532,3 @@ class _Tracer(Struct):
         if not back.explained.arrives:
             back.explained.cause = self._cause(back).text
         return back
-
-
-# -- A trace to a Service: a connection may be sent to any of its endpoints --
-
-NAMED = 3  # endpoints that do not respond
-MOST = 5
-"""Endpoints that are traced in the cluster; on contents that are here already, all are."""
-
-
-def with_endpoints(cluster: Connection, result: TraceResult, *, cancel: Cancel | None = None) -> TraceResult:
-    """Return a trace to a Service with the verdict on each of its endpoints, replies included.
-
-    Where some do not respond, the trace to the first of them is returned. A trace to anything else, to a chosen
-    endpoint, or of a known connection is returned as it is. Raises UsageError for a chosen endpoint that the Service
-    does not have.
-    """
-    plan, explained = result.plan, result.explained
-    endpoints = service_endpoints(result)
-    if endpoints and plan.lb_dst and host_of(plan.lb_dst) not in map(host_of, endpoints):
-        raise UsageError.of(
-            "reach_endpoint",
-            backend=plan.lb_dst,
-            end=plan.destination.key,
-            endpoints=", ".join(endpoints[:MOST]) + (", …" if len(endpoints) > MOST else ""),
-        )
-    if plan.lb_dst or plan.request.ct or len(endpoints) < 2:
-        return result
-    known: dict[str, str] = {}  # endpoint -> why it does not respond
-    if at_hand(cluster):
-        known = _simulated(cluster, result, endpoints, cancel)
-    elif result.duration_ms < QUICK_MS:
-        known = _traced(cluster, result, endpoints[:MOST], cancel)
-    end = plan.request.destination if result.balanced else plan.destination.key
-    explained.endpoints, lost = known, {endpoint: why for endpoint, why in known.items() if why}
-    later = explained.verdict is Verdict.PARTLY and not lost
-    if not known or later or (len(lost) == len(known) and not explained.arrives):
-        return result  # the trace shown tells why
-    if lost:
-        first = next(iter(lost))
-        causes = []
-        for why in dict.fromkeys(lost.values()):
-            hosts = [host_of(endpoint) for endpoint, reason in lost.items() if reason == why]
-            causes.append(say("endpoints.lost", endpoint=_named(cluster, plan, hosts), why=why))
-        result = _to(cluster, plan.request, first, cancel)
-        explained = result.explained
-        if explained.arrives:  # its reply is lost
-            explained.next_steps = [say("next.endpoint")]
-        second = say("note.second_packet")
-        explained.notes = [say("endpoints.shown", endpoint=first), *[second] * (second in explained.notes)]
-        explained.cause = "\n".join(causes[:NAMED])
-        explained.verdict = Verdict.PARTLY
-    if well := [endpoint for endpoint in known if endpoint not in lost]:
-        explained.notes.append(say("endpoints.well", endpoints=_named(cluster, plan, well)))
-    explained.endpoints, count = known, len(endpoints)
-    key = "traced" if len(known) < count else "some" if lost else "all"
-    respond = len(known) - len(lost)
-    facts = {"end": end, "traced": len(known), "count": count, "respond": respond}
-    explained.headline = say(f"endpoints.{key}", **facts)
-    return result
-
-
-def _named(cluster: Connection, plan: TracePlan, endpoints: Sequence[str]) -> str:
-    """Return the first of a Service's endpoints with their pods, also of those that it has lost."""
-    pods, names = pods_behind(cluster, plan.destination), list[str]()
-    for host in map(host_of, endpoints[:NAMED]):
-        owner = None if host in pods else owner_of_address(cluster, host)
-        pod = owner.key if owner is not None else pods.get(host)
-        names.append(f"{host} ({pod})" if pod else host)
-    names += [say("more", count=len(endpoints) - NAMED)] if len(endpoints) > NAMED else []
-    return say("join.list").join(names)
-
-
-def _to(cluster: Connection, request: TraceRequest, endpoint: str, cancel: Cancel | None) -> TraceResult:
-    """Trace a request to one endpoint; the plan keeps the request as it was."""
-    result = run_trace(cluster, make_plan(cluster, replace(request, backend=endpoint)), cancel=cancel)
-    return replace(result, plan=replace(result.plan, request=request))
-
-
-def _simulated(
-    cluster: Connection, result: TraceResult, endpoints: Sequence[str], cancel: Cancel | None
-) -> dict[str, str]:
-    """Return what _traced does, of all endpoints, by simulation."""
-    plan, ends = result.plan, list[Endpoint]()
-    if cluster.read_ahead is not None:  # the pods of a Service are in its namespace
-        ends = pods_of(cluster, plan.destination.namespace)
-    if not {ip for end in ends for ip in end.ips}.issuperset(map(host_of, endpoints)):
-        ends = [*cluster.inventory(cancel=cancel).endpoints]
-    known = {end.key: end for end in ends}
-    tracer = _Tracer(cluster, replace(plan.request, engine="local"), plan.destination, known, cancel)
-    try:
-        if result.balanced:  # the packet of the result went to the endpoint itself
-            result = judge_local(cluster, make_plan(cluster, plan.request), cancel=cancel)
-        judged = replace(result, explained=replace(result.explained, next_steps=[]))
-        reasons, unknown = tracer.why_not_backends(judged, endpoints)
-        return {endpoint: why for endpoint, why in reasons.items() if endpoint not in unknown}
-    except KoError:
-        return {}
-
-
-def _traced(
-    cluster: Connection, result: TraceResult, endpoints: Sequence[str], cancel: Cancel | None
-) -> dict[str, str]:
-    """Return endpoint -> why it does not respond, "" when it does; one that cannot be judged is left out."""
-
-    def why(endpoint: str) -> str | None:
-        try:
-            one = _to(cluster, result.plan.request, endpoint, cancel)
-            if not one.explained.arrives:
-                return one.explained.cause or one.explained.headline
-            owner = owner_of_address(cluster, host_of(endpoint))
-            if owner is not None and (lost := on_lost_node(cluster, owner)):
-                return lost.text()
-            back = trace_way_back(cluster, one, cancel=cancel)
-            return back.why if back is not None else None
-        except KoError:
-            return None
-
-    with ThreadPoolExecutor(MOST) as pool:
-        found = zip(endpoints, pool.map(why, endpoints), strict=True)
-        return {endpoint: reason for endpoint, reason in found if reason is not None}

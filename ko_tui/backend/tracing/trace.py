@@ -51,7 +51,7 @@ from ko_tui.backend.tracing.next_hop import NoDestinationMac, WrongGateway
 from ko_tui.backend.tracing.plan import ask_nodes, make_plan, plan_between
 from ko_tui.backend.tracing.request import VIEWS, TraceRequest, View, check_request
 from ko_tui.errors import ClusterError, KoError, UsageError
-from ko_tui.ovn.explain.model import Diagnosis
+from ko_tui.ovn.explain.model import Diagnosis, Remark
 from ko_tui.ovn.explain.symbolic_packet import UNKNOWN
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.explain.verdict import egress_port, main_outcome, packet_at, remote_zone
@@ -294,7 +294,7 @@ def by_all_hops(result: TraceResult, run: Callable[[TracePlan], TraceResult]) ->
     worst = replace(worst, plan=replace(worst.plan, request=plan.request))
     explained, arriving = worst.explained, sum(one.explained.arrives for one in made)
     if arriving in (0, len(made)):
-        explained.notes.append(say("note.all_hops", count=len(made)))
+        explained.notes.append(Remark(say("note.all_hops", count=len(made))))
         return worst
     verdict = Verdict.PARTLY if explained.verdict is Verdict.DROPPED else Verdict.UNKNOWN
     facts = {
@@ -316,7 +316,7 @@ def settled(result: TraceResult, trace_again: Callable[..., TraceResult]) -> Tra
     plan = result.plan
     if not plan.request.ct and (states := states_for_answer(result.explained.trace)):
         result = trace_again(replace(plan, packet=replace(plan.packet, ct=states), commands=result.commands))
-        result.explained.notes.insert(0, say("note.own_answer"))
+        result.explained.notes.insert(0, Remark(say("note.own_answer")))
     explained, plan = result.explained, result.plan
     outcome = main_outcome(explained.trace)
     if outcome is None or outcome.reason != "affinity":
@@ -340,7 +340,7 @@ def settled(result: TraceResult, trace_again: Callable[..., TraceResult]) -> Tra
         replace(plan, packet=repeated, destination=end_there, lb_dst="", commands=result.commands)
     )
     endpoint = f"[{address}]:{port}" if ":" in address else f"{address}:{port}"
-    again.explained.notes.insert(0, say("note.affinity", endpoint=endpoint))
+    again.explained.notes.insert(0, Remark(say("note.affinity", endpoint=endpoint)))
     return replace(again, balanced=service_endpoints(result))
 
 

@@ -21,8 +21,9 @@ from ko_tui.backend.tracing.cause import NAMESPACE_NAME, SIDES, Cause, Peer, Spe
 from ko_tui.backend.tracing.connectivity import endpoint_addresses
 from ko_tui.backend.tracing.lookup import find_destination, find_source, listed, owner_of_address
 from ko_tui.backend.tracing.plan import make_plan
-from ko_tui.backend.tracing.reach import Reach, judge, with_endpoints
+from ko_tui.backend.tracing.reach import Reach, judge
 from ko_tui.backend.tracing.request import TraceRequest
+from ko_tui.backend.tracing.service import with_endpoints
 from ko_tui.backend.tracing.trace import run_trace
 from ko_tui.backend.what_if.comparison import (
     Comparison,

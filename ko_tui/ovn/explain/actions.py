@@ -99,12 +99,10 @@ def _assign(field: FieldRef, value: Value | FieldRef, context: Context) -> str:
     if name == "outport" and isinstance(value, StringConstant):
         return outport_words(value.value, context)
     if isinstance(value, Constant) and value.value in (0, 1) and context.kind(name) == "bool":
+        fact = context.fact(name, bool(value.value))
         if context.register(name) is not None:
-            key = "do.note" if value.value else "do.no_note"
-            return say(key, title=context.plain(name), name=name)
-        known = meaning_of("fields", name)
-        if known and known.yes:
-            return say("do.flag", text=known.yes if value.value else known.no)
+            return say("do.note" if value.value else "do.no_note", fact=fact, name=name)
+        return say("do.flag", text=fact)
     shown = value_words(value, name, context)
     if shown in _NOTHING and register_family(name):
         return say("do.clear", name=name)

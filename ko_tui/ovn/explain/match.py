@@ -104,6 +104,14 @@ class Context(Struct):
             return f"{known.title}{bracket}{bits}"
         return name
 
+    def fact(self, name: str, is_set: bool) -> str:
+        """Return what it means that a one-bit register or field is set or clear; "" for other names."""
+        register = self.register(name)
+        text = meaning_of("registers", register.key) if register else meaning_of("fields", name)
+        if text is None:
+            return ""
+        return text.yes if is_set else text.no
+
     def kind(self, name: str) -> str:
         """Return the formatter kind of a field's values; empty when values stand as they are."""
         register = self.register(name)
@@ -223,11 +231,8 @@ def _endpoint(
 def _bit(ref: FieldRef, expected: bool, context: Context) -> str:
     """Explain a predicate or bit that must hold, or must not."""
     name = str(ref)
-    known = meaning_of("fields", name)
-    if known and known.yes:
-        return known.yes if expected else known.no
-    if context.kind(name) == "bool":
-        return say("match.note" if expected else "match.no_note", title=context.plain(name), name=name)
+    if fact := context.fact(name, expected):
+        return fact
     key = "match.not_zero" if expected else "match.zero"
     return say(key, field=context.title(name))
 

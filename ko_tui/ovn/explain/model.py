@@ -6,12 +6,13 @@ Every text is plain (no markup) and may hold names from the cluster.
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import Any
+from enum import IntEnum
+from typing import Any, Literal
 
-from msgspec import Struct, field, to_builtins
+from msgspec import Struct, field
 
 from ko_tui.ovn.output.trace_model import Block, Outcome, Stage, Trace, Verdict
-from ko_tui.texts import encode_phrase, say, spoken, text_of
+from ko_tui.texts import say, spoken, text_of
 
 
 class RegisterValue(Struct):
@@ -22,6 +23,37 @@ class RegisterValue(Struct):
     meaning: str
     value: str  # as OVN spells it
     shown: str
+    fact: str = ""  # what the value of a single bit means: "the ACL has no label"
+
+
+class Weight(IntEnum):
+    """How much a stage matters to someone who follows the packet."""
+
+    IDLE = 0  # bookkeeping that leaves no value in a register
+    DETAIL = 1  # OVN's bookkeeping
+    MINOR = 2  # a usual step of forwarding
+    MAJOR = 3  # a decision or a rewrite
+
+
+class Effect(Struct, frozen=True):
+    """What a stage did to the traced packet. ``key`` is stable; ``text`` has a few words."""
+
+    key: str = ""
+    text: str = ""
+    weight: Weight = Weight.DETAIL
+    kind: Literal["plain", "rewrite", "drop", "doubt"] = "plain"
+
+
+class Remark(str):
+    """A note on a trace that casts no doubt on its verdict."""
+
+    __slots__ = ()
+
+
+class EndpointRemark(Remark):
+    """A remark on which endpoints of a Service respond, or which of them the trace shows."""
+
+    __slots__ = ()
 
 
 class Sentence(Struct):
@@ -69,6 +101,14 @@ class ExplainedStage(Struct):
     quiet: bool = False  # nothing happens here but "next": may be folded
     use: str = ""  # what Kube-OVN uses the flow's priority for
     cluster: str = ""  # where the trace went on, of stages in another cluster
+    node: str = ""  # where the stage runs, if known
+    packet_before: dict[str, str] = field(default_factory=dict)
+    reads: list[RegisterValue] = field(
+        default_factory=list
+    )  # registers, with the values that the stage found
+    effect: Effect = Effect()
+    distance: int = 1  # how many stages back the previous stage of the same copy of the packet is
+    assumed: bool = False  # it is passed only if the next hop replies to an ARP or ND request
 
 
 class Hop(Struct):
@@ -77,6 +117,7 @@ class Hop(Struct):
     kind: str  # port, switch, router, drop, reply, controller
     name: str  # of a drop the table's
     note: str = ""  # "dst 10.96.0.10:53 -> 10.16.0.5:53"
+    label: str = ""  # the Kubernetes name of a port
 
 
 class Diagnosis(Struct, frozen=True):
@@ -129,6 +170,8 @@ class ExplainedTrace(Struct):
     nodes: tuple[str, ...] = ()  # that the packet passes
     next_steps: list[str] = field(default_factory=list)  # where to look now, by the packet's request
     version: str = ""  # the OVN release whose meanings were used
+    target: str = ""  # the Kubernetes name or the address that the packet was bound for where it ended
+    resumed: ExplainedTrace | None = None  # the same packet once its next hop has replied to ARP or ND
 
     @property
     def last_packet(self) -> dict[str, str]:
@@ -183,7 +226,7 @@ def to_json(explained: ExplainedTrace, commands: Sequence[Mapping[str, Any]] = (
         "outputs": explained.trace.outputs,
         "outcomes": [_outcome(outcome) for outcome in explained.outcomes],
         "endpoints": dict(explained.endpoints),
-        "hops": [to_builtins(hop, enc_hook=encode_phrase) for hop in explained.hops],
+        "hops": [fields_of(hop, "kind name note") for hop in explained.hops],
         "nodes": list(explained.nodes),
         "notes": list(explained.notes),
         "next_steps": list(explained.next_steps),
@@ -205,11 +248,13 @@ def stage_json(stage: ExplainedStage) -> dict[str, Any]:
         **fields_of(own, "source priority match no_match uuid actions"),
         "explanation": {
             **fields_of(stage, "title purpose use"),
+            "effect": stage.effect.text,
             "match": sentence_json(stage.match) if stage.match else None,
             "actions": [sentence_json(sentence) for sentence in stage.actions],
             "assumptions": list(stage.assumptions),
         },
-        "registers": [to_builtins(value, enc_hook=encode_phrase) for value in stage.registers],
+        "registers": [_register(value) for value in stage.registers],
+        "reads": [_register(value) for value in stage.reads],
         "packet": dict(stage.packet),
         "changed": list(stage.changed),
         "objects": [_object(reference) for reference in stage.objects],
@@ -225,7 +270,7 @@ def flow_json(flow: ExplainedFlow) -> dict[str, Any]:
             "match": sentence_json(flow.match),
             "actions": [sentence_json(sentence) for sentence in flow.actions],
         },
-        "registers": [to_builtins(value, enc_hook=encode_phrase) for value in flow.registers],
+        "registers": [_register(value) for value in flow.registers],
         "objects": [_object(reference) for reference in flow.objects],
     }
 
@@ -236,6 +281,10 @@ def sentence_json(sentence: Sentence) -> dict[str, Any]:
     if sentence.children:
         plain["parts"] = [sentence_json(child) for child in sentence.children]
     return plain
+
+
+def _register(register: RegisterValue) -> dict[str, Any]:
+    return fields_of(register, "name title meaning value shown")
 
 
 def _object(reference: ObjectRef) -> dict[str, Any]:

@@ -4,16 +4,27 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Sequence
 from itertools import islice
 
 from msgspec import Struct, field
 
 from ko_tui.ovn.explain import symbolic_packet, verdict
 from ko_tui.ovn.explain.actions import action_sentences, parsed_actions
+from ko_tui.ovn.explain.branches import Step, following, steps
 from ko_tui.ovn.explain.catalogue import infer_version, meaning_of, purpose_text, section_text
+from ko_tui.ovn.explain.dataflow import registers_read
+from ko_tui.ovn.explain.effect import add_effects
+from ko_tui.ovn.explain.labels import address_label, port_label
 from ko_tui.ovn.explain.match import Context, match_objects, match_sentence, show
-from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace, Hop, RegisterValue, Sentence
+from ko_tui.ovn.explain.model import (
+    EndpointRemark,
+    ExplainedStage,
+    ExplainedTrace,
+    Hop,
+    RegisterValue,
+    Sentence,
+)
 from ko_tui.ovn.explain.objects import Names
 from ko_tui.ovn.language.actions import Action, Call, Next, Result
 from ko_tui.ovn.language.match import ChassisResident, Expression, Required, parsed, required, walk
@@ -24,7 +35,6 @@ from ko_tui.ovn.output.trace_model import (
     UNFINISHED,
     Block,
     Line,
-    Node,
     Outcome,
     Stage,
     Trace,
@@ -69,96 +79,6 @@ def match_assumption(match: Expression) -> str | None:
     if any(isinstance(term, ChassisResident) for term in walk(match)):
         return section_text("assumptions", "chassis")
     return None
-
-
-# -- Stages in printed order, with their branch --
-
-
-class Branch(Struct):
-    """What is carried along one way: the packet and the hops so far. ``indent`` is the column of its blocks."""
-
-    packet: symbolic_packet.RunningPacket = field(default_factory=symbolic_packet.RunningPacket)
-    hops: list[Hop] = field(default_factory=list)
-    indent: int = 0
-    entered: Block | None = None  # the pipeline block that the branch is in
-    parent: Branch | None = None  # what it is still to be copied from
-
-    def begin(self) -> None:
-        """Take over packet and hops from the branch that it was forked from, once, at its first node."""
-        if self.parent is not None:
-            self.packet = self.parent.packet.copy()
-            self.hops = [Hop(hop.kind, hop.name, hop.note) for hop in self.parent.hops]
-            self.parent = None
-
-    def fork(self, indent: int) -> Branch:
-        """A branch of its own that starts here; it is copied when it begins."""
-        return Branch(indent=indent, entered=self.entered, parent=self)
-
-
-class Step(Struct):
-    """A node in printed order with its branch. ``block`` is the pipeline block a stage belongs to."""
-
-    node: Node
-    branch: Branch
-    block: Block | None
-
-
-def steps(trace: Trace, packet: symbolic_packet.RunningPacket) -> Iterator[Step]:
-    """Every stage, block and loose line with its branch, in printed order. The first branch begins with ``packet``.
-
-    Branches are to be begun by the caller as he reaches their first node, so that they copy what he made of them.
-    """
-    open_branches = [Branch(packet)]
-    floods: dict[int, tuple[Block, Branch]] = {}  # column of a multicast block -> the block and the way there
-    for parent, node in trace.nodes:
-        if isinstance(node, Block):
-            branch = _enter(node, open_branches, floods)
-            yield Step(node, branch, branch.entered)
-            if node.kind in ("ingress", "egress"):
-                branch.entered = node
-            elif node.kind == "multicast":
-                floods[node.indent] = (node, branch)
-        else:
-            column = parent.indent if parent is not None else 0
-            while len(open_branches) > 1 and open_branches[-1].indent > column:
-                open_branches.pop()
-            branch = open_branches[-1]
-            yield Step(node, branch, branch.entered)
-
-
-def _enter(block: Block, open_branches: list[Branch], floods: dict[int, tuple[Block, Branch]]) -> Branch:
-    while len(open_branches) > 1 and open_branches[-1].indent > block.indent:
-        open_branches.pop()
-    for column in [column for column in floods if column >= block.indent]:
-        del floods[column]
-    copy_of = floods.get(max((column for column in floods if column < block.indent), default=-1))
-    top = open_branches[-1]
-    if copy_of is not None and block.kind == "egress":
-        group, way = copy_of
-        came = top.entered if top.indent == block.indent else None
-        again = came is not None and came.pipeline == "ingress" and came.datapath == block.datapath
-        if block.datapath == group.datapath and not again:
-            if top.indent == block.indent:
-                open_branches.pop()
-            open_branches.append(way.fork(block.indent))
-            return open_branches[-1]
-    if block.indent > top.indent:
-        open_branches.append(top.fork(block.indent))
-    return open_branches[-1]
-
-
-def following(all_steps: list[Step], at: int) -> Iterator[tuple[Stage, bool]]:
-    """The stages after step ``at`` in its branch and those forked from it; whether each is in the same pipeline."""
-    start = all_steps[at]
-    same = True
-    for later in range(at + 1, len(all_steps)):
-        step = all_steps[later]
-        if step.branch.indent < start.branch.indent:
-            return
-        if isinstance(step.node, Block) and step.node.kind in ("ingress", "egress"):
-            same = False
-        elif isinstance(step.node, Stage):
-            yield step.node, same and step.branch is start.branch
 
 
 # -- Warnings about a whole trace --
@@ -250,13 +170,14 @@ _LIMIT = regex(r"set_meter\((\d+)")  # in kbit/s (ovn-sb(5))
 
 
 def _of_stage(stage: ExplainedStage) -> list[str]:
-    made, actions = [], stage.stage.actions
+    made: list[str] = []
+    actions = stage.stage.actions
     if section_text("assumptions", "random_backend") in stage.assumptions:
         text = next((text for text in actions if "backends=" in text), "")
         count = text.partition("backends=")[2].partition(";")[0].count(",") + 1
         backend = verdict.known_value(stage.packet, ("ip4.dst", "ip6.dst"))
         key = "note.random_backend" if backend else "note.random_backend_unknown"
-        made.append(say(key, count=count, backend=backend))
+        made.append(EndpointRemark(say(key, count=count, backend=backend)))
     made += [say("note.limit", rate=limit[1]) for text in actions if (limit := _LIMIT.match(text))]
     notes = {
         "random_choice": "note.random_choice",
@@ -311,6 +232,8 @@ def explain_trace(
         step.branch.begin()
         if isinstance(node, Stage):
             explained = _stage(step, node, at, work)
+            explained.distance = len(work.made) - step.branch.last_stage
+            step.branch.last_stage = len(work.made)
             work.made.append(explained)
             last[step.branch.indent] = explained
             if outcome is not None and node is outcome.stage:
@@ -325,7 +248,7 @@ def explain_trace(
     reason = ""
     if outcome is not None:
         reason = verdict.reason_text(outcome, work.made, work.names)
-    return ExplainedTrace(
+    explained_trace = ExplainedTrace(
         trace=trace,
         verdict=trace.verdict,
         headline=verdict.headline(trace, outcome, decided, reason, work.names),
@@ -337,6 +260,21 @@ def explain_trace(
         notes=notes(trace, work.made, work.names),
         version=version,
     )
+    _add_names(explained_trace, outcome, work)
+    return explained_trace
+
+
+def _add_names(explained: ExplainedTrace, outcome: Outcome | None, work: _Work) -> None:
+    """Add the Kubernetes names of the ports and of the receiver, and the effect of each stage."""
+    for hop in explained.hops:
+        if hop.kind in ("port", "reply"):
+            hop.label = port_label(hop.name, work.names)
+    if outcome is not None:
+        packet = verdict.packet_at(outcome, explained.stages) or explained.last_packet
+        address = verdict.known_value(packet, ("ip4.dst", "ip6.dst", "arp.tpa"))
+        explained.target = address_label(address, work.names)
+    if work.words:
+        add_effects(explained.stages, explained.outcomes, work.names)
 
 
 def _stage(step: Step, stage: Stage, at: int, work: _Work) -> ExplainedStage:
@@ -357,6 +295,7 @@ def _stage(step: Step, stage: Stage, at: int, work: _Work) -> ExplainedStage:
     if stage.no_match:
         explained.match = Sentence(say("stage.no_match"), "")
         explained.packet = packet.view()
+        explained.packet_before = packet.view()
         return explained
     if work.words:
         explained.match = match_sentence(stage.match, context)
@@ -369,6 +308,7 @@ def _stage(step: Step, stage: Stage, at: int, work: _Work) -> ExplainedStage:
         if note := match_assumption(tree):
             explained.assumptions.append(note)
     before = packet.copy()
+    explained.packet_before = before.view()
     later, beyond = _required_after(work, at)
     written: list[str] = []
     learned = ["ct_state"] if packet.fields.get("ct_state") != state else []
@@ -406,7 +346,8 @@ def _stage(step: Step, stage: Stage, at: int, work: _Work) -> ExplainedStage:
     explained.packet = packet.view()
     explained.changed = learned + [n for n in dict.fromkeys(written) if before.read(n) != packet.read(n)]
     if work.words:
-        explained.registers = [_value(name, packet, context) for name in dict.fromkeys(learned + written)]
+        explained.registers = _values(learned + written, packet, context)
+        explained.reads = _values(registers_read(stage.match, tuple(stage.actions)), before, context)
     passes = stage.name.endswith(_VERDICT_TABLES) and any(text.startswith("next") for text in stage.actions)
     explained.quiet = (quiet and bool(stage.actions)) or passes
     verdict.note_change(step.branch.hops, before, packet, stage)
@@ -477,13 +418,20 @@ def _line(step: Step, line: Line, before: ExplainedStage | None, work: _Work) ->
             _assume(before, line_assumption(line.text))
 
 
+def _values(
+    names: Sequence[str], packet: symbolic_packet.RunningPacket, context: Context
+) -> list[RegisterValue]:
+    return [_value(name, packet, context) for name in dict.fromkeys(names)]
+
+
 def _value(name: str, packet: symbolic_packet.RunningPacket, context: Context) -> RegisterValue:
     value = packet.read(name)
     register = context.register(name)
     text = meaning_of("registers", register.key) if register else None
     known = meaning_of("fields", name)
     meaning = text.meaning if text else known.meaning if known else ""
-    return RegisterValue(name, context.plain(name), meaning, value, show(context.kind(name), value))
+    fact = context.fact(name, value == "1") if value in ("0", "1") else ""
+    return RegisterValue(name, context.plain(name), meaning, value, show(context.kind(name), value), fact)
 
 
 def _assume(explained: ExplainedStage, texts: list[str]) -> None:

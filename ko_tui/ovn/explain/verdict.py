@@ -6,6 +6,7 @@ import re
 from collections.abc import Mapping, Sequence
 
 from ko_tui.ovn.explain.catalogue import section_text
+from ko_tui.ovn.explain.labels import object_label
 from ko_tui.ovn.explain.model import ExplainedStage, Hop
 from ko_tui.ovn.explain.objects import (
     ACL_OFFSET,
@@ -298,8 +299,11 @@ def _always_allowed(match: str) -> str:
 
 
 def _port(name: str, names: Names) -> str:
-    found = names.port(name)
-    return name + (say("known", what=said(found)) if found else "")
+    """Return the Kubernetes name of a port. Where only its form suggests one, OVN's name comes first."""
+    if label := object_label(names.ports.get(name)):
+        return label
+    owner = names.port(name)
+    return name + (say("known", what=said(owner)) if owner else "")
 
 
 # -- Ports, switches and routers on the path --

@@ -187,16 +187,18 @@ class Effects:
         if name == "ct_clear":
             clear_conntrack(state)
         elif name in ("get_arp", "get_nd"):
-            macs = self.macs(datapath, self._neighbour(action, state))
-            state["eth.dst"] = macs[0] if macs else 0
-            note = f"/* MAC binding to {mac(macs[0])}. */" if macs else "/* No MAC binding. */"
-            parent.add(note)
+            self._resolve_next_hop(action, datapath, state, parent)
         elif name == "ct_snat_to_vip":
             self._snat_to_vip(datapath, state, parent)
         elif name == "flood_remote":
             parent.add("/* Flood to all remote chassis */")
         else:
             self.choices.assume(name)
+
+    def _resolve_next_hop(self, action: Call, datapath: Datapath, state: State, parent: TraceNode) -> None:
+        macs = self.macs(datapath, self._neighbour(action, state)) or self.choices.assumed_macs
+        state["eth.dst"] = macs[0] if macs else 0
+        parent.add(f"/* MAC binding to {mac(macs[0])}. */" if macs else "/* No MAC binding. */")
 
     def macs(self, datapath: Datapath, neighbour: tuple[int, int]) -> Sequence[int]:
         """Return the MACs known for a port key and an address, the one to use first."""

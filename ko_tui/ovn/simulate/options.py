@@ -12,6 +12,7 @@ from ko_tui.ovn.simulate.packet_state import Ct, Tracker
 from ko_tui.ovn.simulate.southbound import V4_MAPPED, parse_vip
 
 DEFAULT_CT = Ct.EST | Ct.TRK
+ASSUMED_MAC = "00:00:5e:00:53:01"  # reserved for documentation (RFC 7042)
 
 
 class Options(Struct, frozen=True):
@@ -19,7 +20,7 @@ class Options(Struct, frozen=True):
     ``ADDRESS[:PORT]``; ``select_id`` 0 means none; ``version`` overrides the OVN release found in the database.
     Where ovn-trace throws dice, ``picks`` says which of the alternatives to take, in turn; the first otherwise.
     With ``tracker`` the packet fares as in the network, also where ovn-trace is known to be wrong; ``ct`` then goes
-    unused."""
+    unused. With ``next_hop_replies`` a next hop without a MAC binding has ``ASSUMED_MAC``."""
 
     ct: tuple[str, ...] = ()
     lb_dst: str = ""
@@ -27,6 +28,7 @@ class Options(Struct, frozen=True):
     version: str = ""
     picks: tuple[int, ...] = ()
     tracker: Tracker | None = None
+    next_hop_replies: bool = False
 
 
 class Choices(Struct):
@@ -41,6 +43,7 @@ class Choices(Struct):
     alternatives: list[int] = field(default_factory=list)  # how many there were at each throw of dice
     assumptions: list[str] = field(default_factory=list)
     corrections: list[str] = field(default_factory=list)  # where the network differs from ovn-trace
+    assumed_macs: tuple[int, ...] = ()  # of a next hop without a MAC binding
 
     def correct(self, key: str) -> None:
         """Note that the network does something else here than ovn-trace, once."""
@@ -71,6 +74,8 @@ def choices(options: Options) -> Choices:
     """Check the options. Raises UsageError."""
     states = [ct_state(text) for text in options.ct]
     choices = Choices(states, select_id=options.select_id, picks=list(options.picks))
+    if options.next_hop_replies:
+        choices.assumed_macs = (int(ASSUMED_MAC.replace(":", ""), 16),)
     if options.lb_dst:
         vip = parse_vip(options.lb_dst)
         if vip is None or vip.port > 0xFFFF:

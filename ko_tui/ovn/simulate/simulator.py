@@ -196,13 +196,16 @@ def simulate(
     return Simulator(database, version=version).run(datapath, microflow, options).trace()
 
 
-def in_network(simulator: Simulator, plain: Simulation, *, begins: bool = False) -> Simulation | None:
+def in_network(
+    simulator: Simulator, plain: Simulation, *, begins: bool = False, any_path: bool = False
+) -> Simulation | None:
     """Trace the packet as the network treats it; None when ``plain``, as ovn-trace has it, comes to the same end.
 
     Then ``plain`` gets the connections that the packet leaves.
 
     ``begins``: the packet begins a connection, so conntrack's states count, not those of its options. Without it, a
-    known fault of ovn-trace must be behind the difference, and no state but new may be given.
+    known fault of ovn-trace must be behind the difference, and no state but new may be given. With ``any_path`` a trace
+    is returned also if only its path differs.
     """
     if plain.asked is None or any(ct_state(text) != Ct.NEW | Ct.TRK for text in plain.asked[2].ct):
         return None
@@ -223,7 +226,8 @@ def in_network(simulator: Simulator, plain: Simulation, *, begins: bool = False)
     in_fact = made.trace()
     same = _ends(in_fact) == _ends(as_traced) and (not found or _drops(in_fact) == _drops(as_traced))
     if same or not (found or begins):
-        return None
+        made.corrections = ()
+        return made if same and any_path else None
     made.corrections = tuple(found) or ("connections",)
     return made
 

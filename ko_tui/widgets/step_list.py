@@ -1,4 +1,4 @@
-"""The stages of a trace, and the OpenFlow tables that stand for them on the nodes; quiet runs of both are folded."""
+"""The OpenFlow tables that a traced packet passes on the nodes; runs of tables without effect are folded."""
 
 from __future__ import annotations
 
@@ -11,7 +11,6 @@ from ko_tui.commands import Command, bindings
 from ko_tui.render.health import sparkline
 from ko_tui.render.highlight import highlight
 from ko_tui.render.lines import Line, Piece, Tone, glyphs
-from ko_tui.render.trace import StageFacts, group_words, stage_facts
 from ko_tui.text import one_line, visible
 from ko_tui.texts import tr
 from ko_tui.widgets.line_view import MOVES, LineView
@@ -19,7 +18,6 @@ from ko_tui.widgets.line_view import MOVES, LineView
 if TYPE_CHECKING:
     from ko_tui.backend.tracing.model import DatapathTrace, NodePass, Step
     from ko_tui.backend.tracing.ofproto import Count
-    from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace
 
 
 ROOM_FOR_RATES = 78  # cells from which a row shows them
@@ -35,6 +33,30 @@ class TraceRow(Struct, Generic[Key]):
     folded: Sequence[Key] = ()
     text: str = ""
     depth: int = 0
+
+
+def count_pieces(counts: Mapping[Key, Count] | None, key: Key, *, width: int) -> list[Piece]:
+    """Return ``    12,345    +17 ``: packets, and how many came since the last count; nothing without counts.
+
+    In a row of enough ``width``, the recent rates are drawn before them.
+    """
+    if counts is None:
+        return []
+    count, rate_cells = counts.get(key), (MOST_RATES + 1 if width >= ROOM_FOR_RATES else 0)
+    if count is None:
+        return [(f"{'':{rate_cells}}{'-':>10} {'':>7} ", "dim")]
+    bars = sparkline([0.0, *count.rates], MOST_RATES) if rate_cells and any(count.rates) else ""
+    return [
+        (f"{bars:<{rate_cells}}", "accent"),
+        (f"{count.packets:>10,} ", "strong" if count.packets else "dim"),
+        (f"{_growth(count):>7} ", "change" if count.grown else "dim"),
+    ]
+
+
+def _growth(count: Count) -> str:
+    if count.grown is None:
+        return ""
+    return f"+{count.grown:,}" if count.grown else "="
 
 
 class FoldingList(LineView, Generic[Key]):
@@ -65,26 +87,6 @@ class FoldingList(LineView, Generic[Key]):
         """Show what the flows counted; None removes the column."""
         self.counts = counts
         self.lines_changed()
-
-    def count_pieces(self, key: Key) -> list[Piece]:
-        """Return ``    12,345    +17 ``: packets, and how many came since the look before; nothing without counts.
-
-        Where there is room, the rate between the last looks is drawn before them.
-        """
-        if self.counts is None:
-            return []
-        count, room = self.counts.get(key), self.size.width >= ROOM_FOR_RATES
-        if count is None:
-            return [(f"{'':{MOST_RATES + 1 if room else 0}}{'-':>10} {'':>7} ", "dim")]
-        grown = "" if count.grown is None else f"+{count.grown:,}" if count.grown else "="
-        bars = sparkline([0.0, *count.rates], MOST_RATES) if any(count.rates) else ""
-        return [
-            (f"{bars:<{MOST_RATES + 1}}" if room else "", "accent"),
-            (f"{count.packets:>10,} ", "strong" if count.packets else "dim"),
-            (f"{grown:>7} ", "change" if count.grown else "dim"),
-        ]
-
-    # -- folding --------------------------------------------------------------------------------------------
 
     def fold(self, quiet: list[Key], depth: int = 0) -> None:
         """Add a row for these stages, or one for each when there is one, or when it was opened; empty the list."""
@@ -125,129 +127,8 @@ class FoldingList(LineView, Generic[Key]):
         self.list_again()
 
 
-# -- The stages of the logical trace --
-
-
-FOLDING: tuple[Command, ...] = (
-    Command(
-        "stages.only-changes", "x", "Toggle: only stages that change the packet", "only changes",
-        action="only('changes')",
-    ),
-    Command(
-        "stages.only-drops", "D", "Toggle: only verdicts", "verdicts only", action="only('drops')"
-    ),
-    Command("stages.unfold", "v", "Expand or fold stages without effect", "all stages", action="unfold"),
-)  # fmt: skip
-
-
-class StageList(FoldingList[int]):
-    """Stages of one explained trace, grouped by datapath and pipeline, by their number."""
-
-    commands: ClassVar[tuple[Command, ...]] = (*FOLDING, *MOVES)
-    BINDINGS = bindings(FOLDING)
-
-    def __init__(self, *, id: str | None = None, open_quiet: bool = False) -> None:
-        super().__init__(id=id, open_quiet=open_quiet)
-        self.trace: ExplainedTrace | None = None
-        self.facts: list[StageFacts] = []
-        self.show_only: Literal["all", "changes", "drops"] = "all"
-
-    def show(self, trace: ExplainedTrace) -> None:
-        self.trace = trace
-        self.facts = stage_facts(trace)
-        self.opened.clear()
-        self.list_rows()
-        # The cursor begins where the packet was dropped or handed over; else at the first stage.
-        stopped = trace.verdict if trace.verdict in ("dropped", "controller") else None
-        decided = (i for i, f in enumerate(self.facts) if f.ends == stopped)
-        self.lines_changed(cursor=self.row_of(next(decided, 0)))
-
-    def list_rows(self) -> None:
-        assert self.trace is not None
-        self.rows = []
-        group: tuple[object, ...] = ()
-        quiet: list[int] = []
-        depth = 0
-        for number, stage in enumerate(self.trace.stages):
-            facts = self.facts[number]
-            matters = bool(facts.ends or (facts.header_changed and self.show_only != "drops"))
-            if self.show_only != "all" and not matters:
-                continue
-            key = (stage.datapath, stage.pipeline, stage.depth, id(stage.block) if stage.depth else 0)
-            if key != group:
-                self.fold(quiet, depth)
-                group, depth = key, stage.depth
-                self.rows.append(TraceRow("title", number, text=group_words(stage), depth=depth))
-            if stage.quiet and stage.known and not matters and not self.open_quiet:
-                quiet.append(number)
-                continue
-            self.fold(quiet, depth)
-            self.rows.append(TraceRow("stage", number, depth=depth))
-        self.fold(quiet, depth)
-
-    @property
-    def current(self) -> ExplainedStage | None:
-        """Return the stage under the cursor; of a group or fold its first."""
-        row = self.current_row
-        return self.trace.stages[row.key] if self.trace is not None and row is not None else None
-
-    @property
-    def current_number(self) -> int:
-        row = self.current_row
-        return row.key if row is not None else -1
-
-    # -- drawing --------------------------------------------------------------------------------------------
-
-    def selectable(self, index: int) -> bool:
-        return self.rows[index].kind != "title"
-
-    def name_of(self, key: int) -> str:
-        assert self.trace is not None
-        return self.trace.stages[key].stage.name
-
-    def line(self, index: int) -> Line:
-        assert self.trace is not None
-        row = self.rows[index]
-        indent = "  " * row.depth
-        if row.kind == "title":
-            return [(f"{indent}{glyphs().open} {row.text}", "head")]
-        if row.kind == "fold":
-            return self.fold_line(row)
-        stage, facts = self.trace.stages[row.key], self.facts[row.key]
-        mark, tone = self._mark(stage, facts)
-        title = one_line(stage.title) if stage.known else tr("unknown stage, shown as it is")
-        end = f"  {tr(facts.ends.upper())}" if facts.ends else ""
-        return [
-            (f"{indent} {mark} ", tone),
-            (f"{stage.stage.table:>2} ", "dim"),
-            (f"{one_line(stage.stage.name):<25} ", "dim" if stage.quiet and not facts.ends else "name"),
-            *self.count_pieces(row.key),
-            (title, "bad" if facts.ends == "dropped" else "dim" if stage.quiet else ""),
-            (end, tone),
-        ]
-
-    def _mark(self, stage: ExplainedStage, facts: StageFacts) -> tuple[str, Tone]:
-        g = glyphs()
-        if facts.ends:
-            if facts.ends == "dropped":
-                return g.bad, "bad"
-            return (g.ok, "good") if facts.ends in ("delivered", "replied") else (g.unknown, "warn")
-        if facts.header_changed:
-            return g.changed, "change"
-        if not stage.known:
-            return g.unknown, "warn"
-        return (g.warn, "warn") if stage.assumptions else (" ", "")
-
-    def action_only(self, what: Literal["changes", "drops"]) -> None:
-        self.show_only = "all" if self.show_only == what else what
-        self.list_again()
-
-
-# -- The tables that the packet went through on the nodes --
-
-
 QUIET: tuple[Command, ...] = (
-    Command("steps.unfold", "v", "Expand or fold tables without effect", "all stages", action="unfold"),
+    Command("steps.unfold", "z,v", "Expand or fold tables without effect", "all stages", action="unfold"),
 )
 _STEP_TONES: dict[str, Tone] = {
     "same": "good", "other-flow": "warn", "follows": "dim", "parts": "bad", "quiet": "dim",
@@ -310,8 +191,6 @@ class StepList(FoldingList[tuple[int, int]]):
             return None
         return self.trace.passes[row.key[0]], self.step_at(row)
 
-    # -- drawing --------------------------------------------------------------------------------------------
-
     def name_of(self, key: tuple[int, int]) -> str:
         assert self.trace is not None
         return self.trace.passes[key[0]].steps[key[1]].stage
@@ -348,7 +227,7 @@ class StepList(FoldingList[tuple[int, int]]):
                 f"{one_line(step.stage or step.bridge):<25} ",
                 "name" if step.logical and step.fit != "quiet" else "dim",
             ),
-            *self.count_pieces(row.key),
-            (f"{step.rule.priority if step.rule.priority is not None else '':>5} ", "warn"),
+            *count_pieces(self.counts, row.key, width=self.size.width),
+            (f"{step.rule.priority if step.rule.priority is not None else '':>5} ", "dim"),
             *highlight(visible(match), "openflow"),
         ]

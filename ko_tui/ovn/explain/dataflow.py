@@ -1,0 +1,111 @@
+"""Which stage sets a register, and which stages read it.
+
+Registers and flags live for one pipeline: OVN clears them when a packet enters the next. ``outport`` is kept from the
+ingress to the egress pipeline of a datapath (ovn-sb(5), "Logical_Flow"). Stages are given by their index in a trace.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from functools import lru_cache
+
+from msgspec.structs import replace
+
+from ko_tui.ovn.explain.model import ExplainedStage, RegisterValue
+from ko_tui.ovn.explain.symbolic_packet import register_bits
+from ko_tui.regex import regex
+
+OUTPORT = "outport"
+_NAME = r"(?:x{0,2}reg\d+(?:\[[\d.]+\])?|flags(?:\.\w+|\[[\d.]+\])|outport)"
+_REGISTER = regex(rf"(?<![\w.$@]){_NAME}(?![\w.\[])")
+_ASSIGNED = regex(rf"{_NAME} = ")
+_STRING = regex(r'"(?:[^"\\]|\\.)*"')
+_NUMBER = regex(r"\d+")
+
+
+def is_register(name: str) -> bool:
+    """Return whether a name is that of a register, a part of one, a flag or ``outport``."""
+    return _REGISTER.fullmatch(name) is not None
+
+
+@lru_cache(maxsize=4096)
+def registers_read(match: str, actions: tuple[str, ...]) -> tuple[str, ...]:
+    """Return the registers that a flow tests in its match or takes a value from, in written order."""
+    texts = [_STRING.sub("", text) for text in (match, *actions)]
+    operands = _ASSIGNED.sub("", " ".join(texts))
+    return tuple(dict.fromkeys(_REGISTER.findall(operands)))
+
+
+def registers_set(stage: ExplainedStage) -> list[RegisterValue]:
+    """Return the registers that a stage writes, without the header fields."""
+    return [register for register in stage.registers if is_register(register.name)]
+
+
+def values_first(stage: ExplainedStage) -> list[RegisterValue]:
+    """Return the registers that a stage writes: numbered ones before flags and ``outport``, cleared ones last."""
+    return sorted(
+        registers_set(stage), key=lambda register: (register.value == "0", not register_bits(register.name))
+    )
+
+
+def overlaps(name: str, registers: Iterable[RegisterValue]) -> bool:
+    """Return whether any of the registers shares a bit with ``name``."""
+    bits = register_bits(name)
+    return any(other.name == name or bits & register_bits(other.name) for other in registers)
+
+
+def earlier_stages(stages: Sequence[ExplainedStage], index: int) -> Iterator[int]:
+    """Yield the stages that this copy of the packet passed before stage ``index``, the latest first."""
+    while (index := index - stages[index].distance) >= 0:
+        yield index
+
+
+def find_setter(stages: Sequence[ExplainedStage], index: int, name: str) -> int | None:
+    """Return the last stage before ``index`` that set the register; None if it still has its initial value."""
+    for earlier in earlier_stages(stages, index):
+        if not _share_register(stages[earlier], stages[index], name):
+            return None
+        if overlaps(name, stages[earlier].registers):
+            return earlier
+    return None
+
+
+def find_next_reader(stages: Sequence[ExplainedStage], index: int, name: str) -> int | None:
+    """Return the next stage that reads the register before OVN clears it; None if there is none."""
+    reached = {index}
+    for later in range(index + 1, len(stages)):
+        stage = stages[later]
+        previous = later - stage.distance
+        if previous in reached and _share_register(stages[previous], stage, name):
+            if overlaps(name, stage.reads):
+                return later
+            reached.add(later)
+    return None
+
+
+def _share_register(earlier: ExplainedStage, later: ExplainedStage, name: str) -> bool:
+    if earlier.block is later.block:
+        return True
+    same_datapath = earlier.datapath == later.datapath
+    return name == OUTPORT and same_datapath and (earlier.pipeline, later.pipeline) == ("ingress", "egress")
+
+
+def registers_in_use(stages: Sequence[ExplainedStage], index: int) -> list[tuple[RegisterValue, int]]:
+    """Return the registers that hold a value after a stage, each with the stage that set it, in the order of names."""
+    stage = stages[index]
+    in_use: dict[str, tuple[RegisterValue, int]] = {}
+    for setter in (index, *earlier_stages(stages, index)):
+        for register in registers_set(stages[setter]):
+            if register.name in stage.packet and _share_register(stages[setter], stage, register.name):
+                in_use.setdefault(register.name, (_with_value(register, stage.packet[register.name]), setter))
+    return [in_use[name] for name in sorted(in_use, key=_name_order)]
+
+
+def _with_value(register: RegisterValue, value: str) -> RegisterValue:
+    """Return a register with the value that later stages revealed, or that replaced a gateway port."""
+    return register if value == register.value else replace(register, value=value, shown=value, fact="")
+
+
+def _name_order(name: str) -> tuple[bool, list[int], str]:
+    """Sort numbered registers by their numbers, and before flags and ``outport``."""
+    return not register_bits(name), [int(number) for number in _NUMBER.findall(name)], name

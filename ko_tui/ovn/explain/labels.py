@@ -1,0 +1,30 @@
+"""The Kubernetes names of logical ports and addresses, in the form that ``ko-tui trace`` accepts."""
+
+from __future__ import annotations
+
+from ko_tui.ovn.explain.model import ObjectRef
+from ko_tui.ovn.explain.objects import Names
+
+_PREFIXES = {"Pod": "", "VirtualMachine": "", "Service": "svc/", "Node": "node/"}
+
+
+def object_label(thing: ObjectRef | None) -> str:
+    """Return ``default/web-1``, ``svc/default/web`` or ``node/worker``; "" for objects of other kinds.
+
+    A pod's second NIC has the name of its network attachment: ``default/web-1 (net1)``.
+    """
+    if thing is None or thing.kind not in _PREFIXES:
+        return ""
+    attachment = thing.detail.partition(".")[0]
+    label = f"{_PREFIXES[thing.kind]}{thing.path}"
+    return f"{label} ({attachment})" if attachment else label
+
+
+def port_label(port: str, names: Names) -> str:
+    """Return the Kubernetes name of a logical port, or its own name if it belongs to no pod, VM or node."""
+    return object_label(names.port(port)) or port
+
+
+def address_label(address: str, names: Names) -> str:
+    """Return the Kubernetes name of the owner of an IP address, or the address if it has no known owner."""
+    return object_label(names.addresses.get(address)) or address

@@ -1,0 +1,148 @@
+"""A trace as one rail from the sender to the receiver: which rows it has, and where to look first."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Sequence
+from typing import Literal
+
+from msgspec import Struct
+
+from ko_tui.ovn.explain.dataflow import earlier_stages, registers_set
+from ko_tui.ovn.explain.effect import sets_next_hop
+from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace, Weight
+from ko_tui.ovn.explain.verdict import main_outcome
+from ko_tui.ovn.output.trace_model import MISROUTED, Outcome, Verdict
+
+_ROUTE_FAULTS = ("resolve", MISROUTED)
+_ROUTINE = ("no_rule", "tracked.")  # effects that every switch on the path has
+
+
+class RailRow(Struct, frozen=True):
+    """A row of the rail. ``stage`` is the index of its stage, or of the stage next to it."""
+
+    kind: Literal["sender", "datapath", "pipeline", "tunnel", "stage", "copies", "receiver"]
+    stage: int
+
+
+class Rail(Struct, frozen=True):
+    """The stages of a trace in the order in which they are shown.
+
+    ``path`` has the indexes of those that the packet itself passes; the others belong to copies of it, and to packets
+    that OVN makes in its place. ``outcome`` is how the packet ends.
+    """
+
+    trace: ExplainedTrace
+    stages: Sequence[ExplainedStage]
+    path: Sequence[int]
+    outcome: Outcome | None
+
+    @property
+    def ending(self) -> ExplainedTrace:
+        """The trace that has the end of the path."""
+        return self.trace.resumed or self.trace
+
+    @property
+    def verdict(self) -> Verdict:
+        """What becomes of this packet. A Service as a whole may have another verdict."""
+        diagnosis = self.ending.end
+        if diagnosis is not None and diagnosis.verdict not in (None, Verdict.PARTLY):
+            return diagnosis.verdict or Verdict.UNKNOWN
+        return self.outcome.verdict if self.outcome is not None else Verdict.UNKNOWN
+
+    def rows(self, least: Weight, revealed: Collection[int] = ()) -> list[RailRow]:
+        """Return the rows for the stages of at least this weight, and for the ``revealed`` ones."""
+        if not self.stages:
+            return []
+        middle = (self._pipeline_rows if least <= Weight.DETAIL else self._folded_rows)(least, revealed)
+        return [RailRow("sender", 0), *middle, RailRow("receiver", self.path[-1])]
+
+    def deciding_stage(self) -> int:
+        """Return the stage to look at first: the one that decides, else the first that rewrites the packet."""
+        decisive = self._wrong_route()
+        if decisive is None:
+            decisive = self._stopping_stage()
+        return decisive if decisive is not None else self._first_rewrite()
+
+    def crosses_tunnel(self, index: int) -> bool:
+        """Return whether the packet reaches a stage from another node."""
+        stage = self.stages[index]
+        previous = self.stages[index - stage.distance].node if index >= stage.distance else ""
+        return bool(previous and stage.node) and previous != stage.node
+
+    def _pipeline_rows(self, least: Weight, revealed: Collection[int]) -> Iterator[RailRow]:
+        for index, stage in enumerate(self.stages):
+            if self.crosses_tunnel(index):
+                yield RailRow("tunnel", index)
+            if index == 0 or stage.block is not self.stages[index - 1].block:
+                yield RailRow("pipeline", index)
+            if index in revealed or self._weight(index) >= least:
+                yield RailRow("stage", index)
+
+    def _folded_rows(self, least: Weight, revealed: Collection[int]) -> list[RailRow]:
+        rows: list[RailRow] = []
+        for index in self.path:
+            if self.crosses_tunnel(index) and self._is_empty_heading(rows[-1]):
+                rows.pop()  # the row of the tunnel names the same datapath
+            if self._enters_datapath(index) or self.crosses_tunnel(index):
+                rows.append(RailRow("datapath", index))
+            if index in revealed or self._weight(index) >= least:
+                rows.append(RailRow("stage", index))
+        if len(self.path) < len(self.stages):
+            rows.append(RailRow("copies", self.path[-1]))
+        return rows
+
+    def _is_empty_heading(self, last_row: RailRow) -> bool:
+        return last_row.kind == "datapath" and not self.crosses_tunnel(last_row.stage)
+
+    def _enters_datapath(self, index: int) -> bool:
+        stage = self.stages[index]
+        if index < stage.distance:
+            return True
+        return stage.pipeline == "ingress" and stage.block is not self.stages[index - stage.distance].block
+
+    def _weight(self, index: int) -> Weight:
+        """Return the weight of a stage. What every switch does counts only next to the sender and the receiver."""
+        stage = self.stages[index]
+        at_end = any(stage.block is self.stages[end].block for end in (self.path[0], self.path[-1]))
+        if stage.effect.weight > Weight.DETAIL and (at_end or not stage.effect.key.startswith(_ROUTINE)):
+            return stage.effect.weight
+        return (
+            Weight.DETAIL if any(register.value != "0" for register in registers_set(stage)) else Weight.IDLE
+        )
+
+    def _wrong_route(self) -> int | None:
+        """Return the stage that chose the next hop, if that is where the packet goes wrong."""
+        outcome = main_outcome(self.trace.trace)
+        if outcome is None or outcome.reason not in _ROUTE_FAULTS:
+            return None
+        return next((index for index in reversed(self.path) if sets_next_hop(self.stages[index])), None)
+
+    def _stopping_stage(self) -> int | None:
+        outcome = self.outcome
+        if outcome is None or outcome.verdict in (Verdict.DELIVERED, Verdict.REPLIED):
+            return None
+        decided = outcome.decided or outcome.stage
+        return next((index for index in self.path if self.stages[index].stage is decided), None)
+
+    def _first_rewrite(self) -> int:
+        major = [index for index in self.path if self._weight(index) is Weight.MAJOR]
+        rewrites = [index for index in major if self.stages[index].effect.kind == "rewrite"]
+        return next(iter([*rewrites, *major, *self.path]), 0)
+
+
+def make_rail(trace: ExplainedTrace) -> Rail:
+    """Return the rail of a trace. After a wait for ARP or ND it follows the packet, not the request."""
+    stages = trace.stages
+    outcome = main_outcome(trace.trace)
+    if trace.resumed is not None:
+        stages = [*stages[: _last_stage(stages, outcome) + 1], *trace.resumed.stages]
+        outcome = main_outcome(trace.resumed.trace)
+    if not stages:
+        return Rail(trace, (), (), outcome)
+    last = _last_stage(stages, outcome)
+    return Rail(trace, stages, sorted([last, *earlier_stages(stages, last)]), outcome)
+
+
+def _last_stage(stages: Sequence[ExplainedStage], outcome: Outcome | None) -> int:
+    ends_at = outcome.stage if outcome is not None else None
+    return next((index for index, stage in enumerate(stages) if stage.stage is ends_at), len(stages) - 1)

@@ -1,0 +1,223 @@
+"""The rows of a trace's rail as lines: what each stage did to the packet, and which registers it set."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from typing import TYPE_CHECKING
+
+from rich.cells import cell_len
+
+from ko_tui.ovn.explain.catalogue import meaning_of
+from ko_tui.ovn.explain.dataflow import values_first
+from ko_tui.ovn.explain.labels import port_label
+from ko_tui.ovn.explain.model import Weight
+from ko_tui.ovn.explain.objects import Names
+from ko_tui.ovn.explain.symbolic_packet import RunningPacket
+from ko_tui.ovn.output.trace_model import Verdict
+from ko_tui.render.lines import Line, Piece, Tone, cut, glyphs, in_use, padded, plain
+from ko_tui.text import one_line
+from ko_tui.texts import plural, tr
+
+if TYPE_CHECKING:
+    from ko_tui.ovn.explain.model import ExplainedStage
+    from ko_tui.ovn.explain.rail import Rail, RailRow
+
+TABLE_CELLS = 13  # for the short name of a table
+LEAD_CELLS = TABLE_CELLS + 7  # before the effect
+MOST_CELLS = 120  # of a printed row
+LEAST_SETS = 8  # cells that a long effect leaves to the registers
+_EFFECT_TONES: dict[str, Tone] = {"rewrite": "change", "drop": "bad", "doubt": "warn"}
+
+
+def row_line(rail: Rail, row: RailRow, width: int, counts: Sequence[Piece] = ()) -> Line:
+    """Return a row in at most ``width`` cells. A stage shows its ``counts``, if any, in place of its registers."""
+    if row.kind == "stage":
+        return _stage_line(rail.stages[row.stage], width, counts)
+    left, right = _LANDMARKS[row.kind](rail, row.stage)
+    return _spread(left, right, width)
+
+
+def rail_lines(rail: Rail, width: int, least: Weight) -> list[Line]:
+    """Return the rows of the stages that have at least this weight."""
+    return [row_line(rail, row, width) for row in rail.rows(least)]
+
+
+def verbose_rail_lines(rail: Rail, width: int) -> list[Line]:
+    """Return all rows. Below each stage that is more than bookkeeping are its flow and what is known about it."""
+    lines: list[Line] = []
+    for row in rail.rows(Weight.IDLE):
+        lines.append(row_line(rail, row, min(width, MOST_CELLS)))
+        if row.kind == "stage":
+            shown = plain(lines[-1])
+            lines += [
+                [(f"{glyphs().down}    {one_line(text)}", "dim")]
+                for text in _flow_facts(rail.stages[row.stage], shown)
+            ]
+    return lines
+
+
+def _flow_facts(stage: ExplainedStage, row: str) -> Iterator[str]:
+    flow = stage.stage
+    if _effect_text(stage) not in row:
+        yield stage.effect.text
+    if stage.effect.weight is Weight.MAJOR and not flow.no_match:
+        yield tr(
+            "{table}, priority {priority}: {match}", table=flow.name, priority=flow.priority, match=flow.match
+        )
+        yield from stage.assumptions
+    for thing in stage.objects:
+        yield tr("created by {kind} {name}", kind=thing.kind, name=thing.path)
+
+
+def table_name(stage: ExplainedStage) -> str:
+    """Return the short name of a stage's table; OVN's own name for an unknown one."""
+    meaning = meaning_of("stages", stage.stage.name)
+    return meaning.short if meaning is not None else one_line(stage.stage.name)
+
+
+def _effect_text(stage: ExplainedStage) -> str:
+    return in_use(one_line(stage.effect.text))
+
+
+def _stage_line(stage: ExplainedStage, width: int, counts: Sequence[Piece]) -> Line:
+    is_detail = stage.effect.weight is Weight.DETAIL
+    tone = _EFFECT_TONES.get(stage.effect.kind, "dim" if is_detail else "")
+    room = width - LEAD_CELLS
+    effect = _effect_text(stage)
+    last_column = list(counts) or _sets_column(stage, room, cell_len(effect))
+    effect_room = room - cell_len(plain(last_column))
+    return [
+        _stage_sign(stage),
+        (f" {stage.stage.table:>2} ", "dim"),
+        (f"{padded(cut(table_name(stage), TABLE_CELLS), TABLE_CELLS)}  ", "dim" if is_detail else "name"),
+        (padded(cut(effect, effect_room), effect_room if last_column else 0), tone),
+        *last_column,
+    ]
+
+
+def _stage_sign(stage: ExplainedStage) -> Piece:
+    signs = glyphs()
+    by_kind: dict[str, Piece] = {
+        "rewrite": (signs.changed, "change"),
+        "drop": (signs.bad, "bad"),
+        "doubt": (signs.unknown, "warn"),
+    }
+    return by_kind.get(stage.effect.kind, (signs.dashed if stage.assumed else signs.down, "dim"))
+
+
+def _sets_column(stage: ExplainedStage, room: int, effect_cells: int) -> list[Piece]:
+    """Return the registers that a stage set, in a third of ``room``, or in less after a long effect."""
+    names = set_register_names(stage)
+    if not names:
+        return []
+    cells = max(LEAST_SETS, min(room // 3, room - effect_cells - 2))
+    return [(f"  {padded(_first_names(names, cells), cells)}", "dim")]
+
+
+def set_register_names(stage: ExplainedStage) -> list[str]:
+    """Return ``reg0[7]`` for a register that got a value and ``reg0[1]=0`` for a cleared one, which come last."""
+    return [
+        one_line(f"{value.name}=0" if value.value == "0" else value.name) for value in values_first(stage)
+    ]
+
+
+def _first_names(names: Sequence[str], cells: int) -> str:
+    """Return as many names as fit, and the number of the others."""
+    for count in range(len(names), 0, -1):
+        more = f" +{len(names) - count}" if count < len(names) else ""
+        if cell_len(text := " ".join(names[:count]) + more) <= cells:
+            return text
+    return cut(" ".join(names), cells)
+
+
+def _spread(left: Line, right: Piece, width: int) -> Line:
+    """Return ``left`` at the left edge and ``right`` at the right edge, as much of it as fits."""
+    room = width - cell_len(plain(left)) - 2
+    note = cut(in_use(one_line(right[0])), room, middle=True) if room >= LEAST_SETS else ""
+    return [*left, (" " * (room + 2 - cell_len(note)), ""), (note, right[1])] if note else left
+
+
+def _on_node(stage: ExplainedStage) -> str:
+    return tr("on {nodes}", nodes=stage.node) if stage.node else ""
+
+
+def _endpoint(sign: Piece, name: str, address: str, tone: Tone) -> Line:
+    is_named = name not in address
+    return [
+        sign,
+        (f" {one_line(name if is_named else address)}", tone),
+        (f"  {one_line(address)}" * is_named, "dim"),
+    ]
+
+
+def _sender(rail: Rail, index: int) -> tuple[Line, Piece]:
+    stage, hops = rail.stages[index], rail.trace.hops
+    name = hops[0].label if hops and hops[0].label else tr("unknown sender")
+    address = RunningPacket(stage.packet_before).endpoint("src")
+    return _endpoint((glyphs().filled, "strong"), name, address, "strong"), (_on_node(stage), "dim")
+
+
+def _receiver(rail: Rail, index: int) -> tuple[Line, Piece]:
+    stage, ending, signs = rail.stages[index], rail.ending, glyphs()
+    address = RunningPacket(stage.packet).endpoint("dst")
+    port = ending.hops[-1].label if ending.hops else ""
+    if rail.verdict is Verdict.DROPPED:
+        name = ending.target or tr("receiver")
+        return _endpoint((signs.hollow, "dim"), name, address, "dim"), (tr("not reached"), "dim")
+    if rail.verdict is Verdict.LEFT:
+        note = tr("leaves OVN by {port}", port=port)
+        return _endpoint((signs.head, "accent"), ending.target or port, address, "strong"), (note, "dim")
+    if rail.verdict in (Verdict.DELIVERED, Verdict.REPLIED):
+        note = (
+            tr("gets the reply") if rail.verdict is Verdict.REPLIED else ending.hops[-1].note if port else ""
+        )
+        name = port or ending.target
+        return _endpoint((signs.filled, "good"), name, address, "strong"), (note or _on_node(stage), "dim")
+    name = ending.target or tr("receiver")
+    return _endpoint((signs.unknown, "warn"), name, address, ""), (tr("unknown"), "warn")
+
+
+def _datapath_title(stage: ExplainedStage) -> Line:
+    is_router = stage.stage.name.startswith("lr_")
+    name = f"{stage.cluster}: {stage.datapath}" if stage.cluster else stage.datapath
+    return [(f" {tr('router') if is_router else tr('switch')} ", "dim"), (one_line(name), "head")]
+
+
+def _datapath(rail: Rail, index: int) -> tuple[Line, Piece]:
+    stage, signs = rail.stages[index], glyphs()
+    if rail.crosses_tunnel(index):
+        return [(signs.dashed, "accent"), *_datapath_title(stage)], _tunnel_note(stage)
+    return [(signs.tee, "dim"), *_datapath_title(stage)], ("", "")
+
+
+def _pipeline(rail: Rail, index: int) -> tuple[Line, Piece]:
+    stage = rail.stages[index]
+    title: Line = [(glyphs().tee, "dim"), *_datapath_title(stage), (f" {stage.pipeline}", "dim")]
+    if index in rail.path or stage.block is None:
+        return title, ("", "")
+    port = port_label(stage.block.outport or stage.block.inport, Names())
+    return title, (tr("another packet: {port}", port=port), "dim")
+
+
+def _tunnel(rail: Rail, index: int) -> tuple[Line, Piece]:
+    return [(f"{glyphs().dashed} {one_line(_tunnel_note(rail.stages[index])[0])}", "accent")], ("", "")
+
+
+def _tunnel_note(stage: ExplainedStage) -> Piece:
+    return tr("tunnel to {node}", node=stage.node), "accent"
+
+
+def _copies(rail: Rail, _index: int) -> tuple[Line, Piece]:
+    count = len(rail.stages) - len(rail.path)
+    text = plural(count, "{count:,} stage of a copy or a reply", "{count:,} stages of copies or replies")
+    return [(f"{glyphs().tee} {tr(text)}", "dim")], ("", "")
+
+
+_LANDMARKS: dict[str, Callable[[Rail, int], tuple[Line, Piece]]] = {
+    "sender": _sender,
+    "datapath": _datapath,
+    "pipeline": _pipeline,
+    "tunnel": _tunnel,
+    "copies": _copies,
+    "receiver": _receiver,
+}

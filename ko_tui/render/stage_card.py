@@ -1,0 +1,168 @@
+"""The selected stage of a trace on a card of a given size: its table, its match, and what it reads and sets."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import chain, repeat
+from typing import TYPE_CHECKING, NamedTuple
+
+from rich.cells import cell_len
+
+from ko_tui.ovn.explain.catalogue import meaning_of
+from ko_tui.ovn.explain.dataflow import OUTPORT, find_setter, values_first
+from ko_tui.ovn.explain.labels import port_label
+from ko_tui.ovn.explain.objects import Names, object_behind
+from ko_tui.render.highlight import highlight
+from ko_tui.render.lines import Line, Piece, fold, glyphs, in_use, padded, plain
+from ko_tui.render.packet import changed_fields
+from ko_tui.text import one_line
+from ko_tui.texts import say, tr
+
+if TYPE_CHECKING:
+    from ko_tui.ovn.explain.model import ExplainedStage, RegisterValue
+
+LABEL_CELLS = 7
+TALL_LABEL_CELLS = 10
+TALL = 9  # rows from which a card has the notes on its table
+
+
+class _Entry(NamedTuple):
+    label: str
+    items: Sequence[Line]
+
+
+class _Columns(NamedTuple):
+    """The cells of the labels, and of a whole row."""
+
+    label_cells: int
+    width: int
+
+    def listed(self, entry: _Entry) -> list[Line]:
+        """Return an entry with each item on a row of its own."""
+        labels = chain([entry.label], repeat(""))
+        return [
+            row for label, item in zip(labels, entry.items, strict=False) for row in self._rows(label, item)
+        ]
+
+    def joined(self, entry: _Entry) -> list[Line]:
+        """Return an entry with its items one after the other."""
+        separator: Piece = (f" {glyphs().dot} ", "dim")
+        pieces = [piece for item in entry.items for piece in (separator, *item)][1:]
+        return list(self._rows(entry.label, pieces)) if pieces else []
+
+    def _rows(self, label: str, item: Line) -> Sequence[Line]:
+        pieces: list[Piece] = [(in_use(text), tone) for text, tone in item]
+        return fold([(padded(label, self.label_cells), "dim"), *pieces], self.width, hanging=self.label_cells)
+
+
+def stage_title(stage: ExplainedStage) -> str:
+    """Return ``ls_out_acl · table 4 · priority 3000``."""
+    flow = stage.stage
+    priority = say("pane.priority", priority=flow.priority) if flow.priority is not None else ""
+    parts = (flow.name, tr("table {table}", table=flow.table), priority)
+    return f" {glyphs().dot} ".join(filter(None, parts))
+
+
+def stage_card(
+    stages: Sequence[ExplainedStage], index: int, width: int, height: int, selected: str = ""
+) -> list[Line]:
+    """Return the card of stage ``index`` in ``width`` cells and ``height`` rows; the ``selected`` register is marked.
+
+    With enough room each register has a row, and the actions, the owner and the notes on the table follow.
+    """
+    stage = stages[index]
+    columns = _Columns(TALL_LABEL_CELLS if height >= TALL else LABEL_CELLS, width)
+    entries = [entry for entry in _main_entries(stages, index, selected) if entry.items]
+    packet = _Entry(tr("Packet"), changed_fields(stage))
+    roomy = [row for entry in (*entries, packet) for row in columns.listed(entry)]
+    if len(roomy) <= height:
+        extras = [*_flow_entries(stage), *(_table_notes(stage) if height >= TALL else ())]
+        return _filled(roomy, map(columns.listed, extras), height)
+    rows = _squeezed([columns.joined(entry) for entry in entries], width, height)
+    return _filled(rows, [columns.joined(packet)], height)  # the packet strip has the same changes
+
+
+def read_items(stages: Sequence[ExplainedStage], index: int, selected: str = "") -> list[Line]:
+    """Return each register that a stage reads: its value, what that means, and where it was set."""
+    items: list[Line] = []
+    for register in stages[index].reads:
+        setter = find_setter(stages, index, register.name)
+        origin = (
+            tr("not set") if setter is None else tr("set in table {table}", table=stages[setter].stage.table)
+        )
+        items.append([*register_pieces(register, selected), (f" ({origin})", "dim")])
+    return items
+
+
+def register_pieces(register: RegisterValue, selected: str = "") -> Line:
+    """Return ``reg0[9]=1 an ACL may drop it``."""
+    value = port_label(register.value, Names()) if register.name == OUTPORT else register.value
+    meaning = register.fact or (
+        "" if register.title == register.name or register.name == OUTPORT else register.title
+    )
+    return [
+        (one_line(register.name), "marked" if register.name == selected else "name"),
+        (f"={one_line(value)}", "code"),
+        (f" {one_line(meaning)}" if meaning else "", ""),
+    ]
+
+
+def _main_entries(stages: Sequence[ExplainedStage], index: int, selected: str) -> Iterator[_Entry]:
+    stage = stages[index]
+    meaning = meaning_of("stages", stage.stage.name)
+    yield _Entry(tr("Table"), [[(meaning.summary if meaning else say("pane.unknown_stage"), "")]])
+    yield _Entry(tr("Match"), [_match(stage)])
+    yield _Entry(tr("Reads"), read_items(stages, index, selected))
+    yield _Entry(tr("Sets"), [register_pieces(register, selected) for register in values_first(stage)])
+
+
+def _match(stage: ExplainedStage) -> Line:
+    if stage.stage.no_match:
+        return [(say("pane.no_flow"), "bad")]
+    if stage.stage.match == "1":
+        return [(tr("any packet"), "")]
+    return highlight(one_line(stage.stage.match), "match")
+
+
+def _flow_entries(stage: ExplainedStage) -> Iterator[_Entry]:
+    if stage.stage.actions:
+        yield _Entry(tr("Action"), [highlight(one_line(" ".join(stage.stage.actions)), "actions")])
+    owners = [*(object_behind(thing) for thing in stage.objects), stage.use]
+    yield _Entry(tr("Owner"), [[(one_line(owner), "")] for owner in dict.fromkeys(owners) if owner])
+
+
+def _table_notes(stage: ExplainedStage) -> Iterator[_Entry]:
+    yield _Entry(tr("Assumed"), [[(one_line(text), "dim")] for text in stage.assumptions])
+    if (meaning := meaning_of("stages", stage.stage.name)) is not None:
+        yield _Entry("Kube-OVN", [[(meaning.kube_ovn, "dim")]])
+        yield _Entry(tr("Pitfall"), [[(meaning.trouble, "dim")]])
+
+
+def _filled(rows: list[Line], extras: Iterable[list[Line]], height: int) -> list[Line]:
+    """Return the rows with each of the extra entries that still fits."""
+    for extra in extras:
+        if len(rows) + len(extra) <= height:
+            rows = [*rows, *extra]
+    return rows
+
+
+def _squeezed(entries: list[list[Line]], width: int, height: int) -> list[Line]:
+    """Return the entries in ``height`` rows: the longest lose their last rows, and end in an ellipsis."""
+    counts = [len(rows) for rows in entries]
+    while sum(counts) > height and max(counts) > 1:
+        longest = max(reversed(range(len(counts))), key=counts.__getitem__)
+        counts[longest] -= 1
+    rows: list[Line] = []
+    for entry, count in zip(entries, counts, strict=True):
+        rows += entry[:count]
+        if count < len(entry):
+            rows[-1] = _with_ellipsis(rows[-1], width)
+    return rows[:height]
+
+
+def _with_ellipsis(row: Line, width: int) -> Line:
+    mark = f" {glyphs().ellipsis}"
+    pieces = list(row)
+    while pieces and cell_len(plain(pieces) + mark) > width:
+        pieces.pop()
+    return [*pieces, (mark, "dim")]

@@ -1,0 +1,126 @@
+"""The lines above the rail of a trace: its verdict, the cause, a Service's endpoints, and what is in doubt."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import TYPE_CHECKING
+
+from rich.cells import cell_len
+
+from ko_tui.ovn.explain.model import EndpointRemark, Remark
+from ko_tui.ovn.output.trace_model import Verdict
+from ko_tui.render.lines import Line, Piece, fold, glyphs, plain, text_lines, warnings
+from ko_tui.render.openflow import summary_lines
+from ko_tui.render.trace import flow_age, verdict_words, way_back_words, way_in_lines, with_keys
+from ko_tui.text import one_line, visible
+from ko_tui.texts import plural, say, tr
+
+if TYPE_CHECKING:
+    from ko_tui.backend.tracing.model import ServiceEndpoint, TraceResult
+
+MOST_WARNINGS = 3
+INDENT = 3  # cells before the text, after the sign of a line
+_ROWS = {"Logical_Router_Static_Route": "row.route", "Logical_Router_Policy": "row.policy"}
+
+
+def head_lines(result: TraceResult, width: int, rows: int, keys: Mapping[str, str]) -> list[Line]:
+    """Return the verdict, its cause and all doubts; advice and remarks follow as far as they fit in ``rows``.
+
+    ``keys`` are the keys of the screen's commands, by their ids.
+    """
+    lines = [*_verdict_lines(result), *_endpoint_lines(result, width), *_doubt_lines(result, keys)]
+    shown = [row for line in lines for row in fold(line, width, hanging=INDENT)]
+    for line in _optional_lines(result, keys):
+        more = fold(line, width, hanging=INDENT)
+        if len(shown) + len(more) <= rows:
+            shown += more
+    return shown
+
+
+def _verdict_lines(result: TraceResult) -> list[Line]:
+    explained, back = result.whole, result.way_back
+    lines: list[Line] = [[(" ", ""), *verdict_words(explained, back)]]
+    if back is not None and back.why:
+        lines.append([(" ", ""), way_back_words(back)])
+    elif back is not None:
+        lines[0] = [*lines[0], ("  ", ""), way_back_words(back)]
+    lines += [[("   ", ""), *line] for line in way_in_lines(result)]
+    return lines + text_lines(*explained.cause.splitlines(), indent="   ")
+
+
+def _doubt_lines(result: TraceResult, keys: Mapping[str, str]) -> list[Line]:
+    doubts = [note for note in result.whole.notes if not isinstance(note, Remark)]
+    lines = warnings(with_keys(note, keys) for note in doubts[:MOST_WARNINGS])
+    if (count := len(doubts) - MOST_WARNINGS) > 0:
+        key = keys.get("app.exact", "")
+        more = plural(count, "{count} more note: press {key}", "{count} more notes: press {key}", key=key)
+        lines += text_lines(more, tone="dim", indent="   ")
+    lines += warnings(result.differences[:MOST_WARNINGS])
+    return lines + (summary_lines(result.datapath)[:2] if result.datapath is not None else [])
+
+
+def _optional_lines(result: TraceResult, keys: Mapping[str, str]) -> Iterator[Line]:
+    explained = result.whole
+    if advice := _advice(result, keys):
+        yield [(f" {glyphs().arrow} ", "dim"), (visible(advice), "dim")]
+    if not explained.decided_earlier:
+        yield from text_lines(flow_age(explained), tone="dim", indent="   ")
+    hidden = EndpointRemark if result.choices else ()
+    remarks = [note for note in explained.notes if isinstance(note, Remark) and not isinstance(note, hidden)]
+    yield from text_lines(*(with_keys(remark, keys) for remark in remarks), tone="dim", indent="   ")
+
+
+def _advice(result: TraceResult, keys: Mapping[str, str]) -> str:
+    """Return what to do next; "" where a named pod or Service gets the packet, since OVN has done its part."""
+    explained, thing = result.whole, result.whole.cause_object
+    if thing is not None and "trace.object" in keys:
+        is_row = "_" in thing.kind  # a northbound row has no name of its own
+        name = say(_ROWS.get(thing.kind, "row.other")) if is_row else f"{thing.kind} {thing.path}"
+        key = "cause.open_or_fix" if not is_row and "trace.fix" in keys else "cause.open"
+        return say(key, press=keys["trace.object"], name=name, fix=keys.get("trace.fix", ""))
+    is_named = result.plan.destination.kind not in ("address", "node")
+    if not explained.next_steps or (is_named and explained.verdict is Verdict.DELIVERED):
+        return ""
+    return with_keys(explained.next_steps[0], keys)
+
+
+def _endpoint_lines(result: TraceResult, width: int) -> list[Line]:
+    """Return the endpoints of a Service in one line, the shown one in brackets and always in sight."""
+    choices = result.choices
+    if not choices:
+        return []
+    shown = result.shown_endpoint(choices)
+    position = choices.index(shown) if shown is not None else 0
+    place = f"{position + 1}/{len(choices)} " if shown is not None else ""
+    hint = f"  {place}{glyphs().left}/{glyphs().arrow} {tr('endpoint')}"
+    room = width - cell_len(hint) - 3
+    items = [_endpoint_pieces(choice, is_shown=choice is shown) for choice in choices]
+    pieces = _window(items, position, room)
+    return [[("  ", ""), *pieces, (" " * (room - cell_len(plain(pieces))), ""), (hint, "dim")]]
+
+
+def _endpoint_pieces(choice: ServiceEndpoint, *, is_shown: bool) -> Line:
+    signs = glyphs()
+    by_state: dict[bool | None, Piece] = {
+        True: (signs.ok, "good"),
+        False: (signs.bad, "bad"),
+        None: (signs.unknown, "warn"),
+    }
+    name = one_line(choice.pod.rpartition("/")[2] or choice.address)
+    return [
+        (" ", ""),
+        by_state[choice.responds],
+        (f" [{name}] ", "strong") if is_shown else (f" {name} ", "dim"),
+    ]
+
+
+def _window(items: Sequence[Line], position: int, room: int) -> list[Piece]:
+    """Return the page of items that has the one at ``position`` and fits in ``room`` cells."""
+    page: list[Piece] = []
+    for number, item in enumerate(items):
+        if page and cell_len(plain([*page, *item])) > room:
+            if number > position:
+                break
+            page = []
+        page += item
+    return page

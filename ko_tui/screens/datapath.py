@@ -1,0 +1,188 @@
+"""A traced packet in the OpenFlow tables of its nodes."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from typing import TYPE_CHECKING, ClassVar
+
+from msgspec.structs import replace
+from textual.containers import Container
+from textual.widget import Widget
+from textual.widgets import Static
+
+from ko_tui.commands import Command, object_command
+from ko_tui.render.lines import Line, plain
+from ko_tui.render.openflow import datapath_lines, pass_lines, step_lines, summary_lines
+from ko_tui.screens.counting import CountingScreen
+from ko_tui.screens.links import behind_flow
+from ko_tui.texts import Phrase, tr
+from ko_tui.widgets.panel import Panel
+from ko_tui.widgets.side_pane import SidePane, Words
+from ko_tui.widgets.step_list import StepList
+
+if TYPE_CHECKING:
+    from ko_tui.backend.tracing.model import DatapathTrace, TraceResult
+    from ko_tui.screens.links import Found
+
+NO_LOOKUP = Phrase("Select a table first.")
+
+
+class DatapathScreen(CountingScreen):
+    """The datapath trace of a result. ``stage`` is the stage of the logical trace to begin at."""
+
+    enter = "explain"
+    commands: ClassVar[tuple[Command, ...]] = (
+        Command("datapath.counts", "number_sign", "Show packet counters (again: delta)", "counts"),
+        Command("datapath.logical", "P", "Open its logical flow", "flow"),
+        object_command("datapath"),
+        Command("datapath.flow", "F", "This flow among the node's flows, in OpenFlow", "on the node"),
+        Command("datapath.again", "a", "Refresh from the nodes", action="again"),
+        Command("datapath.pane", "tab", "Switch between list and explanation", action="other_pane"),
+        Command(
+            "datapath.filter", "slash", "Find in the tables; n next, N previous", "/find", action="filter"
+        ),
+    )
+
+    def __init__(self, result: TraceResult, stage: int = -1) -> None:
+        super().__init__(result)
+        self._stage = stage
+
+    @property
+    def trace(self) -> DatapathTrace:
+        assert self.result.datapath is not None
+        return self.result.datapath
+
+    def body(self) -> Iterable[Widget]:
+        steps = StepList(id="stages", open_quiet=self.ko.settings.show_quiet_stages)
+        yield Static(id="verdict", markup=False)
+        with Container(classes="panes"):
+            yield Panel(steps, title=Phrase("OpenFlow tables"), id="steps-panel")
+            yield Panel(SidePane(id="explanation"), title=Phrase("Selected table"), id="explanation-panel")
+
+    @property
+    def steps(self) -> StepList:
+        return self.query_one(StepList)
+
+    def crumbs(self) -> Sequence[str]:
+        return (self.result.plan.request.line(), "OpenFlow")
+
+    def on_mount(self) -> None:
+        super().on_mount()
+        self._show(self._stage)
+        self.count_regularly()
+
+    def load(self, *, fresh: bool = False) -> None:
+        if fresh:
+            self.action_again()
+
+    def _show(self, stage: int = -1) -> None:
+        trace = self.trace
+        self.query_one("#verdict", Static).update(Words(summary_lines(trace)))
+        self.steps.show(trace, stage)
+        lookups = sum(len(part.steps) for part in trace.passes)
+        nodes = len({part.node for part in trace.passes})
+        self.had(
+            Phrase("{lookups} tables on {nodes} nodes", lookups=lookups, nodes=nodes)
+            if nodes > 1
+            else Phrase("{lookups} tables on {nodes} node", lookups=lookups, nodes=nodes)
+        )
+        self.show_details()
+
+    def explanation(self) -> list[Line]:
+        here = self.steps.current
+        if here is None:
+            return [[(tr("No flow to explain."), "dim")]]
+        part, step = here
+        if step is None:
+            return pass_lines(part)
+        key = self.steps.rows[self.steps.cursor].key
+        count = self.counted.steps.get(key) if self.counted is not None else None
+        return step_lines(self.trace, part, step, count)
+
+    def list_view(self) -> StepList:
+        return self.steps
+
+    def show_details(self, *, stay: bool = False) -> None:
+        """Show the explanation of the selected table, from its beginning unless to ``stay``."""
+        self.pane.show(self.explanation(), stay=stay)
+
+    def open_line(self) -> None:
+        self.set_focus(self.pane)
+        self.query_one("#steps-panel").display = False
+
+    def action_other_pane(self) -> None:
+        self.query_one("#steps-panel").display = True
+        (self.steps if self.focused is self.pane else self.pane).focus()
+
+    async def action_back(self) -> None:
+        if self.focused is self.pane:
+            self.action_other_pane()
+        else:
+            await super().action_back()
+
+    def copy_text(self) -> str:
+        if self.focused is self.pane:
+            return "".join(f"{plain(line)}\n" for line in self.explanation())
+        return self.save_text()
+
+    def action_counts(self) -> None:
+        self.count(self.trace)
+
+    def show_counts(self) -> None:
+        self.steps.show_counts(self.counted.steps if self.counted is not None else None)
+        self.show_details(stay=True)
+
+    def action_again(self) -> None:
+        result = self.result
+
+        def renewed(trace: DatapathTrace) -> None:
+            self.result = replace(result, datapath=trace)
+            self.counted = self.steps.counts = None
+            self._show()
+            self.tell("Refreshed.", "good")
+
+        self.ask("datapath", lambda session, cancel: session.datapath(result, cancel=cancel), renewed,
+                 label="tracing on the nodes")  # fmt: skip
+
+    def action_logical(self) -> None:
+        here = self.steps.current
+        step = here[1] if here is not None else None
+        if step is None or not step.logical:
+            self.tell("No logical flow for this one." if step is not None else NO_LOOKUP, "warn")
+            return
+        self.visit_logical(step.rule.match, step.stage, step.uuid)
+
+    def object_here(self) -> Found:
+        here = self.steps.current
+        step = here[1] if here is not None else None
+        if step is None or not step.uuid:
+            return None
+        # A verdict is carried out by another flow than the one that set it, which is the one with an object.
+        decided = {
+            outcome.stage.uuid: outcome.decided.uuid
+            for outcome in self.result.explained.outcomes
+            if outcome.stage is not None and outcome.decided is not None
+        }
+        return lambda session: behind_flow(session, decided.get(step.uuid) or step.uuid)
+
+    def action_flow(self) -> None:
+        here = self.steps.current
+        step = here[1] if here is not None else None
+        if here is None or step is None:
+            self.tell(NO_LOOKUP, "warn")
+            return
+        part = here[0]
+        words = f"{part.node} table={step.rule.table}"
+        if step.uuid:
+            words += f" cookie=0x{step.uuid}"
+        self.begin_visit("openflow", words)
+
+    def save_text(self) -> str:
+        return "\n".join(plain(line).rstrip() for line in datapath_lines(self.trace)) + "\n"
+
+    def exact_commands(self) -> list[str]:
+        runs = self.counted.runs if self.counted is not None else ()
+        return [run.kubectl() for run in (*self.trace.commands, *runs)]
+
+    def raw_text(self) -> tuple[str, str]:
+        return self.trace.text, "openflow"

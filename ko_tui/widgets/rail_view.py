@@ -1,0 +1,203 @@
+"""The rail of a trace as a list with a cursor, and the keys that follow a register through it."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, ClassVar
+
+from textual import events
+from textual.message import Message
+
+from ko_tui.commands import Command, bindings
+from ko_tui.ovn.explain.dataflow import find_next_reader, find_setter, values_first
+from ko_tui.ovn.explain.model import Weight
+from ko_tui.render.lines import Line, plain
+from ko_tui.render.rail import row_line, set_register_names
+from ko_tui.texts import Phrase
+from ko_tui.widgets.line_view import MOVES, LineView
+from ko_tui.widgets.step_list import count_pieces
+
+if TYPE_CHECKING:
+    from ko_tui.backend.tracing.ofproto import Count
+    from ko_tui.ovn.explain.model import ExplainedStage
+    from ko_tui.ovn.explain.rail import Rail, RailRow
+    from ko_tui.widgets.search import Filter
+
+STEPPING: tuple[Command, ...] = (
+    Command("stages.unfold", "z,v", "Unfold or fold the bookkeeping stages"),
+    Command("stages.setter", "less_than_sign", "Go to the stage that set the marked register"),
+    Command("stages.reader", "greater_than_sign", "Go to the next stage that reads the marked register"),
+    Command("stages.register", "x", "Mark the next register of this stage", action="next_register"),
+    Command(
+        "stages.previous-endpoint",
+        "left,h",
+        "Show the previous endpoint of the Service",
+        action="endpoint(-1)",
+    ),
+    Command("stages.next-endpoint", "right,l", "Show the next endpoint of the Service", action="endpoint(1)"),
+)
+_SIDEWAYS = ("list.left", "list.right")
+_KEYS = (*STEPPING, *(move for move in MOVES if move.id not in _SIDEWAYS))
+UNCUT = 1000  # cells of a row that is searched or copied
+
+
+class RailView(LineView, inherit_bindings=False):
+    """The rows of a rail. It shows as many stages as fit, until the user folds or unfolds it."""
+
+    commands: ClassVar[tuple[Command, ...]] = _KEYS
+    BINDINGS = bindings(_KEYS)
+
+    @dataclass
+    class Refused(Message):
+        """A key had no effect, for this ``reason``."""
+
+        reason: str
+
+    @dataclass
+    class EndpointWanted(Message):
+        """The previous (-1) or next (1) endpoint of the Service is wanted."""
+
+        step: int
+
+    def __init__(self, rail: Rail, *, unfolded: bool = False, id: str | None = None) -> None:
+        super().__init__(id=id)
+        self.rail = rail
+        self.rows: list[RailRow] = []
+        self.counts: Mapping[int, Count] | None = None  # packets of each stage's flow, by the stage's index
+        self._unfolded: bool | None = unfolded or None  # None: as the height allows
+        self._revealed: set[int] = set()  # folded stages that are shown anyway
+        self._marked = (-1, "")  # a stage, and the register that was marked there
+
+    def show(self, rail: Rail) -> None:
+        """Show a rail with the cursor on its deciding stage."""
+        self.rail = rail
+        self._revealed = {rail.deciding_stage()}
+        self._marked = (-1, "")
+        self._list_rows(rail.deciding_stage())
+
+    @property
+    def current_number(self) -> int:
+        """The index of the stage under the cursor; -1 if the trace has no stages."""
+        return self.rows[self.cursor].stage if self.rows else -1
+
+    @property
+    def current(self) -> ExplainedStage | None:
+        """The stage under the cursor."""
+        return self.rail.stages[self.current_number] if self.rows else None
+
+    @property
+    def folded_count(self) -> int:
+        """The number of stages without a row."""
+        return len(self.rail.stages) - sum(row.kind == "stage" for row in self.rows)
+
+    @property
+    def register(self) -> str:
+        """The marked register: the one that was followed to this stage, else the first that it reads or sets."""
+        stage, name = self._marked
+        return name if stage == self.current_number else next(iter(self._register_names()), "")
+
+    def line_count(self) -> int:
+        return len(self.rows)
+
+    def selectable(self, index: int) -> bool:
+        return self.rows[index].kind == "stage"
+
+    def line(self, index: int) -> Line:
+        row, width = self.rows[index], self.scrollable_content_region.width
+        is_traced = not self.rail.stages[row.stage].assumed
+        counts = count_pieces(self.counts, row.stage, width=0) if is_traced else ()
+        return row_line(self.rail, row, width, counts)
+
+    def plain(self, index: int) -> str:
+        """Return a row with the name of its table and all its registers, for searching."""
+        row = self.rows[index]
+        stage = self.rail.stages[row.stage]
+        hidden = [stage.stage.name, *set_register_names(stage)] if row.kind == "stage" else []
+        return " ".join([*plain(row_line(self.rail, row, UNCUT)).split(), *hidden, ""])
+
+    def set_filter(self, text: str) -> Filter:
+        """Search all stages, also the folded ones."""
+        if text and self.folded_count:
+            self.action_unfold()
+        return super().set_filter(text)
+
+    def on_resize(self, _: events.Resize) -> None:
+        if self.rows:
+            self._list_rows(self.current_number)
+
+    def keep_cursor_in_sight(self) -> None:
+        """Scroll to the cursor; on the first and last stage, also to the sender and the receiver."""
+        super().keep_cursor_in_sight()
+        stages = [index for index, row in enumerate(self.rows) if row.kind == "stage"]
+        if self.cursor in stages[:1]:
+            self.scroll_to(y=max(0, self.cursor + 1 - self.page), animate=False, force=True)
+        elif self.cursor in stages[-1:]:
+            self.scroll_to(y=min(self.cursor, max(0, len(self.rows) - self.page)), animate=False, force=True)
+
+    def action_edge(self, step: int) -> None:
+        self.move_to(len(self.rows) - 1 if step > 0 else 0, step=-step)
+
+    def action_page(self, pages: float) -> None:
+        """Move by pages, and stop at the first or last stage."""
+        before = self.cursor
+        super().action_page(pages)
+        if self.cursor == before:
+            self.action_edge(1 if pages > 0 else -1)
+
+    def action_unfold(self) -> None:
+        self._unfolded = self.folded_count > 0
+        self._revealed = {self.rail.deciding_stage()}
+        self._list_rows(self.current_number)
+
+    def action_endpoint(self, step: int) -> None:
+        self.post_message(self.EndpointWanted(step))
+
+    def action_next_register(self) -> None:
+        if names := self._register_names():
+            position = names.index(self.register) + 1 if self.register in names else 0
+            self._marked = (self.current_number, names[position % len(names)])
+            self.post_message(self.Moved(self, self.cursor))
+        else:
+            self._follow(None, "")
+
+    def action_setter(self) -> None:
+        name = self.register
+        stage = find_setter(self.rail.stages, self.current_number, name) if name else None
+        self._follow(stage, Phrase("No earlier stage of this pipeline sets {register}.", register=name))
+
+    def action_reader(self) -> None:
+        name = self.register
+        stage = find_next_reader(self.rail.stages, self.current_number, name) if name else None
+        self._follow(stage, Phrase("No later stage of this pipeline reads {register}.", register=name))
+
+    def _register_names(self) -> list[str]:
+        stage = self.current
+        registers = [*stage.reads, *values_first(stage)] if stage is not None else []
+        return list(dict.fromkeys(register.name for register in registers))
+
+    def _follow(self, stage: int | None, refusal: str) -> None:
+        """Go to a stage and keep the marked register; without a stage, report the ``refusal``."""
+        name = self.register
+        if stage is None:
+            self.post_message(self.Refused(refusal if name else Phrase("This stage uses no register.")))
+            return
+        self._marked = (stage, name)
+        self._revealed.add(stage)
+        self._list_rows(stage)
+
+    def _list_rows(self, stage: int) -> None:
+        """List the rows, with the cursor on a stage, or on the next one if that is folded."""
+        self.rows = self._fitting_rows()
+        stages = [index for index, row in enumerate(self.rows) if row.kind == "stage"]
+        later = (index for index in stages if self.rows[index].stage >= stage)
+        self.lines_changed(cursor=next(later, stages[-1] if stages else 0))
+        self.post_message(self.Moved(self, self.cursor))
+
+    def _fitting_rows(self) -> list[RailRow]:
+        if self._unfolded:
+            return self.rail.rows(Weight.IDLE)
+        weights = [Weight.MINOR] if self._unfolded is False else [Weight.IDLE, Weight.DETAIL, Weight.MINOR]
+        opening = {self.rail.deciding_stage()}
+        fitting = (weight for weight in weights if len(self.rail.rows(weight, opening)) <= self.size.height)
+        return self.rail.rows(next(fitting, Weight.MAJOR), self._revealed)

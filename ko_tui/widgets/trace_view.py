@@ -1,0 +1,124 @@
+"""A trace in panels: its rail, the selected stage, and the packet with its registers at that stage."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING
+
+from textual.app import ComposeResult
+from textual.containers import Container, Vertical
+from textual.geometry import Size
+from textual.widget import Widget
+
+from ko_tui.ovn.explain.model import Weight
+from ko_tui.render.lines import Line, glyphs
+from ko_tui.render.packet import packet_strip, register_strip, state_lines
+from ko_tui.render.stage_card import stage_card, stage_title
+from ko_tui.texts import Phrase, tr
+from ko_tui.widgets.panel import Panel
+from ko_tui.widgets.rail_view import RailView
+from ko_tui.widgets.side_pane import content
+
+if TYPE_CHECKING:
+    from textual.content import Content
+
+    from ko_tui.ovn.explain.rail import Rail
+
+BORDER = 2  # rows or columns around a panel
+TITLE_MARGIN = 6  # cells of a border that its title cannot use
+CARD_ROWS = (5, 14)  # the least and the most below the rail
+STATE_FROM = 30  # rows from which the packet and the registers have a panel of their own
+
+
+class SizedText(Widget):
+    """Lines that are made for the size of the widget, so that it never scrolls or changes the layout."""
+
+    def __init__(self, lines_for: Callable[[Size], Sequence[Line]], *, id: str) -> None:
+        super().__init__(id=id)
+        self._lines_for = lines_for
+
+    def render(self) -> Content:
+        return content(self._lines_for(self.size))
+
+
+class TraceView(Container):
+    """The rail beside or above the selected stage. Without room for a panel, the state is on the lower borders."""
+
+    def __init__(self, rail: Rail, *, unfolded: bool) -> None:
+        super().__init__(classes="panes")
+        self.rail_view = RailView(rail, unfolded=unfolded, id="stages")
+        self._card = SizedText(self._card_lines, id="card")
+        self._state = SizedText(self._state_lines, id="state")
+        self._path_panel = Panel(self.rail_view, id="path-panel")
+        self._card_panel = Panel(self._card, id="card-panel")
+        self._state_panel = Panel(self._state, title=Phrase("Packet and registers"), id="state-panel")
+        self._details = Vertical(self._card_panel, self._state_panel, id="stage-details")
+
+    def compose(self) -> ComposeResult:
+        yield self._path_panel
+        yield self._details
+
+    def show(self, rail: Rail) -> None:
+        """Show another rail, at its deciding stage."""
+        self.rail_view.show(rail)
+        self._divide_height()
+
+    def show_stage(self) -> None:
+        """Show the stage under the cursor."""
+        view, stage = self.rail_view, self.rail_view.current
+        self._path_panel.border_title = content([[(self._path_title(), "")]])
+        self._card.refresh()
+        self._state.refresh()
+        if stage is None:
+            return
+        self._card_panel.set_titles(stage_title(stage))
+        if self._state_panel.display:
+            self._path_panel.border_subtitle = self._card_panel.border_subtitle = None
+            return
+        packet = packet_strip(stage, self._path_panel.outer_size.width - TITLE_MARGIN)
+        width = self._card_panel.outer_size.width - TITLE_MARGIN
+        self._path_panel.border_subtitle = content([packet])
+        self._card_panel.border_subtitle = content(
+            [register_strip(view.rail.stages, view.current_number, width)]
+        )
+
+    def toggle_details(self) -> None:
+        """Give the whole view to the rail, or show the selected stage again."""
+        self._details.display = not self._details.display
+
+    def on_resize(self) -> None:
+        self._divide_height()
+        self.call_after_refresh(self.show_stage)
+
+    def _divide_height(self) -> None:
+        """Give the folded rail the rows that it needs, and the card the rest."""
+        is_wide, height = self.screen.has_class("-wide"), self.size.height
+        self._state_panel.display = is_wide and height >= STATE_FROM
+        rail = self.rail_view.rail
+        spare = height - 2 * BORDER - len(rail.rows(Weight.MAJOR, {rail.deciding_stage()}))
+        least, most = CARD_ROWS
+        card_rows = max(least, min(spare, most, height * 2 // 5 - 1))
+        self._details.styles.height = "1fr" if is_wide else card_rows + BORDER
+
+    def _path_title(self) -> str:
+        count, folded = len(self.rail_view.rail.stages), self.rail_view.folded_count
+        stages = tr("{count} stages", count=count)
+        if folded:
+            stages = tr("{count} stages, {folded} folded", count=count, folded=folded)
+        return f"{tr('Path')} {glyphs().dot} {stages}"
+
+    def _card_lines(self, size: Size) -> Sequence[Line]:
+        view = self.rail_view
+        if view.current is None:
+            return [[(tr("The trace has no stages."), "dim")]]
+        return stage_card(view.rail.stages, view.current_number, size.width, size.height, view.register)
+
+    def _state_lines(self, size: Size) -> Sequence[Line]:
+        view = self.rail_view
+        if view.current is None:
+            return []
+        lines = state_lines(view.rail.stages, view.current_number, size.width, view.register)
+        if len(lines) <= size.height:
+            return lines
+        more = tr("{count} more: press Enter", count=len(lines) - size.height + 1)
+        return [*lines[: size.height - 1], [(more, "dim")]]
