@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator
 from itertools import groupby
 
 from ko_tui.ovn.explain.catalogue import meaning_of, releases, section_text
-from ko_tui.ovn.explain.match import RegisterField, all_fields
+from ko_tui.ovn.explain.registers import RegisterField, all_fields
 from ko_tui.ovn.versions import KNOWN
 from ko_tui.texts import read
 

@@ -151,14 +151,17 @@ def _endpoint(sign: Piece, name: str, address: str, tone: Tone) -> Line:
 
 
 def _sender(rail: Rail, index: int) -> tuple[Line, Piece]:
-    stage, hops = rail.stages[index], rail.trace.hops
+    stage = rail.stages[index]
+    hops = rail.trace.hops
     name = hops[0].label if hops and hops[0].label else tr("unknown sender")
     address = RunningPacket(stage.packet_before).endpoint("src")
     return _endpoint((glyphs().filled, "strong"), name, address, "strong"), (_on_node(stage), "dim")
 
 
 def _receiver(rail: Rail, index: int) -> tuple[Line, Piece]:
-    stage, ending, signs = rail.stages[index], rail.ending, glyphs()
+    stage = rail.stages[index]
+    ending = rail.ending
+    signs = glyphs()
     address = RunningPacket(stage.packet).endpoint("dst")
     port = ending.hops[-1].label if ending.hops else ""
     if rail.verdict is Verdict.DROPPED:
@@ -167,12 +170,11 @@ def _receiver(rail: Rail, index: int) -> tuple[Line, Piece]:
     if rail.verdict is Verdict.LEFT:
         note = tr("leaves OVN by {port}", port=port)
         return _endpoint((signs.head, "accent"), ending.target or port, address, "strong"), (note, "dim")
-    if rail.verdict in (Verdict.DELIVERED, Verdict.REPLIED):
-        note = (
-            tr("gets the reply") if rail.verdict is Verdict.REPLIED else ending.hops[-1].note if port else ""
-        )
-        name = port or ending.target
-        return _endpoint((signs.filled, "good"), name, address, "strong"), (note or _on_node(stage), "dim")
+    if rail.verdict is Verdict.REPLIED:
+        return _endpoint((signs.filled, "good"), port, address, "strong"), (tr("gets the reply"), "dim")
+    if rail.verdict is Verdict.DELIVERED:
+        note = (ending.hops[-1].note if port else "") or _on_node(stage)
+        return _endpoint((signs.filled, "good"), port or ending.target, address, "strong"), (note, "dim")
     name = ending.target or tr("receiver")
     return _endpoint((signs.unknown, "warn"), name, address, ""), (tr("unknown"), "warn")
 
@@ -184,7 +186,8 @@ def _datapath_title(stage: ExplainedStage) -> Line:
 
 
 def _datapath(rail: Rail, index: int) -> tuple[Line, Piece]:
-    stage, signs = rail.stages[index], glyphs()
+    stage = rail.stages[index]
+    signs = glyphs()
     if rail.crosses_tunnel(index):
         return [(signs.dashed, "accent"), *_datapath_title(stage)], _tunnel_note(stage)
     return [(signs.tee, "dim"), *_datapath_title(stage)], ("", "")

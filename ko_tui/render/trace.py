@@ -161,7 +161,8 @@ def commands_of(result: TraceResult) -> list[str]:
 
 def trace_command(plan: TracePlan) -> str:
     """Return ``kubectl ko trace ...`` for a packet, or ``ko-tui trace ...`` where kubectl ko has no words for it."""
-    request, packet = plan.request, plan.packet
+    request = plan.request
+    packet = plan.packet
     usual = replace(request, ttl=DEFAULT_TTL, tcp_flags=TCP_SYN, ct=(), src_ip="", src_mac="", src_port=0)
     if usual != request or packet.protocol not in _KO_TRACE or plan.source.kind not in ("pod", "node"):
         words = [word for word in shlex.split(request.line()) if word != "->"]
@@ -207,7 +208,8 @@ def brief_lines(stage: ExplainedStage) -> list[Line]:
 def stage_lines(trace: ExplainedTrace, number: int) -> list[Line]:
     """Return all that is known of stage ``number`` of a trace."""
     stage = trace.stages[number]
-    flow, pipeline = stage.stage, stage.pipeline or "pipeline"
+    flow = stage.stage
+    pipeline = stage.pipeline or "pipeline"
     place = say("pane.place", table=flow.table, pipeline=pipeline, datapath=datapath_words(stage))
     priority = say("pane.priority", priority=flow.priority) if flow.priority is not None else ""
     facts = "  ".join(filter(None, (priority, flow.uuid, flow.source)))

@@ -38,7 +38,8 @@ def head_lines(result: TraceResult, width: int, rows: int, keys: Mapping[str, st
 
 
 def _verdict_lines(result: TraceResult) -> list[Line]:
-    explained, back = result.whole, result.way_back
+    explained = result.whole
+    back = result.way_back
     lines: list[Line] = [[(" ", ""), *verdict_words(explained, back)]]
     if back is not None and back.why:
         lines.append([(" ", ""), way_back_words(back)])
@@ -72,7 +73,8 @@ def _optional_lines(result: TraceResult, keys: Mapping[str, str]) -> Iterator[Li
 
 def _advice(result: TraceResult, keys: Mapping[str, str]) -> str:
     """Return what to do next; "" where a named pod or Service gets the packet, since OVN has done its part."""
-    explained, thing = result.whole, result.whole.cause_object
+    explained = result.whole
+    thing = result.whole.cause_object
     if thing is not None and "trace.object" in keys:
         is_row = "_" in thing.kind  # a northbound row has no name of its own
         name = say(_ROWS.get(thing.kind, "row.other")) if is_row else f"{thing.kind} {thing.path}"

@@ -49,7 +49,8 @@ class CountingScreen(BaseScreen):
         def arrived(counted: LiveCounts) -> None:
             self.counted = counted
             self.show_counts()
-            nodes, seconds = ", ".join(counted.nodes), counted.seconds
+            nodes = ", ".join(counted.nodes)
+            seconds = counted.seconds
             if seconds is None:
                 words = Phrase("Counted on {nodes}. Press # again for the delta.", nodes=nodes)
             elif counted.grown:

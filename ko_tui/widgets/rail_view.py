@@ -67,13 +67,13 @@ class RailView(LineView, inherit_bindings=False):
         self.counts: Mapping[int, Count] | None = None  # packets of each stage's flow, by the stage's index
         self._unfolded: bool | None = unfolded or None  # None: as the height allows
         self._revealed: set[int] = set()  # folded stages that are shown anyway
-        self._marked = (-1, "")  # a stage, and the register that was marked there
+        self._followed = (-1, "")  # a stage, and the register that was marked there
 
     def show(self, rail: Rail) -> None:
         """Show a rail with the cursor on its deciding stage."""
         self.rail = rail
         self._revealed = {rail.deciding_stage()}
-        self._marked = (-1, "")
+        self._followed = (-1, "")
         self._list_rows(rail.deciding_stage())
 
     @property
@@ -94,7 +94,7 @@ class RailView(LineView, inherit_bindings=False):
     @property
     def register(self) -> str:
         """The marked register: the one that was followed to this stage, else the first that it reads or sets."""
-        stage, name = self._marked
+        stage, name = self._followed
         return name if stage == self.current_number else next(iter(self._register_names()), "")
 
     def line_count(self) -> int:
@@ -104,7 +104,8 @@ class RailView(LineView, inherit_bindings=False):
         return self.rows[index].kind == "stage"
 
     def line(self, index: int) -> Line:
-        row, width = self.rows[index], self.scrollable_content_region.width
+        row = self.rows[index]
+        width = self.scrollable_content_region.width
         is_traced = not self.rail.stages[row.stage].assumed
         counts = count_pieces(self.counts, row.stage, width=0) if is_traced else ()
         return row_line(self.rail, row, width, counts)
@@ -156,7 +157,7 @@ class RailView(LineView, inherit_bindings=False):
     def action_next_register(self) -> None:
         if names := self._register_names():
             position = names.index(self.register) + 1 if self.register in names else 0
-            self._marked = (self.current_number, names[position % len(names)])
+            self._followed = (self.current_number, names[position % len(names)])
             self.post_message(self.Moved(self, self.cursor))
         else:
             self._follow(None, "")
@@ -182,7 +183,7 @@ class RailView(LineView, inherit_bindings=False):
         if stage is None:
             self.post_message(self.Refused(refusal if name else Phrase("This stage uses no register.")))
             return
-        self._marked = (stage, name)
+        self._followed = (stage, name)
         self._revealed.add(stage)
         self._list_rows(stage)
 

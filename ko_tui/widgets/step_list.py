@@ -42,7 +42,8 @@ def count_pieces(counts: Mapping[Key, Count] | None, key: Key, *, width: int) ->
     """
     if counts is None:
         return []
-    count, rate_cells = counts.get(key), (MOST_RATES + 1 if width >= ROOM_FOR_RATES else 0)
+    count = counts.get(key)
+    rate_cells = MOST_RATES + 1 if width >= ROOM_FOR_RATES else 0
     if count is None:
         return [(f"{'':{rate_cells}}{'-':>10} {'':>7} ", "dim")]
     bars = sparkline([0.0, *count.rates], MOST_RATES) if rate_cells and any(count.rates) else ""

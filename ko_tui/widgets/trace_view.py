@@ -65,7 +65,8 @@ class TraceView(Container):
 
     def show_stage(self) -> None:
         """Show the stage under the cursor."""
-        view, stage = self.rail_view, self.rail_view.current
+        view = self.rail_view
+        stage = self.rail_view.current
         self._path_panel.border_title = content([[(self._path_title(), "")]])
         self._card.refresh()
         self._state.refresh()
@@ -92,7 +93,8 @@ class TraceView(Container):
 
     def _divide_height(self) -> None:
         """Give the folded rail the rows that it needs, and the card the rest."""
-        is_wide, height = self.screen.has_class("-wide"), self.size.height
+        is_wide = self.screen.has_class("-wide")
+        height = self.size.height
         self._state_panel.display = is_wide and height >= STATE_FROM
         rail = self.rail_view.rail
         spare = height - 2 * BORDER - len(rail.rows(Weight.MAJOR, {rail.deciding_stage()}))
@@ -101,7 +103,8 @@ class TraceView(Container):
         self._details.styles.height = "1fr" if is_wide else card_rows + BORDER
 
     def _path_title(self) -> str:
-        count, folded = len(self.rail_view.rail.stages), self.rail_view.folded_count
+        count = len(self.rail_view.rail.stages)
+        folded = self.rail_view.folded_count
         stages = tr("{count} stages", count=count)
         if folded:
             stages = tr("{count} stages, {folded} folded", count=count, folded=folded)

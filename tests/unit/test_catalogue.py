@@ -10,8 +10,9 @@ import pytest
 
 from docs.ovn_for_humans import document
 from ko_tui.ovn.explain.catalogue import infer_version, meaning_of, releases, shared, stage_at
-from ko_tui.ovn.explain.match import find_register, show
+from ko_tui.ovn.explain.match import show
 from ko_tui.ovn.explain.openflow import openflow_table
+from ko_tui.ovn.explain.registers import find_register
 from ko_tui.ovn.language import symbols
 from ko_tui.ovn.language.actions import LATEST
 from ko_tui.ovn.versions import KNOWN, nearest

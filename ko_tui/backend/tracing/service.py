@@ -37,7 +37,8 @@ def with_endpoints(cluster: Connection, result: TraceResult, *, cancel: Cancel |
     qualifies. A trace to anything else, to a chosen endpoint, or of a known connection is returned as it is. Raises
     UsageError for a chosen endpoint that the Service does not have.
     """
-    plan, endpoints = result.plan, service_endpoints(result)
+    plan = result.plan
+    endpoints = service_endpoints(result)
     _check_chosen(plan, endpoints)
     if plan.lb_dst or plan.request.ct or len(endpoints) < 2:
         return result
@@ -61,7 +62,8 @@ def with_endpoint(
     Raises ClusterError kinds.
     """
     other = _to(cluster, result.plan.request, endpoint, cancel)
-    summary, shown = result.explained, other.explained
+    summary = result.explained
+    shown = other.explained
     if summary.endpoints and _needs_summary(result, summary.endpoints):
         shown.verdict = summary.verdict
         shown.headline = summary.headline
@@ -115,7 +117,8 @@ def _needs_summary(result: TraceResult, reasons: Mapping[str, str]) -> bool:
 
 def _better_endpoint(result: TraceResult, choices: Sequence[ServiceEndpoint], *, has_summary: bool) -> str:
     """Return the endpoint to show instead of the one that the trace picked; "" to keep that."""
-    first, shown = choices[0], result.shown_endpoint(choices)
+    first = choices[0]
+    shown = result.shown_endpoint(choices)
     if has_summary and first.responds is False:
         return first.address
     is_poor = shown is None or (
@@ -126,7 +129,8 @@ def _better_endpoint(result: TraceResult, choices: Sequence[ServiceEndpoint], *,
 
 def _summarize(cluster: Connection, result: TraceResult, service: str, count: int) -> None:
     """Replace the verdict on one endpoint with that on all ``count`` endpoints of the Service."""
-    explained, reasons = result.explained, result.explained.endpoints
+    explained = result.explained
+    reasons = result.explained.endpoints
     responding = [endpoint for endpoint, reason in reasons.items() if not reason]
     key = "all"
     if len(responding) < len(reasons):
@@ -159,7 +163,8 @@ def _add_failures(cluster: Connection, result: TraceResult) -> None:
 
 def _named(cluster: Connection, plan: TracePlan, endpoints: Sequence[str]) -> str:
     """Return the first of a Service's endpoints with their pods, also of those that it has lost."""
-    pods, names = pods_behind(cluster, plan.destination), list[str]()
+    pods = pods_behind(cluster, plan.destination)
+    names = list[str]()
     for host in map(host_of, endpoints[:NAMED]):
         owner = None if host in pods else owner_of_address(cluster, host)
         pod = owner.key if owner is not None else pods.get(host)
@@ -172,7 +177,8 @@ def _to(cluster: Connection, request: TraceRequest, endpoint: str, cancel: Cance
     """Trace a request to one endpoint; the plan keeps the request as it was."""
     plan = make_plan(cluster, replace(request, backend=endpoint))
     result = run_trace(cluster, replace(plan, through_balancer=True), cancel=cancel)
-    explained, requested = result.explained, say("end.backend", backend=plan.lb_dst)
+    explained = result.explained
+    requested = say("end.backend", backend=plan.lb_dst)
     notes = [note for note in explained.notes if note != requested and not isinstance(note, EndpointRemark)]
     explained.notes = [EndpointRemark(say("endpoints.shown", endpoint=endpoint)), *notes]
     return replace(result, plan=replace(result.plan, request=request))
@@ -182,7 +188,8 @@ def _simulated(
     cluster: Connection, result: TraceResult, endpoints: Sequence[str], cancel: Cancel | None
 ) -> dict[str, str]:
     """Return what _traced does, of all endpoints, by simulation."""
-    plan, ends = result.plan, list[Endpoint]()
+    plan = result.plan
+    ends = list[Endpoint]()
     if cluster.read_ahead is not None:  # the pods of a Service are in its namespace
         ends = pods_of(cluster, plan.destination.namespace)
     if not {ip for end in ends for ip in end.ips}.issuperset(map(host_of, endpoints)):

@@ -23,8 +23,7 @@ from ko_tui.backend.tracing.lookup import find_destination, find_source, listed,
 from ko_tui.backend.tracing.plan import make_plan
 from ko_tui.backend.tracing.reach import Reach, judge
 from ko_tui.backend.tracing.request import TraceRequest
-from ko_tui.backend.tracing.service import with_endpoints
-from ko_tui.backend.tracing.trace import run_trace
+from ko_tui.backend.tracing.whole import trace_whole_path
 from ko_tui.backend.what_if.comparison import (
     Comparison,
     NetworkState,
@@ -153,7 +152,7 @@ def _pinned(edits: Iterable[Edit], ends: Sequence[Endpoint]) -> list[str]:
 def _next_steps(cluster: Connection, request: TraceRequest) -> Sequence[str]:
     """Return what a trace of the packet advises, without the step that leads here."""
     try:
-        steps = with_endpoints(cluster, run_trace(cluster, make_plan(cluster, request))).whole.next_steps
+        steps = trace_whole_path(cluster, None, make_plan(cluster, request)).whole.next_steps
     except KoError as error:
         steps = [error.next_step]
     own = say("next.fix", words="").partition("ko-tui")[0]

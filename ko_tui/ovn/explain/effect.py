@@ -12,7 +12,7 @@ from msgspec import Struct
 from ko_tui.ovn.explain.catalogue import section_text
 from ko_tui.ovn.explain.dataflow import registers_set
 from ko_tui.ovn.explain.labels import address_label, port_label
-from ko_tui.ovn.explain.model import Effect, ExplainedStage, Weight
+from ko_tui.ovn.explain.model import ExplainedStage, StageEffect, Weight
 from ko_tui.ovn.explain.objects import ACL_OFFSET, Names
 from ko_tui.ovn.explain.symbolic_packet import UNKNOWN, RunningPacket
 from ko_tui.ovn.explain.verdict import acl_use, known_value, reason_text
@@ -68,15 +68,15 @@ def sets_next_hop(stage: ExplainedStage) -> bool:
     return stage.stage.name in ROUTING_STAGES and any(value.name in NEXT_HOP for value in stage.registers)
 
 
-def _effect(key: str, weight: Weight, /, **facts: object) -> Effect:
-    return Effect(key, say(f"effect.{key}", **facts), weight)
+def _effect(key: str, weight: Weight, /, **facts: object) -> StageEffect:
+    return StageEffect(key, say(f"effect.{key}", **facts), weight)
 
 
-def _rewrite(key: str, weight: Weight, /, **facts: object) -> Effect:
-    return Effect(key, say(f"effect.{key}", **facts), weight, "rewrite")
+def _rewrite(key: str, weight: Weight, /, **facts: object) -> StageEffect:
+    return StageEffect(key, say(f"effect.{key}", **facts), weight, "rewrite")
 
 
-def _end(visit: _Visit) -> Effect | None:
+def _end(visit: _Visit) -> StageEffect | None:
     outcome = visit.outcome
     if outcome is None:
         return None
@@ -85,13 +85,13 @@ def _end(visit: _Visit) -> Effect | None:
     if outcome.reason == "resolve":
         hop = known_value(visit.explained.packet, NEXT_HOP) or UNKNOWN
         key = "waits_for_nd" if ":" in hop else "waits_for_arp"
-        return Effect(key, say(f"effect.{key}", hop=hop), Weight.MAJOR, "doubt")
+        return StageEffect(key, say(f"effect.{key}", hop=hop), Weight.MAJOR, "doubt")
     reason = reason_text(outcome, [visit.explained], visit.names)
     dropped = outcome.verdict is Verdict.DROPPED
-    return Effect(outcome.reason, reason, Weight.MAJOR, "drop" if dropped else "doubt")
+    return StageEffect(outcome.reason, reason, Weight.MAJOR, "drop" if dropped else "doubt")
 
 
-def _reply(visit: _Visit) -> Effect | None:
+def _reply(visit: _Visit) -> StageEffect | None:
     replies = {
         "arp": visit.runs("arp.op = 2;"),
         "nd": visit.runs("nd_na"),
@@ -104,7 +104,7 @@ def _reply(visit: _Visit) -> Effect | None:
     return _rewrite("reply", Weight.MAJOR, reply=section_text("outcomes", kind)) if kind else None
 
 
-def _translation(visit: _Visit) -> Effect | None:
+def _translation(visit: _Visit) -> StageEffect | None:
     before = RunningPacket(visit.explained.packet_before)
     after = RunningPacket(visit.explained.packet)
     if before.endpoint("dst") != after.endpoint("dst"):
@@ -125,7 +125,7 @@ def _named_endpoint(endpoint: str, names: Names) -> str:
     return with_port(owner.name, port) if owner is not None else endpoint
 
 
-def _acl(visit: _Visit) -> Effect | None:
+def _acl(visit: _Visit) -> StageEffect | None:
     stage = visit.explained.stage
     if not _ACL_STAGE.fullmatch(stage.name) or stage.priority is None:
         return None
@@ -138,7 +138,7 @@ def _acl(visit: _Visit) -> Effect | None:
     return _effect(verdict, Weight.MAJOR, rule=_acl_owner(visit.explained))
 
 
-def _no_acl_matches(visit: _Visit) -> Effect:
+def _no_acl_matches(visit: _Visit) -> StageEffect:
     """Return the default of an ACL stage. With tiers, OVN evaluates the stage once for each of them."""
     verdict_stage = visit.following if visit.name.endswith("_eval") else None
     if verdict_stage is not None and "next;" not in verdict_stage.stage.actions:
@@ -146,7 +146,7 @@ def _no_acl_matches(visit: _Visit) -> Effect:
     return _effect("no_rule", Weight.MAJOR)
 
 
-def _built_in_acl(visit: _Visit) -> Effect:
+def _built_in_acl(visit: _Visit) -> StageEffect:
     terms = visit.explained.stage.match.split(" && ")
     if visit.runs("reg8[17] = 1;"):
         return _effect("bad_connection", Weight.MAJOR)
@@ -168,7 +168,7 @@ def _acl_owner(stage: ExplainedStage) -> str:
     return say("effect.owner.priority", priority=(stage.stage.priority or ACL_OFFSET) - ACL_OFFSET)
 
 
-def _acl_hints(visit: _Visit) -> Effect | None:
+def _acl_hints(visit: _Visit) -> StageEffect | None:
     if not visit.name.endswith("_acl_hint"):
         return None
     may_allow = visit.runs("reg0[7] = 1;", "reg0[8] = 1;")
@@ -176,7 +176,7 @@ def _acl_hints(visit: _Visit) -> Effect | None:
     return _effect("any_acl", Weight.DETAIL) if may_allow and may_drop else None
 
 
-def _acl_verdict(visit: _Visit) -> Effect | None:
+def _acl_verdict(visit: _Visit) -> StageEffect | None:
     if "_acl" not in visit.name or not visit.name.endswith("_action"):
         return None
     if visit.runs("next("):
@@ -185,7 +185,7 @@ def _acl_verdict(visit: _Visit) -> Effect | None:
     return _effect("verdict_allow" if has_verdict else "default_allow", Weight.DETAIL)
 
 
-def _route(visit: _Visit) -> Effect | None:
+def _route(visit: _Visit) -> StageEffect | None:
     route = _ROUTE.search(visit.explained.stage.match)
     if visit.name != "lr_in_ip_routing" or route is None:
         return None
@@ -201,7 +201,7 @@ def _route(visit: _Visit) -> Effect | None:
     return _rewrite("several_hops", Weight.MAJOR, prefix=prefix)
 
 
-def _router_policy(visit: _Visit) -> Effect | None:
+def _router_policy(visit: _Visit) -> StageEffect | None:
     if visit.name not in ROUTING_STAGES:
         return None
     if hop := visit.wrote(*NEXT_HOP):
@@ -213,7 +213,7 @@ def _router_policy(visit: _Visit) -> Effect | None:
     return _effect("single_hop", Weight.DETAIL)
 
 
-def _next_hop_mac(visit: _Visit) -> Effect | None:
+def _next_hop_mac(visit: _Visit) -> StageEffect | None:
     if visit.name != "lr_in_arp_resolve" or not visit.wrote("eth.dst"):
         return None
     hop = address_label(known_value(visit.explained.packet, NEXT_HOP), visit.names)
@@ -222,7 +222,7 @@ def _next_hop_mac(visit: _Visit) -> Effect | None:
     return _rewrite("mac_of", Weight.MINOR, hop=hop)
 
 
-def _output_port(visit: _Visit) -> Effect | None:
+def _output_port(visit: _Visit) -> StageEffect | None:
     port = visit.wrote("outport")
     if not port:
         return None
@@ -238,14 +238,14 @@ def _output_port(visit: _Visit) -> Effect | None:
     return _effect("to_port", Weight.DETAIL if label == port else Weight.MINOR, port=label)
 
 
-def _qos(visit: _Visit) -> Effect | None:
+def _qos(visit: _Visit) -> StageEffect | None:
     if dscp := visit.wrote("ip.dscp"):
         return _rewrite("dscp", Weight.MAJOR, value=dscp)
     meter = next(filter(None, map(_METER.match, visit.explained.stage.actions)), None)
     return _effect("rate_limit", Weight.MAJOR, rate=meter[1]) if meter else None
 
 
-def _conntrack(visit: _Visit) -> Effect | None:
+def _conntrack(visit: _Visit) -> StageEffect | None:
     if visit.runs("ct_snat_to_vip"):
         return _rewrite("source_is_service", Weight.MAJOR)
     if visit.runs("ct_commit"):
@@ -259,7 +259,7 @@ def _conntrack(visit: _Visit) -> Effect | None:
     return _effect(f"tracked.{state}", Weight.MINOR)
 
 
-def _fixed_step(visit: _Visit) -> Effect | None:
+def _fixed_step(visit: _Visit) -> StageEffect | None:
     """Return the effect of a table that does the same to every packet that it lets pass."""
     if visit.name == "lr_in_admission":
         return _effect("admitted", Weight.DETAIL)
@@ -270,7 +270,7 @@ def _fixed_step(visit: _Visit) -> Effect | None:
     return None
 
 
-def _registers(visit: _Visit) -> Effect | None:
+def _registers(visit: _Visit) -> StageEffect | None:
     """Return what the registers that the stage set mean: those that are not zero, else the first."""
     registers = registers_set(visit.explained)
     if not registers:
@@ -280,19 +280,19 @@ def _registers(visit: _Visit) -> Effect | None:
         register.fact or say("effect.register", title=register.title, value=register.shown)
         for register in shown
     ]
-    return Effect("registers", say("effect.separator").join(texts), Weight.DETAIL)
+    return StageEffect("registers", say("effect.separator").join(texts), Weight.DETAIL)
 
 
-def _other(visit: _Visit) -> Effect:
+def _other(visit: _Visit) -> StageEffect:
     stage = visit.explained
     if stage.quiet or not stage.actions:
         return _effect("unchanged", Weight.DETAIL)
     if not stage.known:
-        return Effect("unknown_stage", " ".join(stage.stage.actions), Weight.MAJOR, "doubt")
-    return Effect("action", stage.actions[0].text, Weight.DETAIL)
+        return StageEffect("unknown_stage", " ".join(stage.stage.actions), Weight.MAJOR, "doubt")
+    return StageEffect("action", stage.actions[0].text, Weight.DETAIL)
 
 
-_RULES: tuple[Callable[[_Visit], Effect | None], ...] = (
+_RULES: tuple[Callable[[_Visit], StageEffect | None], ...] = (
     _end,
     _reply,
     _translation,

@@ -35,7 +35,7 @@ class Weight(IntEnum):
     MAJOR = 3  # a decision or a rewrite
 
 
-class Effect(Struct, frozen=True):
+class StageEffect(Struct, frozen=True):
     """What a stage did to the traced packet. ``key`` is stable; ``text`` has a few words."""
 
     key: str = ""
@@ -106,7 +106,7 @@ class ExplainedStage(Struct):
     reads: list[RegisterValue] = field(
         default_factory=list
     )  # registers, with the values that the stage found
-    effect: Effect = Effect()
+    effect: StageEffect = StageEffect()
     distance: int = 1  # how many stages back the previous stage of the same copy of the packet is
     assumed: bool = False  # it is passed only if the next hop replies to an ARP or ND request
 

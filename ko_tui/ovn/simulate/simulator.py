@@ -196,6 +196,17 @@ def simulate(
     return Simulator(database, version=version).run(datapath, microflow, options).trace()
 
 
+def _known_faults(made: Simulation) -> tuple[str, ...]:
+    """Return the keys of what ovn-trace is known to get wrong on the path of a simulation."""
+    flows = [step.flow for step in made.steps if step.flow is not None]
+    faults = list(made.corrections)
+    if any(field in flow.match for flow in flows for field in UNMATCHED):
+        faults.append("dscp")
+    if any("^" in flow.written for flow in flows):
+        faults.append("template")
+    return tuple(dict.fromkeys(faults))
+
+
 def in_network(
     simulator: Simulator, plain: Simulation, *, begins: bool = False, any_path: bool = False
 ) -> Simulation | None:
@@ -217,18 +228,13 @@ def in_network(
     plain.tracker = made.tracker
     if made.text == plain.text:
         return None
-    flows = [step.flow for step in made.steps if step.flow is not None]
-    found = dict.fromkeys(made.corrections)
-    if any(field in flow.match for flow in flows for field in UNMATCHED):
-        found["dscp"] = None
-    if any("^" in flow.written for flow in flows):
-        found["template"] = None
+    found = _known_faults(made)
     in_fact = made.trace()
     same = _ends(in_fact) == _ends(as_traced) and (not found or _drops(in_fact) == _drops(as_traced))
     if same or not (found or begins):
         made.corrections = ()
         return made if same and any_path else None
-    made.corrections = tuple(found) or ("connections",)
+    made.corrections = found or ("connections",)
     return made
 
 
