@@ -10,11 +10,11 @@ import pytest
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.config import Settings
 from ko_tui.render.export import FORMS, export
+from ko_tui.screens.datapath import DatapathScreen
 from ko_tui.screens.openflow import NodeFlowsScreen
 from ko_tui.screens.pipeline import FlowsScreen
 from ko_tui.screens.questions import Answered, Failed
 from ko_tui.screens.text import TextScreen
-from ko_tui.screens.trace import DatapathScreen
 from ko_tui.widgets.line_view import LineView
 from tests.lab.places import until
 from tests.lab.release import ingress_table

@@ -77,7 +77,7 @@ async def test_a_packet_is_seen_looked_at_and_traced(
         await driven.until(lambda: driven.app.screen is screen)
         await driven.press("t")
         await driven.until(lambda: isinstance(driven.app.screen, TraceScreen))
-        assert "Delivered to web-0.default" in driven.text()
+        assert "Delivered to default/web-0" in driven.text()
 
 
 async def test_two_places_in_order_of_time(

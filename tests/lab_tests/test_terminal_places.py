@@ -19,9 +19,9 @@ def test_the_reply_is_one_key_away(running_lab: RunningLab, tmp_path: Path) -> N
         terminal.keys(":")
         terminal.type("trace default/client default/server tcp 80")
         terminal.keys("Enter")
-        terminal.wait("Delivered to server.default", "├──▶")
+        terminal.wait("Delivered to default/server", "● default/client")
         terminal.keys("b")
-        terminal.wait("Delivered to client.default", "reply")
+        terminal.wait("Delivered to default/client", "reply")
 
 
 def test_the_console_refuses_what_changes_something(running_lab: RunningLab, tmp_path: Path) -> None:

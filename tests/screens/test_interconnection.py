@@ -29,6 +29,6 @@ async def test_the_other_cluster_follows_the_first(running: Running, tmp_path: P
         await driven.until(lambda: isinstance(driven.app.screen, TextScreen))
         await driven.sees("ls_out_apply_port_sec, closest first")
         await driven.press("escape", "b")
-        await driven.sees("In cluster az1-sb.db: Delivered to client.default")
+        await driven.sees("In cluster az1-sb.db: Delivered to default/client")
         await driven.press("a")
         await driven.sees("This trace began in cluster az2-sb.db")

@@ -16,7 +16,6 @@ from ko_tui.screens.openflow import NodeFlowsScreen
 from ko_tui.screens.questions import Answered
 from ko_tui.screens.text import TextScreen
 from ko_tui.widgets.line_view import LineView
-from ko_tui.widgets.stage_list import StageList
 from tests.screens.conftest import Driven, Running, open_demo
 from tests.screens.driving import drives
 
@@ -123,34 +122,37 @@ async def test_a_pod_is_traced_to_what_is_typed_next(running: Running) -> None:
             assert builder.field("port").value == port, "a pod does not take over the port of a Service"
 
 
+@drives("stages.setter", "stages.reader", "stages.register", "stages.unfold", "trace.zoom")
+async def test_a_register_is_followed_through_a_trace(running: Running) -> None:
+    async with running((80, 24), open_session=open_demo) as driven:
+        stages = (await driven.traced("default/server prod/api tcp 80")).stages
+        assert (stages.current.stage.name, stages.register) == ("ls_out_acl", "reg0[9]")
+        await driven.press("less_than_sign")
+        assert (stages.current.stage.name, stages.register) == ("ls_out_acl_hint", "reg0[9]")
+        await driven.press("greater_than_sign", "x", "less_than_sign")
+        assert (stages.current.stage.name, stages.register) == ("ls_in_l2_lkup", "outport")
+        await driven.press("less_than_sign")
+        await driven.sees("No earlier stage of this pipeline sets outport.")
+        await driven.press("z", "Z")
+        assert stages.folded_count == 0
+        await driven.until(lambda: "Table  " not in driven.text(), "the rail alone")
+
+
+@drives("stages.previous-endpoint", "stages.next-endpoint")
+async def test_left_and_right_pick_the_endpoint_of_a_service(running: Running) -> None:
+    async with running((80, 24), open_session=open_demo) as driven:
+        screen = await driven.traced("default/client svc/web tcp 80")
+        for key, port in (("right", "web-1.default"), ("right", "client.default"), ("left", "web-1.default")):
+            await driven.press(key)
+            await driven.until(lambda port=port: screen.result.explained.trace.outputs == [port], port)
+        assert len(screen.result.explained.endpoints) == 3
+
+
 @pytest.mark.slow
-@drives("trace.pane", "trace.zoom", "trace.picture", "trace.filter", "stages.only-changes", "stages.only-drops",
-        "stages.unfold", "trace.name", "trace.export")  # fmt: skip
+@drives("trace.filter", "trace.name", "trace.export")
 async def test_a_result_by_its_keys(running: Running, tmp_path: Path) -> None:
     async with running((120, 40), open_session=open_demo) as driven:
-        screen = await driven.traced(DELIVERED)
-        pane, stages = screen.query_one("#explanation"), screen.query_one(StageList)
-        await driven.press("tab")
-        assert driven.app.focused is pane
-        await driven.press("tab")
-        assert driven.app.focused is stages
-        await driven.press("z")
-        assert pane.display != stages.display
-        await driven.press("z")
-        assert pane.display and stages.display
-        with_picture = driven.text()
-        await driven.press("p")
-        assert "┌" in with_picture and "┌" not in driven.text()
-        await driven.press("p")
-        rows = len(stages.rows)
-        for key, words in (("x", "only changes"), ("D", "verdicts only")):
-            await driven.press(key)
-            await driven.sees(words)
-            assert len(stages.rows) < rows
-            await driven.press(key)
-            assert len(stages.rows) == rows
-        await driven.press("v")
-        assert stages.open_quiet and len(stages.rows) >= rows
+        stages = (await driven.traced(DELIVERED)).stages
         await driven.press("slash")
         await driven.paste("ls_in_acl")
         await driven.press("enter")

@@ -22,7 +22,6 @@ from ko_tui.screens.builder import BuilderScreen
 from ko_tui.screens.questions import Answered
 from ko_tui.screens.trace import TraceScreen
 from ko_tui.widgets.prompt import PromptLine
-from ko_tui.widgets.stage_list import StageList
 from tests.screens.conftest import Driven, Running, open_demo
 from tests.screens.recorded import CLIENT, Recorded, open_recorded
 
@@ -43,7 +42,7 @@ async def test_the_commonest_trace_takes_less_than_ten_keys(running: Running) ->
         assert "udp" in driven.text() and "53" in driven.text()
         await driven.press("enter")
         await driven.until(lambda: isinstance(driven.app.screen, TraceScreen))
-        assert "Delivered to coredns" in driven.text()
+        assert "Delivered to kube-system/coredns" in driven.text()
         assert len(keys) < 10
         assert [m for m in driven.heard(Answered) if m.topic == "trace"]
 
@@ -134,7 +133,7 @@ async def test_a_part_of_a_name_that_fits_one_alone_is_that_one(running: Running
         screen.field("port").input.focus()
         await driven.press("enter")
         await driven.until(lambda: isinstance(driven.app.screen, TraceScreen), "traced at once")
-        assert "Delivered to coredns" in driven.text()
+        assert "Delivered to kube-system/coredns" in driven.text()
 
 
 async def test_a_part_of_a_name_that_fits_several_is_told_and_asked_for(running: Running) -> None:
@@ -171,42 +170,14 @@ async def test_the_whole_trace_may_be_typed_into_the_first_field(running: Runnin
         await driven.until(lambda: isinstance(driven.app.screen, TraceScreen), "traced")
 
 
-async def test_the_result_explains_the_stage_under_the_cursor(running: Running) -> None:
+async def test_a_search_finds_a_folded_stage_and_explains_it(running: Running) -> None:
     async with running((160, 48)) as driven:
         screen = await driven.traced(DNS)
-        shown = driven.text()
-        assert "┌" in shown and "├──▶" in shown, "the picture"
-        assert "10.96.0.10:53" in shown
-        stages = screen.query_one(StageList)
         await driven.press("slash")
-        await driven.type("ls_in_lb ")
+        await driven.type("ls_in_pre_hairpin ")
         await driven.press("enter")
-        await driven.until(lambda: stages.current.stage.name == "ls_in_lb")
-        shown = driven.text()
-        assert "Load balancing: Service to endpoint" in shown
-        assert "10.96.0.10 → 10.16.0.4" in shown, "the packet then and now"
-        assert "picked at random" in shown, "what the trace assumed"
-        assert "Choose another with E." in " ".join(shown.split()), "by the keys of this place"
-
-
-async def test_quiet_stages_are_folded_and_open_on_enter(running: Running) -> None:
-    async with running((120, 40)) as driven:
-        screen = await driven.traced(DNS)
-        stages = screen.query_one(StageList)
-        fold = next(i for i, r in enumerate(stages.rows) if r.kind == "fold")
-        before = len(stages.rows)
-        stages.move_to(fold)
-        await driven.press("enter")
-        assert len(stages.rows) > before
-        await driven.press("x")
-        assert all(r.kind != "fold" for r in stages.rows)
-        assert all(
-            stages.facts[r.key].header_changed or stages.facts[r.key].ends
-            for r in stages.rows
-            if r.kind == "stage"
-        )
-        await driven.press("x")
-        assert any(r.kind == "fold" for r in stages.rows)
+        await driven.until(lambda: screen.stages.current.stage.name == "ls_in_pre_hairpin")
+        await driven.sees("ls_in_pre_hairpin · table 14", "Packet and registers")
 
 
 async def test_raw_and_exact_commands_are_one_key_away(running: Running) -> None:
@@ -237,15 +208,6 @@ async def test_packets_of_a_saved_cluster_cannot_be_followed(running: Running) -
         await driven.press("f")
         await driven.sees("A saved cluster has no packets.")
         assert driven.app.screen is screen
-
-
-async def test_a_drop_is_said_in_words_and_the_cursor_is_on_it(running: Running) -> None:
-    async with running((160, 48)) as driven:
-        screen = await driven.traced(f"{CLIENT} prod/api-6b9f7c5d4-zt8wq tcp 9090")
-        stages = screen.query_one(StageList)
-        assert str(screen.result.explained.verdict) == "dropped"
-        assert "DROPPED" in driven.text()
-        assert stages.facts[stages.current_number].ends == "dropped"
 
 
 async def test_it_is_saved_in_every_form(running: Running, tmp_path: Path) -> None:
@@ -346,22 +308,13 @@ async def test_an_error_of_a_trace_is_told_with_its_way_out(running: Running) ->
         assert len(driven.app.screen_stack) == 1, "a line has room for it"
 
 
-async def test_enter_gives_the_explanation_the_whole_screen_and_esc_takes_it_back(running: Running) -> None:
+async def test_enter_shows_all_of_a_stage_and_esc_returns(running: Running) -> None:
     async with running() as driven:
         screen = await driven.traced(DNS)
-        pane = screen.query_one("#explanation")
-        await driven.press("j", "enter")
-        await driven.until(lambda: pane.size.height > 12, "room for the explanation")
-        assert pane.display and not screen.stages.display and driven.app.focused is pane
-        title = screen.stages.current.title
-        await driven.sees(title, "back to the list")
+        await driven.press("enter")
+        await driven.sees(screen.stages.current.title, "About this table")
         await driven.press("escape")
         await driven.until(lambda: driven.app.focused is screen.stages)
-        assert pane.display and screen.stages.display
-        await driven.press("z")
-        await driven.until(lambda: not pane.display)
-        await driven.press("enter")
-        await driven.until(lambda: pane.display and not screen.stages.display and driven.app.focused is pane)
 
 
 @pytest.mark.sample(every=3)
@@ -428,8 +381,8 @@ async def test_a_stage_is_explained_in_one_language(running: Running) -> None:
     chinese = Settings(lang="zh")
     async with running((100, 40), open_session=open_demo, settings=chinese) as driven:
         await driven.command("trace default/server prod/api-6b9f7 tcp 80")
-        shown = await driven.sees("条件", "动作", "被丢弃", "表 4，ovn-default 的 egress")
-        assert not any(word in shown for word in (" When", " Then", "table 4"))
+        shown = await driven.sees("匹配", "读取", "入站 ACL", "在表 3 中设置")
+        assert not any(word in shown for word in (" Match", " Reads", "table 4"))
 
 
 async def tracing(driven: Driven) -> tuple[BuilderScreen, threading.Event]:
@@ -454,7 +407,7 @@ async def test_a_result_does_not_come_between_what_is_typed(running: Running) ->
         await driven.press("a", "t", "u", "s", "enter")
         await driven.until(lambda: driven.app.current_mode == "status")
         await driven.press("3")
-        await driven.sees("Delivered to coredns")
+        await driven.sees("Delivered to kube-system/coredns")
 
 
 async def test_a_result_does_not_open_over_another_place(running: Running) -> None:
@@ -465,7 +418,7 @@ async def test_a_result_does_not_open_over_another_place(running: Running) -> No
         await driven.until(lambda: builder._held, "the answer to wait")
         assert driven.app.current_mode == "status"
         await driven.press("3")
-        await driven.sees("Delivered to coredns")
+        await driven.sees("Delivered to kube-system/coredns")
 
 
 async def test_a_line_that_is_given_up_lets_the_result_come(running: Running) -> None:
@@ -481,18 +434,18 @@ async def test_a_line_that_is_given_up_lets_the_result_come(running: Running) ->
 async def test_whether_the_answer_comes_back_is_told_unasked(running: Running) -> None:
     async with running(open_session=open_demo) as driven:
         first = await driven.traced("default/client default/server icmp")
-        await driven.sees("Delivered to server", "Return path OK.")
+        await driven.sees("Delivered to default/server", "Return path OK.")
         assert first.result.way_back is not None
         await driven.press("b")
         await driven.until(lambda: driven.app.screen is not first, "the answer's own trace")
-        await driven.sees("Delivered to client", "reply")
+        await driven.sees("Delivered to default/client", "reply")
         assert [m.topic for m in driven.heard(Answered)].count("trace") == 1  # it was there already
 
 
 async def test_a_lost_reply_is_told_beside_the_verdict(running: Running) -> None:
     async with running(open_session=open_demo) as driven:
         await driven.traced("default/dhcp-pod default/web-0 icmp")
-        await driven.sees("Delivered to web-0", "Reply is lost", "203.0.113.1")
+        await driven.sees("Delivered to default/web-0", "Reply is lost", "203.0.113.1")
 
 
 async def test_a_command_typed_into_a_field_is_one(running: Running) -> None:
@@ -504,7 +457,7 @@ async def test_a_command_typed_into_a_field_is_one(running: Running) -> None:
         await driven.paste(" default/client default/server icmp")
         await driven.press("enter")
         await driven.until(lambda: isinstance(driven.app.screen, TraceScreen), "a result")
-        await driven.sees("Delivered to server")
+        await driven.sees("Delivered to default/server")
 
 
 async def test_an_answer_belongs_to_the_trace_that_it_was_asked_for(running: Running) -> None:

@@ -163,7 +163,7 @@ def test_a_given_endpoint_is_the_destination_from_then_on(demo: Session) -> None
 
 def test_the_headline_names_the_next_hop_that_is_asked_for(demo: Session) -> None:
     explained = traced(demo, "default/web-0 8.8.8.8 icmp").explained
-    assert "the MAC address of next hop 203.0.113.1 is unknown" in explained.headline
+    assert "assuming that next hop 203.0.113.1 replies to ARP" in explained.headline
     assert "203.0.113.1 is unknown" in explained.hops[-1].note
 
 
@@ -232,12 +232,8 @@ def test_of_a_usual_packet_nothing_odd_is_told(demo: Session, line: str) -> None
 
 
 def test_a_random_endpoint_says_of_how_many_and_how_to_choose(demo: Session) -> None:
-    for line, words, count in (
-        ("svc/kube-system/kube-dns udp 53", "Endpoint 10.16.0.", "picked at random from 2. Choose"),
-        ("svc/default/web tcp 80", "Endpoint", "picked at random from 3. Choose"),
-    ):
-        notes = traced(demo, f"default/client {line}").explained.notes
-        assert any(note.startswith(words) and count in note for note in notes), notes
+    notes = traced(demo, "default/client svc/kube-system/kube-dns udp 53").explained.notes
+    assert "Endpoint 10.16.0.4 picked at random from 2. Choose another with --backend." in notes
 
 
 def test_dropped_copies_are_counted_by_reason(demo: Session) -> None:

@@ -135,7 +135,7 @@ def test_one_match_and_one_action(explain):
     status, out, _ = explain("--match", "ip4 && tcp.dst == 80")
     assert (status, out) == (0, "It is IPv4 and the TCP destination port is 80 (HTTP)\n")
     status, out, _ = explain("--action", "reg0[2] = 1; next;", "--stage", "ls_in_pre_lb")
-    assert out == "Set reg0[2] (send to conntrack with NAT)\nContinue to the next table\n"
+    assert out == "Set reg0[2]: Services need conntrack\nContinue to the next table\n"
     _, out, _ = explain("--match", "ip4", "--json")
     assert json.loads(out) == [{"text": "It is IPv4", "source": "ip4"}]
 

@@ -172,7 +172,7 @@ def test_kubernetes_names_come_from_rows_first():
     pod = ObjectRef("Pod", "dns", namespace="kube-system")
     ports = dict.fromkeys(explained("trace-svc-dns-udp").trace.outputs, pod)
     made = explained("trace-svc-dns-udp", names=Names(ports=ports))
-    assert "(Pod kube-system/dns)" in made.headline
+    assert made.headline == "Delivered to kube-system/dns."
 
 
 def test_errors_are_said():

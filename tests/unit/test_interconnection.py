@@ -68,7 +68,7 @@ def test_the_verdict_is_that_of_the_whole_way(zones: Path, capsys: pytest.Captur
     assert main([*words, "80", *there]) == 0
     said = capsys.readouterr().out
     assert "In cluster az2-sb.db: Delivered to web.default" in said
-    assert said.index("ovn-cluster  egress") < said.index("az2-sb.db: ts1  ingress")
+    assert said.index("router ovn-cluster egress") < said.index("switch az2-sb.db: ts1 ingress")
     assert main([*words, "8080", *there, "--json"]) == 1
     made = json.loads(capsys.readouterr().out)
     assert made["verdict"] == "dropped" and "NetworkPolicy default/np1" in made["headline"]
@@ -86,9 +86,9 @@ def test_the_reply_comes_back_from_there(zones: Path, capsys: pytest.CaptureFixt
     assert "Return path OK" in capsys.readouterr().out
     assert main([*words, "client", "10.17.0.12", "tcp", "80", "--reply"]) == 0
     said = capsys.readouterr().out
-    assert "In cluster az1-sb.db: Delivered to client.default" in said
-    assert said.index("az2-sb.db: ts1  egress") < said.index("\nts1  ingress")
-    assert "on az2-sb.db: az2-worker ─ tunnel ─▶ az1-worker" in said
+    assert "In cluster az1-sb.db: Delivered to default/client" in said
+    assert said.index("az2-sb.db: ts1 egress") < said.index("switch ts1 ingress")
+    assert said.index("on az2-worker") < said.index("tunnel to az1-worker")
     # Its source was translated: without conntrack nobody can tell.
     assert main([*words, "web", "10.17.0.11", "icmp"]) == 0
     assert "Return path" not in capsys.readouterr().out

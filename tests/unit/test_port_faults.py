@@ -52,14 +52,14 @@ def traced(session: Session, line: str) -> TraceResult:
 @pytest.mark.parametrize(
     ("port", "line", "owner"),
     [
-        ("server.default", "default/client default/server tcp 80", "server.default (Pod default/server)"),
-        ("server.default", "default/server default/client tcp 80", "server.default (Pod default/server)"),
-        ("server.default", "default/client 10.16.0.11 icmp", "server.default (Pod default/server)"),
-        ("vm1.default", "default/client default/vm1 tcp 22", "vm1.default (VirtualMachine default/vm1)"),
+        ("server.default", "default/client default/server tcp 80", "default/server"),
+        ("server.default", "default/server default/client tcp 80", "default/server"),
+        ("server.default", "default/client 10.16.0.11 icmp", "default/server"),
+        ("vm1.default", "default/client default/vm1 tcp 22", "default/vm1"),
         (
             "node-kube-ovn-worker",
             "default/client node//kube-ovn-worker tcp 22",
-            "node-kube-ovn-worker (Node kube-ovn-worker)",
+            "node/kube-ovn-worker",
         ),
         (GATEWAY, "default/web-0 8.8.8.8 icmp", f"{GATEWAY} (GatewayPort {GATEWAY[3:]})"),
     ],

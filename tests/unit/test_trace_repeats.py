@@ -13,7 +13,7 @@ from ko_tui.backend.tracing.ends import reason_key
 from ko_tui.backend.tracing.model import TraceResult
 from ko_tui.backend.tracing.reach import reach
 from ko_tui.backend.tracing.request import parse_line, parse_words
-from ko_tui.backend.tracing.trace import reply_request
+from ko_tui.backend.tracing.trace import reply_request, run_trace
 from ko_tui.cli import main
 from ko_tui.ovn.output.trace_model import Verdict
 from tests.changed_demo import changed_demo, demo_in_kernel
@@ -118,7 +118,9 @@ def test_a_reply_that_waits_for_a_next_hop_is_not_lost(demo: Session) -> None:
 
 def test_the_sender_as_its_own_endpoint_is_named(demo: Session) -> None:
     """A load balancer with several endpoints chose the sender."""
-    result = traced(demo, "kube-system/coredns-7d9c4-abcde svc/kube-system/kube-dns udp 53")
+    result = run_trace(
+        demo, demo.plan(parse_line("kube-system/coredns-7d9c4-abcde svc/kube-system/kube-dns udp 53"))
+    )
     assert result.explained.trace.outputs == ["coredns-7d9c4-abcde.kube-system"]
     (balanced,) = [step for step in result.explained.stages if step.stage.name == "ls_in_lb"]
     assert balanced.packet["ip4.dst"] == "10.16.0.4"

@@ -70,7 +70,7 @@ def test_a_drop_that_has_gone_since_is_told(session: Session) -> None:
     [
         (
             "vpc2/tenant-a vpc2/tenant-b icmp",
-            "Dropped: port tenant-b.vpc2 (Pod vpc2/tenant-b) is not bound to any node.",
+            "Dropped: port vpc2/tenant-b is not bound to any node.",
         ),
         # Whether the MAC address of the route's next hop is known makes no difference.
         (

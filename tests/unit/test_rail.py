@@ -1,0 +1,220 @@
+"""The rail of a trace: what each stage did, where it opens, and how registers flow."""
+
+from __future__ import annotations
+
+from functools import cache
+
+import pytest
+from rich.cells import cell_len
+
+from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.tracing.model import TraceResult
+from ko_tui.backend.tracing.request import parse_line
+from ko_tui.backend.tracing.service import with_endpoint
+from ko_tui.ovn.explain.catalogue import meaning_of, stage_names
+from ko_tui.ovn.explain.dataflow import find_next_reader, find_setter, registers_read
+from ko_tui.ovn.explain.model import Remark, Weight
+from ko_tui.ovn.explain.rail import Rail, make_rail
+from ko_tui.ovn.explain.registers import all_fields
+from ko_tui.ovn.explain.trace import explain_trace
+from ko_tui.ovn.output.ovn_trace import parse
+from ko_tui.render.lines import glyphs, plain
+from ko_tui.render.packet import packet_strip, register_strip, state_lines
+from ko_tui.render.rail import rail_lines
+from ko_tui.render.stage_card import stage_card
+from ko_tui.render.trace import note_lines
+from ko_tui.render.trace_head import head_lines
+from tests.unit.explain_fixtures import VERSIONS, traces
+
+OLD, NEW = VERSIONS
+WIDTH = 76  # inside a panel of 80 columns
+CARD_ROWS = 5
+RAIL_AND_HEAD_ROWS = 11  # of 24
+
+
+@cache
+def recorded(name: str, version: str = NEW) -> Rail:
+    return make_rail(explain_trace(parse(traces(version)[f"trace-{name}"])))
+
+
+@pytest.fixture(scope="module")
+def demo() -> Session:
+    return open_session(SessionOptions(demo=True))
+
+
+def traced(session: Session, line: str) -> TraceResult:
+    return session.trace(session.plan(parse_line(line)))
+
+
+def index_of(rail: Rail, name: str) -> int:
+    return next(index for index in rail.path if rail.stages[index].stage.name == name)
+
+
+@pytest.mark.parametrize(
+    ("name", "version", "stage"),
+    [
+        ("acl-np-ingress-drop", OLD, "ls_out_acl"),
+        ("acl-np-ingress-drop", NEW, "ls_out_acl_eval"),  # not the stage that applies its verdict
+        ("spoof-ip", NEW, "ls_in_check_port_sec"),
+        ("svc-empty-backend", NEW, "ls_in_lb"),
+        ("pod-unknown-dst-ip-via-gw", NEW, "lr_in_ip_routing"),  # not the ARP request
+        ("svc-dns-udp", NEW, "ls_in_lb"),
+        ("pod-router-ip-ping", NEW, "lr_in_ip_input"),
+        ("pod-pod-same-node-icmp", OLD, "ls_in_acl"),
+    ],
+)
+def test_a_trace_opens_where_it_is_decided_or_first_rewritten(name: str, version: str, stage: str) -> None:
+    rail = recorded(name, version)
+    assert rail.stages[rail.deciding_stage()].stage.name == stage
+
+
+@pytest.mark.parametrize(
+    ("name", "version", "effects"),
+    [
+        ("pod-pod-same-node-icmp", OLD, "no_rule no_rule"),
+        ("pod-pod-same-node-icmp", NEW, "no_rule no_rule"),  # once, although there are three tiers
+        ("svc-dns-udp", NEW, "no_rule new_destination connected no_rule"),
+        ("acl-np-ingress-drop", NEW, "no_rule denied acl"),
+        ("pod-external-snat", NEW, "no_rule routed rerouted new_source"),
+        ("arp-request-pod", NEW, "reply"),
+    ],
+)
+def test_the_folded_rail_has_the_decisions_and_rewrites(name: str, version: str, effects: str) -> None:
+    rail = recorded(name, version)
+    stages = [rail.stages[row.stage] for row in rail.rows(Weight.MAJOR) if row.kind == "stage"]
+    assert [stage.effect.key for stage in stages] == effects.split()
+
+
+def test_the_copies_of_a_flood_are_folded_into_one_row() -> None:
+    rail = recorded("broadcast-ip")
+    assert [row.kind for row in rail.rows(Weight.MAJOR)].count("copies") == 1
+    assert sum(row.kind == "stage" for row in rail.rows(Weight.IDLE)) == len(rail.stages)
+
+
+@pytest.mark.parametrize(
+    ("match", "actions", "registers"),
+    [
+        ("reg0[9] == 1 && outport == @np1.prod", (), ("reg0[9]", "outport")),
+        (
+            "ip4",
+            ("reg0 = ip4.dst;", "eth.src = xreg0[0..47];", "get_arp(outport, reg1);"),
+            ("xreg0[0..47]", "outport", "reg1"),
+        ),
+        ('inport == "reg1" && ip4.src == $reg2 && outport == @web.reg3', (), ("outport",)),
+        ("flags.loopback == 1", ("flags.loopback = 0;",), ("flags.loopback",)),
+    ],
+)
+def test_what_a_flow_reads(match: str, actions: tuple[str, ...], registers: tuple[str, ...]) -> None:
+    assert registers_read(match, actions) == registers
+
+
+def test_a_verdict_leads_back_to_its_acl_and_that_to_its_hint() -> None:
+    rail = recorded("acl-np-ingress-drop")
+    acl = find_setter(rail.stages, rail.path[-1], "reg8[17]")
+    assert acl == rail.deciding_stage()
+    hint = find_setter(rail.stages, acl, "reg0[9]")
+    assert hint == index_of(rail, "ls_out_acl_hint")
+    assert find_next_reader(rail.stages, hint, "reg0[9]") == acl
+
+
+def test_only_outport_outlives_a_pipeline() -> None:
+    rail = recorded("acl-np-ingress-drop", OLD)
+    assert find_setter(rail.stages, rail.path[-1], "reg0[1]") is None
+    assert find_next_reader(rail.stages, index_of(rail, "ls_in_acl_hint"), "reg0[9]") is None
+    assert find_setter(rail.stages, rail.path[-1], "outport") == index_of(rail, "ls_in_l2_lkup")
+
+
+@pytest.mark.parametrize("version", VERSIONS)
+def test_every_bit_that_a_real_flow_requires_has_that_value(version: str) -> None:
+    """The value that a stage reads comes from the earlier stages; ovn-trace took the flow, so they must agree."""
+    for name in ("acl-sg-drop", "acl-np-ingress-allow", "svc-hairpin", "pod-external-snat", "dhcp-discover"):
+        for stage in recorded(name, version).stages:
+            for register in stage.reads:
+                if f"{register.name} == 1 " in f"{stage.stage.match} " and "||" not in stage.stage.match:
+                    assert register.value == "1", (name, stage.stage.name, register.name)
+
+
+def test_the_first_stage_marks_only_what_it_changes() -> None:
+    rail = recorded("svc-dns-udp")
+    marked = [plain(line) for line in state_lines(rail.stages, 0, WIDTH) if glyphs().changed in plain(line)]
+    assert [line.split()[1] for line in marked] == ["reg0[15]"]
+
+
+@pytest.mark.parametrize(
+    "name", ["svc-dns-udp6", "pod-external-snat", "acl-reject", "arp-request-pod", "ttl-1"]
+)
+def test_rows_cards_and_strips_fit_a_small_terminal(name: str) -> None:
+    rail = recorded(name)
+    lines = rail_lines(rail, WIDTH, Weight.IDLE)
+    for index in rail.path:
+        card = stage_card(rail.stages, index, WIDTH, CARD_ROWS)
+        assert len(card) <= CARD_ROWS
+        lines += [*card, packet_strip(rail.stages[index], WIDTH), register_strip(rail.stages, index, WIDTH)]
+    assert max(cell_len(plain(line).rstrip()) for line in lines) <= WIDTH
+
+
+def test_every_table_has_a_short_name_and_a_summary_that_fit() -> None:
+    for name in stage_names():
+        meaning = meaning_of("stages", name)
+        assert 0 < len(meaning.short) <= 13, name
+        assert 0 < len(meaning.summary) <= WIDTH - 7, name
+
+
+def test_every_bit_has_words_for_both_values() -> None:
+    meanings = {
+        field.key: meaning_of("registers", field.key) for field in all_fields() if field.kind == "bool"
+    }
+    assert [key for key, meaning in meanings.items() if not (meaning.yes and meaning.no)] == []
+
+
+@pytest.mark.parametrize(
+    "line",
+    ["default/server prod/api tcp 80", "default/client svc/web tcp 80", "default/client 8.8.8.8 udp 53"],
+)
+def test_a_usual_path_fits_80x24(demo: Session, line: str) -> None:
+    result = traced(demo, line)
+    rows = make_rail(result.whole).rows(Weight.MAJOR)
+    assert len(head_lines(result, 80, 0, {})) + len(rows) <= RAIL_AND_HEAD_ROWS
+
+
+def test_the_tunnel_is_before_the_egress_pipeline_of_the_receiver(demo: Session) -> None:
+    rail = make_rail(traced(demo, "default/server prod/api tcp 80").whole)
+    (index,) = filter(rail.crosses_tunnel, rail.path)
+    assert (rail.stages[index].stage.name, rail.stages[index].node) == ("ls_out_pre_acl", "kube-ovn-worker2")
+
+
+def test_a_wrong_route_opens_on_the_routing_stage(demo: Session) -> None:
+    rail = make_rail(traced(demo, "default/web-0 svc/kube-system/kube-dns udp 53").whole)
+    assert rail.stages[rail.deciding_stage()].stage.name == "lr_in_ip_routing"
+
+
+def test_the_sender_is_the_last_endpoint_of_its_service(demo: Session) -> None:
+    result = traced(demo, "default/client svc/web tcp 80")
+    assert [choice.pod for choice in result.choices] == ["default/web-0", "default/web-1", "default/client"]
+    assert result.shown_endpoint(result.choices) is result.choices[0]
+
+
+def test_a_picked_endpoint_is_reached_through_the_load_balancer(demo: Session) -> None:
+    result = with_endpoint(demo, traced(demo, "default/client svc/web tcp 80"), "10.16.0.13:8080")
+    rail = make_rail(result.whole)
+    assert rail.stages[rail.deciding_stage()].stage.name == "ls_in_lb"
+    assert result.explained.trace.outputs == ["web-1.default"]
+
+
+def test_good_news_is_not_a_warning(demo: Session) -> None:
+    explained = traced(demo, "default/client svc/web tcp 80").explained
+    assert all(isinstance(note, Remark) for note in explained.notes)
+    assert {tone for line in note_lines(explained) for _, tone in line} == {"dim"}
+
+
+def test_a_packet_that_waits_for_arp_is_followed_to_its_end(demo: Session) -> None:
+    result = traced(demo, "default/dhcp-pod 8.8.8.8 tcp 80")
+    rail = make_rail(result.whole)
+    last = rail.stages[rail.path[-1]]
+    assert (rail.outcome.port, last.packet["ip4.src"]) == ("localnet.ovn-external", "203.0.113.254")
+    assert (last.assumed, last.packet["eth.dst"]) == (True, "?")
+    assert result.works is None
+
+
+def test_no_reply_is_assumed_of_an_address_that_no_pod_has(demo: Session) -> None:
+    assert traced(demo, "default/client 10.17.9.9 icmp").explained.resumed is None
