@@ -125,7 +125,8 @@ class RailView(LineView, inherit_bindings=False):
 
     def on_resize(self, _: events.Resize) -> None:
         if self.rows:
-            self._list_rows(self.current_number)
+            with self.prevent(self.Moved):  # it would clear the message whose lines changed the height
+                self._list_rows(self.current_number)
 
     def keep_cursor_in_sight(self) -> None:
         """Scroll to the cursor; on the first and last stage, also to the sender and the receiver."""

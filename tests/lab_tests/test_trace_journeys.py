@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 import pytest
+from msgspec.structs import replace
 
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.tracing.request import parse_line
@@ -72,8 +73,6 @@ JOURNEYS = [
 def test_journeys(
     session: Session, line: str, changes: dict[str, object], verdict: Verdict | None, end: str
 ) -> None:
-    from msgspec.structs import replace
-
     plan = session.plan(replace(parse_line(line), **changes))  # type: ignore[arg-type]
     result = session.trace(plan)
     explained = result.explained
@@ -107,8 +106,6 @@ def test_source_nat_is_traced(session: Session) -> None:
 
 
 def test_a_chosen_backend(session: Session) -> None:
-    from msgspec.structs import replace
-
     request = replace(parse_line("default/client svc/default/web tcp 80"), backend="10.16.0.13:8080")
     result = session.trace(session.plan(request))
     assert result.explained.trace.outputs == ["web-1.default"]
@@ -173,3 +170,23 @@ def test_what_answers_from_outside_comes_in_by_the_node(session: Session) -> Non
     assert back.plan.packet.ip_src == "203.0.113.1"
     assert back.explained.trace.outputs == ["client.default"]
     assert back.explained.notes[0].startswith("This is the reply of 203.0.113.1")
+
+
+def test_the_path_after_an_assumed_arp_reply_is_that_of_ovn_trace_after_a_real_one(
+    session: Session, running_lab: RunningLab
+) -> None:
+    cluster = running_lab.cluster
+    request = parse_line("default/dhcp-pod 203.0.113.1 tcp 443")
+    real = session.trace(session.plan(request)).explained
+    (row,) = cluster.sbctl("--bare", "--columns=_uuid", "find", "MAC_Binding", "ip=203.0.113.1").split()
+    cluster.sbctl("set", "MAC_Binding", row, "ip=203.0.113.99")
+    try:
+        session.answers.forget()
+        assumed = session.trace(session.plan(replace(request, engine="local"))).explained.resumed
+    finally:
+        cluster.sbctl("set", "MAC_Binding", row, "ip=203.0.113.1")
+        session.answers.forget()
+    assert assumed is not None
+    flows = [stage.stage.uuid for stage in assumed.stages]
+    assert flows == [stage.stage.uuid for stage in real.stages[-len(flows) :]]
+    assert assumed.last_packet["ip4.src"] == real.last_packet["ip4.src"]

@@ -21,8 +21,9 @@ async def test_the_other_cluster_follows_the_first(running: Running, tmp_path: P
     async with running((160, 48), open_session=lambda: open_session(options)) as driven:
         trace = await driven.traced("client 10.17.0.12 tcp 80")
         await driven.sees("In cluster az2-sb.db: Delivered to web.default", "Return path OK")
+        trace.stages.set_filter("ts1")  # which unfolds it
         lines = [plain(trace.stages.line(index)) for index in range(trace.stages.line_count())]
-        assert lines.index("▾ ts1  egress") < lines.index("▾ az2-sb.db: ts1  ingress")
+        assert lines.index("├ switch ts1 egress") < lines.index("├ switch az2-sb.db: ts1 ingress")
         await driven.press("end", "o")
         await driven.sees("This stage is in cluster az2-sb.db")
         await driven.press("w")

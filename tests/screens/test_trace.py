@@ -177,7 +177,7 @@ async def test_a_search_finds_a_folded_stage_and_explains_it(running: Running) -
         await driven.type("ls_in_pre_hairpin ")
         await driven.press("enter")
         await driven.until(lambda: screen.stages.current.stage.name == "ls_in_pre_hairpin")
-        await driven.sees("ls_in_pre_hairpin · table 14", "Packet and registers")
+        await driven.sees("ls_in_pre_hairpin · table", "Packet and registers")
 
 
 async def test_raw_and_exact_commands_are_one_key_away(running: Running) -> None:

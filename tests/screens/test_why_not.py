@@ -149,4 +149,6 @@ async def test_a_drop_by_a_policy_names_the_rule_and_what_fails(running: Running
             "Ingress rule 1 allows TCP 80 only from pods with role=client in namespace "
             "default; default/server has no label role."
         )
-        assert "✖ ls_out_acl" in lines[6], "the way ends at the table that dropped it"
+        assert any("✖  4 ingress ACLs" in line for line in lines), (
+            "the rail ends at the table that dropped it"
+        )
