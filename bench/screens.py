@@ -78,6 +78,8 @@ def demo_keys() -> None:
                 terminal.settle(1)
                 terminal.press(line)
                 terminal.wait(words)
+                if name == "trace":  # all stages, from the first: every key must move the cursor
+                    terminal.press(b"zg")
                 down, up = keys(terminal, DOWN, 6), keys(terminal, UP, 6)
                 figure(f"{name}-key-bytes", (down[0] + up[0]) / 2, most)
                 figure(f"{name}-key-ms", (down[2] + up[2]) / 2, KEY_MS)

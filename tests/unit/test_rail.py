@@ -88,6 +88,7 @@ def test_the_folded_rail_has_the_decisions_and_rewrites(name: str, version: str,
 def test_the_copies_of_a_flood_are_folded_into_one_row() -> None:
     rail = recorded("broadcast-ip")
     assert [row.kind for row in rail.rows(Weight.MAJOR)].count("copies") == 1
+    assert all(rail.stages[index].effect.kind != "drop" for index in rail.path)
     assert sum(row.kind == "stage" for row in rail.rows(Weight.IDLE)) == len(rail.stages)
 
 

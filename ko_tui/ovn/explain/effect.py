@@ -78,8 +78,8 @@ def _rewrite(key: str, weight: Weight, /, **facts: object) -> StageEffect:
 
 def _end(visit: _Visit) -> StageEffect | None:
     outcome = visit.outcome
-    if outcome is None:
-        return None
+    if outcome is None or (outcome.reason == "loopback" and visit.following is not None):
+        return None  # a flood leaves out the input port, and goes on
     if outcome.verdict in (Verdict.DELIVERED, Verdict.REPLIED):
         return _effect("delivered", Weight.DETAIL, port=port_label(outcome.port, visit.names))
     if outcome.reason == "resolve":
