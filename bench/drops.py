@@ -109,7 +109,7 @@ def keys(lab: RunningLab) -> None:
         with Pty([sys.executable, "-m", "ko_tui", "--allow-write"], env=env) as terminal:
             for key, shown in (
                 (b"", "Running"),
-                (b"9", "drop packets"),
+                (b"7", "drop packets"),
                 (b"m", "restored at the end"),
                 (b"drops\r", "receiving from 3 of 3 nodes"),
             ):

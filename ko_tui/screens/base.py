@@ -50,7 +50,7 @@ SILENT_S = (
     3.5  # without a word from the API server: told at the next tick, within ten seconds of the question
 )
 FILTER_SHOWN = 24  # cells of a filter that are shown where one is
-FREE_KEYS = frozenset("123456789q") | {"colon", "slash", "question_mark", "escape", "ctrl+p"}  # need no rows
+FREE_KEYS = frozenset("12345678q") | {"colon", "slash", "question_mark", "escape", "ctrl+p"}  # need no rows
 ALLOW_WRITE = Phrase("Start ko-tui with --allow-write. Changes ask for confirmation first.")
 ACTING = frozenset({"go", "command_line", "save", "copy"})
 

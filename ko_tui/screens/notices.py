@@ -21,7 +21,7 @@ SECOND = "trace default/web-0 svc/kube-system/kube-dns udp 53"  # the command li
 _WORDS: dict[Step, str] = {
     "pods": Phrase("Fault 1 of 4: default/server cannot connect to prod/api:80. Press t."),
     "builder": Phrase("Fault 1 of 4: trace default/server to prod/api, port 80, TCP."),
-    "status": Phrase("Fault 4 of 4: svc/default/empty worked yesterday. Press 8 to see what changed."),
+    "status": Phrase("Fault 4 of 4: svc/default/empty worked yesterday. Press 6 to see what changed."),
     "changes": Phrase("Enter shows the effect. Try next: :map, :what-if. Your own cluster: ko-tui"),
 }
 _AFTER = {

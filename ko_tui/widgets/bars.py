@@ -17,6 +17,7 @@ from ko_tui.texts import Phrase, tr
 from ko_tui.widgets.side_pane import content
 
 HELP = "app.help"
+CURRENT_TAB = "$block-cursor-foreground on $block-cursor-background bold"
 LEAST_CRUMBS = 14  # cells that are kept for saying where one is
 LEAST_LABEL = 12  # and for the name of the cluster, when it has to be cut
 
@@ -90,20 +91,16 @@ class ModeBar(Bar):
         here = BY_MODE.get(self.mode)
         tabs = [(place.key, place.tab or place.title) for place in PLACES if place.key]
         current = next((key for key, title in tabs if here and title == (here.tab or here.title)), "")
-        words = [f"{key} {tr(title)}" for key, title in tabs]
-        if sum(map(cell_len, words)) + len(words) + 1 > self.room:
-            words = [text if text[0] == current else text[0] for text in words]
-        shown, at = Content(f" {' '.join(words)} "), 0
-        for text in words:
-            end = at + 1 + len(text)
-            if text[0] == current:
-                shown = shown.stylize(
-                    "$block-cursor-foreground on $block-cursor-background bold", at, end + 1
-                )
-            else:
-                shown = shown.stylize("$text-muted", at + 1, at + 2)
-            at = end
-        self.update(shown, layout=False)
+        labels = {key: f" {key} {tr(title)} " for key, title in tabs}
+        if sum(map(cell_len, labels.values())) > self.room:
+            labels = {key: label if key == current else f" {key} " for key, label in labels.items()}
+        shown = (
+            Content(label).stylize(CURRENT_TAB)
+            if key == current
+            else Content(label).stylize("$text-muted", 1, 2)
+            for key, label in labels.items()
+        )
+        self.update(Content().join(shown), layout=False)
 
 
 class CrumbBar(Bar):

@@ -1,4 +1,4 @@
-"""The nine places: reached by their keys and names, each keeping its own."""
+"""The places: reached by their keys and names, each keeping its own."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ async def test_a_place_keeps_its_filter_and_its_line(running: Running) -> None:
         await driven.press("slash")
         await driven.type("coredns")
         await driven.press("enter", "j")
-        await driven.press("6")
+        await driven.press("8")
         await driven.until(lambda: driven.app.current_mode == "map")
         await driven.press("escape", "2")
         await driven.until(lambda: driven.app.current_mode == "pods")
