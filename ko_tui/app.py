@@ -27,6 +27,7 @@ from textual.dom import DOMNode
 from textual.driver import Driver
 from textual.events import Event, Key, Mount, Paste
 from textual.screen import Screen
+from textual.scrollbar import ScrollBar
 from textual.theme import Theme
 
 from ko_tui.config import ANSI, Settings, load, theme_of
@@ -38,6 +39,7 @@ from ko_tui.screens.questions import NO_WIDGET, SessionHolder, widgets_may_be_go
 from ko_tui.screens.registry import MODES, every_command, palette_rows
 from ko_tui.texts import Phrase, pick_language, speak, tr
 from ko_tui.timing import Timing
+from ko_tui.widgets.scroll_bar import ThinBar
 
 if TYPE_CHECKING:
     from ko_tui.backend.session import Session
@@ -45,6 +47,7 @@ if TYPE_CHECKING:
 # Read by Textual when it is imported: nothing moves, and frames are few.
 os.environ.setdefault("TEXTUAL_ANIMATIONS", "none")
 os.environ.setdefault("TEXTUAL_SMOOTH_SCROLL", "0")
+ScrollBar.renderer = ThinBar
 
 
 MOST_TROUBLES = 5

@@ -119,6 +119,11 @@ def changes_since(
     return found, known
 
 
+def in_namespace(listed: list[Change], namespace: str) -> list[Change]:
+    """Return the changes that may concern a namespace, all for "". A Subnet or a Vpc has none, and may concern each."""
+    return [change for change in listed if not namespace or change.thing.namespace in ("", namespace)]
+
+
 def _add_writers(cluster: Connection, listed: list[Change]) -> None:
     """Name the writer of each object's latest change. That takes a request for each object."""
     latest = {(c.thing.kind, c.thing.path): c for c in reversed(listed) if not c.commands}

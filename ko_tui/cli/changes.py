@@ -21,17 +21,14 @@ OPTIONS = {
 
 
 def run(args: argparse.Namespace) -> int:
-    from ko_tui.backend.history import changes_since, present
+    from ko_tui.backend.history import changes_since, in_namespace, present
     from ko_tui.backend.when import effect
     from ko_tui.cli.output import print_result
     from ko_tui.render.changes import changes_json, changes_lines
 
     with opened(args) as session, cancelled_by_signals("stopping") as cancel:
         found, past = changes_since(session, args.since, args.object, everything=args.all, cancel=cancel)
-        if args.namespace:  # a Subnet or a Vpc has none, and may concern every namespace
-            found.listed = [
-                change for change in found.listed if change.thing.namespace in ("", args.namespace)
-            ]
+        found.listed = in_namespace(found.listed, args.namespace)
         now = present(session)
         effects = [effect(session, change, cancel=cancel) for change in found.listed] if args.effects else []
     print_result(

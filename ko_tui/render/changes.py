@@ -43,7 +43,7 @@ def change_line(change: Change, now: float) -> Line:
 def detail_lines(change: Change, now: float) -> list[Line]:
     """Return a change in full."""
     head = change_line(change, now)[:2]
-    return [head, *text_lines(*change.parts), *text_lines(*change.by, tone="warn"), BLANK]
+    return [head, *text_lines(*change.parts), *text_lines(*change.by, tone="dim"), BLANK]
 
 
 def effect_lines(effect: Comparison | None) -> list[Line]:

@@ -10,7 +10,8 @@ from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
 
-from ko_tui.render.lines import BLANK, Line, Piece, cut, named, padded
+from ko_tui.render.lines import BLANK, Line, Piece, Tone, cut, named, padded, plain, warnings
+from ko_tui.render.report import reach_groups, reach_reason, reach_state
 from ko_tui.text import visible
 from ko_tui.texts import Phrase, tr
 
@@ -18,8 +19,9 @@ if TYPE_CHECKING:
     from ko_tui.backend.tracing.grid import Cell, Column, Grouping
 
 NAME_WIDTH = (9, 24)  # of the first column, at least and at most
-CELL_WIDTH = (9, 18)
-NAMED = 3  # Services that are named with a reason
+CELL_WIDTH = (4, 18)
+NAMED = 3  # Services or sources that are named with a reason
+RESULT_WIDTH = 9
 HEADINGS: dict[str, str] = {
     "namespace": Phrase("NAMESPACE"),
     "subnet": Phrase("SUBNET"),
@@ -32,18 +34,46 @@ th{color:#7aa2d6;position:sticky;top:0;background:#14171d}
 .good{color:#8fbf7f}.bad{color:#ec7a7a}.warn{color:#e0b46c}.dim{color:#8b93a1}"""
 
 
-def cell_piece(cell: Cell | None) -> Piece:
-    """Return ``yes``, ``no``, ``partly`` or ``7 of 12``; ``7-9 of 12`` when some sources could not be traced."""
+def cell_line(cell: Cell | None) -> Line:
+    """Return ``yes``, ``no``, ``partly`` or ``unknown``; where the sources differ, ``8 yes, 1 no, 3 unknown``."""
     if cell is None or not cell.count:
-        return "-", "dim"
-    if cell.unknown == cell.count:
-        return tr("unknown"), "warn"
-    if cell.reached == cell.count:
-        return tr("yes"), "good"
-    if not cell.reached + cell.unknown:
-        return (tr("partly"), "warn") if cell.partly else (tr("no"), "bad")
-    most = f"-{cell.reached + cell.unknown}" if cell.unknown else ""
-    return tr("{count} of {count2}", count=f"{cell.reached}{most}", count2=cell.count), "warn"
+        return [("-", "dim")]
+    refused = cell.count - cell.reached - cell.partly - cell.unknown
+    results: list[tuple[int, str, Tone]] = [
+        (cell.reached, tr("yes"), "good"),
+        (cell.partly, tr("partly"), "warn"),
+        (refused, tr("no"), "bad"),
+        (cell.unknown, tr("unknown"), "warn"),
+    ]
+    pieces: list[Piece] = []
+    for count, word, tone in results:
+        if count == cell.count:
+            return [(word, tone)]
+        if count:
+            pieces += [(", ", "dim"), (f"{count:,} {word}", tone)]
+    return pieces[1:]
+
+
+def cell_piece(cell: Cell | None) -> Piece:
+    """Return the words of a cell in one tone."""
+    line = cell_line(cell)
+    return plain(line), line[0][1] if len(line) == 1 else "warn"
+
+
+def cell_reason_lines(column: Column, by: Grouping, name: str) -> list[Line]:
+    """Return each reason why sources of a cell cannot connect, or may not, and below it the sources."""
+    if column.problem:
+        return warnings([column.problem], "")
+    lines: list[Line] = []
+    for group in reach_groups(column.of(by, name)):
+        sources = named([reach.source.short_key for reach in group], NAMED)
+        words, tone = reach_state(group[0])
+        result: Piece = (f"{padded(words, RESULT_WIDTH)}  ", tone)
+        if reason := visible(reach_reason(group[0])):
+            lines += [[result, (reason, "")], [(" " * cell_len(result[0]), ""), (sources, "name")]]
+        else:
+            lines.append([result, (sources, "name")])
+    return lines
 
 
 def name_width(names: Sequence[str], by: str) -> int:

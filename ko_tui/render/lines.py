@@ -114,6 +114,7 @@ _FIRST, _LAST = "\u3400", "\u9fff"
 _OPENING, _CLOSING = "（“《【", "，。、；：！？）”》】…"
 _TOKEN = regex(r" +|[^ ]+")
 _COLUMN = regex(r"\S {2,}(?=\S)")
+FRAME = 4  # cells of a line that a panel and its scroll bar take
 LEAST = 20  # cells that a folded line must have beside its indent
 
 

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from rich.cells import cell_len
 
-from ko_tui.render.lines import BLANK, Line, Piece, cut, glyphs, padded
+from ko_tui.render.lines import BLANK, LEAST, Line, Piece, cut, fold, glyphs, padded
 from ko_tui.text import visible
 from ko_tui.texts import Phrase, plural, tr
 
@@ -64,6 +64,18 @@ def map_rows(
             pieces: list[Piece] = [(below, "dim"), (f"{sign} {visible(tr(problem.text))}", tone)]  # type: ignore[list-item]
             rows.append(Row(pieces, entry))
     return rows
+
+
+def wrapped_rows(rows: Sequence[Row], width: int) -> list[Row]:
+    """Return the rows with long lines wrapped to ``width`` cells; the branches of the tree go on beside them."""
+    g = glyphs()
+    below = str.maketrans({g.tee: g.down, g.corner: " "})
+    wrapped = []
+    for (branches, *rest), entry in rows:
+        first, *more = fold(rest, max(LEAST, width - cell_len(branches[0])))
+        wrapped.append(Row([branches, *first], entry))
+        wrapped += [Row([(branches[0].translate(below), "dim"), *line], entry) for line in more]
+    return wrapped
 
 
 def map_lines(entries: Sequence[Entry], width: int) -> list[Line]:

@@ -19,12 +19,13 @@ from textual.timer import Timer
 from textual.widget import Widget
 
 from ko_tui.clock import from_recorded, now
-from ko_tui.commands import BY_MODE, EVERYWHERE, KINDS_BY_NAME, Command, bindings, by_colon
+from ko_tui.commands import BY_MODE, EVERYWHERE, Command, bindings, by_colon
 from ko_tui.errors import KoError, PolicyRefusal, UsageError
-from ko_tui.render.lines import Line, Piece, Tone, cut, glyphs
+from ko_tui.render.lines import FRAME, Line, Piece, Tone, cut, glyphs
+from ko_tui.screens.idle_keys import idle_key_reason
 from ko_tui.screens.links import datapath_of
 from ko_tui.screens.questions import AskingScreen, may_retry
-from ko_tui.screens.registry import commands_here, every_command, help_lines, make_screen
+from ko_tui.screens.registry import commands_here, help_lines, make_screen
 from ko_tui.texts import Phrase, plural, tr
 from ko_tui.widgets.bars import Banner, CrumbBar, KeyBar, ModeBar, age_words
 from ko_tui.widgets.line_table import LineTable
@@ -227,6 +228,7 @@ class BaseScreen(AskingScreen):
 
     def open_line(self) -> None:
         """Open what the current line stands for."""
+        self.answer_key(Phrase("This line cannot be opened."))
 
     def raw_text(self) -> tuple[str, str]:
         """Return what the tools printed, and the language it is in (see render.highlight)."""
@@ -457,6 +459,8 @@ class BaseScreen(AskingScreen):
                 await self.app.switch_mode(mode)
         elif len(self.app.screen_stack) > 1:
             await self.app.pop_screen()
+        else:
+            self.answer_key(Phrase("This is the first screen. Press q to quit."))
 
     def action_leave(self) -> None:
         if not self.ko.settings.ask_before_quit:
@@ -499,7 +503,9 @@ class BaseScreen(AskingScreen):
 
     def run_line(self, text: str) -> None:
         """Run what was typed behind ``:``."""
-        text = text.strip()
+        from ko_tui.screens.command_line import run_command, run_word
+
+        text = text.strip().removeprefix("ko-tui ").removeprefix("kubectl ko ").lstrip()
         name, _, words = text.partition(" ")
         if not name:
             return
@@ -508,49 +514,15 @@ class BaseScreen(AskingScreen):
             text = f"{name} {words}"
         here = commands_here(self)
         command = by_colon(name, [c for _, c in here]) or by_colon(name, EVERYWHERE)
-        if command is None:
-            self._run_word(name, text)
-            return
-        self.ko.commands_typed.add(text)
-        words = words.strip()
-        if command.id == "go.pods" and name in KINDS_BY_NAME:
-            words = f"-k {KINDS_BY_NAME[name]} {words}".strip()
-        if command.id == "go.pods":
-            words = words or "/"  # without arguments all of them; the key 2 keeps the filter
-        if command.id == "go.reach" and words:
-            self.take_reach(words)
-            return
-        if command.id.startswith("go."):
-            self.begin_visit(command.id.removeprefix("go."), words)
-            return
-        if command.id == "app.quit":
-            self.app.exit(0)
-            return
-        node = next((n for n, c in here if c.id == command.id), self)
-        taker = getattr(node, f"take_{command.does}", None)
-        if taker is not None and (words or command.does in ("pick_theme", "pick_context")):
-            taker(words)
-        else:
-            action = self.app.run_action(command.does, default_namespace=node)
-            self.app.run_worker(self.ko.key_order.holding(action), exit_on_error=False)
-
-    def _run_word(self, name: str, text: str) -> None:
-        """Run a word of the command line that this screen has no command for."""
-        from ko_tui.screens.completion import PRINTED, place_of, printed
-
-        place = place_of(text)
-        elsewhere = next((place for place, command in every_command() if name in command.colon), "")
-        if place is not None:
-            self.begin_visit(*place)
-        elif name in PRINTED and (not elsewhere or text != name):
-            show = lambda lines: self.show_text(text, lines=lines)  # noqa: E731
-            self.ask("printed", partial(printed, text), show, label=name, opens=True)
-        else:
-            unknown = "Unknown command: {name}. Press ? for help."
-            told = ":{name} works on this view: {place}" if elsewhere else unknown
-            self.tell(Phrase(told, name=name, place=elsewhere), "bad")
-            return
-        self.ko.commands_typed.add(text)
+        try:
+            if command is None:
+                run_word(self, name, text)
+            else:
+                self.ko.commands_typed.add(text)
+                node = next((n for n, c in here if c.id == command.id), self)
+                run_command(self, node, command, name, words.strip())
+        except UsageError as error:
+            self.show_failure(error)
 
     def guide(self, step: Step, destination: str = "") -> None:
         """Tell the next step towards the faults of the demo; after a result, towards the next one."""
@@ -689,21 +661,6 @@ class BaseScreen(AskingScreen):
             self.session.answers.renew()
         self.load(fresh=True)
 
-    def take_reach(self, words: str) -> None:
-        """Open the screen of who reaches ``DESTINATION [PROTOCOL] [PORT]``, or what ``--from REGEX`` reaches."""
-        from ko_tui.backend.tracing.request import check_request, parse_words
-
-        if words.startswith("--from "):
-            self.app.push_screen(make_screen("reach", words.removeprefix("--from ").strip()))
-            return
-        namespace = self.session.default_namespace if self.session is not None else "default"
-        try:
-            request = check_request(parse_words(["everybody", *words.split()], namespace=namespace))
-        except UsageError as error:
-            self.tell(Phrase("{problem} {advice}", problem=error.what, advice=error.next_step), "warn")
-            return
-        self.app.push_screen(make_screen("reached", request))
-
     def action_check(self) -> None:
         if self.ko.settings.network_tests:
             self.app.push_screen(make_screen("network tests"))
@@ -737,7 +694,7 @@ class BaseScreen(AskingScreen):
 
     def explain_text(self, text: str) -> None:
         """Show what OVN, Open vSwitch or a node printed in words, with the names of this cluster."""
-        width = self.size.width
+        width = self.size.width - FRAME
 
         def question(session: Session, _cancel: Cancel) -> tuple[list[Line], Mapping[str, ObjectRef]]:
             from ko_tui.backend.flows import known_of
@@ -844,6 +801,10 @@ class BaseScreen(AskingScreen):
         else:
             self.call_later(self.tell_pieces, line)
 
+    def answer_key(self, words: str) -> None:
+        """Tell why a key has no effect; the message before it returns when the cursor moves."""
+        self.query_one(PromptLine).interject([(tr(words), "warn")])
+
     def show_failure(self, error: KoError) -> None:
         """Show at the foot why a command failed; as a text what has no room there, or would not be seen."""
         line: Line = [(f"{glyphs().bad} {tr(error.what)}", "bad"), (f" {tr(error.next_step)}", "")]
@@ -922,9 +883,15 @@ class BaseScreen(AskingScreen):
         self._stop_retry()
 
     def stray_key(self, event: events.Key) -> bool:
-        """Give a key to the open prompt, whose field a click took the focus from; return whether there was one."""
+        """Give a key to the open prompt, whose field a click took the focus from; return whether there was one.
+
+        Without a prompt, tell why a key that has no command here does nothing."""
         prompt = next(iter(self.query(PromptLine)), None)  # not there yet when the place is only being made
-        if prompt is None or not prompt.sign:
+        if prompt is None:
+            return False
+        if not prompt.sign:
+            if reason := idle_key_reason(self, event):
+                self.answer_key(reason)
             return False
         if event.key == "escape":
             prompt.close(submitted=False)

@@ -17,11 +17,13 @@ from ko_tui.regex import regex
 from ko_tui.render.lines import Line, folded, plain
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.builder import FormScreen
+from ko_tui.screens.command_words import read_words
 from ko_tui.screens.questions import BackgroundTask
 from ko_tui.screens.trace_form import Matcher
 from ko_tui.texts import Phrase, plural, tr
 from ko_tui.widgets.form import ChoiceList, Field, FieldInput, fitting_words
 from ko_tui.widgets.line_view import LineView, TextView
+from ko_tui.widgets.panel import ListPanel, Panel
 
 if TYPE_CHECKING:
     from ko_tui.backend.capture import Interleaved
@@ -71,11 +73,12 @@ class CaptureScreen(FormScreen):
         self._capture: BackgroundTask | None = None  # once stopped, it still reports what became of its file
 
     def body(self) -> Iterable[Widget]:
-        with Grid(id="capture-fields"):
-            for name, label, hint, value in FIELDS:
-                yield Field(name, label, hint=hint, value=value)
-        yield ChoiceList(id="choices")
-        yield TextView(tr(self._advice()), coloured, id="packets")
+        with Panel(title=Phrase("Capture"), id="capture-form"):
+            with Grid(id="capture-fields"):
+                for name, label, hint, value in FIELDS:
+                    yield Field(name, label, hint=hint, value=value)
+            yield ChoiceList(id="choices")
+        yield ListPanel(TextView(tr(self._advice()), coloured, id="packets"), title=Phrase("Packets"))
 
     @property
     def saved(self) -> bool:
@@ -116,12 +119,16 @@ class CaptureScreen(FormScreen):
         return self.view
 
     def arrive(self, words: str) -> None:
-        """Fill in ``ENDPOINT [FILTER]``; with a filter start the capture at once."""
-        endpoint, _, expression = words.partition(" ")
-        self.field("endpoint").value = endpoint
-        self.field("filter").value = expression
+        """Fill in ``ENDPOINT [FILTER]``; with a filter or an option of ``ko-tui tcpdump`` start the capture at once."""
+        given = read_words("capture", words)
+        endpoint, _, expression = given.rest.partition(" ")
+        self.field("endpoint").value = ",".join(filter(None, [endpoint, *given.options.get("--also", ())]))
+        self.field("filter").value = expression.strip("'\"")
+        for option, name in (("-c", "count"), ("--seconds", "seconds"), ("-w", "file")):
+            if option in given.options:
+                self.field(name).value = given.value(option)
         self.field("count" if expression else "filter").input.focus()
-        if expression:
+        if expression or given.options:
             self.action_start()
 
     # -- the form -------------------------------------------------------------------------------------------------
@@ -352,5 +359,5 @@ def coloured(line: str) -> Line:
         (parts["place"] or "", "name"),
         (parts["protocol"], "accent"),
         (parts["ends"], "code"),
-        (parts["rest"], "warn" if bad else ""),
+        (parts["rest"], "bad" if bad else ""),
     ]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, Any, ClassVar
 
@@ -12,6 +13,7 @@ from ko_tui.render import changes as render
 from ko_tui.render.lines import Line, plain, text_lines
 from ko_tui.render.trace import trace_lines
 from ko_tui.screens.base import BaseScreen
+from ko_tui.screens.command_words import read_words
 from ko_tui.screens.table import DetailsScreen, filter_command
 from ko_tui.text import json_text
 from ko_tui.texts import Phrase, join, plural, tr
@@ -57,7 +59,9 @@ class ChangesScreen(DetailsScreen["Change"]):
 
     def __init__(self, about: str = "") -> None:
         super().__init__()
-        self.about = self.crumb = about
+        self.about = about
+        self.since = ""
+        self.namespace = ""
         self.mode = "pods" if about else self.mode
         self.found: tuple[Changes, Past, float] | None = None
         self.everything = False
@@ -66,16 +70,55 @@ class ChangesScreen(DetailsScreen["Change"]):
     def body(self) -> Iterable[Widget]:
         columns: list[Column[Change]] = [
             Column("OBJECT", lambda c: f"{c.thing.kind} {c.thing.path}".strip(), "name", 12, 44, middle=True),
-            Column("CHANGE", lambda c: tr(join("; ", c.parts)), "", 20, 120, middle=True),
-            Column("BY", lambda c: "; ".join(c.by).replace("ovn-nbctl ", ""), "warn", 8, 40, rank=6),
+            Column("CHANGE", lambda c: tr(join("; ", c.parts)), "", 20, 120, is_answer=True),
+            Column("BY", lambda c: "; ".join(c.by).replace("ovn-nbctl ", ""), "dim", 8, 40, rank=6),
         ]
-        yield from self.panes(TimeLine(*columns), SidePane(id="explanation"))
+        yield from self.panes(
+            TimeLine(*columns),
+            SidePane(id="explanation", title=Phrase("Effect")),
+            Phrase("Changes, the newest first"),
+        )
+
+    def crumbs(self) -> Sequence[str]:
+        return (self._words(),) if self.mode == "changes" else (self.about,)
+
+    def _words(self) -> str:
+        """Return what is shown, as the words behind ``ko-tui changes``."""
+        options = {"-n": self.namespace, "--since": self.since}
+        given = [word for name, value in options.items() if value for word in (name, value)]
+        return shlex.join(filter(None, [self.about, *given, "--all" if self.everything else ""]))
+
+    def arrive(self, words: str) -> None:
+        """Show what ``ko-tui changes WORDS`` lists; what follows a slash is a filter."""
+        given = read_words("changes", words)
+        about, _, text = f" {given.rest}".partition(" /")
+        before = self._words()
+        self.about = about.strip()
+        self.since = given.value("--since")
+        self.namespace = given.value("-n")
+        self.everything = "--all" in given.options
+        self.pane.display = self.pane.display or "--effects" in given.options
+        self.filter_changed(text)
+        if self._words() != before:
+            self.table.show([])  # they answer other words
+            self.table.empty = ""
+            self.load(fresh=True)
+
+    async def action_back(self) -> None:
+        """Show all changes again, before the screen is left."""
+        if self.mode == "changes" and self._words() and not (self.pane.display or self.came_from):
+            self.arrive("")
+        else:
+            await super().action_back()
 
     def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> tuple[Changes, Past, float]:
-        from ko_tui.backend.history import changes_since, present
+        from ko_tui.backend.history import changes_since, in_namespace, present
 
-        found = changes_since(session, about=self.about, everything=self.everything, cancel=cancel)
-        return *found, present(session)
+        found, past = changes_since(
+            session, self.since, self.about, everything=self.everything, cancel=cancel
+        )
+        found.listed = in_namespace(found.listed, self.namespace)
+        return found, past, present(session)
 
     def arrived(self, answer: tuple[Changes, Past, float]) -> None:
         self.found = answer
@@ -83,10 +126,10 @@ class ChangesScreen(DetailsScreen["Change"]):
         self.table.empty = "No changes."
         self.table.show(found.listed)
         count = plural(len(found.listed), "{count:,} change", "{count:,} changes", none="no changes")
+        self.pane.display = self.pane.display or bool(self.about and found.listed)
         self.had(
             Phrase("{count} since {time}", count=count, time=render.moment_text(past.history.since, now))
         )
-        self.pane.display = self.pane.display or bool(self.about and found.listed)
         self.show_details()
         self.guide("changes")
         if doubts := render.origin(past, now)[1:]:
@@ -95,11 +138,11 @@ class ChangesScreen(DetailsScreen["Change"]):
     def show_details(self) -> None:
         change = self.table.current
         if not self.pane.display or change is None or self.found is None:
-            self.pane.show(())
+            self.pane.show_titled(())
             return
         key = (change.first, change.number)
         more = self._effects.get(key) or text_lines("Comparing connections.", tone="dim")
-        self.pane.show(render.detail_lines(change, self.found[2]) + more, stay=True)
+        self.pane.show_titled(render.detail_lines(change, self.found[2]) + more, stay=True)
 
         def question(session: Session, cancel: Cancel) -> Comparison | None:
             from ko_tui.backend.when import effect
@@ -115,7 +158,7 @@ class ChangesScreen(DetailsScreen["Change"]):
 
     def action_pods(self) -> None:
         self.everything = not self.everything
-        self.load()
+        self.load(fresh=True)
 
     def object_of(self, row: Change) -> Found:
         return row.thing
@@ -124,7 +167,7 @@ class ChangesScreen(DetailsScreen["Change"]):
         return (json_text(render.changes_json(*self.found[:2], ()), indent=2) if self.found else ""), "plain"
 
     def exact_commands(self) -> list[str]:
-        return [f"ko-tui changes {self.about}".strip()]
+        return [f"ko-tui changes {self._words()}".strip()]
 
 
 class HistoryScreen(DetailsScreen["Turn"]):
@@ -142,9 +185,13 @@ class HistoryScreen(DetailsScreen["Turn"]):
 
     def body(self) -> Iterable[Widget]:
         verdict: Column[Turn] = Column(
-            "VERDICT", lambda t: tr(t.text), lambda t: render.TONES[t.works], 20, 120
+            "VERDICT", lambda t: tr(t.text), lambda t: render.TONES[t.works], 20, 120, is_answer=True
         )
-        yield from self.panes(TimeLine(verdict), SidePane(id="explanation"))
+        yield from self.panes(
+            TimeLine(verdict),
+            SidePane(id="explanation", title=Phrase("Trace at that time")),
+            Phrase("Verdicts, the newest first"),
+        )
 
     def hints(self) -> Sequence[tuple[str, str]]:
         return super().hints() or (("left", Phrase("earlier")), ("right", Phrase("later")))
@@ -158,19 +205,19 @@ class HistoryScreen(DetailsScreen["Turn"]):
     def arrived(self, answer: tuple[Fate, float]) -> None:
         found, self.now = answer
         self.table.show(found.turns)
-        self.table.styles.max_height = len(found.turns) + 1 if self.has_class("-narrow") else None
+        self.pane.display = True
         self.had(plain(render.fate_lines(found, self.now)[0]).rstrip(".。"))
         self.tell(join(" ", render.origin(found.past, self.now)))
-        self.pane.display = True
         self.show_details()
 
     def show_details(self) -> None:
         if (turn := self.table.current) is not None:
-            width = self.app.size.width - 4 if self.has_class("-narrow") else self.app.size.width * 2 // 5 - 4
+            width = self.app.size.width - 4 if self.has_class("-narrow") else self.app.size.width * 2 // 5 - 5
             trace = trace_lines(turn.result.whole, width) if turn.result else []
             self.pane.show(render.turn_lines(turn, self.now) + trace)
 
-    on_resize = show_details
+    def on_resize(self) -> None:
+        self.show_details()
 
     async def action_back(self) -> None:
         await BaseScreen.action_back(self)

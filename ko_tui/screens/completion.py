@@ -18,6 +18,7 @@ from ko_tui.ovn.packet import TRANSPORTS
 from ko_tui.regex import regex
 from ko_tui.render.highlight import Language
 from ko_tui.render.lines import Line
+from ko_tui.screens.command_words import option_names, split_words
 from ko_tui.screens.registry import commands_here
 from ko_tui.screens.trace_form import BY_NAME, NAMED_PORTS
 from ko_tui.texts import Phrase, tr
@@ -92,6 +93,9 @@ def completer(screen: AskingScreen, file_forms: Sequence[str] = ()) -> Completer
             form = next(filter(words.endswith, file_forms), "")
             others = [f for f in file_forms if words and f != form]
             return [(f"{name} {words.removesuffix(form)}{f}", "file") for f in (*others, form) if others]
+        before, _, last = text.rpartition(" ")
+        if options := option_names(command.id.removeprefix("go."), last):
+            return [(f"{before} {option} ", "option") for option in options]
         learn(screen, command.complete)
         return [(f"{name} {rest}", what) for rest, what in arguments(screen, command, words)] or (
             [(text, command.usage)] if command.usage and not words else []
@@ -329,7 +333,7 @@ def printed(line: str, session: Session, cancel: Cancel) -> list[Line]:
     options = shlex.split(session.options.aimed("ko-tui "))[1:]
     options += ["--read-only-strict"] if session.options.mode == "strict" else []
     # argparse takes --allow for --allow-write
-    words = [word for word in line.split() if not word.startswith("--allo")]
+    words = [word for word in split_words(line) if not word.startswith("--allo")]
     command = [*own_program(), f"--lang={spoken_language()}", *options, *words]
     process = Popen(command, stdin=DEVNULL, stdout=PIPE, stderr=STDOUT, encoding="utf-8")
     cancel.on_cancel(process.terminate)
@@ -353,5 +357,7 @@ def place_of(line: str) -> tuple[str, str] | None:
     if word not in _OPERATIONS:
         return None
     name = "logs" if word == "log" else word
+    if word == "snapshot":
+        rest = f"{rest} ".removeprefix("save ").strip()
     asked = f"{name} {rest}".strip()
     return "operations", name if asked in _ALL else asked

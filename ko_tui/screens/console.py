@@ -24,6 +24,7 @@ from ko_tui.screens.completion import BRIDGE, SPOKEN, WATCH, completions, langua
 from ko_tui.text import visible
 from ko_tui.texts import Phrase, plural, tr
 from ko_tui.widgets.line_view import TextView
+from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.prompt import PromptLine
 
 if TYPE_CHECKING:
@@ -123,7 +124,7 @@ WELCOME = (
     Phrase("  appctl NODE ofproto/trace br-int  daemons of a node"),
     Phrase("  watch COMMAND                     repeat a command and mark changes"),
     "",
-    Phrase("Only read-only commands run without --allow-write. i: type, Esc: scroll output."),
+    Phrase("Changes need --allow-write. Press i to type, Esc to scroll the output."),
 )
 
 
@@ -155,7 +156,9 @@ class ConsoleScreen(BaseScreen):
         self._changes = ""
 
     def body(self) -> Iterable[Widget]:
-        yield TextView("\n".join(map(tr, WELCOME)), prose=True, id="output")
+        yield ListPanel(
+            TextView("\n".join(map(tr, WELCOME)), prose=True, id="output"), title=Phrase("Output")
+        )
 
     @property
     def typed(self) -> History:
@@ -233,6 +236,8 @@ class ConsoleScreen(BaseScreen):
     def action_again(self) -> None:
         if self.last:
             self.start(self.last)
+        else:
+            self.answer_key(Phrase("No command was run yet. Press i to type one."))
 
     # -- explaining -----------------------------------------------------------------------------------------------
 

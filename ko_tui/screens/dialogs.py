@@ -9,14 +9,14 @@ from msgspec import Struct
 from textual.app import ComposeResult
 from textual.await_complete import AwaitComplete
 from textual.binding import Binding
-from textual.containers import Vertical
 from textual.screen import ModalScreen
 from textual.widgets import Input, Static
 
-from ko_tui.render.lines import Line
+from ko_tui.render.lines import Line, glyphs
 from ko_tui.text import visible
 from ko_tui.texts import Phrase, tr
 from ko_tui.widgets.line_view import LineView
+from ko_tui.widgets.panel import Panel
 from ko_tui.widgets.side_pane import Words, content
 
 T = TypeVar("T")
@@ -24,6 +24,9 @@ T = TypeVar("T")
 
 class Modal(ModalScreen[T]):
     """A window that closes once, however many keys ask for it: a second time would close the screen behind it."""
+
+    def __init__(self) -> None:
+        super().__init__(classes="-ascii" if glyphs().line == "-" else "")
 
     def dismiss(self, result: T | None = None) -> AwaitComplete:
         return super().dismiss(result) if self.is_active else AwaitComplete()
@@ -39,7 +42,7 @@ class Window(Modal[bool]):
         self.lines = [[(visible(text), tone) for text, tone in line] for line in lines]
 
     def compose(self) -> ComposeResult:
-        with Vertical(classes="window"):
+        with Panel(title=Phrase("Confirm"), classes="window"):
             yield Static(Words(self.lines), markup=False)
             yield from self.more()
 
@@ -150,8 +153,7 @@ class ColumnChoice(Modal[Columns | None]):
         self.titles, self.shown = titles, shown
 
     def compose(self) -> ComposeResult:
-        with Vertical(classes="window"):
-            yield Static(content([[(tr("Columns"), "strong")]]), markup=False)
+        with Panel(title=Phrase("Columns"), classes="window"):
             yield ColumnList(self.titles, self.shown)
             words = Phrase("Space: show/hide. J, K: move. s: sort. a: automatic.")
             lines: list[Line] = [

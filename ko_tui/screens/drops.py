@@ -10,6 +10,7 @@ from textual.widget import Widget
 
 from ko_tui.commands import Command, logs_command, object_command
 from ko_tui.ovn.explain.objects import object_behind
+from ko_tui.render.columns import node_column
 from ko_tui.render.drops import (
     PACKET_CELLS,
     PACKET_HEADINGS,
@@ -21,6 +22,7 @@ from ko_tui.render.drops import (
     top_rule,
 )
 from ko_tui.render.health import sparkline
+from ko_tui.screens.command_words import read_words
 from ko_tui.screens.links import behind_flow
 from ko_tui.screens.table import DetailsScreen, Row, filter_command
 from ko_tui.text import json_text
@@ -111,19 +113,30 @@ class DropsScreen(RuleScreen["Drop"]):
 
     def body(self) -> Iterable[Widget]:
         columns: list[Column[Drop]] = [
-            Column("RATE", rate_text, "change", 6, 10, right=True, key=lambda d: -(d.per_second or 0)),
+            Column("RATE", rate_text, "strong", 6, 10, right=True, key=lambda d: -(d.per_second or 0)),
             Column("LAST MINUTE", self._trend, "accent", 11, 12, rank=5),
             Column("TOTAL", lambda d: f"{d.packets:,}", "", 6, 13, right=True, key=lambda d: -d.packets),
-            Column("NODE", lambda d: d.node, "dim", 9, 26, rank=2, middle=True),
-            Column("WHERE", lambda d: d.where, "name", 10, 40, rank=3, middle=True),
-            Column("RULE", lambda d: tr(d.rule), drop_tone, 34, 90),
-            Column("OBJECT", lambda d: d.object, "", 20, 44, middle=True),
+            node_column(lambda d: d.node, rank=2),
+            Column("WHERE", lambda d: d.where, "", 10, 40, rank=3, middle=True),
+            Column("RULE", lambda d: tr(d.rule), drop_tone, 24, 90, is_answer=True),
+            Column("OBJECT", lambda d: d.object, "name", 18, 44, middle=True),
             Column("AGE", since_text, "dim", 5, 6, rank=4, right=True, key=lambda d: d.seconds),
         ]
         table = LineTable(
             columns, identity=lambda d: d.key, empty="Reading the drop counters of all nodes.", id="drops"
         )
-        yield from self.panes(table, SidePane(id="explanation"))
+        yield from self.panes(
+            table,
+            SidePane(id="explanation", title=Phrase("Rule")),
+            Phrase("Dropped packets, by rule and node"),
+        )
+
+    def arrive(self, words: str) -> None:
+        """Show what ``ko-tui drops WORDS`` lists; other words are a filter."""
+        given = read_words("drops", words)
+        self.everything = "--all" in given.options
+        self._show()
+        super().arrive(given.rest)
 
     def _trend(self, drop: Drop) -> str:
         return sparkline([0.0, *self._series.get(drop.key, ())], 12) if drop.key in self._series else ""
@@ -184,6 +197,8 @@ class DropsScreen(RuleScreen["Drop"]):
     def action_all(self) -> None:
         self.everything = not self.everything
         self._show()
+        if self.drops is not None and not any(drop.routine for drop in self.drops.rows):
+            self.answer_key(Phrase("There are no routine drops."))
 
     # -- one drop ---------------------------------------------------------------------------------------------
 
@@ -192,7 +207,7 @@ class DropsScreen(RuleScreen["Drop"]):
 
     def action_trace_it(self) -> None:
         """Fill in the trace builder as far as the rule's match tells."""
-        drop = self.table.current
+        drop = self.selected_row()
         if drop is None:
             return
 
@@ -232,7 +247,7 @@ class DropsScreen(RuleScreen["Drop"]):
         self.ask("plan", question, arrived, label="checking drop sampling", opens=True)
 
     def action_logical(self) -> None:
-        drop = self.table.current
+        drop = self.selected_row()
         if drop is None:
             return
         if drop.logical:
@@ -282,13 +297,19 @@ class PacketsScreen(RuleScreen["DroppedPacket"]):
         widths = ((12, 12), (16, 40), (16, 40), (5, 8), (8, 26), (24, 90))
         tones: tuple[Tone, ...] = ("dim", "name", "name", "", "dim", "bad")
         columns: list[Column[DroppedPacket]] = [
-            Column(title, cell, tone, *width, rank=3 if title == "NODE" else 0, middle=0 < number < 5)
+            node_column(cell, rank=3)
+            if title == "NODE"
+            else Column(title, cell, tone, *width, middle=0 < number < 5, is_answer=tone == "bad")
             for number, (title, cell, tone, width) in enumerate(
                 zip(PACKET_HEADINGS, PACKET_CELLS, tones, widths, strict=True)
             )
         ]
         table = LineTable(columns, empty="Waiting for dropped packets.", id="packets")
-        yield from self.panes(table, SidePane(id="explanation"))
+        yield from self.panes(
+            table,
+            SidePane(id="explanation", title=Phrase("Rule")),
+            Phrase("Dropped packets, the newest first"),
+        )
 
     def rule_of(self, row: DroppedPacket) -> tuple[str, ObjectRef | None]:
         return row.cookie, row.owner
@@ -352,12 +373,12 @@ class PacketsScreen(RuleScreen["DroppedPacket"]):
             self.tell("Stopped. OVN is configured as before.", "good")
 
     def action_trace_it(self) -> None:
-        packet = self.table.current
+        packet = self.selected_row()
         if packet is not None:
             self.begin_visit("trace", packet.question)
 
     def action_logical(self) -> None:
-        packet = self.table.current
+        packet = self.selected_row()
         if packet is None:
             return
         if packet.stage.startswith("l"):

@@ -11,12 +11,13 @@ from textual.widget import Widget
 
 from ko_tui.commands import Command, object_command
 from ko_tui.render.lines import Line
-from ko_tui.render.network_map import Row, entry_key, map_rows
+from ko_tui.render.network_map import Row, entry_key, map_rows, wrapped_rows
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.table import filter_command
 from ko_tui.text import json_text
 from ko_tui.texts import Phrase, plural, tr
 from ko_tui.widgets.line_view import LineView
+from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.search import Filter, read_filter
 
 if TYPE_CHECKING:
@@ -49,7 +50,8 @@ class MapView(LineView):
 
     def _draw(self, cursor: int | None = None) -> None:
         self._width = self.size.width
-        self._rows = map_rows(self.entries, self._width, closed=self.closed, test=self.filter.test)
+        rows = map_rows(self.entries, self._width, closed=self.closed, test=self.filter.test)
+        self._rows = wrapped_rows(rows, self._width - self.styles.scrollbar_size_vertical)
         self.lines_changed(cursor=cursor)
 
     def on_resize(self, event: events.Resize) -> None:
@@ -123,7 +125,7 @@ class MapScreen(BaseScreen):
         self.entries: list[Entry] = []
 
     def body(self) -> Iterable[Widget]:
-        yield MapView(id="map")
+        yield ListPanel(MapView(id="map"), title=Phrase("VPCs, subnets and physical networks"))
 
     @property
     def map(self) -> MapView:

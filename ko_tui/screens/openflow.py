@@ -19,6 +19,7 @@ from ko_tui.screens.links import behind_flow, object_of_endpoint
 from ko_tui.screens.table import DetailsScreen, TableScreen, filter_command
 from ko_tui.texts import Phrase
 from ko_tui.widgets.line_table import Column, LineTable
+from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.side_pane import SidePane
 
 if TYPE_CHECKING:
@@ -178,12 +179,13 @@ class OpenFlowScreen(TableScreen["Endpoint"]):
 
     def body(self) -> Iterable[Widget]:
         columns: list[Column[Endpoint]] = [
-            Column("NODE", lambda e: e.name, "", 20, 50, middle=True),
-            Column("ADDRESSES", lambda e: ", ".join(e.ips), "name", 15, 50),
-            Column("STATE", lambda e: e.phase, lambda e: "" if e.ready else "warn", 7, 10),
+            Column("NODE", lambda e: e.name, "", 20, 50, middle=True, is_host=True),
+            Column("ADDRESSES", lambda e: ", ".join(e.ips), "name", 15, 70),
+            Column("STATE", lambda e: e.phase, lambda e: "dim" if e.ready else "bad", 7, 10),
         ]
         hint = Phrase("Open a node to search its flows; ")
-        yield LineTable(columns, identity=lambda e: e.name, empty="Waiting for the nodes.", otherwise=hint)
+        table = LineTable(columns, identity=lambda e: e.name, empty="Waiting for the nodes.", otherwise=hint)
+        yield ListPanel(table, title=Phrase("Nodes with OpenFlow flows"))
 
     def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> Inventory:
         return session.inventory(refresh=fresh, cancel=cancel)
@@ -242,21 +244,23 @@ class NodeFlowsScreen(DetailsScreen["Rate"]):
     def body(self) -> Iterable[Widget]:
         columns: list[Column[Rate]] = [
             Column("TABLE", lambda r: str(r.flow.table), "dim", 5, 5, right=True, key=lambda r: r.flow.table or 0),
-            Column("STAGE", self._stage, "name", 14, 26, rank=2, middle=True),
-            Column("PRIO", lambda r: str(r.flow.priority), "warn", 5, 5, right=True, key=lambda r: -r.flow.priority),
+            Column("STAGE", self._stage, "name", 14, 26, middle=True),
+            Column("PRIO", lambda r: str(r.flow.priority), "dim", 5, 5, right=True, key=lambda r: -r.flow.priority),
             Column("PACKETS", lambda r: "" if r.flow.packets is None else f"{r.flow.packets:,}", "", 8, 12,
                    right=True, key=lambda r: -(r.flow.packets or 0)),
-            Column("/s", lambda r: "" if not r.per_second else f"{r.per_second:.1f}", "change", 5, 9,
+            Column("/s", lambda r: "" if not r.per_second else f"{r.per_second:.1f}", "strong", 5, 9,
                    right=True, rank=1, key=lambda r: -(r.per_second or 0)),
             Column("MATCH", lambda r: r.flow.match if r.flow.known else r.flow.raw, "", 18, 160,
-                   language="openflow"),
+                   language="openflow", is_answer=True),
             Column("ACTIONS", lambda r: r.flow.actions, "", 14, 120, language="openflow"),
         ]  # fmt: skip
         table = LineTable(
             columns, identity=lambda r: r.flow.key, empty="Waiting for the flows of this node.", id="openflow"
         )
         table.typed = self._text
-        yield from self.panes(table, SidePane(id="explanation"))
+        yield from self.panes(
+            table, SidePane(id="explanation", title=Phrase("Details")), Phrase("OpenFlow flows of br-int")
+        )
 
     def _stage(self, rate: Rate) -> str:
         """Return the stage of its logical flow; where that is not known, the stages that its table serves."""
@@ -347,7 +351,7 @@ class NodeFlowsScreen(DetailsScreen["Rate"]):
     def show_details(self) -> None:
         rate = self.table.current
         if not self.pane.display or rate is None or self.dump is None:
-            self.pane.show(())
+            self.pane.show_titled(())
             return
         from ko_tui.ovn.explain.openflow import openflow_table
         from ko_tui.ovn.output.dump_flows import decode
@@ -374,7 +378,7 @@ class NodeFlowsScreen(DetailsScreen["Rate"]):
             row=(self.behind or {}).get(rate.flow.cookie, ""),
             named=self._named(rate.flow.match),
         )
-        self.pane.show(lines)
+        self.pane.show_titled(lines)
 
     def _named(self, match: str) -> dict[str, str]:
         """Return what the keys in a match stand for, by field (ovn-architecture(7))."""
@@ -403,7 +407,7 @@ class NodeFlowsScreen(DetailsScreen["Rate"]):
         self.ask("rows", question, arrived)
 
     def action_logical(self) -> None:
-        rate = self.table.current
+        rate = self.selected_row()
         if rate is not None:
             self._with_logical(lambda stage, _: self.visit_logical(rate.flow.match, stage, rate.flow.cookie))
 
@@ -416,7 +420,7 @@ class NodeFlowsScreen(DetailsScreen["Rate"]):
 
     def _with_logical(self, then: Callable[[str, str], None]) -> None:
         """Call ``then`` with stage and match of the logical flow under the cursor; tell when there is none."""
-        rate, dump = self.table.current, self.dump
+        rate, dump = self.selected_row(), self.dump
         if rate is None or dump is None:
             return
         cookie = rate.flow.cookie

@@ -13,6 +13,7 @@ from ko_tui.render.endpoint import state_piece
 from ko_tui.screens.table import TableScreen, filter_command
 from ko_tui.texts import Phrase, tr
 from ko_tui.widgets.line_table import Column, LineTable
+from ko_tui.widgets.panel import ListPanel
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.endpoints import Endpoint
@@ -32,10 +33,12 @@ class PodGroupsScreen(TableScreen["Group"]):
         filter_command("groups"),
     )
 
-    def __init__(self, states: Callable[[], Iterable[tuple[Endpoint, Check]]]) -> None:
+    def __init__(
+        self, states: Callable[[], Iterable[tuple[Endpoint, Check]]], *, by_workload: bool = True
+    ) -> None:
         super().__init__()
         self._states = states
-        self.by_workload = True
+        self.by_workload = by_workload
 
     def body(self) -> Iterable[Widget]:
         columns: list[Column[Group]] = [
@@ -45,11 +48,19 @@ class PodGroupsScreen(TableScreen["Group"]):
             Column(
                 "PROBLEMS", lambda g: str(g.problems or ""), "", 9, 9, right=True, key=lambda g: g.problems
             ),
-            Column("NETWORK", lambda g: state_piece(g.worst)[0], lambda g: state_piece(g.worst)[1], 20, 60),
+            Column(
+                "NETWORK",
+                lambda g: state_piece(g.worst)[0],
+                lambda g: state_piece(g.worst)[1],
+                20,
+                60,
+                is_answer=True,
+            ),
         ]
-        yield LineTable(
+        table = LineTable(
             columns, identity=lambda g: (g.namespace, g.workload), empty="Waiting for the cluster's pods."
         )
+        yield ListPanel(table, title=Phrase("Groups of pods, the worst first"))
 
     def crumbs(self) -> Sequence[str]:
         return (tr("workloads" if self.by_workload else "namespaces"),)

@@ -27,12 +27,12 @@ from ko_tui.render.endpoint import (
     related_lines,
     row_lines,
     state_piece,
-    state_rank,
 )
-from ko_tui.render.lines import Line, Piece, Tone, glyphs, plain
+from ko_tui.render.lines import Line, Piece, glyphs, plain
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.notices import FIRST
-from ko_tui.screens.pod_filter import KIND_CELLS, read_wanted
+from ko_tui.screens.pod_columns import more_columns, usual_columns
+from ko_tui.screens.pod_filter import read_wanted, row_pattern
 from ko_tui.screens.questions import SETTLED, beside_keys
 from ko_tui.screens.registry import make_screen
 from ko_tui.screens.table import DetailsScreen, filter_command
@@ -124,7 +124,7 @@ class EndpointDetails(SidePane):
     """The pane; ``base`` is the screen that it is on, which asks the cluster."""
 
     def __init__(self, base: BaseScreen) -> None:
-        super().__init__(id="details")
+        super().__init__(id="details", title=Phrase("Details"))
         self._base = base
         self._endpoint: Endpoint | None = None
         self._state: Check | None = None  # of its network
@@ -138,7 +138,7 @@ class EndpointDetails(SidePane):
             return
         if endpoint is None:
             self._stop_asking()
-            self.show([[(tr("No row selected."), "dim")]], stay=True)
+            self.show_titled([[(tr("Details"), "")], [(tr("No row selected."), "dim")]], stay=True)
             return
         if state != self._state:
             self._state = state
@@ -188,7 +188,7 @@ class EndpointDetails(SidePane):
         for part in parts_of(endpoint):
             lines += [[("", "")], [(tr(PARTS[part]), "head")]]
             lines += self._parts.get(part, [[(f"{tr('asking')}{glyphs().ellipsis}", "dim")]])
-        self.show(lines, stay=stay)
+        self.show_titled(lines, stay=stay)
 
 
 class ConnectionLost(KoError):
@@ -287,80 +287,6 @@ class InventoryUpdates:
             "warn",
         )
         self.screen.show_place()
-
-
-# -- The columns of an endpoint --
-
-_WELL = frozenset({"Running", "Ready", "Succeeded", "Completed", ""})
-
-
-def _phase(endpoint: Endpoint) -> str:
-    if endpoint.kind == "service":
-        return ""
-    if endpoint.kind in ("pod", "vm") and endpoint.phase == "Running" and not endpoint.ready:
-        return "NotReady"
-    return endpoint.phase
-
-
-def _phase_tone(endpoint: Endpoint) -> Tone:
-    return "dim" if _phase(endpoint) in _WELL else "warn"
-
-
-def _address_key(endpoint: Endpoint) -> tuple[int, int]:
-    try:
-        address = ipaddress.ip_address(endpoint.ips[0])
-    except (IndexError, ValueError):
-        return (9, 0)
-    return (address.version, int(address))
-
-
-def _name_tone(endpoint: Endpoint) -> Tone:
-    return "dim" if endpoint.traceable and endpoint.kind != "service" else ""
-
-
-def _columns(states: Mapping[str, Check]) -> list[Column[Endpoint]]:
-    """Return the columns; ``states`` are those of the networks, by the keys of the endpoints."""
-    return [
-        Column("KIND", lambda e: KIND_CELLS.get(e.kind, e.kind), "dim", 4, 4),
-        Column("NAMESPACE", lambda e: e.namespace, "dim", 11, 24),
-        Column("NAME", lambda e: e.short_name, _name_tone, 23, 52, middle=True),
-        Column(
-            "IP",
-            lambda e: ", ".join((*e.ips, *e.outside)),
-            "name",
-            15,
-            39,
-            key=_address_key,
-            shown=lambda e: e.ips[0] if e.ips else "",
-        ),
-        Column(
-            "NETWORK",
-            lambda e: state_piece(states.get(e.key))[0],
-            lambda e: state_piece(states.get(e.key))[1],
-            12,
-            52,
-            key=lambda e: state_rank(states.get(e.key)),
-        ),
-        Column("NODE", lambda e: e.node, "", 11, 26, rank=2, middle=True),
-        Column("STATE", _phase, _phase_tone, 9, 12, rank=1),
-        Column("SWITCH", lambda e: e.switch, "", 11, 24, rank=6),
-        Column("VPC", lambda e: e.vpc, "", 11, 20, rank=7),
-        Column("PORTS", lambda e: ", ".join(e.ports), "dim", 8, 40, rank=8),
-    ]
-
-
-def _more_columns() -> list[Column[Endpoint]]:
-    """Return the columns that are shown only when they are chosen."""
-    return [
-        Column("MAC", lambda e: e.mac, "dim", 17, 17, is_id=True),
-        Column("LSP", lambda e: e.lsp, "dim", 12, 40, middle=True),
-        Column("CIDR", lambda e: e.cidr, "dim", 12, 40),
-        Column("GATEWAY", lambda e: e.gateway, "dim", 12, 40),
-        Column("VLAN", lambda e: e.vlan, "dim", 4, 6),
-        Column("RESTARTS", lambda e: str(e.restarts or ""), "warn", 8, 8, key=lambda e: e.restarts),
-        Column("WORKLOAD", lambda e: e.workload, "dim", 8, 40),
-        Column("UID", lambda e: e.uid, "dim", 8, 36, is_id=True),
-    ]
 
 
 _RANK = {"node": 1, "service": 2}
@@ -517,15 +443,15 @@ class PodsScreen(DetailsScreen["Endpoint"]):
 
     def body(self) -> Iterable[Widget]:
         table: LiveTable[Endpoint] = LiveTable(
-            _columns(self.states),
+            usual_columns(self.states),
             identity=lambda e: (e.kind, e.key),
             group=_group,
             natural=_natural,
-            more=_more_columns(),
+            more=more_columns(),
             empty="Waiting for the cluster's pods.",
             id="endpoints",
         )
-        return self.panes(table, EndpointDetails(self))
+        return self.panes(table, EndpointDetails(self), Phrase("Pods, nodes and Services"))
 
     @property
     def table(self) -> LiveTable[Endpoint]:
@@ -665,11 +591,14 @@ class PodsScreen(DetailsScreen["Endpoint"]):
     def filter_changed(self, text: str) -> None:
         self.table.typed = text
         wanted = read_wanted(text)
-        allowed, address = wanted.test(self._labelled(wanted.selector)), _whole_address(wanted.words)
+        allowed, address = (
+            wanted.test(self._labelled(wanted.selector), self.states),
+            _whole_address(wanted.words),
+        )
         # An address is that of its owner, and no part of another. NAMESPACE and NAME are side by side in a row.
         has_it = lambda e: address in (*e.ips, *e.outside) and (allowed is None or allowed(e))  # noqa: E731
         self.table.restrict(has_it if address else allowed)
-        super().filter_changed(address or wanted.words.replace("/", "[/ ]"))
+        super().filter_changed(address or row_pattern(wanted.words))
         text, table = wanted.words, self.table
         self.cancel_question("closest")
         if text and not len(table.kept) and not table.filter.inverted and allowed is None:
@@ -710,8 +639,11 @@ class PodsScreen(DetailsScreen["Endpoint"]):
             self._show_state()
 
     def arrive(self, words: str) -> None:
-        self.filter_changed(words.removeprefix("/"))
+        wanted = read_wanted(words.removeprefix("/"))
+        self.filter_changed(str(replace(wanted, by="")) if wanted.by else words.removeprefix("/"))
         self.table.focus()
+        if wanted.by in ("workload", "namespace"):
+            self.action_groups(wanted.by)
 
     def action_problems(self) -> None:
         """Sort by the state of the network; clear a filter that hides every problem."""
@@ -721,12 +653,14 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         self.take_sort_by("NETWORK")
         self.table.move_to(0)
 
-    def action_groups(self) -> None:
+    def action_groups(self, by: str = "") -> None:
+        """Open the groups of all rows; with ``by``, which a command names, of those that its filter leaves."""
+
         def pairs() -> Iterator[tuple[Endpoint, Check]]:
-            rows = (self.table.rows[place] for place in self.table.order)
+            rows = (self.table.rows[place] for place in (self.table.kept if by else self.table.order))
             return ((end, self.states[end.key]) for end in rows if end.key in self.states)
 
-        self.app.push_screen(make_screen("pod groups", pairs))
+        self.app.push_screen(make_screen("pod groups", pairs, by_workload=by != "namespace"))
 
     def action_kind(self) -> None:
         """Filter by the next kind of row."""
@@ -813,21 +747,14 @@ class PodsScreen(DetailsScreen["Endpoint"]):
 
     async def action_back(self) -> None:
         if self.pane.display:
-            self.pane.display = False
-            self.table.focus()
+            self.close_pane()
         else:
             await super().action_back()
 
     # -- doing ------------------------------------------------------------------------------------------------
 
-    def _current_endpoint(self) -> Endpoint | None:
-        endpoint = self.table.current
-        if endpoint is None:
-            self.tell("No row selected.", "warn")
-        return endpoint
-
     async def action_trace_from(self) -> None:
-        endpoint = self._current_endpoint()
+        endpoint = self.selected_row()
         if endpoint is None:  # typed ahead, before the list is there
             await self.visit("trace", "from")
         elif endpoint.kind == "service":
@@ -845,13 +772,13 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         return not endpoint.lsp and any(e.uid == endpoint.uid and e.lsp and not e.traceable for e in rows)
 
     async def action_trace_to(self) -> None:
-        endpoint = self._current_endpoint()
+        endpoint = self.selected_row()
         if endpoint is not None:
             await self.visit("trace", f"to {endpoint.key}")
 
     def action_who(self) -> None:
         """Open who reaches it, by the first port that it serves or a policy allows."""
-        endpoint = self._current_endpoint()
+        endpoint = self.selected_row()
         if endpoint is None:
             return
 
@@ -863,28 +790,28 @@ class PodsScreen(DetailsScreen["Endpoint"]):
 
         def arrived(packet: str) -> None:
             if packet:
-                self.take_reach(f"{endpoint.key} {packet}")
+                self.run_line(f"reach {endpoint.key} {packet}")
             else:
                 self.action_command_line(f"reach {endpoint.key} tcp ")
 
         self.ask("port", question, arrived, label="finding its port", opens=True)
 
     def action_reaches(self) -> None:
-        endpoint = self._current_endpoint()
+        endpoint = self.selected_row()
         if endpoint is not None:
-            self.take_reach(f"--from ^{endpoint.key}$")
+            self.app.push_screen(make_screen("reach", f"--from ^{endpoint.key}$"))
 
     def action_why_not(self) -> None:
-        endpoint = self._current_endpoint()
+        endpoint = self.selected_row()
         if endpoint is not None:
             self.run_line(f"why {endpoint.key}")
 
     def action_since(self) -> None:
-        if (endpoint := self._current_endpoint()) is not None:
+        if (endpoint := self.selected_row()) is not None:
             self.app.push_screen(make_screen("changes", endpoint.key))
 
     async def action_capture(self) -> None:
-        endpoint = self._current_endpoint()
+        endpoint = self.selected_row()
         if endpoint is not None:
             await self.visit("capture", endpoint.key)
 

@@ -27,6 +27,7 @@ class PoliciesScreen(DetailsScreen["Owner"]):
     mode = "netpol"
     enter = "details"
     topic, doing = "policies", Phrase("listing policies")
+    heading = Phrase("Policies, with what they select and allow")
     kinds: ClassVar[tuple[str, ...]] = POLICIES[:-1]
     commands: ClassVar[tuple[Command, ...]] = (
         Command("policies.details", "d", "Toggle details pane", action="details"),
@@ -39,12 +40,14 @@ class PoliciesScreen(DetailsScreen["Owner"]):
         columns: list[Column[Owner]] = [
             Column("KIND", lambda p: p.thing.kind, "dim", 13, 26, rank=1),
             Column("NAME", lambda p: p.name, "name", 16, 50, middle=True),
-            Column("SELECTS", lambda p: p.selects, "", 26, 60),
-            Column("RULES", lambda p: "; ".join(p.rules), "", 36, 200),
+            Column("SELECTS", lambda p: p.selects, "", 20, 60),
+            Column("RULES", lambda p: "; ".join(p.rules), "", 30, 200, is_answer=True),
         ]
         empty = Phrase("Waiting for the policies.")
         yield from self.panes(
-            LineTable(columns, identity=lambda p: p.name, empty=empty), SidePane(id="policy")
+            LineTable(columns, identity=lambda p: p.name, empty=empty),
+            SidePane(id="policy", title=Phrase("Details")),
+            self.heading,
         )
 
     def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> list[Owner]:
@@ -59,19 +62,20 @@ class PoliciesScreen(DetailsScreen["Owner"]):
     def show_details(self) -> None:
         policy = self.table.current
         if policy is None or not self.pane.display:
+            self.pane.show_titled(())
             return
         title: Line = [(f"{policy.thing.kind} ", "dim"), (policy.name, "strong")]
         lines = [
             title,
-            *section(tr("Selects"), text_lines(policy.selects)),
+            *section(tr("Selects"), text_lines(policy.selects))[1:],
             *section(tr("Rules"), points(policy.rules)),
         ]
-        self.pane.show(lines)
+        self.pane.show_titled(lines)
 
         self.ask(
             "selected",
             lambda session, _cancel: selected_pods(session, policy.thing),
-            lambda pods: self.pane.show([*lines, *section(tr("Pods"), points(pods))], stay=True),
+            lambda pods: self.pane.show_titled([*lines, *section(tr("Pods"), points(pods))], stay=True),
         )
 
     def object_of(self, row: Owner) -> Found:
@@ -82,4 +86,5 @@ class GroupsScreen(PoliciesScreen):
     """Security groups of Kube-OVN."""
 
     mode = "sg"
+    heading = Phrase("Security groups, with what they select and allow")
     kinds = POLICIES[-1:]

@@ -7,20 +7,22 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Any
 
+from rich.cells import cell_len
 from textual.app import SystemCommand
 from textual.dom import DOMNode
 from textual.screen import Screen
 
 from ko_tui.commands import BY_MODE, EVERYWHERE, Command
-from ko_tui.render.lines import Line
+from ko_tui.render.lines import FRAME, Line, plain
 from ko_tui.texts import Phrase, tr
 
+HELP_WIDTH = 124  # at most, so that the eye finds the id of a line
 _MODES: dict[str, tuple[str, str]] = {
     "status": ("ko_tui.screens.status", "StatusScreen"),
     "pods": ("ko_tui.screens.pods", "PodsScreen"),
     "trace": ("ko_tui.screens.builder", "BuilderScreen"),
     "pipeline": ("ko_tui.screens.pipeline", "PipelineScreen"),
-    "reach": ("ko_tui.screens.reach", "GridScreen"),
+    "reach": ("ko_tui.screens.reach_grid", "GridScreen"),
     "map": ("ko_tui.screens.network_map", "MapScreen"),
     "what-if": ("ko_tui.screens.what_if", "WhatIfScreen"),
     "changes": ("ko_tui.screens.changes", "ChangesScreen"),
@@ -99,7 +101,7 @@ def every_command() -> Iterator[tuple[str, Command]]:
 
     yield from (("everywhere", command) for command in EVERYWHERE)
     yield from (("lists", command) for command in (*MOVES, *SORTING))
-    sideways: tuple[Command, ...] = importlib.import_module("ko_tui.screens.reach").SIDEWAYS
+    sideways: tuple[Command, ...] = importlib.import_module("ko_tui.widgets.cell_grid").SIDEWAYS
     yield from (("grid", command) for command in sideways)
     yield from (("trace result", command) for command in FOLDING)
     yield from (("datapath", command) for command in StepList.commands if command not in MOVES)
@@ -130,6 +132,7 @@ def help_lines(screen: Screen[Any], mode: str) -> list[Line]:
     lines: list[Line] = []
     if place is not None:
         lines += [[(tr("{name}: {text}", name=tr(place.title), text=tr(place.summary)), "head")], [("", "")]]
+    width = min(screen.size.width, HELP_WIDTH) - FRAME
     keys, groups = keys_of(screen), dict[str, list[Command]]()
     for _, command in commands_here(screen):
         group = {"list": "Lists", "table": "Lists", "app": "All views", "go": "Views"}.get(
@@ -139,7 +142,7 @@ def help_lines(screen: Screen[Any], mode: str) -> list[Line]:
     for group in (Phrase("This view"), Phrase("Lists"), Phrase("All views"), Phrase("Views")):
         if group in groups:
             lines.append([(tr(group), "head")])
-            lines += [_row(command, keys.get(command.id, [])) for command in groups[group]]
+            lines += [_row(command, keys.get(command.id, []), width) for command in groups[group]]
             lines.append([("", "")])
     about = (
         "Keys can be changed by the id on the right, under [keys] in the configuration file",
@@ -149,12 +152,13 @@ def help_lines(screen: Screen[Any], mode: str) -> list[Line]:
     return lines
 
 
-def _row(command: Command, keys: list[str]) -> Line:
+def _row(command: Command, keys: list[str], width: int) -> Line:
+    """Return keys, summary and ``:`` name of a command, and its id at the right of ``width`` cells."""
     colon = f":{command.colon[0]} {command.usage}".rstrip() if command.colon else ""
     summary = tr(command.summary)
-    return [
+    line: Line = [
         (f"  {' '.join(dict.fromkeys(keys)):<14} ", "accent"),
         (f"{summary}  ", ""),
         (f"{colon}  " if colon else "", "name"),
-        (command.id, "dim"),
     ]
+    return [*line, (command.id.rjust(width - cell_len(plain(line))), "dim")]

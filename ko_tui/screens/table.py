@@ -12,12 +12,14 @@ from ko_tui.commands import Command
 from ko_tui.screens.base import BaseScreen
 from ko_tui.texts import Phrase
 from ko_tui.widgets.line_table import LineTable
+from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.side_pane import SidePane
 
 if TYPE_CHECKING:
     from ko_tui.screens.links import Found
 
 Row = TypeVar("Row")
+BORDERS = 2  # lines of a panel that are not its content
 
 
 def filter_command(mode: str, summary: str = Phrase("Filter (regex); ! inverts")) -> Command:
@@ -39,9 +41,15 @@ class TableScreen(BaseScreen, Generic[Row]):
         """Return the object behind a row, or what finds it in a thread."""
         return None
 
+    def selected_row(self) -> Row | None:
+        """Return the row that a key acts on; tell when there is none."""
+        if self.table.current is None:
+            self.tell("No row selected.", "warn")
+        return self.table.current
+
     def open_line(self) -> None:
-        if self.table.current is not None:
-            self.open_row(self.table.current)
+        if (row := self.selected_row()) is not None:
+            self.open_row(row)
 
     def object_here(self) -> Found:
         return self.object_of(self.table.current) if self.table.current is not None else None
@@ -56,12 +64,30 @@ class TableScreen(BaseScreen, Generic[Row]):
 class DetailsScreen(TableScreen[Row]):
     """A table with a pane for the details of the row under the cursor; the pane is closed at first."""
 
-    def panes(self, table: LineTable[Row], details: SidePane) -> Iterable[Widget]:
+    def panes(self, table: LineTable[Row], details: SidePane, title: str = "") -> Iterable[Widget]:
         """Yield both, side by side or one below the other, as the width allows."""
         details.display = False
         with Container(classes="panes"):
-            yield table
+            yield ListPanel(table, title=title)
             yield details
+
+    def share_height(self) -> None:
+        """Give the pane below a short table the lines that the table does not need."""
+        panel = self.query_one(ListPanel)
+        is_below = self.pane.display and self.has_class("-narrow")
+        panel.styles.max_height = self.table.wanted_height(self.size.height) + BORDERS if is_below else None
+
+    def close_pane(self) -> None:
+        self.pane.display = False
+        self.share_height()
+        self.table.focus()
+
+    def had(self, count: str, taken_at: float | None = None) -> None:
+        super().had(count, taken_at)
+        self.share_height()
+
+    def on_resize(self) -> None:
+        self.call_after_refresh(self.share_height)
 
     def open_pane(self) -> None:
         """Open the pane for rows that arrived, except on a narrow terminal, where it would hide half of them."""
@@ -70,20 +96,24 @@ class DetailsScreen(TableScreen[Row]):
         self.show_details()
 
     def open_line(self) -> None:
-        if not self.pane.display:  # an open one follows the cursor
+        if self.pane.display:
+            self.answer_key(Phrase("The details are open and follow the cursor. Press Tab to scroll them."))
+        elif self.selected_row() is not None:
             self.action_details()
 
     def action_details(self) -> None:
         self.pane.display = not self.pane.display
+        self.share_height()
         self.show_details()
         self.table.keep_cursor_in_sight()
 
     def action_other_pane(self) -> None:
-        (self.table if self.focused is self.pane or not self.pane.display else self.pane).focus()
+        if not self.pane.display:
+            self.action_details()
+        (self.table if self.focused is self.pane else self.pane).focus()
 
     async def action_back(self) -> None:
         if self.focused is self.pane or (self.pane.display and self.has_class("-narrow")):
-            self.pane.display = False
-            self.table.focus()
+            self.close_pane()
         else:
             await super().action_back()

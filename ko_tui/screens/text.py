@@ -12,11 +12,12 @@ from ko_tui.commands import Command, object_command
 from ko_tui.regex import regex
 from ko_tui.render.follow import count_lines, follow_lines
 from ko_tui.render.highlight import colour_for
-from ko_tui.render.lines import Line, Tone, glyphs, text_lines
+from ko_tui.render.lines import FRAME, Line, Tone, glyphs, text_lines
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.links import behind_flow
 from ko_tui.texts import Phrase, plural, tr
 from ko_tui.widgets.line_view import TextView
+from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.side_pane import SidePane
 
 if TYPE_CHECKING:
@@ -38,6 +39,7 @@ class TextScreen(BaseScreen):
     """One text, as long as it may be."""
 
     passing = True
+    heading = ""  # the title of its panel, where that is not the crumb
     commands: ClassVar[tuple[Command, ...]] = (FILTER,)
 
     def __init__(
@@ -64,12 +66,12 @@ class TextScreen(BaseScreen):
             view.texts = self.text.rstrip("\n").split("\n")
             if self.language != "plain":
                 view.colour = colour_for(self.language)  # type: ignore[arg-type]
-        yield view
+        yield ListPanel(view, title=self.heading or self.crumb)
 
     def hints(self) -> Sequence[tuple[str, str]]:
         """Return how to see the rest of lines that are cut off at the right."""
         texts = (text for view in self.query(TextView) for text in view.texts[:SEEN])
-        cut = any(len(text) > self.app.size.width for text in texts)
+        cut = any(len(text) > self.app.size.width - FRAME for text in texts)
         return (("h l", Phrase("sideways")), ("y", Phrase("copy the line"))) if cut else ()
 
     def load(self, *, fresh: bool = False) -> None:
@@ -179,7 +181,7 @@ class NodeLogsScreen(TextScreen):
 
     def body(self) -> Iterable[Widget]:
         yield from super().body()
-        yield SidePane(id="meaning")
+        yield SidePane(id="meaning", title=Phrase("Explanation"))
 
     def crumbs(self) -> Sequence[str]:
         return (tr("logs"), self.node.partition("\n")[0])

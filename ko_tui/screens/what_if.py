@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from ko_tui.errors import UsageError
 from ko_tui.render.lines import BLANK, Line
+from ko_tui.screens.command_words import NBCTL, read_words
 from ko_tui.screens.text import TextScreen
 from ko_tui.texts import Phrase, tr
 
@@ -16,6 +17,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
     from ko_tui.backend.tracing.request import TraceRequest
+    from ko_tui.backend.what_if.trial import Applied
 
 
 def what_if(words: str, session: Session, cancel: Cancel) -> list[Line]:
@@ -25,16 +27,20 @@ def what_if(words: str, session: Session, cancel: Cancel) -> list[Line]:
     from ko_tui.backend.what_if.trial import applying, try_change
     from ko_tui.render.what_if import comparison_lines
 
-    progress = partial(_check, cancel)
+    given = read_words("what-if", words)
     try:
-        first, *others = shlex.split(words)
+        first, *others = shlex.split(given.rest)
     except ValueError:
         raise UsageError.of("what_if_name_file") from None
+    if first == "-":  # standard input is the keyboard
+        raise UsageError.of("what_if_name_file")
     copy = OvnCopy(session, cancel=cancel)
-    if first == "nbctl":
-        return comparison_lines(try_change(session, copy, partial(copy.nbctl, others), progress))
-    manifests = read_manifests(read_text(first), first, session.default_namespace)
-    return comparison_lines(try_change(session, copy, applying(session, copy, manifests), progress))
+    change: Callable[[], Applied | None] = partial(copy.nbctl, others)
+    if first not in NBCTL:
+        manifests = read_manifests(read_text(first), first, given.value("-n") or session.default_namespace)
+        change = applying(session, copy, manifests, delete="--delete" in given.options)
+    comparison = try_change(session, copy, change, partial(_check, cancel))
+    return comparison_lines(comparison, everyone="--all" in given.options)
 
 
 def fix(request: TraceRequest, session: Session, cancel: Cancel) -> list[Line]:
@@ -59,12 +65,14 @@ class WhatIfScreen(TextScreen):
     """Which connections a change would break or allow; Enter asks for the change."""
 
     passing = False
+    heading = Phrase("Effects of a change")
     enter = "try a change"
     doing = Phrase("computing flows")
 
     def __init__(self) -> None:
         examples = {
             ":what-if policy.yaml": Phrase("NetworkPolicies, Subnets, Vpcs and others"),
+            ":what-if --delete policy.yaml": Phrase("the same objects, deleted"),
             ":what-if nbctl acl-del ovn-default": Phrase("a command of ovn-nbctl"),
         }
         lines: list[Line] = [

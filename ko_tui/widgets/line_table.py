@@ -5,48 +5,23 @@ from __future__ import annotations
 import contextlib
 import dataclasses
 from bisect import insort
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
-from itertools import count
-from typing import TYPE_CHECKING, Any, ClassVar, Generic, TypeVar
-
-from rich.cells import cell_len
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, ClassVar, Generic, TypeVar
 
 from ko_tui.commands import Command, bindings
-from ko_tui.render.lines import Line, Piece, Tone, cut, glyphs, wrapped
+from ko_tui.render.cells import CellWriter, share_rows
+from ko_tui.render.columns import Column
+from ko_tui.render.lines import Line, wrapped
 from ko_tui.text import one_line
 from ko_tui.texts import tr
-from ko_tui.widgets.line_view import MOVES, LineView
+from ko_tui.widgets.line_view import MOVES
 from ko_tui.widgets.search import Filter, read_filter
+from ko_tui.widgets.wrapping_view import WrappingView
 
-if TYPE_CHECKING:
-    from ko_tui.render.highlight import Language
+__all__ = ["SORTING", "Column", "LineTable", "LiveTable", "haystack_of"]
 
 T = TypeVar("T")
-SPARE = 6  # the rank from which on a column is shown only where those of rank 0 need not be cut
 SAMPLE = 2000  # rows looked at for column widths
-
-
-@dataclass(frozen=True, slots=True)
-class Column(Generic[T]):
-    """``text`` gives a row's cell; ``most`` and ``least`` bound its width; ``rank`` says who goes first when there is
-    no room (the highest leaves first); ``key`` sorts (default: the text)."""
-
-    title: str
-    text: Callable[[T], str]
-    tone: Callable[[T], Tone] | Tone = ""
-    least: int = 4
-    most: int = 40
-    rank: int = 0
-    right: bool = False
-    middle: bool = False  # cut in the middle, so that no two texts look the same
-    key: Callable[[T], object] | None = None
-    shown: Callable[[T], str] | None = None  # shorter than ``text``, which is what is searched and saved
-    language: Language = "plain"  # whose syntax is highlighted
-    is_id: bool = False  # random characters, in which the filter does not look
-
-    def cell(self, row: T) -> str:
-        return (self.shown or self.text)(row)
 
 
 SORTING: tuple[Command, ...] = (
@@ -55,7 +30,7 @@ SORTING: tuple[Command, ...] = (
 )
 
 
-class LineTable(LineView, Generic[T]):
+class LineTable(WrappingView, Generic[T]):
     """Rows of any kind in columns. The rows are set whole by :meth:`show`; the filter and the cursor stay."""
 
     commands: ClassVar[tuple[Command, ...]] = (*MOVES, *SORTING)
@@ -87,9 +62,8 @@ class LineTable(LineView, Generic[T]):
         self.sorted_by = -1
         self.reversed = False
         self._haystack: list[str] | None = None
-        self._widths: tuple[int, ...] = ()
+        self._cells: CellWriter[T] = CellWriter((), (), 0)
         self._laid_out = -1
-        self._cut_texts: dict[str, dict[str, str]] = {}  # column -> what is shown of a long text -> the text
 
     # -- rows -----------------------------------------------------------------------------------------------
 
@@ -233,39 +207,35 @@ class LineTable(LineView, Generic[T]):
         width = self.size.width
         if self._laid_out != width:
             first = [self.rows[place] for place in self.order[:SAMPLE]]
-            self._widths = _lay_out(self.columns, first, width)
-            self._cut_texts.clear()
+            self._cells = CellWriter(self.columns, first, width)
             self._laid_out = width
-        return self._widths
+        return self._cells.widths
 
     def header(self, row: int) -> Line:
-        pieces: list[Piece] = []
-        for number, (column, width) in enumerate(zip(self.columns, self.widths(), strict=True)):
-            if width:
-                arrow = ("v" if self.reversed else "^") if number == self.sorted_by else ""
-                pieces.append((_fit(arrow + tr(column.title), width, column.right) + " ", "head"))
-        return pieces
+        self.widths()
+        arrows = {self.sorted_by: "v" if self.reversed else "^"}
+        return self._cells.header([arrows.get(n, "") + tr(c.title) for n, c in enumerate(self.columns)])
 
     def line(self, index: int) -> Line:
         if not len(self.kept):
             return [(one_line(self._empty_lines()[index]), "dim")]
-        row = self.rows[self.kept[index]]
-        pieces: list[Piece] = []
-        for column, width in zip(self.columns, self.widths(), strict=True):
-            text = one_line(column.cell(row)) if width else ""
-            if column.middle and _cells(text) > width > 0:
-                text = self._short(column, text, width)
-            if width and column.language != "plain":
-                pieces += _highlighted(text, width, column.language)
-            elif width:
-                tone = column.tone(row) if callable(column.tone) else column.tone
-                pieces.append((_fit(text, width, column.right) + " ", tone))
-        return pieces
+        self.widths()
+        return self._cells.lines(self.rows[self.kept[index]])[0]
 
-    def _short(self, column: Column[T], text: str, width: int) -> str:
-        """Return a text cut to ``width`` so that no other text of the column looks the same."""
-        texts = self._cut_texts.setdefault(column.title, {})
-        return next(short for short in _cuts(text, width) if texts.setdefault(short, text) == text)
+    def wrapped_lines(self, available: int) -> list[tuple[int, Line]]:
+        if len(self.kept) >= available or not any(column.is_answer for column in self.columns):
+            return []
+        self.widths()
+        rows = self.shown()
+        heights = share_rows([self._cells.height(row) for row in rows], available)
+        return [(n, line) for n, row in enumerate(rows) for line in self._cells.lines(row, heights[n])]
+
+    def wanted_height(self, most: int) -> int:
+        """Return the lines in which all rows and their header are shown whole, up to ``most``."""
+        if not self.rows or len(self.order) >= most:
+            return most
+        self.widths()
+        return min(most, self.header_rows + sum(self._cells.height(self.rows[place]) for place in self.order))
 
     def plain(self, index: int) -> str:
         if not len(self.kept):
@@ -288,69 +258,6 @@ def haystack_of(rows: Sequence[T], columns: Sequence[Column[T]]) -> list[str]:
     """Return the text of each row, of all columns, for a filter to look at; may take long, so call it in a thread."""
     readers = [c.text for c in columns if not c.is_id]
     return [" ".join([read(row) for read in readers]) for row in rows]
-
-
-def _lay_out(columns: Sequence[Column[T]], rows: Sequence[T], width: int) -> tuple[int, ...]:
-    """Return the widths of the columns for these rows; 0 for columns that are left out, by rank."""
-    needs = []
-    for column in columns:
-        lengths = (_cells(column.cell(row)) for row in rows)
-        if column.least == column.most:  # one cell that is not empty tells that there is something
-            longest = next(filter(None, lengths), 0) if rows else column.least
-        else:
-            longest = max(lengths, default=column.least)
-        needs.append(
-            min(column.most, max(longest, cell_len(tr(column.title)) + 1)) if longest or not rows else 0
-        )
-    widths = {number: need for number, need in enumerate(needs) if need}
-    for number in sorted(widths, key=lambda n: -columns[n].rank):
-        rank = columns[number].rank
-        wanted = (
-            size if rank >= SPARE and not columns[n].rank else min(size, columns[n].least)
-            for n, size in widths.items()
-        )
-        if rank == 0 or sum(wanted) + len(widths) <= width:
-            break
-        del widths[number]
-    # When the columns are still too wide, the widest are cut, first of those that might have been left out.
-    while widths and sum(widths.values()) + len(widths) > width:
-        room = {n: size - columns[n].least for n, size in widths.items()}
-        widest = max(widths, key=lambda n: (columns[n].rank > 0 < room[n], room[n]))
-        if widths[widest] <= min(columns[widest].least, 4):
-            break
-        widths[widest] -= 1
-    return tuple(widths.get(n, 0) for n in range(len(columns)))
-
-
-def _cells(text: str) -> int:
-    """Return the width of a text; quickly for ASCII, as there are many cells."""
-    return len(text) if text.isascii() else cell_len(text)
-
-
-def _highlighted(text: str, width: int, language: Language) -> list[Piece]:
-    """Return a cell in the colours of its language, as wide as its column."""
-    from ko_tui.render.highlight import highlight
-
-    text = cut(text[: width + 1], width)
-    return [*highlight(text, language), (" " * (width - cell_len(text) + 1), "")]
-
-
-def _cuts(text: str, width: int) -> Iterator[str]:
-    """Yield ever other pieces of a text that is too long, the usual one first, and last a number."""
-    sign = glyphs().ellipsis
-    room = width - cell_len(sign)
-    yield cut(text, width, middle=True)
-    yield cut(text, width)
-    for start in range(len(text) - room, 0, -1):
-        yield sign + text[start : start + room]
-    for number in count(2):
-        yield f"{cut(text, width - len(str(number)) - 1)}~{number}"
-
-
-def _fit(text: str, width: int, right: bool) -> str:
-    text = cut(text, width)
-    gap = " " * (width - cell_len(text))
-    return gap + text if right else text + gap
 
 
 # -- Rows that change while they are looked at --

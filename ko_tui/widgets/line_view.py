@@ -159,11 +159,15 @@ class LineView(ScrollView, can_focus=True):
         index = y - self.header_rows + round(self.scroll_y)
         if index >= self.line_count():
             return Strip.blank(width, base)
+        return self._row_strip(index, self.line(index))
+
+    def _row_strip(self, index: int, line: Line) -> Strip:
+        base = self.rich_style
         is_cursor = index == self.cursor and self.shows_cursor
         if is_cursor:
             name = "line--cursor" if self.has_focus else "line--cursor-blurred"
             base += self.get_component_rich_style(name, partial=True)
-        return self._strip(self.line(index), width, base, cursor=is_cursor)
+        return self._strip(line, self.size.width, base, cursor=is_cursor)
 
     @property
     def shows_cursor(self) -> bool:
@@ -182,7 +186,8 @@ class LineView(ScrollView, can_focus=True):
                     style += Style(bgcolor=base.bgcolor)
             shown = in_use(one_line(text))
             if mark and self.pattern is not None:
-                segments += self._marked(shown, style)
+                match = self.get_component_rich_style("line--match", partial=True)
+                segments += _marked(shown, self.pattern, style, style + match)
             else:
                 segments.append(Segment(shown, style))
         strip = Strip(segments)
@@ -192,20 +197,6 @@ class LineView(ScrollView, can_focus=True):
             else strip.adjust_cell_length(width, base)
         )
         return fitted.simplify()  # last: what fills the line up goes with what looks the same before it
-
-    def _marked(self, text: str, style: Style) -> list[Segment]:
-        assert self.pattern is not None
-        match = style + self.get_component_rich_style("line--match", partial=True)
-        segments: list[Segment] = []
-        position = 0
-        for hit in self.pattern.finditer(text):
-            if hit.end() == hit.start():
-                continue
-            segments.append(Segment(text[position : hit.start()], style))
-            segments.append(Segment(hit[0], match))
-            position = hit.end()
-        segments.append(Segment(text[position:], style))
-        return segments
 
     # -- moving ---------------------------------------------------------------------------------------------
 
@@ -258,9 +249,7 @@ class LineView(ScrollView, can_focus=True):
     def action_shift(self, columns: int) -> None:
         # The widest line in sight may be left of where the view is already: then right does not move it.
         furthest = max(self.shift, self._width_in_sight() - self.size.width)
-        self._shift_to(max(0, min(self.shift + columns, furthest)))
-
-    def _shift_to(self, shift: int) -> None:
+        shift = max(0, min(self.shift + columns, furthest))
         if shift != self.shift:
             self.shift = shift
             self.refresh()
@@ -276,7 +265,8 @@ class LineView(ScrollView, can_focus=True):
     def _keep_text_in_sight(self) -> None:
         """Shift back when every line now in sight ends left of it."""
         if self.shift and (widest := self._width_in_sight()) <= self.shift:
-            self._shift_to(max(0, widest - self.size.width))
+            self.shift = max(0, widest - self.size.width)
+            self.refresh()
 
     def watch_scroll_y(self, old_value: float, new_value: float) -> None:
         self.vertical_scrollbar.position = new_value
@@ -287,9 +277,13 @@ class LineView(ScrollView, can_focus=True):
         if self.line_count():
             self.post_message(self.Chosen(self, self.cursor))
 
+    def row_at(self, y: int) -> int | None:
+        """Return the row that is drawn on the line ``y``, if there is one."""
+        index = y - self.header_rows + round(self.scroll_y)
+        return index if y >= self.header_rows and index < self.line_count() else None
+
     def on_click(self, event: events.Click) -> None:
-        index = event.y - self.header_rows + round(self.scroll_y)
-        if event.y >= self.header_rows and index < self.line_count():
+        if (index := self.row_at(event.y)) is not None:
             second = index == self.cursor
             self.move_to(index)
             if second:
@@ -321,6 +315,20 @@ class LineView(ScrollView, can_focus=True):
         finding.look(inf)
         found = filter(self.selectable, finding.beside(self.cursor, step))
         self.move_to(next(found, self.cursor), step=step)
+
+
+def _marked(text: str, pattern: re.Pattern[str], style: Style, match: Style) -> list[Segment]:
+    """Return a text in ``style``, and what the pattern finds in it in the style ``match``."""
+    segments: list[Segment] = []
+    position = 0
+    for hit in pattern.finditer(text):
+        if hit.end() == hit.start():
+            continue
+        segments.append(Segment(text[position : hit.start()], style))
+        segments.append(Segment(hit[0], match))
+        position = hit.end()
+    segments.append(Segment(text[position:], style))
+    return segments
 
 
 # -- Text, a line at a time --
@@ -374,7 +382,7 @@ class TextView(LineView):
     def _fold(self, lines: Sequence[Line]) -> list[Line]:
         """Return the lines folded to the width, which is less when there will be a scroll bar."""
         width, height = self.outer_size
-        if len(folded(lines, width)) > height:
+        if self.styles.scrollbar_gutter == "stable" or len(folded(lines, width)) > height:
             width -= self.styles.scrollbar_size_vertical
         rows: list[Line] = []
         self._origins = []

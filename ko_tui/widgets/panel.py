@@ -26,9 +26,14 @@ class Panel(Vertical):
         if (title, footer) == self.titles:
             return
         self.titles = (title, footer)
-        self.border_title = _label(title)
-        self.border_subtitle = _label(footer)
+        self.border_title = border_label(title)
+        self.border_subtitle = border_label(footer)
 
 
-def _label(text: str) -> Content | None:
+class ListPanel(Panel):
+    """A panel around one list or text, which keeps a cell away from the border."""
+
+
+def border_label(text: str) -> Content | None:
+    """Return a text for a border; it is not read as markup."""
     return Content(in_use(one_line(tr(text)))) if text else None

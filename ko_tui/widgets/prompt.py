@@ -60,6 +60,10 @@ class Candidates(Static):
         self.update(content(lines))
 
 
+def _is_answer(message: Line) -> bool:
+    return any(tone in ("bad", "warn", "good") for _, tone in message[1:2])  # behind the margin
+
+
 class PromptLine(Horizontal):
     """Shows the last message until something is typed. Up and down walk through history, tab takes a completion."""
 
@@ -91,6 +95,7 @@ class PromptLine(Horizontal):
         super().__init__()
         self.sign = ""
         self.told_at = 0.0
+        self._covered: Line | None = None  # the hint that an answer hides
         self.problem = ""  # why what is being typed is not understood
         self.found = ""  # how much matches, in a list that shows the rest too
         self.history: list[str] = []
@@ -122,14 +127,22 @@ class PromptLine(Horizontal):
         """Show a message until the next."""
         if not self.sign:
             self.told_at = get_time()
+            self._covered = None
             self.words.say([(" ", ""), *line])
+
+    def interject(self, line: Line) -> None:
+        """Show an answer to a key in the place of a hint, which returns when the answer is cleared."""
+        covered = self.words.shown if self._covered is None else self._covered
+        self.tell(line)
+        self._covered = () if _is_answer(covered) else covered
 
     def clear_answer(self, at: float = inf) -> None:
         """Clear what a key was answered, if that was before ``at``; hints and details stay."""
         # none while the screen is being built
         for words in self.query(FoldedBar) if at > self.told_at else ():
-            if any(tone in ("bad", "warn", "good") for _, tone in words.shown[1:2]):  # behind the margin
-                words.say([])
+            if _is_answer(words.shown):
+                words.say(self._covered or ())
+                self._covered = None
 
     def open(
         self,

@@ -11,8 +11,9 @@ from textual.visual import Visual
 from textual.widgets import Static
 
 from ko_tui.commands import Command, bindings
-from ko_tui.render.lines import Line, Piece, Tone, fold, in_use, is_paragraph
+from ko_tui.render.lines import Line, Piece, Tone, fold, in_use, is_paragraph, plain
 from ko_tui.widgets.line_view import MOVES
+from ko_tui.widgets.panel import border_label
 
 if TYPE_CHECKING:
     from textual.css.styles import RulesMap
@@ -30,9 +31,17 @@ class SidePane(VerticalScroll, inherit_bindings=False):
     commands: ClassVar[tuple[Command, ...]] = tuple(m for m in MOVES if m.id.removeprefix("list.") in SCROLLS)
     BINDINGS = bindings(commands)
 
-    def __init__(self, *, id: str) -> None:
+    def __init__(self, *, id: str, title: str = "") -> None:
+        """With a ``title`` it has a border, as a panel."""
         self._text = Static(markup=False)
-        super().__init__(self._text, id=id, classes="side")
+        super().__init__(self._text, id=id, classes="side titled" if title else "side")
+        self._title = title
+        self.border_title = border_label(title)
+
+    def show_titled(self, lines: Sequence[Line], *, stay: bool = False) -> None:
+        """Show the first line as the title, and the others below it."""
+        self.border_title = border_label(plain(lines[0]).strip() if lines else self._title)
+        self.show(lines[1:], stay=stay)
 
     def show(self, lines: Sequence[Line], *, stay: bool = False) -> None:
         """Show other lines from their beginning on, or, to ``stay``, from where one was reading."""

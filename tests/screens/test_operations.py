@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.config import Settings
-from ko_tui.screens.operations import OPERATIONS
+from ko_tui.screens.operation_list import OPERATIONS
 from ko_tui.screens.questions import Answered, Failed
 from tests.screens.conftest import Driven, Running, open_demo
 from tests.screens.driving import drives

@@ -1,0 +1,144 @@
+"""The columns of a table and their widths."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Generic, NamedTuple, TypeVar
+
+from rich.cells import cell_len
+
+from ko_tui.render.lines import Tone
+from ko_tui.texts import tr
+
+if TYPE_CHECKING:
+    from ko_tui.render.highlight import Language
+
+T = TypeVar("T")
+SPARE = 6  # the rank from which on a column is shown only where those of rank 0 need not be cut
+ANSWER_SHARE = 0.38  # of the width: the answer gets as much before other columns get more than their least
+NARROWEST = 4
+FEW_ROWS = 6  # have room to wrap on any screen
+
+
+@dataclass(frozen=True, slots=True)
+class Column(Generic[T]):
+    """``text`` gives a row's cell; ``most`` and ``least`` bound its width; ``rank`` says who goes first when there is
+    no room (the highest leaves first); ``key`` sorts (default: the text)."""
+
+    title: str
+    text: Callable[[T], str]
+    tone: Callable[[T], Tone] | Tone = ""
+    least: int = NARROWEST
+    most: int = 40
+    rank: int = 0
+    right: bool = False
+    middle: bool = False  # cut in the middle, so that no two texts look the same
+    key: Callable[[T], object] | None = None
+    shown: Callable[[T], str] | None = None  # shorter than ``text``, which is what is searched and saved
+    language: Language = "plain"  # whose syntax is highlighted
+    is_id: bool = False  # random characters, in which the filter does not look
+    is_answer: bool = False  # what the table is opened for: it gets the width, and the table wraps
+    is_host: bool = False  # names of nodes: what all of them share is left out first
+
+    def cell(self, row: T) -> str:
+        return (self.shown or self.text)(row)
+
+
+def node_column(text: Callable[[T], str], rank: int) -> Column[T]:
+    """Return the column with the name of each row's node."""
+    return Column("NODE", text, "dim", 14, 40, rank=rank, middle=True, is_host=True)
+
+
+class TableLayout(NamedTuple):
+    """A width for each column, 0 for those without room, and the spaces after each."""
+
+    widths: tuple[int, ...] = ()
+    gap: int = 1
+
+
+def lay_out(columns: Sequence[Column[T]], rows: Sequence[T], width: int) -> TableLayout:
+    """Return the layout of these rows in ``width`` cells.
+
+    Columns leave by rank until the answer has its share. The others are cut next, and the answer takes what is left.
+    """
+    longest = [_longest(column, rows) for column in columns]
+    needs = {n: _need(column, longest[n]) for n, column in enumerate(columns) if longest[n]}
+    least = {n: min(need, _least(columns[n], width)) for n, need in needs.items()}
+    widths = _with_room(columns, needs, least, width)
+    _shrink(columns, widths, least, width)
+    for number in (n for n in widths if columns[n].is_answer):
+        widths[number] += max(0, min(_free(widths, width), longest[number] - widths[number]))
+    gap = _widen_gaps(columns, widths, least, width, wraps=len(rows) <= FEW_ROWS)
+    return TableLayout(tuple(widths.get(n, 0) for n in range(len(columns))), gap)
+
+
+def _longest(column: Column[T], rows: Sequence[T]) -> int:
+    """Return the width of the longest cell; 0 if all are empty."""
+    if not rows:
+        return column.least
+    lengths = (cells(column.cell(row)) for row in rows)
+    if column.least == column.most:  # one cell that is not empty tells that there is something
+        return next(filter(None, lengths), 0)
+    return max(lengths)
+
+
+def _need(column: Column[T], longest: int) -> int:
+    """Return the width in which nothing is cut. An answer keeps room for rows that were not looked at."""
+    reserved = column.least if column.is_answer else 0
+    return min(column.most, max(longest, reserved, cell_len(tr(column.title)) + 1))
+
+
+def _least(column: Column[T], width: int) -> int:
+    return max(column.least, int(width * ANSWER_SHARE)) if column.is_answer else column.least
+
+
+def _free(widths: dict[int, int], width: int) -> int:
+    return width - sum(widths.values()) - len(widths)
+
+
+def _with_room(
+    columns: Sequence[Column[T]], needs: dict[int, int], least: dict[int, int], width: int
+) -> dict[int, int]:
+    """Return the needs of the columns that stay."""
+    widths = dict(needs)
+    for number in sorted(needs, key=lambda n: -columns[n].rank):
+        rank = columns[number].rank
+        wanted = {n: needs[n] if rank >= SPARE and not columns[n].rank else least[n] for n in widths}
+        if rank == 0 or _free(wanted, width) >= 0:
+            break
+        del widths[number]
+    return widths
+
+
+def _shrink(columns: Sequence[Column[T]], widths: dict[int, int], least: dict[int, int], width: int) -> None:
+    """Narrow the columns until they fit: the answer to its share, those that might have left, then the widest."""
+
+    def order(number: int) -> tuple[bool, bool, int]:
+        column = columns[number]
+        room = widths[number] - least[number]
+        if room > 0:
+            return column.is_answer, column.rank > 0, room + width
+        return False, False, widths[number] - column.least
+
+    while _free(widths, width) < 0 and (wide := [n for n, size in widths.items() if size > NARROWEST]):
+        widths[max(wide, key=order)] -= 1
+
+
+def _widen_gaps(
+    columns: Sequence[Column[T]], widths: dict[int, int], least: dict[int, int], width: int, *, wraps: bool
+) -> int:
+    """Return the spaces between columns: two where there is room, which an answer that ``wraps`` makes."""
+    missing = len(widths) - _free(widths, width)
+    if missing <= 0:
+        return 2
+    for number in widths:
+        if wraps and columns[number].is_answer and widths[number] - missing >= least[number]:
+            widths[number] -= missing
+            return 2
+    return 1
+
+
+def cells(text: str) -> int:
+    """Return the width of a text; quickly for ASCII, as there are many cells."""
+    return len(text) if text.isascii() else cell_len(text)

@@ -1,0 +1,106 @@
+"""Run what was typed behind ``:``."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING
+
+from ko_tui.backend.tracing.request import check_request, parse_words
+from ko_tui.commands import KINDS_BY_NAME, Command
+from ko_tui.errors import UsageError
+from ko_tui.screens.command_words import OPTIONS, GivenWords, read_words, trace_line
+from ko_tui.screens.completion import PRINTED, place_of, printed
+from ko_tui.screens.registry import every_command, make_screen
+from ko_tui.texts import Phrase
+
+if TYPE_CHECKING:
+    from textual.dom import DOMNode
+
+    from ko_tui.screens.base import BaseScreen
+
+
+def run_command(screen: BaseScreen, node: DOMNode, command: Command, name: str, words: str) -> None:
+    """Run a command of ``node``, typed as ``name`` and ``words``. Raises UsageError for words that it does not take."""
+    if command.id.startswith("go."):
+        _open_place(screen, command.id.removeprefix("go."), name, words)
+        return
+    if command.id == "app.quit":
+        screen.app.exit(0)
+        return
+    taker = getattr(node, f"take_{command.does}", None)
+    if taker is not None and (words or command.does in ("pick_theme", "pick_context")):
+        if command.id.startswith("app."):
+            read_words("", words, name)
+        taker(words)
+    elif not words:
+        action = screen.app.run_action(command.does, default_namespace=node)
+        screen.app.run_worker(screen.ko.key_order.holding(action), exit_on_error=False)
+    elif name in PRINTED:
+        _show_printed(screen, name, f"{name} {words}")
+    else:
+        raise UsageError(Phrase(":{command} takes no arguments: {words}", command=name, words=words))
+
+
+def run_word(screen: BaseScreen, name: str, text: str) -> None:
+    """Run a word of the command line that this screen has no command for. Raises UsageError for its options."""
+    place = place_of(text)
+    elsewhere = next((place for place, command in every_command() if name in command.colon), "")
+    if place is not None:
+        screen.ko.commands_typed.add(text)
+        if place[0] != "console":
+            read_words("", text, name)
+        screen.begin_visit(*place)
+    elif name in PRINTED and (not elsewhere or text != name):
+        screen.ko.commands_typed.add(text)
+        _show_printed(screen, name, text)
+    elif elsewhere:
+        screen.tell(Phrase(":{name} works on this view: {place}", name=name, place=elsewhere), "bad")
+    else:
+        screen.tell(Phrase("Unknown command: {name}. Press ? for help.", name=name), "bad")
+
+
+def _show_printed(screen: BaseScreen, name: str, text: str) -> None:
+    screen.ask(
+        "printed",
+        partial(printed, text),
+        lambda lines: screen.show_text(text, lines=lines),
+        label=name,
+        opens=True,
+    )
+
+
+def _open_place(screen: BaseScreen, mode: str, name: str, words: str) -> None:
+    if mode == "console":  # its words are those of a tool
+        screen.begin_visit(mode, words)
+        return
+    given = read_words(mode, words, name)
+    if mode == "reach" and words:
+        open_reach(screen, given)
+    else:
+        screen.begin_visit(mode, _screen_words(mode, name, words, given))
+
+
+def _screen_words(mode: str, name: str, words: str, given: GivenWords) -> str:
+    """Return the words as the screen of a mode reads them. A slash alone shows all rows, which its key does not."""
+    if mode == "pods":
+        kind = {"-k": [KINDS_BY_NAME[name]]} if name in KINDS_BY_NAME else {}
+        return str(GivenWords({**kind, **given.options}, given.rest.removeprefix("/"))) or "/"
+    if mode == "trace":
+        return trace_line(given)
+    if mode == "changes":
+        return words or "/"
+    return words if mode in OPTIONS and mode != "status" else given.rest
+
+
+def open_reach(screen: BaseScreen, given: GivenWords) -> None:
+    """Open who reaches ``DESTINATION [PROTOCOL] [PORT]``, without one the table of all Services. Raises UsageError."""
+    if not given.rest:
+        screen.app.push_screen(make_screen("reach", str(given)))
+        return
+    if option := min(given.options.keys() & {"--to", "--by"}, default=""):
+        raise UsageError(
+            Phrase("{option} is for the table of all Services. Omit the destination.", option=option)
+        )
+    default = screen.session.default_namespace if screen.session is not None else "default"
+    request = parse_words(["everybody", *given.rest.split()], namespace=given.value("-n") or default)
+    screen.app.push_screen(make_screen("reached", check_request(request), given=given))

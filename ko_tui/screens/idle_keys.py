@@ -1,0 +1,30 @@
+"""Why a key has no effect on a screen."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from ko_tui.commands import PLACES
+from ko_tui.texts import Phrase
+
+if TYPE_CHECKING:
+    from textual.events import Key
+
+    from ko_tui.screens.base import BaseScreen
+
+
+def idle_key_reason(screen: BaseScreen, event: Key) -> str:
+    """Return why a character that was typed does nothing; "" if it has a command."""
+    key = event.character or ""
+    if not event.is_printable or key.isspace() or event.key in screen.active_bindings:
+        return ""
+    actions = {binding.action for binding in screen._bindings.key_to_bindings.get(event.key, ())}
+    if "pause" in actions:
+        return Phrase("Only a live cluster refreshes by itself, so there is no refresh to pause.")
+    if actions and screen.ko.dashboard:
+        return Phrase("{key} is turned off on the dashboard. Start ko-tui without --dashboard.", key=key)
+    if key.isdigit():
+        return Phrase(
+            "No tab {key}. The tabs are 1 to {last}.", key=key, last=max(place.key for place in PLACES)
+        )
+    return Phrase("{key} has no effect on this screen. Press ? for its keys.", key=key)

@@ -1,0 +1,93 @@
+"""The columns of the Pods screen."""
+
+from __future__ import annotations
+
+import ipaddress
+from collections.abc import Mapping
+from typing import TYPE_CHECKING
+
+from ko_tui.render.columns import Column, node_column
+from ko_tui.render.endpoint import state_piece, state_rank
+from ko_tui.render.lines import Tone
+from ko_tui.screens.pod_filter import KIND_CELLS
+
+if TYPE_CHECKING:
+    from ko_tui.backend.cluster.endpoints import Endpoint
+    from ko_tui.backend.operations.model import Check
+
+_WELL = frozenset({"Running", "Ready", "Succeeded", "Completed", ""})
+
+
+def _phase(endpoint: Endpoint) -> str:
+    if endpoint.kind == "service":
+        return ""
+    if endpoint.kind in ("pod", "vm") and endpoint.phase == "Running" and not endpoint.ready:
+        return "NotReady"
+    return endpoint.phase
+
+
+def _phase_tone(endpoint: Endpoint) -> Tone:
+    return "dim" if _phase(endpoint) in _WELL else "warn"
+
+
+def _address_key(endpoint: Endpoint) -> tuple[int, int]:
+    try:
+        address = ipaddress.ip_address(endpoint.ips[0])
+    except (IndexError, ValueError):
+        return (9, 0)
+    return (address.version, int(address))
+
+
+def _name(endpoint: Endpoint) -> str:
+    """Return the name; that of a Service differs from a pod's also where KIND has no room."""
+    return f"svc/{endpoint.short_name}" if endpoint.kind == "service" else endpoint.short_name
+
+
+def _name_tone(endpoint: Endpoint) -> Tone:
+    return "dim" if endpoint.traceable and endpoint.kind != "service" else ""
+
+
+def usual_columns(states: Mapping[str, Check]) -> list[Column[Endpoint]]:
+    """Return the columns; ``states`` are those of the networks, by the keys of the endpoints."""
+    return [
+        Column("KIND", lambda e: KIND_CELLS.get(e.kind, e.kind), "dim", 4, 4, rank=1),
+        Column("NAMESPACE", lambda e: e.namespace, "dim", 11, 24),
+        Column("NAME", lambda e: e.short_name, _name_tone, 19, 52, middle=True, shown=_name),
+        Column(
+            "IP",
+            lambda e: ", ".join((*e.ips, *e.outside)),
+            "name",
+            15,
+            39,
+            key=_address_key,
+            shown=lambda e: e.ips[0] if e.ips else "",
+        ),
+        Column(
+            "NETWORK",
+            lambda e: state_piece(states.get(e.key))[0],
+            lambda e: state_piece(states.get(e.key))[1],
+            12,
+            60,
+            is_answer=True,
+            key=lambda e: state_rank(states.get(e.key)),
+        ),
+        node_column(lambda e: e.node, rank=3),
+        Column("STATE", _phase, _phase_tone, 9, 12, rank=2),
+        Column("SWITCH", lambda e: e.switch, "", 11, 24, rank=6),
+        Column("VPC", lambda e: e.vpc, "", 11, 20, rank=7),
+        Column("PORTS", lambda e: ", ".join(e.ports), "dim", 8, 40, rank=8),
+    ]
+
+
+def more_columns() -> list[Column[Endpoint]]:
+    """Return the columns that are shown only when they are chosen."""
+    return [
+        Column("MAC", lambda e: e.mac, "dim", 17, 17, is_id=True),
+        Column("LSP", lambda e: e.lsp, "dim", 12, 40, middle=True),
+        Column("CIDR", lambda e: e.cidr, "dim", 12, 40),
+        Column("GATEWAY", lambda e: e.gateway, "dim", 12, 40),
+        Column("VLAN", lambda e: e.vlan, "dim", 4, 6),
+        Column("RESTARTS", lambda e: str(e.restarts or ""), "warn", 8, 8, key=lambda e: e.restarts),
+        Column("WORKLOAD", lambda e: e.workload, "dim", 8, 40),
+        Column("UID", lambda e: e.uid, "dim", 8, 36, is_id=True),
+    ]

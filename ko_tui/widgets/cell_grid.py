@@ -1,0 +1,163 @@
+"""A grid of cells with a cursor on one of them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import ClassVar
+
+from rich.cells import cell_len
+
+from ko_tui.commands import Command, bindings
+from ko_tui.render.grid import column_width, name_width
+from ko_tui.render.lines import Line, Piece, cut, padded, plain
+from ko_tui.text import one_line
+from ko_tui.texts import tr
+from ko_tui.widgets.line_view import MOVES, LineView
+from ko_tui.widgets.search import Filter, read_filter
+
+SIDEWAYS: tuple[Command, ...] = (
+    Command("cells.left", "left,h", "Previous column", action="sideways(-1)"),
+    Command("cells.right", "right,l", "Next column", action="sideways(1)"),
+)
+
+
+class CellGrid(LineView):
+    """``place`` is the cell under the cursor, as row and column of what was shown last, whatever the filter hides."""
+
+    commands: ClassVar[tuple[Command, ...]] = (
+        *(command for command in MOVES if command.id not in ("list.left", "list.right")),
+        *SIDEWAYS,
+    )
+    BINDINGS = bindings(SIDEWAYS)
+    header_rows = 1
+
+    def __init__(self, *, empty: str, id: str | None = None) -> None:
+        super().__init__(id=id)
+        self.empty = empty
+        self.corner = ""  # the title of the names
+        self.names: Sequence[str] = ()
+        self.titles: Sequence[str] = ()
+        self._cell: Callable[[int, int], Line] = lambda _row, _column: ()
+        self._rows: Sequence[int] = ()  # that the filter lets through
+        self._columns: Sequence[int] = ()
+        self._at = 0  # of these columns
+        self._first = 0  # the leftmost in sight
+        self._widths: list[int] = []
+
+    def show(self, names: Sequence[str], titles: Sequence[str], cell: Callable[[int, int], Line]) -> None:
+        """Show other cells; the cursor stays on the row of the same name."""
+        name = self.names[self._rows[self.cursor]] if self.cursor < len(self._rows) else ""
+        self.names = names
+        self.titles = titles
+        self._cell = cell
+        rows = range(len(names))
+        self._widths = [
+            column_width(title, (plain(cell(row, column)) for row in rows)) + 2
+            for column, title in enumerate(titles)
+        ]
+        self._narrow()
+        kept = [names[row] for row in self._rows]
+        self.lines_changed(cursor=kept.index(name) if name in kept else None)
+
+    @property
+    def place(self) -> tuple[int, int] | None:
+        if not self._rows or not self._columns:
+            return None
+        return self._rows[min(self.cursor, len(self._rows) - 1)], self._columns[self._at]
+
+    # -- filter -----------------------------------------------------------------------------------------------
+
+    def set_filter(self, text: str) -> Filter:
+        """Show the rows and columns whose names match; when no row does, all rows, and the same with columns."""
+        self.filter = read_filter(text)
+        self._narrow()
+        self.lines_changed(cursor=0)
+        return self.filter
+
+    def _narrow(self) -> None:
+        test = self.filter.test
+        self._rows = rows = range(len(self.names))
+        self._columns = columns = range(len(self.titles))
+        if test is not None:
+            kept = [row for row in rows if test(self.names[row])]
+            among = [column for column in columns if test(self.titles[column])]
+            self._rows = kept or (rows if among else ())
+            self._columns = among or (columns if kept else ())
+        self._at = max(0, min(self._at, len(self._columns) - 1))
+        self._first = min(self._first, self._at)
+
+    # -- moving -----------------------------------------------------------------------------------------------
+
+    def action_sideways(self, step: int) -> None:
+        at = max(0, min(self._at + step, len(self._columns) - 1))
+        if at != self._at:
+            self._at = at
+            self.refresh()
+            self.post_message(self.Moved(self, self.cursor))
+
+    def _in_sight(self) -> list[int]:
+        """Return the columns that there is room for, so that the current one is among them."""
+        self._first = min(self._first, self._at)
+        while True:
+            room = self.size.width - self._name_width()
+            found: list[int] = []
+            for column in self._columns[self._first :]:
+                room -= self._widths[column]
+                if room < 0 and found:
+                    break
+                found.append(column)
+            if self._at < self._first + len(found) or not found:
+                return found
+            self._first += 1
+
+    def _name_width(self) -> int:
+        return name_width(self.names, "namespace") + 1
+
+    # -- drawing ----------------------------------------------------------------------------------------------
+
+    def line_count(self) -> int:
+        return max(1, len(self._rows))
+
+    def columns_in_sight(self) -> str:
+        """Return which of the columns are shown, in words; "" when all are."""
+        shown = len(self._in_sight())
+        if shown == len(self._columns):
+            return ""
+        return tr(
+            "columns {first} to {last} of {count}",
+            first=self._first + 1,
+            last=self._first + shown,
+            count=len(self._columns),
+        )
+
+    def header(self, row: int) -> Line:
+        here = self.place
+        pieces: list[Piece] = [(padded(tr(self.corner), self._name_width()), "head")]
+        for column in self._in_sight():
+            width = self._widths[column]
+            title = padded(f" {cut(one_line(self.titles[column]), width - 2, middle=True)}", width)
+            pieces.append((title, "strong" if here is not None and column == here[1] else "head"))
+        return pieces
+
+    def line(self, index: int) -> Line:
+        if not self._rows:
+            return [(tr(self.empty) if not self.names else tr("No match. Esc clears the filter."), "dim")]
+        row = self._rows[index]
+        width = self._name_width()
+        pieces: list[Piece] = [
+            (padded(cut(one_line(self.names[row]), width - 1, middle=True), width), "name")
+        ]
+        here = self.place
+        for column in self._in_sight():
+            cell = self._cell(row, column)
+            left, right = "[]" if here == (row, column) and len(self._columns) > 1 else "  "
+            room = self._widths[column] - cell_len(plain(cell)) - 1
+            pieces += [(left, ""), *cell, (padded(right, room), "")]
+        return pieces
+
+    def plain(self, index: int) -> str:
+        if not self._rows:
+            return ""
+        row = self._rows[index]
+        cells = (plain(self._cell(row, column)) for column in self._columns)
+        return "  ".join([self.names[row], *cells])

@@ -1,0 +1,53 @@
+"""A list whose rows take several lines while the screen has lines to spare."""
+
+from __future__ import annotations
+
+from textual.geometry import Size
+from textual.strip import Strip
+
+from ko_tui.render.lines import Line
+from ko_tui.widgets.line_view import LineView
+
+
+class WrappingView(LineView):
+    """The cursor counts rows. A list that scrolls has one line for each, so wrapping costs a long one nothing."""
+
+    _wrapped: list[tuple[int, Line]] = []
+    _wrapped_to: Size | None = None
+
+    def wrapped_lines(self, available: int) -> list[tuple[int, Line]]:
+        """Return all rows in at most ``available`` lines, each with the number of its row; none if rows do not wrap."""
+        return []
+
+    def lines_changed(self, *, cursor: int | None = None) -> None:
+        self._wrapped_to = None
+        super().lines_changed(cursor=cursor)
+
+    def _lines_in_sight(self) -> list[tuple[int, Line]]:
+        if self._wrapped_to != self.size:
+            self._wrapped_to = self.size
+            self._wrapped = self.wrapped_lines(self.page)
+        return self._wrapped
+
+    def render_line(self, y: int) -> Strip:
+        lines = self._lines_in_sight()
+        number = y - self.header_rows
+        if not lines or number < 0:
+            return super().render_line(y)
+        if number >= len(lines):
+            return Strip.blank(self.size.width, self.rich_style)
+        return self._row_strip(*lines[number])
+
+    def refresh_lines(self, y_start: int, line_count: int = 1) -> None:
+        """Redraw rows; when rows wrap, those are other lines."""
+        if self._wrapped:
+            self.refresh()
+        else:
+            super().refresh_lines(y_start, line_count)
+
+    def row_at(self, y: int) -> int | None:
+        lines = self._lines_in_sight()
+        number = y - self.header_rows
+        if not lines:
+            return super().row_at(y)
+        return lines[number][0] if 0 <= number < len(lines) else None
