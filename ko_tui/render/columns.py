@@ -66,7 +66,7 @@ def lay_out(columns: Sequence[Column[T]], rows: Sequence[T], width: int) -> Tabl
     needs = {n: _need(column, longest[n]) for n, column in enumerate(columns) if longest[n]}
     least = {n: min(need, _least(columns[n], width)) for n, need in needs.items()}
     widths = _with_room(columns, needs, least, width)
-    _shrink(columns, widths, least, width)
+    _shrink(columns, widths, _floors(columns, least), width)
     for number in (n for n in widths if columns[n].is_answer):
         widths[number] += max(0, min(_free(widths, width), longest[number] - widths[number]))
     gap = _widen_gaps(columns, widths, least, width, wraps=len(rows) <= FEW_ROWS)
@@ -109,6 +109,14 @@ def _with_room(
             break
         del widths[number]
     return widths
+
+
+def _floors(columns: Sequence[Column[T]], least: dict[int, int]) -> dict[int, int]:
+    """Return how narrow each column gets before an answer loses its share: names give up a sixth more."""
+    if not any(column.is_answer for column in columns):
+        return least
+    names = {n: columns[n].least * 5 // 6 for n in least if columns[n].middle and not columns[n].rank}
+    return least | names
 
 
 def _shrink(columns: Sequence[Column[T]], widths: dict[int, int], least: dict[int, int], width: int) -> None:

@@ -212,7 +212,7 @@ class HistoryScreen(DetailsScreen["Turn"]):
 
     def show_details(self) -> None:
         if (turn := self.table.current) is not None:
-            width = self.app.size.width - 4 if self.has_class("-narrow") else self.app.size.width * 2 // 5 - 5
+            width = self.app.size.width - 4 if self.is_stacked else self.app.size.width * 2 // 5 - 5
             trace = trace_lines(turn.result.whole, width) if turn.result else []
             self.pane.show(render.turn_lines(turn, self.now) + trace)
 

@@ -112,7 +112,7 @@ def read_words(mode: str, text: str, name: str = "") -> GivenWords:
     for word in words:
         if word == "--":
             rest += words
-        elif word in NBCTL if mode == "what-if" else word.startswith("/"):
+        elif _ends_options(mode, word):
             rest += [word, *words]
         elif _OPTION.fullmatch(word):
             option = _find_option(mode, word.partition("=")[0], name or mode)
@@ -120,6 +120,11 @@ def read_words(mode: str, text: str, name: str = "") -> GivenWords:
         else:
             rest.append(word)
     return GivenWords(options, " ".join(rest) if mode == "what-if" else _unquoted(" ".join(rest)))
+
+
+def _ends_options(mode: str, word: str) -> bool:
+    """Return whether a word begins a filter; in what-if, where a path begins with a slash, a command of ovn-nbctl."""
+    return word in NBCTL if mode == "what-if" else word.startswith("/")
 
 
 def _find_option(mode: str, given: str, command: str) -> ScreenOption:

@@ -65,7 +65,7 @@ class OperationsScreen(TableScreen["Operation"]):
             )
             yield ListPanel(table, id="operations-panel")
             results = TextView(
-                tr("Press Enter to start the selected operation. Changes ask for confirmation first."),
+                tr("Press Enter to start an operation. Changes ask for confirmation first."),
                 prose=True,
                 id="results",
             )

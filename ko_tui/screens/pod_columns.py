@@ -52,7 +52,7 @@ def usual_columns(states: Mapping[str, Check]) -> list[Column[Endpoint]]:
     return [
         Column("KIND", lambda e: KIND_CELLS.get(e.kind, e.kind), "dim", 4, 4, rank=1),
         Column("NAMESPACE", lambda e: e.namespace, "dim", 11, 24),
-        Column("NAME", lambda e: e.short_name, _name_tone, 19, 52, middle=True, shown=_name),
+        Column("NAME", lambda e: e.short_name, _name_tone, 23, 52, middle=True, shown=_name),
         Column(
             "IP",
             lambda e: ", ".join((*e.ips, *e.outside)),

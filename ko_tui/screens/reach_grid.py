@@ -61,7 +61,8 @@ class GridScreen(BaseScreen):
 
     mode = "reach"
     enter = "who and why"
-    topic, doing = "grid", Phrase("tracing to all Services")
+    topic = "grid"
+    doing = Phrase("tracing to all Services")
     file_forms = (".csv", ".html", ".json", ".txt")
     commands: ClassVar[tuple[Command, ...]] = (
         Command("grid.by", "B", "Group sources by namespace, subnet, node or pod", "group by", action="by"),

@@ -64,6 +64,8 @@ class TableScreen(BaseScreen, Generic[Row]):
 class DetailsScreen(TableScreen[Row]):
     """A table with a pane for the details of the row under the cursor; the pane is closed at first."""
 
+    _has_pane = False
+
     def panes(self, table: LineTable[Row], details: SidePane, title: str = "") -> Iterable[Widget]:
         """Yield both, side by side or one below the other, as the width allows."""
         details.display = False
@@ -71,11 +73,20 @@ class DetailsScreen(TableScreen[Row]):
             yield ListPanel(table, title=title)
             yield details
 
+    @property
+    def is_stacked(self) -> bool:
+        """Return whether the pane is below the table: on a narrow terminal, and below a table of few rows."""
+        return self.has_class("-narrow") or self.has_class("-stacked")
+
     def share_height(self) -> None:
         """Give the pane below a short table the lines that the table does not need."""
-        panel = self.query_one(ListPanel)
-        is_below = self.pane.display and self.has_class("-narrow")
-        panel.styles.max_height = self.table.wanted_height(self.size.height) + BORDERS if is_below else None
+        if self.pane.display and not self._has_pane:  # an open pane stays where it is
+            self.set_class(0 < len(self.table.order) <= self.size.height // 3, "-stacked")
+        self._has_pane = self.pane.display
+        height = None
+        if self._has_pane and self.is_stacked:
+            height = self.table.wanted_height(self.size.height) + BORDERS
+        self.query_one(ListPanel).styles.max_height = height
 
     def close_pane(self) -> None:
         self.pane.display = False
@@ -93,6 +104,7 @@ class DetailsScreen(TableScreen[Row]):
         """Open the pane for rows that arrived, except on a narrow terminal, where it would hide half of them."""
         if not self.has_class("-narrow"):
             self.pane.display = True
+        self.share_height()
         self.show_details()
 
     def open_line(self) -> None:

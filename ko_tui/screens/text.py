@@ -32,6 +32,12 @@ if TYPE_CHECKING:
 
 
 FILTER = Command("text.filter", "slash", "Find; n: next, N: previous", "/find", action="filter")
+TITLES: dict[str, str] = {
+    "help": Phrase("Keys and commands"),
+    "raw": Phrase("Raw output"),
+    "commands": Phrase("Commands for a shell"),
+    "logs": Phrase("Logs of the node"),
+}
 SEEN = 1000  # lines that are looked at for whether they fit
 
 
@@ -66,7 +72,7 @@ class TextScreen(BaseScreen):
             view.texts = self.text.rstrip("\n").split("\n")
             if self.language != "plain":
                 view.colour = colour_for(self.language)  # type: ignore[arg-type]
-        yield ListPanel(view, title=self.heading or self.crumb)
+        yield ListPanel(view, title=self.heading or TITLES.get(self.crumb, self.crumb))
 
     def hints(self) -> Sequence[tuple[str, str]]:
         """Return how to see the rest of lines that are cut off at the right."""
@@ -79,6 +85,12 @@ class TextScreen(BaseScreen):
         for view in () if self.topic else self.query(TextView):
             self.count_words = plural(view.line_count(), "{count:,} line", "{count:,} lines")
         self.show_place()
+
+    def action_refresh(self) -> None:
+        if self.topic:
+            super().action_refresh()
+        else:
+            self.answer_key(Phrase("This text does not change. Press Esc, then r to refresh its screen."))
 
 
 _FLOW = regex(r"\S+ \d+  (?P<uuid>[0-9a-f]{8})\b")  # how the first line of a flow begins

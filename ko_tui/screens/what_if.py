@@ -71,7 +71,7 @@ class WhatIfScreen(TextScreen):
 
     def __init__(self) -> None:
         examples = {
-            ":what-if policy.yaml": Phrase("NetworkPolicies, Subnets, Vpcs and others"),
+            ":what-if policy.yaml": Phrase("NetworkPolicies, Subnets, Vpcs and more"),
             ":what-if --delete policy.yaml": Phrase("the same objects, deleted"),
             ":what-if nbctl acl-del ovn-default": Phrase("a command of ovn-nbctl"),
         }

@@ -46,7 +46,9 @@ async def test_a_rule_has_its_total_on_all_nodes(running: Running) -> None:
     async with running((80, 24), open_session=open_demo, settings=STARTS) as driven:
         await driven.sees("Most drops: port security: address not allowed (27)")
         await driven.press("enter")
-        await driven.sees("20 packets", "Total of this rule: 23 on kube-ovn-control-plane,")
+        await driven.sees("20 packets")
+        await driven.press("tab", "j", "j")
+        await driven.sees("Total of this rule: 23 on kube-ovn-control-plane,")
 
 
 @drives(

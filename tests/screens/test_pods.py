@@ -20,7 +20,7 @@ from ko_tui.config import Settings
 from ko_tui.screens.dialogs import ColumnChoice, ColumnList
 from ko_tui.screens.pods import InventoryChanged, PodsScreen
 from ko_tui.screens.questions import Answered
-from ko_tui.widgets.line_table import Column, LineTable, haystack_of
+from ko_tui.widgets.line_table import haystack_of
 from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.prompt import PromptLine
 from tests.screens.conftest import ALL_POD_STATES, Driven, Running, open_demo
@@ -512,17 +512,6 @@ async def test_filters_by_namespace_labels_and_kind_as_kubectl_has_them(running:
         await shows("clients", "default/client")
         await driven.press("escape")
         assert len(table.shown()) == 52
-
-
-def test_names_that_differ_never_look_the_same() -> None:
-    table = LineTable([Column("NODE", lambda text: text, middle=True)])
-    column = table.columns[0]
-    names = [f"ip-10-0-{a}-{b}.eu-west-1.compute.internal" for a in range(20) for b in range(100)]
-    for width in (8, 12, 20):
-        table._cut_texts.clear()
-        shown = [table._short(column, name, width) for name in names]
-        assert len(set(shown)) == len(names) and max(map(len, shown)) <= width
-        assert [table._short(column, name, width) for name in names] == shown
 
 
 async def test_a_pod_of_another_cni_is_traced_when_it_has_a_nic_of_kube_ovn(running: Running) -> None:

@@ -61,9 +61,9 @@ async def test_the_grid_of_all_services(running: Running, monkeypatch: pytest.Mo
     async with running((80, 24), open_session=open_demo) as driven:
         await driven.type(":reach")
         await driven.press("enter")
-        await driven.sees("2 of 2 Services", "hairpin:80", "8-11 of 12")
+        await driven.sees("2 of 2 Services", "hairpin:80", "8 yes, 1 no, 3 unknown")
         await driven.press("right")
-        await driven.sees("default -> hairpin:80")
+        await driven.sees("default → hairpin:80", "default/underlay")
         await driven.press("left", "right", "enter")
         await driven.sees("default -> svc/default/hairpin:80", "8 of 12 can connect")
         await driven.press("escape", "slash")
@@ -73,7 +73,9 @@ async def test_the_grid_of_all_services(running: Running, monkeypatch: pytest.Mo
         await driven.press("escape", "B")
         await driven.sees("ovn-default")
         await driven.press("B", "B")
-        await driven.sees("default/client", "vpc2/tenant-b")
+        await driven.sees("default/client")
+        await driven.press("G")
+        await driven.sees("vpc2/tenant-b")
 
 
 @drives("pods.reaches")

@@ -21,7 +21,8 @@ async def test_the_effects_of_a_file_open_as_text(
     """Without OVN on this machine: what it would find is tested elsewhere."""
     tried: list[str] = []
 
-    def applying(_cluster: object, _copy: object, manifests: list[object]) -> None:
+    def applying(_cluster: object, _copy: object, manifests: list[object], *, delete: bool) -> None:
+        assert delete
         tried.extend(map(str, manifests))
 
     monkeypatch.setattr("ko_tui.backend.what_if.trial.applying", applying)
@@ -30,7 +31,7 @@ async def test_the_effects_of_a_file_open_as_text(
     file.write_text("{kind: NetworkPolicy, metadata: {name: web}}")
     async with running((80, 24), open_session=open_demo) as driven:
         await driven.press("colon")
-        await driven.type(f"what-if {file}")
+        await driven.type(f"what-if {file} --delete")
         await driven.press("enter")
         await driven.sees("No connection changes.")
     assert len(tried) == 1 and "namespace='default'" in tried[0]

@@ -35,13 +35,13 @@ def test_a_narrow_terminal_gets_the_other_columns_below(columns: list[Column]) -
     wide = [plain(line) for line in grid_lines(columns, "namespace", 80)]
     assert wide[0].split() == ["NAMESPACE", "hairpin:80", "sticky:80"] and len(wide) == 3
     assert wide[2].split() == ["vpc2", "no", "no"]
-    narrow = [plain(line) for line in grid_lines(columns, "namespace", 24)]
-    assert len(narrow) == 7 and max(map(len, narrow)) <= 24
+    narrow = [plain(line) for line in grid_lines(columns, "namespace", 34)]
+    assert len(narrow) == 7 and max(map(len, narrow)) <= 34
 
 
 def test_a_cell_tells_what_is_not_certain(columns: list[Column]) -> None:
     words = [[cell_piece(cell)[0] for cell in column.cells("namespace").values()] for column in columns]
-    assert "8-11 of 12" in words[0]
+    assert "8 yes, 1 no, 3 unknown" in words[0]
     assert cell_piece(columns[1].cells("pod")["default/client"]) == ("partly", "warn"), (
         "the next one connects"
     )

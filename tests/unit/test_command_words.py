@@ -1,0 +1,92 @@
+"""A ``:`` command takes the options of the command line, or refuses them by name."""
+
+from __future__ import annotations
+
+import re
+from importlib import import_module
+
+import pytest
+
+from ko_tui.backend.tracing.request import parse_line
+from ko_tui.cli.options import GLOBAL, WORDS, read_options
+from ko_tui.commands import PLACES
+from ko_tui.errors import UsageError
+from ko_tui.screens.command_words import OPTIONS, read_words, split_words, trace_line
+from ko_tui.screens.completion import place_of
+from ko_tui.screens.pod_filter import read_wanted, row_pattern
+
+SHARED = [(place.mode, name) for place in PLACES for name in place.colon if name in WORDS]
+ONLY_ON_THE_SCREEN = {"-l", "-k"}
+
+
+def options_of(word: str) -> dict[str, bool]:
+    """Return every option of a command, and whether it takes a value."""
+    options = read_options({**GLOBAL, **import_module(WORDS[word][0]).OPTIONS})
+    return {
+        name: settings["action"] != "store_true"
+        for names, settings in options
+        for name in names
+        if name.startswith("-")
+    }
+
+
+@pytest.mark.parametrize(("mode", "word"), SHARED)
+def test_honoured_options_are_those_of_the_command_line(mode: str, word: str) -> None:
+    honoured = {name: option.takes_value for option in OPTIONS.get(mode, ()) for name in option.names}
+    assert {name for name, _ in honoured.items() - options_of(word).items()} <= ONLY_ON_THE_SCREEN
+
+
+@pytest.mark.parametrize(("mode", "word"), SHARED)
+def test_every_other_option_is_refused_by_name(mode: str, word: str) -> None:
+    for name in options_of(word).keys() - {name for option in OPTIONS.get(mode, ()) for name in option.names}:
+        with pytest.raises(UsageError) as refused:
+            read_words(mode, f"web {name} x", word)
+        assert f" {name}." in refused.value.what
+
+
+@pytest.mark.parametrize(
+    ("mode", "text", "options", "rest"),
+    [
+        ("changes", "web --since '2026-12-22 14:00'", {"--since": ["2026-12-22 14:00"]}, "web"),
+        ("changes", "--since=2h --all /a --b", {"--since": ["2h"], "--all": [""]}, "/a --b"),
+        ("pods", r"'^prod/\w' --namespace prod", {"-n": ["prod"]}, r"^prod/\w"),
+        ("what-if", "--all -- nbctl --if-exists ls-del a", {"--all": [""]}, "nbctl --if-exists ls-del a"),
+        ("what-if", "nbctl --may-exist ls-add 'a b'", {}, "nbctl --may-exist ls-add 'a b'"),
+        ("what-if", "/tmp/policy.yaml --delete", {"--delete": [""]}, "/tmp/policy.yaml"),
+        ("trace", "a -> b", {}, "a -> b"),
+    ],
+)
+def test_options_are_parted_from_the_rest(mode: str, text: str, options: object, rest: str) -> None:
+    assert read_words(mode, text) == (options, rest)
+
+
+@pytest.mark.parametrize("text", ["--by", "--by node", "--by --problems", "--problems=no"])
+def test_a_wrong_value_is_refused(text: str) -> None:
+    with pytest.raises(UsageError):
+        read_words("pods", text)
+
+
+def test_the_options_of_a_trace_set_its_packet() -> None:
+    line = trace_line(read_words("trace", "-n prod api svc/web tcp 80 --ttl 1 --ct new --ct est,rpl -v"))
+    assert parse_line(line) == parse_line("prod/api svc/prod/web tcp 80 ttl=1 ct=new;est,rpl")
+
+
+def test_a_namespace_leaves_addresses_and_nodes_alone() -> None:
+    assert trace_line(read_words("trace", "-n prod node//a 10.0.0.1:80")) == "node//a 10.0.0.1:80"
+
+
+def test_the_expression_of_pods_matches_a_row() -> None:
+    assert re.search(row_pattern("^prod/api$"), "pod prod api 10.16.0.20")
+    assert not re.search(row_pattern("^api"), "pod prod api 10.16.0.20")
+
+
+def test_problems_is_no_text_filter() -> None:
+    assert read_wanted("-n prod --problems web").words == "web"
+
+
+def test_quotes_keep_a_word_together() -> None:
+    assert split_words("when a b --since '2026-12-22 14:00'")[-1] == "2026-12-22 14:00"
+
+
+def test_snapshot_save_names_its_file() -> None:
+    assert place_of("snapshot save a.kosnap") == ("operations", "snapshot a.kosnap")
