@@ -108,7 +108,7 @@ def keys(lab: RunningLab) -> None:
         env = {"KUBECONFIG": str(lab.kubeconfig), "XDG_STATE_HOME": home, "XDG_CONFIG_HOME": home}
         with Pty([sys.executable, "-m", "ko_tui", "--allow-write"], env=env) as terminal:
             for key, shown in (
-                (b"", "Running"),
+                (b"", "10.16.0.10"),
                 (b"7", "drop packets"),
                 (b"m", "restored at the end"),
                 (b"drops\r", "receiving from 3 of 3 nodes"),

@@ -75,7 +75,7 @@ class ChangesScreen(DetailsScreen["Change"]):
         ]
         yield from self.panes(
             TimeLine(*columns),
-            SidePane(id="explanation", title=Phrase("Effect")),
+            SidePane(id="details", title=Phrase("Effect")),
             Phrase("Changes, the newest first"),
         )
 
@@ -189,7 +189,7 @@ class HistoryScreen(DetailsScreen["Turn"]):
         )
         yield from self.panes(
             TimeLine(verdict),
-            SidePane(id="explanation", title=Phrase("Trace at that time")),
+            SidePane(id="details", title=Phrase("Trace at that time")),
             Phrase("Verdicts, the newest first"),
         )
 

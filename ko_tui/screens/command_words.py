@@ -119,7 +119,8 @@ def read_words(mode: str, text: str, name: str = "") -> GivenWords:
             options.setdefault(option.names[0], []).append(_read_value(option, word, words))
         else:
             rest.append(word)
-    return GivenWords(options, " ".join(rest) if mode == "what-if" else _unquoted(" ".join(rest)))
+    typed = text.strip() if len(rest) == len(_WORD.findall(text)) else " ".join(rest)
+    return GivenWords(options, typed if mode == "what-if" else _unquoted(typed))
 
 
 def _ends_options(mode: str, word: str) -> bool:

@@ -127,7 +127,7 @@ class DropsScreen(RuleScreen["Drop"]):
         )
         yield from self.panes(
             table,
-            SidePane(id="explanation", title=Phrase("Rule")),
+            SidePane(id="details", title=Phrase("Rule")),
             Phrase("Dropped packets, by rule and node"),
         )
 
@@ -307,7 +307,7 @@ class PacketsScreen(RuleScreen["DroppedPacket"]):
         table = LineTable(columns, empty="Waiting for dropped packets.", id="packets")
         yield from self.panes(
             table,
-            SidePane(id="explanation", title=Phrase("Rule")),
+            SidePane(id="details", title=Phrase("Rule")),
             Phrase("Dropped packets, the newest first"),
         )
 

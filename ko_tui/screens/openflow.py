@@ -259,7 +259,7 @@ class NodeFlowsScreen(DetailsScreen["Rate"]):
         )
         table.typed = self._text
         yield from self.panes(
-            table, SidePane(id="explanation", title=Phrase("Details")), Phrase("OpenFlow flows of br-int")
+            table, SidePane(id="details", title=Phrase("Details")), Phrase("OpenFlow flows of br-int")
         )
 
     def _stage(self, rate: Rate) -> str:

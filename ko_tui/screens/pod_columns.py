@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from ko_tui.render.columns import Column, node_column
 from ko_tui.render.endpoint import state_piece, state_rank
-from ko_tui.render.lines import Tone
+from ko_tui.render.lines import Tone, glyphs
 from ko_tui.screens.pod_filter import KIND_CELLS
 
 if TYPE_CHECKING:
@@ -28,6 +28,11 @@ def _phase(endpoint: Endpoint) -> str:
 
 def _phase_tone(endpoint: Endpoint) -> Tone:
     return "dim" if _phase(endpoint) in _WELL else "warn"
+
+
+def _ended(endpoint: Endpoint) -> str:
+    """Return why a pod has no network to judge, if it has ended: STATE may have no room."""
+    return f"{glyphs().dot} {endpoint.phase}" if endpoint.phase in ("Succeeded", "Failed") else ""
 
 
 def _address_key(endpoint: Endpoint) -> tuple[int, int]:
@@ -50,7 +55,7 @@ def _name_tone(endpoint: Endpoint) -> Tone:
 def usual_columns(states: Mapping[str, Check]) -> list[Column[Endpoint]]:
     """Return the columns; ``states`` are those of the networks, by the keys of the endpoints."""
     return [
-        Column("KIND", lambda e: KIND_CELLS.get(e.kind, e.kind), "dim", 4, 4, rank=1),
+        Column("KIND", lambda e: KIND_CELLS.get(e.kind, e.kind), "dim", 4, 4, rank=2),
         Column("NAMESPACE", lambda e: e.namespace, "dim", 11, 24),
         Column("NAME", lambda e: e.short_name, _name_tone, 23, 52, middle=True, shown=_name),
         Column(
@@ -65,14 +70,15 @@ def usual_columns(states: Mapping[str, Check]) -> list[Column[Endpoint]]:
         Column(
             "NETWORK",
             lambda e: state_piece(states.get(e.key))[0],
-            lambda e: state_piece(states.get(e.key))[1],
+            lambda e: state_piece(states.get(e.key))[1] or "dim",
             12,
             60,
             is_answer=True,
+            shown=lambda e: state_piece(states.get(e.key))[0] or _ended(e),
             key=lambda e: state_rank(states.get(e.key)),
         ),
         node_column(lambda e: e.node, rank=3),
-        Column("STATE", _phase, _phase_tone, 9, 12, rank=2),
+        Column("STATE", _phase, _phase_tone, 9, 12, rank=1),
         Column("SWITCH", lambda e: e.switch, "", 11, 24, rank=6),
         Column("VPC", lambda e: e.vpc, "", 11, 20, rank=7),
         Column("PORTS", lambda e: ", ".join(e.ports), "dim", 8, 40, rank=8),

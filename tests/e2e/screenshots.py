@@ -43,7 +43,7 @@ def shot(terminal: Terminal, path: Path, title: str, width: int) -> None:
 
 
 def trace(terminal: Terminal) -> None:
-    terminal.wait("client", "Running")
+    terminal.wait("client", "10.16.0.10")
     terminal.keys("t")
     terminal.wait("From", "default/client")
     terminal.type("kube-dns")
@@ -60,7 +60,7 @@ def main(directory: Path) -> None:
             with Terminal(
                 PROGRAM, Path(home), width=width, height=height, environment=lab.environment(**ALL_COLOURS)
             ) as terminal:
-                terminal.wait("client", "Running")
+                terminal.wait("client", "10.16.0.10")
                 shot(terminal, directory / f"pods-{size}.svg", "ko-tui: pods", width)
                 trace(terminal)
                 shot(terminal, directory / f"builder-{size}.svg", "ko-tui: a packet", width)
@@ -86,7 +86,7 @@ def main(directory: Path) -> None:
             server = ssh.serve(Path(home) / f"ssh-{size}")
             far = server.argv(Path(home), {"KUBECONFIG": str(lab.kubeconfig)}, "--no-mouse")
             with Terminal(far, Path(home), width=width, height=height, environment=ALL_COLOURS) as terminal:
-                terminal.wait("client", "Running")
+                terminal.wait("client", "10.16.0.10")
                 terminal.keys("4")
                 terminal.wait("ovn-default", "flows")
                 shot(terminal, directory / f"ssh-{size}.svg", "ssh bastion ko-tui", width)

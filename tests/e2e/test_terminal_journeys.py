@@ -23,7 +23,7 @@ def _tmux() -> None:
 
 def compose(terminal: Terminal) -> str:
     """Choose default/client, trace to the web Service, read the result."""
-    terminal.wait("default", "client", "Running")
+    terminal.wait("default", "client", "10.16.0.10")
     terminal.keys("/")
     terminal.type("client")
     terminal.wait("1 of 5")

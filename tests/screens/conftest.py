@@ -68,6 +68,11 @@ def own_files(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     speak("en")
 
 
+def unfolded(text: str) -> str:
+    """Return the words of a screen in one line, without the sides of panels and scroll bars."""
+    return " ".join(text.replace("│", " ").replace("▐", " ").split())
+
+
 def is_idle(node: MessagePump) -> bool:
     """Return whether a widget waits for its next message. Pilot asks every widget instead, which is much slower."""
     queue = node._message_queue
@@ -185,7 +190,7 @@ class Driven:
 
         def seen() -> bool:
             text = self.text()
-            folded = " ".join(text.split())
+            folded = unfolded(text)
             return all(word in text or word in folded for word in words)
 
         await self.until(seen, f"{words} on the screen")

@@ -9,7 +9,7 @@ import pytest
 
 from ko_tui.app import KoTuiApp
 from ko_tui.backend.session import Session, SessionOptions, open_session
-from tests.screens.conftest import TIMING, Driven, open_demo
+from tests.screens.conftest import TIMING, Driven, open_demo, unfolded
 
 
 def nothing() -> Session:
@@ -26,7 +26,7 @@ async def test_the_whole_reason_is_on_the_screen(
         driven = Driven(app, pilot, [])
 
         def shown() -> str:
-            return " ".join(driven.text().split())
+            return unfolded(driven.text())
 
         def told() -> bool:
             return "try the demo with --demo." in shown()

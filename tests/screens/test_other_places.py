@@ -240,7 +240,7 @@ async def test_a_snapshot_says_below_the_form_that_it_cannot_capture(
         if start != "capture":
             await driven.go(BY_MODE["capture"])
         await driven.sees(words)
-        assert driven.text().splitlines()[6].strip() == words, "right below the fields"
+        assert driven.text().splitlines()[9].strip("│ ") == words, "right below the fields"
         await driven.paste("default/client")
         await driven.press("enter")
         await driven.until(lambda: driven.text().count(words) == 2, "at the foot too")

@@ -17,7 +17,7 @@ from tests.screens.conftest import TIMING, Running
 async def test_it_starts_on_the_pods_with_count_and_age(running: Running) -> None:
     async with running() as driven:
         shown = driven.text()
-        assert "client-7c6f9d5b8-k2m4n" in shown
+        assert re.search(r"client-7c.*8-k2m4n", shown)
         assert " items" in shown and "read-only" in shown
         assert re.search(r"· (now|\d+ s ago) ", shown)
         assert [m for m in driven.heard(Answered) if m.topic == "inventory"]

@@ -250,7 +250,7 @@ async def test_columns_are_chosen_moved_sorted_by_and_kept(running: Running) -> 
         await driven.press("enter")
         await driven.until(lambda: isinstance(driven.app.screen, PodsScreen))
         assert titles(driven)[:3] == ["NAMESPACE", "IP", "NAME"]
-        assert driven.text().splitlines()[2].split()[:3] == ["NAMESPACE", "IP", "NAME"]
+        assert driven.text().splitlines()[3].split()[1:4] == ["NAMESPACE", "IP", "NAME"]
     async with running((100, 30)) as driven:
         assert titles(driven)[:3] == ["NAMESPACE", "IP", "NAME"]
         await driven.command("columns auto")
@@ -279,10 +279,10 @@ async def test_problems_come_first_with_their_reason(running: Running) -> None:
         await all_states(driven)
         await driven.press("exclamation_mark", "j")
         await driven.sees("vpc2/tenant-b: ✖ no interface has this port")
-        assert "✖ no interf" in driven.text().splitlines()[4]
+        assert "✖ no interface has this port" in driven.text().splitlines()[5]
         await driven.press("enter")
         await driven.until(
-            lambda: "✖ no interface has this port" in driven.text().splitlines()[13], "in the pane"
+            lambda: "✖ no interface has this port" in driven.text().splitlines()[12], "in the pane"
         )
         await driven.press("escape", "G")
         await driven.sees("Fault 1 of 4")
@@ -297,11 +297,11 @@ async def test_workloads_and_namespaces_have_the_worst_state_of_their_pods(runni
         await all_states(driven)
         await driven.press("B")
         await driven.until(
-            lambda: driven.text().splitlines()[4].startswith("vpc2        tenant-b"), "the worst"
+            lambda: driven.text().splitlines()[5].startswith("│ vpc2        tenant-b"), "the worst"
         )
         await driven.press("B")
         await driven.until(
-            lambda: "✖ no interface has this port" in driven.text().splitlines()[4], "of a namespace"
+            lambda: "✖ no interface has this port" in driven.text().splitlines()[6], "of a namespace"
         )
         await driven.press("B")
         await driven.until(lambda: isinstance(driven.app.screen, PodsScreen))

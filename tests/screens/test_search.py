@@ -39,7 +39,7 @@ async def test_policies_and_groups_are_listed_with_their_rules(running: Running)
         await driven.press("escape", "escape")
         await mode(driven, "pods")
         await driven.command("sg sg1")
-        await driven.sees("sg1", "TCP 5432 from 10.16.0.0/16")
+        await driven.sees("sg1", "TCP 5432 from 10.16.0.0/16; IPv4")
 
 
 @pytest.mark.slow
