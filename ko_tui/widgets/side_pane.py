@@ -50,7 +50,7 @@ class SidePane(VerticalScroll, inherit_bindings=False):
             self.scroll_home(animate=False)
 
     def action_step(self, rows: int) -> None:
-        self.scroll_to(y=round(self.scroll_target_y) + rows, animate=False)
+        self.scroll_to(y=round(self.scroll_target_y) + rows, animate=False, immediate=True)
 
     def action_page(self, pages: float) -> None:
         self.action_step(int(max(1, self.size.height - 1) * pages))

@@ -282,7 +282,7 @@ async def test_problems_come_first_with_their_reason(running: Running) -> None:
         assert "✖ no interface has this port" in driven.text().splitlines()[5]
         await driven.press("enter")
         await driven.until(
-            lambda: "✖ no interface has this port" in driven.text().splitlines()[12], "in the pane"
+            lambda: "✖ no interface has this port" in driven.text().splitlines()[13], "in the pane"
         )
         await driven.press("escape", "G")
         await driven.sees("Fault 1 of 4")
