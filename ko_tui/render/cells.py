@@ -71,8 +71,11 @@ class CellWriter(Generic[T]):
 
     def _pieces(self, column: Column[T], row: T, text: str, width: int) -> list[Piece]:
         if column.language == "plain":
-            tone = column.tone(row) if callable(column.tone) else column.tone
-            return [(_fit(text, width, column.right) + self._gap, tone)]
+            cell = _fit(text, width, column.right) + self._gap
+            if not callable(column.tone):
+                return [(cell, column.tone)]
+            words = cell.rstrip()  # a cursor in reverse video would show the colour of the spaces
+            return [(words, column.tone(row)), (cell[len(words) :], "")]
         from ko_tui.render.highlight import highlight
 
         text = cut(text[: width + 1], width)

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 NAME_WIDTH = (9, 24)  # of the first column, at least and at most
 CELL_WIDTH = (4, 18)
-NAMED = 3  # Services or sources that are named with a reason
+NAMED = 3  # Services that are named with a reason
 RESULT_WIDTH = 9
 HEADINGS: dict[str, str] = {
     "namespace": Phrase("NAMESPACE"),
@@ -50,8 +50,8 @@ def cell_line(cell: Cell | None) -> Line:
         if count == cell.count:
             return [(word, tone)]
         if count:
-            pieces += [(", ", "dim"), (f"{count:,} {word}", tone)]
-    return pieces[1:]
+            pieces.append((f"{count:,} {word}", tone))
+    return [*((f"{text}, ", tone) for text, tone in pieces[:-1]), pieces[-1]]
 
 
 def cell_piece(cell: Cell | None) -> Piece:
@@ -61,18 +61,18 @@ def cell_piece(cell: Cell | None) -> Piece:
 
 
 def cell_reason_lines(column: Column, by: Grouping, name: str) -> list[Line]:
-    """Return each reason why sources of a cell cannot connect, or may not, and below it the sources."""
+    """Return each result and reason among the sources of a cell, and below it these sources."""
     if column.problem:
         return warnings([column.problem], "")
     lines: list[Line] = []
     for group in reach_groups(column.of(by, name)):
-        sources = named([reach.source.short_key for reach in group], NAMED)
+        sources = named([reach.source.short_key for reach in group], 2)
         words, tone = reach_state(group[0])
+        reason = visible(reach_reason(group[0]))
         result: Piece = (f"{padded(words, RESULT_WIDTH)}  ", tone)
-        if reason := visible(reach_reason(group[0])):
-            lines += [[result, (reason, "")], [(" " * cell_len(result[0]), ""), (sources, "name")]]
-        else:
-            lines.append([result, (sources, "name")])
+        lines.append([result, (reason or sources, "")])
+        if reason:
+            lines.append([(f"{padded('', RESULT_WIDTH)}  {sources}", "dim")])
     return lines
 
 

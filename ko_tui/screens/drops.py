@@ -117,7 +117,7 @@ class DropsScreen(RuleScreen["Drop"]):
             Column("LAST MINUTE", self._trend, "accent", 11, 12, rank=5),
             Column("TOTAL", lambda d: f"{d.packets:,}", "", 6, 13, right=True, key=lambda d: -d.packets),
             node_column(lambda d: d.node, rank=2),
-            Column("WHERE", lambda d: d.where, "", 10, 40, rank=3, middle=True),
+            Column("WHERE", lambda d: d.where, "", 10, 48, rank=3, middle=True),
             Column("RULE", lambda d: tr(d.rule), drop_tone, 24, 90, is_answer=True),
             Column("OBJECT", lambda d: d.object, "name", 18, 44, middle=True),
             Column("AGE", since_text, "dim", 5, 6, rank=4, right=True, key=lambda d: d.seconds),

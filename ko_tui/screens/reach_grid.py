@@ -18,7 +18,7 @@ from ko_tui.render.grid import (
     grid_lines,
     why_words,
 )
-from ko_tui.render.lines import Line, glyphs, plain, text_lines
+from ko_tui.render.lines import Line, plain, text_lines
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.command_words import GivenWords, read_words
 from ko_tui.screens.questions import beside_keys
@@ -85,7 +85,9 @@ class GridScreen(BaseScreen):
     def body(self) -> Iterable[Widget]:
         grid = CellGrid(empty="A packet to each Service is traced from every pod and VM.", id="grid")
         yield ListPanel(grid, title=TITLES[self.grouping], id="grid-panel")
-        yield ListPanel(Reasons(), title=Phrase("Reasons"), id="reasons-panel")
+        yield ListPanel(
+            Reasons(), title=Phrase("Sources of the selected cell, with reasons"), id="reasons-panel"
+        )
 
     @property
     def grid(self) -> CellGrid:
@@ -173,13 +175,10 @@ class GridScreen(BaseScreen):
         self.query_one("#grid-panel", ListPanel).set_titles(
             TITLES[self.grouping], self.grid.columns_in_sight()
         )
-        title: str = Phrase("Reasons")
         lines = text_lines(next((column.problem for column in self.columns), ""), tone="warn")
         if (here := self._here()) is not None:
             column, name = here
-            title = f"{name} {glyphs().arrow} {column.target.title}"
             lines = cell_reason_lines(column, self.grouping, name)
-        self.query_one("#reasons-panel", ListPanel).set_titles(title)
         self.view.show_lines(lines, fold=True)
 
     def on_resize(self) -> None:

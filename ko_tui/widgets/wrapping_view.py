@@ -36,14 +36,17 @@ class WrappingView(LineView):
             return super().render_line(y)
         if number >= len(lines):
             return Strip.blank(self.size.width, self.rich_style)
-        return self._row_strip(*lines[number])
+        row, line = lines[number]
+        if number and lines[number - 1][0] == row:  # the cursor marks one line, so that a key sends no more
+            return self._strip(line, self.size.width, self.rich_style)
+        return self._row_strip(row, line)
 
     def refresh_lines(self, y_start: int, line_count: int = 1) -> None:
-        """Redraw rows; when rows wrap, those are other lines."""
-        if self._wrapped:
-            self.refresh()
-        else:
-            super().refresh_lines(y_start, line_count)
+        """Redraw the line of a row, which is further down when those above it wrap."""
+        rows = [row for row, _ in self._wrapped]
+        if line_count == 1 and y_start - self.header_rows in rows:
+            y_start = rows.index(y_start - self.header_rows) + self.header_rows
+        super().refresh_lines(y_start, line_count)
 
     def row_at(self, y: int) -> int | None:
         lines = self._lines_in_sight()

@@ -63,7 +63,7 @@ async def test_the_grid_of_all_services(running: Running, monkeypatch: pytest.Mo
         await driven.press("enter")
         await driven.sees("2 of 2 Services", "hairpin:80", "8 yes, 1 no, 3 unknown")
         await driven.press("right")
-        await driven.sees("default → hairpin:80", "default/underlay")
+        await driven.sees("[8 yes, 1 no, 3 unknown]", "Static route", "default/web-0")
         await driven.press("left", "right", "enter")
         await driven.sees("default -> svc/default/hairpin:80", "8 of 12 can connect")
         await driven.press("escape", "slash")
