@@ -20,7 +20,7 @@ def idle_key_reason(screen: BaseScreen, event: Key) -> str:
         return ""
     actions = {binding.action for binding in screen._bindings.key_to_bindings.get(event.key, ())}
     if "pause" in actions:
-        return Phrase("Only a live cluster refreshes by itself, so there is no refresh to pause.")
+        return Phrase("Pause needs a live cluster: a snapshot does not change.")
     if actions and screen.ko.dashboard:
         return Phrase("{key} is turned off on the dashboard. Start ko-tui without --dashboard.", key=key)
     if key.isdigit():
