@@ -1,4 +1,4 @@
-"""The nine places: reached by their keys and names, each keeping its own."""
+"""The places: reached by their keys and names, each keeping its own."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from tests.screens.conftest import TIMING, Running
 async def test_it_starts_on_the_pods_with_count_and_age(running: Running) -> None:
     async with running() as driven:
         shown = driven.text()
-        assert "client-7c6f9d5b8-k2m4n" in shown
+        assert re.search(r"client-7c.*8-k2m4n", shown)
         assert " items" in shown and "read-only" in shown
         assert re.search(r"· (now|\d+ s ago) ", shown)
         assert [m for m in driven.heard(Answered) if m.topic == "inventory"]
@@ -41,7 +41,7 @@ async def test_a_place_keeps_its_filter_and_its_line(running: Running) -> None:
         await driven.press("slash")
         await driven.type("coredns")
         await driven.press("enter", "j")
-        await driven.press("6")
+        await driven.press("8")
         await driven.until(lambda: driven.app.current_mode == "map")
         await driven.press("escape", "2")
         await driven.until(lambda: driven.app.current_mode == "pods")

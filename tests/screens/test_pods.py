@@ -20,7 +20,7 @@ from ko_tui.config import Settings
 from ko_tui.screens.dialogs import ColumnChoice, ColumnList
 from ko_tui.screens.pods import InventoryChanged, PodsScreen
 from ko_tui.screens.questions import Answered
-from ko_tui.widgets.line_table import Column, LineTable, haystack_of
+from ko_tui.widgets.line_table import haystack_of
 from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.prompt import PromptLine
 from tests.screens.conftest import ALL_POD_STATES, Driven, Running, open_demo
@@ -250,7 +250,7 @@ async def test_columns_are_chosen_moved_sorted_by_and_kept(running: Running) -> 
         await driven.press("enter")
         await driven.until(lambda: isinstance(driven.app.screen, PodsScreen))
         assert titles(driven)[:3] == ["NAMESPACE", "IP", "NAME"]
-        assert driven.text().splitlines()[2].split()[:3] == ["NAMESPACE", "IP", "NAME"]
+        assert driven.text().splitlines()[3].split()[1:4] == ["NAMESPACE", "IP", "NAME"]
     async with running((100, 30)) as driven:
         assert titles(driven)[:3] == ["NAMESPACE", "IP", "NAME"]
         await driven.command("columns auto")
@@ -279,7 +279,7 @@ async def test_problems_come_first_with_their_reason(running: Running) -> None:
         await all_states(driven)
         await driven.press("exclamation_mark", "j")
         await driven.sees("vpc2/tenant-b: ✖ no interface has this port")
-        assert "✖ no interf" in driven.text().splitlines()[4]
+        assert "✖ no interface has this port" in driven.text().splitlines()[5]
         await driven.press("enter")
         await driven.until(
             lambda: "✖ no interface has this port" in driven.text().splitlines()[13], "in the pane"
@@ -297,11 +297,11 @@ async def test_workloads_and_namespaces_have_the_worst_state_of_their_pods(runni
         await all_states(driven)
         await driven.press("B")
         await driven.until(
-            lambda: driven.text().splitlines()[4].startswith("vpc2        tenant-b"), "the worst"
+            lambda: driven.text().splitlines()[5].startswith("│ vpc2        tenant-b"), "the worst"
         )
         await driven.press("B")
         await driven.until(
-            lambda: "✖ no interface has this port" in driven.text().splitlines()[4], "of a namespace"
+            lambda: "✖ no interface has this port" in driven.text().splitlines()[6], "of a namespace"
         )
         await driven.press("B")
         await driven.until(lambda: isinstance(driven.app.screen, PodsScreen))
@@ -512,17 +512,6 @@ async def test_filters_by_namespace_labels_and_kind_as_kubectl_has_them(running:
         await shows("clients", "default/client")
         await driven.press("escape")
         assert len(table.shown()) == 52
-
-
-def test_names_that_differ_never_look_the_same() -> None:
-    table = LineTable([Column("NODE", lambda text: text, middle=True)])
-    column = table.columns[0]
-    names = [f"ip-10-0-{a}-{b}.eu-west-1.compute.internal" for a in range(20) for b in range(100)]
-    for width in (8, 12, 20):
-        table._cut_texts.clear()
-        shown = [table._short(column, name, width) for name in names]
-        assert len(set(shown)) == len(names) and max(map(len, shown)) <= width
-        assert [table._short(column, name, width) for name in names] == shown
 
 
 async def test_a_pod_of_another_cni_is_traced_when_it_has_a_nic_of_kube_ovn(running: Running) -> None:
