@@ -192,7 +192,7 @@ def look(
         else:
             fresh[node] = answer
     if not fresh and not cluster.live:
-        raise NotInSnapshot.of("drops_snapshot_openflow")
+        raise NotInSnapshot.of("state_past" if cluster.is_past else "drops_snapshot_openflow")
     drops.failed = dict(sorted(drops.failed.items()))
     drops.commands = sorted(reading.command for reading in fresh.values())
     names = Rules(cluster)

@@ -17,6 +17,7 @@ from operator import is_
 from msgspec import Struct
 from msgspec.structs import replace
 
+from ko_tui.backend.cluster.answers import Answer
 from ko_tui.backend.cluster.connection import Connection
 from ko_tui.backend.cluster.database_size import is_large
 from ko_tui.backend.cluster.endpoints import NODE_PORT, Endpoint
@@ -31,8 +32,9 @@ from ko_tui.backend.operations.model import PASSED, RANK, Check, Report, Severit
 from ko_tui.backend.source import PODS, Cancel
 from ko_tui.backend.tracing.local import at_hand, is_followed, simulator
 from ko_tui.backend.tracing.lookup import allowed_ports, first_port
-from ko_tui.backend.tracing.reach import Reachability, place_of, senders
+from ko_tui.backend.tracing.reach import Reach, Reachability, place_of, senders
 from ko_tui.backend.tracing.request import TraceRequest
+from ko_tui.clock import now
 from ko_tui.errors import KoError, UsageError
 from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.ovsdb.file import Table
@@ -52,6 +54,15 @@ LARGE_AGE = 60.0  # seconds for which the port bindings of a large cluster are u
 UNEXPLAINED = frozenset({"network.starting", "network.port.missing", "network.port.unbound"})
 _GROUP = regex(r"[@$][A-Za-z_][\w.]*")
 ELSEWHERE = frozenset({"other_vpc", "not_balanced", "nic_sends"})  # why packets are not meant to arrive
+_DNS = "dns check"  # its key among the answers of a cluster
+
+
+class DnsCheck(Struct, frozen=True):
+    """The trace from ``traced`` endpoints to the DNS ``service``, "" for none; ``failures`` by endpoint."""
+
+    service: str = ""
+    traced: int = 0
+    failures: Mapping[str, Check] = {}
 
 
 class Known(Struct):
@@ -60,7 +71,7 @@ class Known(Struct):
     bindings: PortBindings | None = None
     health: Health | None = None
     steps: Mapping[str, Check] = {}  # endpoint -> the first missing step to its network
-    without_dns: Mapping[str, Check] = {}  # endpoint -> why it cannot resolve names
+    dns: DnsCheck = DnsCheck()
     blocked: Mapping[str, Check] = {}  # endpoint -> which policy keeps it from others
     complete: bool = False
     judged: bool = False  # the connections were traced, or are not going to be
@@ -71,6 +82,9 @@ class Known(Struct):
     pause_until: float = 0.0  # time.monotonic() until which they are not traced again
     table: Table | None = None  # of the followed database, which the bindings are from
     started: frozenset[str] | None = None  # endpoints that ran when the bindings were read, if cached
+    is_past: bool = False  # only OVN's databases are of that time
+    is_saved: bool = False  # a node without an answer was not recorded
+    read_at: dict[str, float] = {}  # "ports", "findings", "connections" -> when last confirmed, by clock.now
 
 
 def port_states(ends: Iterable[Endpoint], known: Known) -> dict[str, Check]:
@@ -78,6 +92,7 @@ def port_states(ends: Iterable[Endpoint], known: Known) -> dict[str, Check]:
     wrong = dict(_faults(known))
     bindings = known.bindings
     usual = _state_without_faults(known)
+    unrecorded = dict.fromkeys(_unrecorded_nodes(known), found("network.unrecorded"))
     states: dict[str, Check] = {}
     for end in ends:
         if end.kind == "service" and (state := wrong.get(("service", f"{end.namespace}/{end.name}"))):
@@ -96,8 +111,8 @@ def port_states(ends: Iterable[Endpoint], known: Known) -> dict[str, Check]:
             causes = [_without_port(end, known)]
         if end.key in known.steps and causes and causes[0].key in UNEXPLAINED:
             causes = [known.steps[end.key]]
-        causes += [of[end.key] for of in (known.without_dns, known.blocked) if end.key in of]
-        state = min(causes, key=lambda check: RANK[check.severity], default=usual)
+        causes += [of[end.key] for of in (known.dns.failures, known.blocked) if end.key in of]
+        state = min(causes, key=lambda check: RANK[check.severity], default=unrecorded.get(end.node, usual))
         if state is not None:
             states[end.key] = state
     return states
@@ -105,6 +120,8 @@ def port_states(ends: Iterable[Endpoint], known: Known) -> dict[str, Check]:
 
 def _state_without_faults(known: Known) -> Check | None:
     """Return the state of an endpoint for which no fault was found; None while the first reads are under way."""
+    if known.is_past and known.bindings is not None:
+        return found("network.unrecorded")
     is_read = known.bindings is not None and known.health is not None and "ports" not in known.health.unread
     if not is_read or known.trace_failed:
         return found("network.unread") if known.complete else None
@@ -113,8 +130,23 @@ def _state_without_faults(known: Known) -> Check | None:
     return found("network.well" if known.basis else "network.untraced")
 
 
+def _unrecorded_nodes(known: Known) -> set[str]:
+    """Return the nodes of a saved cluster whose answers are not in its file."""
+    if not known.is_saved or known.health is None or known.bindings is None:
+        return set()
+    return {node.node for node in known.health.chassis if node.unreached}
+
+
+def aged(states: Mapping[str, Check], age: str) -> dict[str, Check]:
+    """Return the states with ``age`` in place of "no known problem", which may not be true any more."""
+    old = found("network.old", age=age)
+    return {key: old if state.key == "network.well" else state for key, state in states.items()}
+
+
 def _without_port(end: Endpoint, known: Known) -> Check:
     """Return the state of an endpoint whose port is not in the bindings: it may be newer than they are."""
+    if known.is_past:
+        return found("network.port.absent")
     is_new = known.started is not None and end.key not in known.started
     return found("network.unread" if is_new else "network.port.missing")
 
@@ -128,7 +160,8 @@ def _faults(known: Known) -> Iterator[tuple[tuple[str, str], Check]]:
     # Where ports are bound is newer than the findings.
     faults += [(one.key, one.name) for one in health.faults if f"network.{one.key}" not in UNEXPLAINED]
     faults += [("node.not_ready", node) for node in health.not_ready]
-    faults += [("chassis.silent", node.node) for node in health.chassis if not node.well]
+    silent = {node.node for node in health.chassis if not node.well} - _unrecorded_nodes(known)
+    faults += [("chassis.silent", node) for node in silent]
     for key, name in faults:
         if has_text(f"checks.network.{key}.title"):
             yield (key.partition(".")[0], name), found(f"network.{key}")
@@ -142,13 +175,16 @@ def read_ports(cluster: Connection, known: Known, cancel: Cancel | None = None) 
     """
     ends, before = cluster.inventory(cancel=cancel).endpoints, (known.ends, known.bindings)
     large = is_large(cluster)
+    known.is_past = cluster.is_past
+    known.is_saved = not cluster.live
     with suppress(KoError):
         _read_bindings(cluster, known, ends, large=large)
+        known.read_at["ports"] = now()
     known.ends = ends
     if before[0] is ends and before[1] is known.bindings and not known.lacking:
         return
     yield port_states(ends, known)
-    plain = port_states(ends, Known(known.bindings))
+    plain = port_states(ends, Known(known.bindings, is_past=known.is_past))
     without = [end for end in ends if end.key in plain and plain[end.key].key in UNEXPLAINED]
     known.lacking, steps = bool(without), known.steps
     known.steps = {} if large else dict(_steps(cluster, without[:EXPLAINED]))
@@ -182,6 +218,8 @@ def _steps(cluster: Connection, ends: Iterable[Endpoint]) -> Iterator[tuple[str,
         short = step is not None and has_text(f"checks.network.{step.key}.title")
         return found(f"network.{step.key}") if step is not None and short else step
 
+    if cluster.is_past:  # the steps are read on the nodes
+        return
     for end in ends:
         with suppress(KoError):
             if step := cluster.answers.get(("step", end), partial(ask, end), max_age=STEP_AGE).value:
@@ -191,10 +229,13 @@ def _steps(cluster: Connection, ends: Iterable[Endpoint]) -> Iterator[tuple[str,
 def read_findings(
     cluster: Connection, known: Known, cancel: Cancel | None = None
 ) -> Iterator[dict[str, Check]]:
-    """Read the findings of Status; yield the states."""
-    with suppress(KoError):
-        ask = partial(collect, cluster, cancel=cancel)
-        known.health = cluster.answers.get("health", ask, max_age=HEALTH_AGE).value
+    """Read the findings of Status, which an earlier time does not have; yield the states."""
+    if not cluster.is_past:
+        with suppress(KoError):
+            ask = partial(collect, cluster, cancel=cancel)
+            answer = cluster.answers.get("health", ask, max_age=HEALTH_AGE)
+            known.health = answer.value
+            known.read_at["findings"] = answer.taken_at
     known.complete = True
     yield port_states(known.ends, known)
 
@@ -229,35 +270,68 @@ def _is_due(cluster: Connection, known: Known) -> bool:
 
 def _read_connections(cluster: Connection, known: Known, cancel: Cancel | None) -> Iterator[dict[str, Check]]:
     with unasked():
-        contents = simulator(cluster, cancel=cancel).value.southbound.database
+        flows = simulator(cluster, cancel=cancel)
+    contents = flows.value.southbound.database
     basis = (known.ends, *map(contents.table, ("Logical_Flow", "Port_Group", "Address_Set")))
     if known.basis and all(map(is_, basis, known.basis)):
+        known.read_at["connections"] = flows.taken_at
+        _keep_dns(cluster, known.dns, flows.taken_at)
         return
     started = time.thread_time()
     tracer = Reachability(cluster, cancel=cancel, reasons=False)
     with unasked():
-        known.without_dns = dict(_without_dns(tracer, known.ends))
+        known.dns = _check_dns(tracer, known.ends)
+    _keep_dns(cluster, known.dns, flows.taken_at)
     yield port_states(known.ends, known)
     with unasked():
         known.blocked = dict(_blocked(cluster, tracer, known.ends))
     known.basis = basis
+    known.read_at["connections"] = flows.taken_at
     known.judged = True
     known.pause_until = time.monotonic() + PAUSE * (time.thread_time() - started)
     yield port_states(known.ends, known)
 
 
-def _without_dns(tracer: Reachability, ends: Sequence[Endpoint]) -> Iterator[tuple[str, Check]]:
-    """Yield the endpoints that cannot resolve names, where their VPC has the Service for that."""
+def last_dns_check(cluster: Connection) -> Answer[DnsCheck] | None:
+    """Return the last trace to DNS, with the time of its flows; None when there was none. Reads nothing."""
+    kept = cluster.answers.peek(_DNS)
+    return kept.value if kept is not None else None
+
+
+def check_dns(cluster: Connection, cancel: Cancel | None = None) -> None:
+    """Trace who resolves names on a saved cluster, for :func:`last_dns_check`. Raises KoError kinds."""
+    ends = cluster.inventory(cancel=cancel).endpoints
+    if last_dns_check(cluster) is None and len(ends) <= MOST_PORTS:
+        with unasked():
+            _keep_dns(cluster, _check_dns(Reachability(cluster, cancel=cancel, reasons=False), ends), now())
+
+
+def _keep_dns(cluster: Connection, check: DnsCheck, taken_at: float) -> None:
+    cluster.answers.put(_DNS, Answer(check, taken_at))
+
+
+def _check_dns(tracer: Reachability, ends: Sequence[Endpoint]) -> DnsCheck:
+    """Return which endpoints cannot resolve names, where their VPC has the Service for that."""
     services = (end for end in ends if end.kind == "service" and end.ips and end.ports)
-    dns = next((service for service in services if service.ports[0].startswith("53/UDP")), None)
-    request = TraceRequest("everybody", dns.key, Protocol.UDP, dst_port=53) if dns is not None else None
-    for one in tracer.to(request) if request is not None else ():
-        if one.reached is False and one.key not in ELSEWHERE:
-            thing = one.thing or ObjectRef("", "")
-            hop = thing.detail.rpartition(" via ")[2] if one.key == "misrouted" else ""
-            case = "route" if hop else "policy" if one.key == "acl" and thing.name else ""
-            facts = {"hop": hop, "name": thing.path, "pod": one.source.key, "dns": dns.key if dns else ""}
-            yield one.source.key, found("connection.dns", case, why=one.why, **facts)
+    dns = next((service.key for service in services if service.ports[0].startswith("53/UDP")), "")
+    if not dns:
+        return DnsCheck()
+    results = tracer.to(TraceRequest("everybody", dns, Protocol.UDP, dst_port=53))
+    return _judge_dns(dns, results)
+
+
+def _judge_dns(dns: str, results: Iterable[Reach]) -> DnsCheck:
+    judged = [result for result in results if result.reached is not None and result.key not in ELSEWHERE]
+    failures = {result.source.key: _dns_failure(dns, result) for result in judged if not result.reached}
+    return DnsCheck(dns, len(judged), failures)
+
+
+def _dns_failure(dns: str, result: Reach) -> Check:
+    thing = result.thing or ObjectRef("", "")
+    hop = thing.detail.rpartition(" via ")[2] if result.key == "misrouted" else ""
+    case = "policy" if result.key == "acl" and thing.name else ""
+    facts = {"hop": hop, "name": thing.path, "pod": result.source.key, "dns": dns}
+    return found("connection.dns", "route" if hop else case, why=result.why, **facts)
 
 
 def _blocked(

@@ -85,6 +85,7 @@ def session_at(cluster: Connection, at: str, **options: Any) -> Session:
         raise NoHistory.of("history_begins_later", time=f"{datetime.fromtimestamp(since):%Y-%m-%d %H:%M:%S}")
     databases = {"nb": north.at(count), "sb": south.at(flows)}
     session = session_of(cluster, databases, datetime.fromtimestamp(time, UTC).isoformat())
+    session.is_past = True
     for name, known in zip(databases, pasts, strict=True):
         session.answers.get(("history", name), partial(replace, known))
     return session

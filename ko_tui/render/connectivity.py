@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
-from ko_tui.render.lines import BLANK, Line, Piece, Tone, glyphs, named, text_lines, with_unknown, wrapped
+from ko_tui.render.lines import BLANK, Line, Piece, Tone, glyphs, named, text_lines, with_unknown
 from ko_tui.text import json_text, one_line, visible
 from ko_tui.texts import Phrase, plural, tr
 
@@ -14,7 +14,6 @@ if TYPE_CHECKING:
     from ko_tui.backend.tracing.connectivity import CheckedPath, ConnectivityResult
 
 NAMED = 6  # sources that are named in a group
-SHOWN = 3  # broken tests on the status screen
 
 
 def summary(results: Sequence[ConnectivityResult]) -> Phrase:
@@ -93,20 +92,6 @@ def connectivity_lines(results: Sequence[ConnectivityResult], *, everything: boo
         lines.append([state(result.passed), (f"  {visible(tr(result.test.name))}", "strong")])
         lines += text_lines(*told(result), indent="  ")
     return lines
-
-
-def status_lines(results: Sequence[ConnectivityResult], width: int) -> list[Line]:
-    """Return the lines of the status screen: how many paths are as expected, and the first tests that are broken."""
-    g, tone = glyphs(), tone_of(results)
-    sign = {"good": g.ok, "bad": g.bad}.get(tone, g.unknown)
-    text = tr("Network tests: {text}.", text=summary(results))
-    lines: list[Line] = [[(f" {sign} {text} ", tone), (tr("Enter lists them."), "dim")]]
-    broken = [result for result in results if result.passed is False]
-    for result in broken[:SHOWN]:
-        words = tr("{name}: {text}", name=visible(tr(result.test.name)), text=told(result)[0])
-        lines += text_lines(*wrapped(one_line(words), max(20, width - 4)), indent="   ")
-    more = tr("{count} more", count=len(broken) - SHOWN) if len(broken) > SHOWN else ""
-    return lines + text_lines(more, indent="   ")
 
 
 def connectivity_json(results: Sequence[ConnectivityResult]) -> list[dict[str, Any]]:

@@ -35,6 +35,8 @@ _STATES: dict[str, tuple[str, Tone]] = {
     "ok": ("ok", "good"),
     "network.checking": ("ellipsis", "dim"),
     "network.untraced": ("dot", "dim"),
+    "network.unrecorded": ("dot", "dim"),
+    "network.old": ("dot", "dim"),
 }
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
@@ -30,7 +30,7 @@ COLUMNS = (
 )
 
 
-def _parts(finding: Check) -> list[tuple[str, str]]:
+def finding_parts(finding: Check) -> list[tuple[str, str]]:
     """Return the label and the text of each part that a finding has."""
     parts = (
         (Phrase("details"), finding.evidence),
@@ -42,7 +42,7 @@ def _parts(finding: Check) -> list[tuple[str, str]]:
 
 def finding_text(finding: Check) -> str:
     """A finding as text for somebody else, nothing folded: a command in it can be pasted."""
-    told = [tr("{label}: {text}", label=tr(label), text=text) for label, text in _parts(finding)]
+    told = [tr("{label}: {text}", label=tr(label), text=text) for label, text in finding_parts(finding)]
     head = f"{tr(str(finding.severity).upper())} {one_line(tr(finding.title))}"
     return "\n".join([head, *told]) + "\n"
 
@@ -135,25 +135,34 @@ def headline(health: Health, *, cluster: str = "", current: bool = True) -> Line
 
 
 def health_lines(health: Health, width: int, *, cluster: str = "", current: bool = True) -> list[Line]:
-    """All of it, what is wrong first."""
-    lines: list[Line] = [headline(health, cluster=cluster, current=current), _summary(health, width)]
-    lines += timeline_lines(health.timeline, health.taken_at, width)
-    for finding in health.findings:
-        lines += finding_lines(finding, width)
-    for words in health.partial:
-        rows = _wrapped(tr("not queried: {words}", words=words), max(20, width - 5))
-        lines += [
-            [(f" {' ' if number else glyphs().unknown} {row}", "warn")] for number, row in enumerate(rows)
-        ]
-    lines += _members(health, width)
-    lines += _components(health)
-    lines += _chassis(health, width)
-    lines += _leases(health)
-    lines += _counts(health)
-    if width < WIDE:
-        lines += agreement(health, width)
+    """Return all of it, what is wrong first."""
+    sections = health_sections(health, width, cluster=cluster, current=current)
+    return [line for lines in sections.values() for line in lines]
+
+
+def health_sections(
+    health: Health, width: int, *, cluster: str = "", current: bool = True
+) -> dict[str, list[Line]]:
+    """Return the lines of each section by its name, in their order."""
     legend: list[Line] = [[(f" {padded(tr(column), 12)}", ""), (tr(what), "dim")] for column, what in COLUMNS]
-    return lines + section(tr(" COLUMNS"), legend)
+    return {
+        "summary": [headline(health, cluster=cluster, current=current), _summary(health, width)],
+        "timeline": timeline_lines(health.timeline, health.taken_at, width),
+        "findings": [line for finding in health.findings for line in finding_lines(finding, width)],
+        "unread": [line for words in health.partial for line in _unread(words, width)],
+        "databases": _members(health, width),
+        "control": _components(health),
+        "nodes": _chassis(health, width),
+        "leaders": _leases(health),
+        "counts": _counts(health),
+        "agreement": agreement(health, width) if width < WIDE else [],
+        "legend": section(tr(" COLUMNS"), legend),
+    }
+
+
+def _unread(words: str, width: int) -> list[Line]:
+    rows = _wrapped(tr("not queried: {words}", words=words), max(20, width - 5))
+    return [[(f" {' ' if number else glyphs().unknown} {row}", "warn")] for number, row in enumerate(rows)]
 
 
 def finding_lines(finding: Check, width: int, where: str = "") -> list[Line]:
@@ -161,7 +170,7 @@ def finding_lines(finding: Check, width: int, where: str = "") -> list[Line]:
     tone = _TONES.get(str(finding.severity), "warn")
     severity = padded(tr(str(finding.severity).upper()), 9)
     lines: list[Line] = [BLANK, [(f" {severity}", tone), (one_line(tr(finding.title) + where), "strong")]]
-    for name, text in _parts(finding):
+    for name, text in finding_parts(finding):
         for number, row in enumerate(wrapped(text, max(20, width - 20))):
             label = padded("" if number else tr(name), 7)
             lines.append([(f"          {label} ", "head" if name == "next" else "dim"), (row, "")])
@@ -345,8 +354,8 @@ def _leases(health: Health) -> list[Line]:
     return section(tr(" LEADERS"), lines)
 
 
-def _counts(health: Health) -> list[Line]:
-    lines: list[Line] = []
+def counts(health: Health) -> Iterator[tuple[str, str, Sequence[float]]]:
+    """Yield what is counted: its label, its number as text, and its values at the last queries."""
     for words, name, value in (
         (Phrase("logical flows"), "logical_flows", health.logical_flows),
         (Phrase("MAC bindings"), "mac_bindings", health.mac_bindings),
@@ -358,21 +367,25 @@ def _counts(health: Health) -> list[Line]:
             value = int(known[-1])
         if value is not None:
             bound = "<" if name == "logical_flows" and health.flows_estimated else ""
-            count: Piece = (f"{bound}{value:,}".rjust(9) + "  ", "strong")
-            lines.append([(f" {padded(tr(words), 15)}", ""), count, (sparkline(known), "accent")])
+            yield tr(words), f"{bound}{value:,}", known
+
+
+def _counts(health: Health) -> list[Line]:
+    lines: list[Line] = [
+        [(f" {padded(label, 15)}", ""), (f"{number:>9}  ", "strong"), (sparkline(values), "accent")]
+        for label, number, values in counts(health)
+    ]
     return section(tr(" COUNTS"), lines)
 
 
 def sparkline(values: Sequence[float], most: int = 30) -> str:
-    """The last ``most`` values as little bars, the lowest first; flat when all are the same."""
+    """Return the last ``most`` values as little bars that start at zero. A steady value has half the height."""
     steps = glyphs().spark
     recent = list(values)[-min(most, 30) :] if most > 1 else []
     if len(recent) < 2:
         return ""
-    low, high = min(recent), max(recent)
-    if high == low:
-        return steps[0] * len(recent)
-    return "".join(steps[round((v - low) / (high - low) * (len(steps) - 1))] for v in recent)
+    top = max(*recent, 2 * min(recent)) or 1
+    return "".join(steps[int(max(0, value) / top * (len(steps) - 1))] for value in recent)
 
 
 # -- The history of the databases as bars: who led them since when, and how far the nodes were behind --
@@ -414,7 +427,7 @@ def timeline_lines(timeline: Timeline | None, now: float, width: int) -> list[Li
 
 def _since(leaders: Sequence[Leader], began: float, now: float) -> str:
     last, elections = leaders[-1], sum(one.since > began for one in leaders if one.pod)
-    name, at = _short(last.pod), _clock(last.since, now)
+    name, at = short_name(last.pod), _clock(last.since, now)
     if not elections:
         return tr("{name} since {time}", name=name, time=at)
     one = "{name} since {time}, {count} election"
@@ -427,7 +440,7 @@ def _led(leaders: Sequence[Leader], began: float, now: float, room: int) -> str:
     starts = [int(max(0.0, one.since - began) / (now - began) * (room - 1)) for one in leaders]
     bar = ""
     for one, start, end in zip(leaders, starts, [*starts[1:], room], strict=True):
-        mark, name = glyphs().tee_left if start else "", f"{_short(one.pod)} "
+        mark, name = glyphs().tee_left if start else "", f"{short_name(one.pod)} "
         part = f"{mark} {name}".lstrip() if len(mark) + len(name) + 2 <= end - start else mark
         bar += part[: end - start] + glyphs().heavy * (end - start - len(part))
     return bar
@@ -457,7 +470,7 @@ def _behind(lags: Sequence[Lag], began: float, now: float, room: int) -> str:
     return "".join(" " if lag is None else steps[-(-lag * top // most)] for lag in slots)
 
 
-def _short(pod: str) -> str:
+def short_name(pod: str) -> str:
     """Return the part of a pod's name that no other has: ``2kx7p``; of none that there was no leader."""
     return one_line(pod).rpartition("-")[2] or tr("no leader")
 

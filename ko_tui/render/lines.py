@@ -232,6 +232,8 @@ class Glyphs(NamedTuple):
     open: str = "▾"
     closed: str = "▸"
     bullet: str = "•"
+    square: str = "■"
+    diamond: str = "◆"
     line: str = "─"
     down: str = "│"
     joint: str = "┬"
@@ -250,6 +252,7 @@ class Glyphs(NamedTuple):
 
 UNICODE = Glyphs()
 ASCII = Glyphs(
+    square="o", diamond="#",
     ok="+", bad="X", warn="!", unknown="?", changed="*", dot="-", arrow="->", crumb=">", open="v", closed=">",
     bullet="*", line="-", down="|", joint="+", corner="`", tee="|", tee_left="|", box_tl="+", box_tr="+", box_bl="+",
     box_br="+", heavy="=", head=">", ellipsis="..", spark="_.-=+*#@",

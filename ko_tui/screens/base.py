@@ -6,7 +6,6 @@ import asyncio
 import os
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from datetime import datetime
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar
@@ -18,10 +17,11 @@ from textual.containers import Vertical
 from textual.timer import Timer
 from textual.widget import Widget
 
-from ko_tui.clock import from_recorded, now
+from ko_tui.clock import now
 from ko_tui.commands import BY_MODE, EVERYWHERE, KINDS_BY_NAME, Command, bindings, by_colon
 from ko_tui.errors import KoError, PolicyRefusal, UsageError
 from ko_tui.render.lines import Line, Piece, Tone, cut, glyphs
+from ko_tui.screens.age import age_piece, as_of, is_old
 from ko_tui.screens.links import datapath_of
 from ko_tui.screens.questions import AskingScreen, may_retry
 from ko_tui.screens.registry import commands_here, every_command, help_lines, make_screen
@@ -29,6 +29,7 @@ from ko_tui.texts import Phrase, plural, tr
 from ko_tui.widgets.bars import Banner, CrumbBar, KeyBar, ModeBar, age_words
 from ko_tui.widgets.line_table import LineTable
 from ko_tui.widgets.line_view import LineView, TextView
+from ko_tui.widgets.past_banner import past_banners
 from ko_tui.widgets.prompt import Candidates, PromptLine
 from ko_tui.widgets.side_pane import SidePane
 
@@ -52,6 +53,7 @@ SILENT_S = (
 FILTER_SHOWN = 24  # cells of a filter that are shown where one is
 FREE_KEYS = frozenset("123456789q") | {"colon", "slash", "question_mark", "escape", "ctrl+p"}  # need no rows
 ALLOW_WRITE = Phrase("Start ko-tui with --allow-write. Changes ask for confirmation first.")
+_SAVED = {False: Phrase("snapshot"), True: Phrase("past")}
 ACTING = frozenset({"go", "command_line", "save", "copy"})
 
 
@@ -238,6 +240,7 @@ class BaseScreen(AskingScreen):
         if not self.ko.dashboard:  # there one goes nowhere
             yield ModeBar(self.mode)
         yield CrumbBar()
+        yield from past_banners(self.ko.session_holder.earlier, can_return=not self.ko.dashboard)
         yield Banner()
         with Vertical(id="body"):
             yield from self.body()
@@ -326,8 +329,9 @@ class BaseScreen(AskingScreen):
         if self.busy:
             stops = "" if all(q.stopping for q in self.questions.values()) else tr(" (ctrl+c stops)")
             facts = [(f"{tr(self.busy[-1])}{glyphs().ellipsis}{stops}", "warn"), *facts[:1]]
-        elif age := age_words(self._as_of(session)):
-            facts.append((tr(age), "dim"))
+        elif age := age_words(as_of(session, self.taken_at)):
+            facts.append(age_piece(age, old=is_old(session, self.taken_at)))
+        self.set_class(is_old(session, self.taken_at), "-old")
         spare: list[Piece] = []
         if session is not None:
             if session.options.mode == "allow-write":
@@ -335,7 +339,7 @@ class BaseScreen(AskingScreen):
             else:
                 spare.append((tr("read-only"), "dim"))
             if not session.live:
-                spare.append((tr("snapshot"), "accent"))
+                spare.append((tr(_SAVED[session.is_past]), "accent"))
             for problem, fact in (
                 (session.runner.audit_problem, tr("not logged")),
                 (session.info.warning, tr("incomplete file")),
@@ -366,15 +370,6 @@ class BaseScreen(AskingScreen):
             return ()
         silent = tr("The API server has not responded for {seconds:.0f} s; still waiting.", seconds=seconds)
         return [(warn, "warn"), (silent, "warn")]
-
-    def _as_of(self, session: Session | None) -> float:
-        """Return the time of what is shown; for a saved cluster, that of its file."""
-        if not self.taken_at or session is None or session.live or not session.info.taken_at:
-            return self.taken_at
-        try:
-            return from_recorded(datetime.fromisoformat(session.info.taken_at).timestamp())
-        except ValueError:
-            return self.taken_at
 
     def had(self, count: str, taken_at: float | None = None) -> None:
         """Show the count and time of a new result, and clear the error."""
@@ -775,8 +770,7 @@ class BaseScreen(AskingScreen):
 
     def action_at(self) -> None:
         """Show the present again; ask for a time when that is shown."""
-        holder = self.ko.session_holder
-        if holder.opened is holder.present:
+        if self.ko.session_holder.earlier is None:
             self.action_command_line("at ")
         else:
             self.ko.change_time(None)

@@ -33,7 +33,8 @@ from ko_tui.render.lines import Line, Piece, Tone, glyphs, plain
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.notices import FIRST
 from ko_tui.screens.pod_filter import KIND_CELLS, read_wanted
-from ko_tui.screens.questions import SETTLED, beside_keys
+from ko_tui.screens.pod_states import StateReader
+from ko_tui.screens.questions import SETTLED
 from ko_tui.screens.registry import make_screen
 from ko_tui.screens.table import DetailsScreen, filter_command
 from ko_tui.texts import Phrase, tr
@@ -45,7 +46,6 @@ if TYPE_CHECKING:
     from ko_tui.backend.cluster.endpoints import Endpoint, Inventory
     from ko_tui.backend.cluster.inventory_updates import InventoryNews
     from ko_tui.backend.operations.model import Check
-    from ko_tui.backend.port_states import Known
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
     from ko_tui.screens.links import Found
@@ -413,8 +413,6 @@ KINDS = {
 NAMES_SECONDS = 10.0  # after which completion has the names of new endpoints
 FIRST_ROWS = 100  # of a long list are shown while the others are on their way
 MORE_ROWS = 8  # and again when it is so many times longer
-# What tells the state of the networks, in this order: seconds until it is read again.
-READ_AGAIN = {"ports": 0.5, "findings": 60.0, "connections": 1.0}
 _ADDRESS = regex(r"[\da-fA-F]*[.:][\da-fA-F.:]*")  # as far as it is typed
 LIKENESS = 62  # of 100: a row that is less like the filter is not offered as the closest
 
@@ -506,8 +504,7 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         super().__init__()
         self.inventory: Inventory | None = None
         self.states: dict[str, Check] = {}  # of the networks, by the endpoints' keys
-        self.known: Known | None = None  # what they are judged by
-        self.parts_read: set[str] = set()
+        self.state_reader = StateReader(self, self._show_states)
         self.told_of_list = False  # the message at the foot is about the list, not another screen's
         self.told_of_state = False  # it is about the network of the current row
         self.updates = InventoryUpdates(self, self._rows_changed)
@@ -581,7 +578,7 @@ class PodsScreen(DetailsScreen["Endpoint"]):
         self._offer_names()
         self.updates.follow(inventory)
         if first:
-            self._read_states("ports")
+            self.state_reader.read("ports")
         self.had(self._count(), inventory.taken_at)
         if not inventory.complete or inventory.problems:
             from ko_tui.backend.cluster.endpoints import incomplete
@@ -594,31 +591,6 @@ class PodsScreen(DetailsScreen["Endpoint"]):
             self.told_of_list = False
             self.guide("pods")
         self._show_state()
-
-    def _read_states(self, part: str) -> None:
-        """Ask for a part of what tells the state of every network; then for the next, and on a live cluster again."""
-        if not self.is_current:
-            self.set_timer(1, partial(self._read_states, part))
-            return
-
-        def question(session: Session, cancel: Cancel) -> None:
-            from ko_tui.backend import port_states
-
-            known = self.known = self.known or port_states.Known()
-            with beside_keys():
-                for states in getattr(port_states, f"read_{part}")(session, known, cancel):
-                    self.heard(cancel, states)
-
-        def answered(_: object) -> None:
-            if part == "ports" and part not in self.parts_read:
-                self._read_states("findings")
-            elif part == "findings" and part not in self.parts_read:
-                self.set_timer(self.ko.timing.connections_delay, partial(self._read_states, "connections"))
-            self.parts_read.add(part)
-            if self.session is not None and self.session.live:
-                self.set_timer(READ_AGAIN[part], partial(self._read_states, part))
-
-        self.ask(part, question, answered, progress=self._show_states)
 
     def _show_states(self, states: dict[str, Check]) -> None:
         if states == self.states:
@@ -655,6 +627,7 @@ class PodsScreen(DetailsScreen["Endpoint"]):
     def show_place(self) -> None:
         if self.updates.live:
             self.taken_at = now()
+        self.state_reader.show_age()
         super().show_place()
 
     def _count(self) -> str:
@@ -726,7 +699,7 @@ class PodsScreen(DetailsScreen["Endpoint"]):
             rows = (self.table.rows[place] for place in self.table.order)
             return ((end, self.states[end.key]) for end in rows if end.key in self.states)
 
-        self.app.push_screen(make_screen("pod groups", pairs))
+        self.app.push_screen(make_screen("pod groups", pairs, self.state_reader.read_at))
 
     def action_kind(self) -> None:
         """Filter by the next kind of row."""
@@ -910,7 +883,7 @@ class PodsScreen(DetailsScreen["Endpoint"]):
             facts.append((Phrase("incomplete"), "warn"))
         if self.updates.live:
             facts.append((Phrase("live"), "good"))
-        return facts
+        return [*facts, *self.state_reader.facts()]
 
 
 def _show_first_rows(screen: PodsScreen) -> None:

@@ -99,6 +99,7 @@ class SessionHolder:
         self._lock = threading.Lock()
         self.opened: Session | None = None
         self.present: Session | None = None  # another than ``opened`` while an earlier time is shown
+        self.earlier: Session | None = None  # the earlier time that is shown
         self.refused = False  # the last attempt to open it failed
         self.running: set[BackgroundTask] = set()
 
@@ -117,8 +118,9 @@ class SessionHolder:
 
     def turn_to(self, earlier: Session | None) -> None:
         """Show the cluster as it was earlier, in a session on ``present``; None: as it is now."""
-        if self.opened is not None and self.opened is not self.present:
-            self.opened.close()
+        if self.earlier is not None:
+            self.earlier.close()
+        self.earlier = earlier
         self.opened = earlier or self.present
 
     def close(self) -> None:

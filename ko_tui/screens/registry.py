@@ -35,6 +35,7 @@ _MODES: dict[str, tuple[str, str]] = {
 _INNER: dict[str, tuple[str, str]] = {
     "trace result": ("ko_tui.screens.trace", "TraceScreen"),
     "history": ("ko_tui.screens.changes", "HistoryScreen"),
+    "status tables": ("ko_tui.screens.status_tables", "StatusTablesScreen"),
     "pod groups": ("ko_tui.screens.pod_groups", "PodGroupsScreen"),
     "reached": ("ko_tui.screens.reach", "ReachScreen"),
     "network tests": ("ko_tui.screens.reach", "NetworkTestsScreen"),

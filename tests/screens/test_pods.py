@@ -35,7 +35,7 @@ def screen_of(driven: Driven) -> PodsScreen:
 
 async def all_states(driven: Driven) -> None:
     """Wait for the last of the states, which changes what the worst problem is."""
-    await driven.until(lambda: "connections" in screen_of(driven).parts_read)
+    await driven.until(lambda: "connections" in screen_of(driven).state_reader.parts_read)
 
 
 def titles(driven: Driven) -> list[str]:

@@ -41,8 +41,10 @@ async def every_place(pictures: Pictures) -> None:
         await visit(pictures.driven, one)
         if one.mode == "pods":  # reachability comes last, and takes a second
             await pictures.driven.settled()
-            pictures.driven.app.screen._read_states("connections")
-            await pictures.driven.until(lambda: "connections" in pictures.driven.app.screen.parts_read)
+            pictures.driven.app.screen.state_reader.read("connections")
+            await pictures.driven.until(
+                lambda: "connections" in pictures.driven.app.screen.state_reader.parts_read
+            )
         await pictures.take(one.mode)
 
 

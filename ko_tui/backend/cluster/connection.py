@@ -107,6 +107,9 @@ class Connection:
         self.explains = True  # what each stage of a trace does
         self.agree: Callable[[int, str], bool] = lambda *_: False  # to read a log of this size, on this pod
         self.earlier: Sequence[Connection] = ()  # snapshots whose history comes before its own
+        self.is_past = (
+            False  # OVN's databases are those of an earlier time, of which nothing else is recorded
+        )
         self._following: Following | None = None
         self._closed = Cancel()
 

@@ -418,7 +418,7 @@ class CopiedSource:
         return self._databases[name]
 
     def _not_here(self, *_: Any, **__: Any) -> NoReturn:
-        raise NotInSnapshot.of("state_copy_databases")
+        raise NotInSnapshot.of("state_past" if self._info.taken_at else "state_copy_databases")
 
     exec = logs = watch = create = patch = delete = _not_here
 

@@ -1,0 +1,85 @@
+"""The banner of Status: the state in a word, in large letters where there is room, and the reason."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from rich.cells import cell_len
+
+from ko_tui.render.lines import UNICODE, cut, glyphs, padded, wrapped
+from ko_tui.render.status.signs import sign
+from ko_tui.text import one_line
+from ko_tui.texts import Phrase, tr
+
+WORDS = {
+    "ok": Phrase("HEALTHY"),
+    "warning": Phrase("WARNING"),
+    "critical": Phrase("CRITICAL"),
+    "unknown": Phrase("UNKNOWN"),
+}
+MARGIN = "  "
+LARGE_HEIGHT = 5
+LEAST_TEXT = 40  # cells that large letters must leave for the reason
+_LETTERS = {
+    "A": ("▄▀▀▄", "█▄▄█", "█  █"),
+    "C": ("▄▀▀▀", "█   ", "▀▄▄▄"),
+    "E": ("█▀▀▀", "█▀▀ ", "█▄▄▄"),
+    "G": ("▄▀▀▀", "█ ▀█", "▀▄▄█"),
+    "H": ("█  █", "█▀▀█", "█  █"),
+    "I": ("▀█▀", " █ ", "▄█▄"),
+    "K": ("█ ▄▀", "██  ", "█ ▀▄"),
+    "L": ("█   ", "█   ", "█▄▄▄"),
+    "N": ("█▄  █", "█ █ █", "█  ▀█"),
+    "O": ("▄▀▀▄", "█  █", "▀▄▄▀"),
+    "R": ("█▀▀▄", "█▄▄▀", "█ ▀▄"),
+    "T": ("▀▀█▀▀", "  █  ", "  █  "),
+    "U": ("█  █", "█  █", "▀▄▄▀"),
+    "W": ("█   █", "█ ▄ █", "▀▄▀▄▀"),
+    "Y": ("█   █", " ▀▄▀ ", "  █  "),
+}
+
+
+class Headline(NamedTuple):
+    """A state of WORDS, its reason, and a ``note`` such as since when."""
+
+    state: str
+    reason: str
+    note: str = ""
+
+
+def banner_rows(headline: Headline, width: int, height: int) -> list[str]:
+    """Return ``height`` rows of at most ``width`` cells."""
+    word = tr(WORDS[headline.state])
+    title = _large(word, width) if height >= LARGE_HEIGHT else []
+    title = title or [f"{sign(headline.state)[0]} {word}"]
+    left = len(MARGIN) * 2 + cell_len(title[0]) + len(title) // 2 * 2
+    text = _text_rows(headline, max(1, width - left - 1), min(height, 3))
+    rows = zip(_centred(title, height), _centred(text, height), strict=True)
+    return [cut(padded(MARGIN + letters, left) + words, width) for letters, words in rows]
+
+
+def _large(word: str, width: int) -> list[str]:
+    """Return a word in letters of three rows; nothing without room, without block glyphs, or in another script."""
+    if glyphs() is not UNICODE or not set(word) <= _LETTERS.keys():
+        return []
+    rows = [" ".join(parts) for parts in zip(*(_LETTERS[letter] for letter in word), strict=True)]
+    return rows if len(rows[0]) + LEAST_TEXT <= width else []
+
+
+def _text_rows(headline: Headline, width: int, height: int) -> list[str]:
+    reason = one_line(tr(headline.reason))
+    note = one_line(tr(headline.note))
+    whole = f"{reason} {glyphs().dot} {note}" if note else reason
+    if height == 1 or cell_len(whole) <= width:
+        return [whole]
+    rows = wrapped(reason, max(2, width))
+    room = height - bool(note)
+    if len(rows) > room:
+        rows[room - 1 :] = [" ".join(rows[room - 1 :])]
+    return [*rows, note] if note else rows
+
+
+def _centred(rows: Sequence[str], height: int) -> list[str]:
+    above = (height - len(rows) + 1) // 2
+    return [*[""] * above, *rows, *[""] * (height - above - len(rows))]
