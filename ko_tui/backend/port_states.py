@@ -17,12 +17,12 @@ from operator import is_
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.answers import Answer
 from ko_tui.backend.cluster.connection import Connection
 from ko_tui.backend.cluster.database_size import is_large
 from ko_tui.backend.cluster.endpoints import NODE_PORT, Endpoint
 from ko_tui.backend.cluster.port_bindings import MAX_AGE, PortBindings, port_bindings
 from ko_tui.backend.cluster.unasked import unasked
+from ko_tui.backend.dns_check import DnsCheck, keep_dns_check, last_dns_check
 from ko_tui.backend.health.collect import collect
 from ko_tui.backend.health.components import scheduled_seconds
 from ko_tui.backend.health.model import Health
@@ -54,15 +54,6 @@ LARGE_AGE = 60.0  # seconds for which the port bindings of a large cluster are u
 UNEXPLAINED = frozenset({"network.starting", "network.port.missing", "network.port.unbound"})
 _GROUP = regex(r"[@$][A-Za-z_][\w.]*")
 ELSEWHERE = frozenset({"other_vpc", "not_balanced", "nic_sends"})  # why packets are not meant to arrive
-_DNS = "dns check"  # its key among the answers of a cluster
-
-
-class DnsCheck(Struct, frozen=True):
-    """The trace from ``traced`` endpoints to the DNS ``service``, "" for none; ``failures`` by endpoint."""
-
-    service: str = ""
-    traced: int = 0
-    failures: Mapping[str, Check] = {}
 
 
 class Known(Struct):
@@ -105,7 +96,7 @@ def port_states(ends: Iterable[Endpoint], known: Known) -> dict[str, Check]:
             ("node", end.node), ("chassis", end.node), ("subnet", end.switch),
         )  # fmt: skip
         causes = [wrong[place] for place in places if place in wrong]
-        if end.phase == "Pending":
+        if end.phase == "Pending" and not known.is_past:
             causes = [found("network.starting")]
         elif bindings is not None and port not in bindings.ports:
             causes = [_without_port(end, known)]
@@ -275,13 +266,13 @@ def _read_connections(cluster: Connection, known: Known, cancel: Cancel | None) 
     basis = (known.ends, *map(contents.table, ("Logical_Flow", "Port_Group", "Address_Set")))
     if known.basis and all(map(is_, basis, known.basis)):
         known.read_at["connections"] = flows.taken_at
-        _keep_dns(cluster, known.dns, flows.taken_at)
+        keep_dns_check(cluster, known.dns, flows.taken_at)
         return
     started = time.thread_time()
     tracer = Reachability(cluster, cancel=cancel, reasons=False)
     with unasked():
         known.dns = _check_dns(tracer, known.ends)
-    _keep_dns(cluster, known.dns, flows.taken_at)
+    keep_dns_check(cluster, known.dns, flows.taken_at)
     yield port_states(known.ends, known)
     with unasked():
         known.blocked = dict(_blocked(cluster, tracer, known.ends))
@@ -292,22 +283,14 @@ def _read_connections(cluster: Connection, known: Known, cancel: Cancel | None) 
     yield port_states(known.ends, known)
 
 
-def last_dns_check(cluster: Connection) -> Answer[DnsCheck] | None:
-    """Return the last trace to DNS, with the time of its flows; None when there was none. Reads nothing."""
-    kept = cluster.answers.peek(_DNS)
-    return kept.value if kept is not None else None
-
-
-def check_dns(cluster: Connection, cancel: Cancel | None = None) -> None:
+def trace_dns(cluster: Connection, cancel: Cancel | None = None) -> None:
     """Trace who resolves names on a saved cluster, for :func:`last_dns_check`. Raises KoError kinds."""
     ends = cluster.inventory(cancel=cancel).endpoints
     if last_dns_check(cluster) is None and len(ends) <= MOST_PORTS:
         with unasked():
-            _keep_dns(cluster, _check_dns(Reachability(cluster, cancel=cancel, reasons=False), ends), now())
-
-
-def _keep_dns(cluster: Connection, check: DnsCheck, taken_at: float) -> None:
-    cluster.answers.put(_DNS, Answer(check, taken_at))
+            keep_dns_check(
+                cluster, _check_dns(Reachability(cluster, cancel=cancel, reasons=False), ends), now()
+            )
 
 
 def _check_dns(tracer: Reachability, ends: Sequence[Endpoint]) -> DnsCheck:

@@ -47,6 +47,17 @@ def finding_text(finding: Check) -> str:
     return "\n".join([head, *told]) + "\n"
 
 
+def finding_page(finding: Check) -> list[Line]:
+    """Return a finding with a heading above each part, not folded."""
+    tone = _TONES.get(str(finding.severity), "warn")
+    lines: list[Line] = [
+        [(tr(str(finding.severity).upper()), tone), (f" {one_line(tr(finding.title))}", "strong")]
+    ]
+    for name, text in finding_parts(finding):
+        lines += section(tr(name), [[(text, "")]])
+    return lines
+
+
 def heads(*columns: Column) -> str:
     """Headings of columns."""
     return "".join(padded(tr(title), width) for title, width in columns)
@@ -354,8 +365,8 @@ def _leases(health: Health) -> list[Line]:
     return section(tr(" LEADERS"), lines)
 
 
-def counts(health: Health) -> Iterator[tuple[str, str, Sequence[float]]]:
-    """Yield what is counted: its label, its number as text, and its values at the last queries."""
+def counts(health: Health) -> Iterator[tuple[str, str, str, Sequence[float]]]:
+    """Yield what is counted: its name, its label, its number as text, and its values at the last queries."""
     for words, name, value in (
         (Phrase("logical flows"), "logical_flows", health.logical_flows),
         (Phrase("MAC bindings"), "mac_bindings", health.mac_bindings),
@@ -367,13 +378,13 @@ def counts(health: Health) -> Iterator[tuple[str, str, Sequence[float]]]:
             value = int(known[-1])
         if value is not None:
             bound = "<" if name == "logical_flows" and health.flows_estimated else ""
-            yield tr(words), f"{bound}{value:,}", known
+            yield name, tr(words), f"{bound}{value:,}", known
 
 
 def _counts(health: Health) -> list[Line]:
     lines: list[Line] = [
         [(f" {padded(label, 15)}", ""), (f"{number:>9}  ", "strong"), (sparkline(values), "accent")]
-        for label, number, values in counts(health)
+        for _, label, number, values in counts(health)
     ]
     return section(tr(" COUNTS"), lines)
 

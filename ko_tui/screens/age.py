@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 from datetime import datetime
-from typing import TYPE_CHECKING
+from itertools import takewhile
+from typing import TYPE_CHECKING, Any
 
 from ko_tui.clock import from_recorded, now
 from ko_tui.render.lines import Piece, glyphs
 from ko_tui.texts import tr
 
 if TYPE_CHECKING:
+    from textual.screen import Screen
+
     from ko_tui.backend.session import Session
 
 OLD_SECONDS = 120.0  # twice the longest time for which screens use a result again by design
@@ -33,3 +36,9 @@ def is_old(session: Session | None, taken_at: float) -> bool:
 def age_piece(age: str, *, old: bool) -> Piece:
     """Return an age for the title line; that of an ``old`` result as a warning."""
     return (f"{glyphs().warn} {tr(age)}", "warn") if old else (tr(age), "dim")
+
+
+def taken_below(screen: Screen[Any]) -> float | None:
+    """Return the time of the result on the screen that ``screen`` was opened from; None when there is none."""
+    below = list(takewhile(lambda other: other is not screen, screen.app.screen_stack))
+    return (getattr(below[-1], "taken_at", 0.0) if below else 0.0) or None

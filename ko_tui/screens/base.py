@@ -875,7 +875,7 @@ class BaseScreen(AskingScreen):
             Phrase("{title}.", title=error.title),
             error.what,
             error.next_step,
-            Phrase("Press r to retry."),
+            "" if self.ko.session_holder.earlier else Phrase("Press r to retry."),
         )
         self.reason_told = False
         self.show_reason([tr(part) for part in said if part])

@@ -32,12 +32,8 @@ class PodGroupsScreen(TableScreen["Group"]):
         filter_command("groups"),
     )
 
-    def __init__(
-        self, states: Callable[[], Iterable[tuple[Endpoint, Check]]], read_at: Callable[[], float]
-    ) -> None:
-        """``read_at`` returns when the ``states`` were read, by ``clock.now``; 0 before that."""
+    def __init__(self, states: Callable[[], Iterable[tuple[Endpoint, Check]]]) -> None:
         super().__init__()
-        self._read_at = read_at
         self._states = states
         self.by_workload = True
 
@@ -68,7 +64,7 @@ class PodGroupsScreen(TableScreen["Group"]):
         groups = groups_of(self._states(), by_workload=self.by_workload)
         if groups != self.table.rows:
             self.table.show(groups)
-            self.had(Phrase("{count:,} items", count=len(groups)), self._read_at() or None)
+            self.had(Phrase("{count:,} items", count=len(groups)))
 
     async def action_by(self) -> None:
         if self.by_workload:

@@ -72,13 +72,13 @@ class StateReader:
         self._states = states
         self._show()
 
-    def read_at(self) -> float:
+    def _read_at(self) -> float:
         """Return when the oldest part was read, by ``clock.now``; 0 before the first."""
         return min([*self.known.read_at.values()], default=0.0) if self.known is not None else 0.0
 
     def show_age(self) -> None:
         """Show the states again if they have become old, older, or current."""
-        read_at = self.read_at()
+        read_at = self._read_at()
         age = age_words(read_at) if is_old(self.screen.session, read_at) else ""
         if age != self._age:
             self._age = age

@@ -699,7 +699,7 @@ class PodsScreen(DetailsScreen["Endpoint"]):
             rows = (self.table.rows[place] for place in self.table.order)
             return ((end, self.states[end.key]) for end in rows if end.key in self.states)
 
-        self.app.push_screen(make_screen("pod groups", pairs, self.state_reader.read_at))
+        self.app.push_screen(make_screen("pod groups", pairs))
 
     def action_kind(self) -> None:
         """Filter by the next kind of row."""

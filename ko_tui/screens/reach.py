@@ -11,8 +11,6 @@ from msgspec import Struct
 from msgspec.structs import replace
 from textual.widget import Widget
 
-from ko_tui.backend.cluster.answers import Answer
-from ko_tui.clock import now
 from ko_tui.commands import Command, bindings, object_command
 from ko_tui.render.connectivity import path_reason, state, summary
 from ko_tui.render.grid import (
@@ -26,6 +24,7 @@ from ko_tui.render.grid import (
 )
 from ko_tui.render.lines import Line, Piece, cut, padded, plain
 from ko_tui.render.report import reach_groups, reach_reason, reach_state, reach_summary
+from ko_tui.screens.age import taken_below
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.links import object_of_endpoint
 from ko_tui.screens.questions import beside_keys
@@ -56,9 +55,7 @@ class ReachScreen(TableScreen["list[Reach]"]):
     topic, doing = "reach", Phrase("tracing from everywhere")
     commands: ClassVar[tuple[Command, ...]] = (object_command("reach"), filter_command("reach"))
 
-    def __init__(
-        self, request: TraceRequest, found: Answer[list[Reach]] | None = None, origin: str = ""
-    ) -> None:
+    def __init__(self, request: TraceRequest, found: list[Reach] | None = None, origin: str = "") -> None:
         """Trace ``request`` from everywhere, or show what was ``found`` already for the sources of ``origin``."""
         super().__init__()
         self.request = request
@@ -84,23 +81,24 @@ class ReachScreen(TableScreen["list[Reach]"]):
     def load(self, *, fresh: bool = False) -> None:
         if self._found is not None and not fresh:
             self.arrived(self._found)
+            self.had(self.count_words, taken_below(self))
         else:
             self._origin = ""
             super().load(fresh=fresh)
 
-    def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> Answer[list[Reach]]:
+    def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> list[Reach]:
         from ko_tui.backend.tracing.reach import reach
 
         def progress(done: int, count: int) -> None:
             self.heard(cancel, Phrase("{done:,} of {count:,} traced", done=done, count=count), latest=True)
 
-        return Answer(reach(session, self.request, cancel=cancel, on_progress=progress), now())
+        return reach(session, self.request, cancel=cancel, on_progress=progress)
 
-    def arrived(self, answer: Answer[list[Reach]]) -> None:
-        groups = reach_groups(answer.value)
-        self.table.show([[one] for one in answer.value] if len(groups) == 1 else groups)
+    def arrived(self, answer: list[Reach]) -> None:
+        groups = reach_groups(answer)
+        self.table.show([[one] for one in answer] if len(groups) == 1 else groups)
         self.show_details()
-        self.had(reach_summary(answer.value, brief=True), answer.taken_at)
+        self.had(reach_summary(answer, brief=True))
 
     def show_details(self) -> None:
         """Tell the whole reason at the foot: its column may be too narrow."""
@@ -113,7 +111,7 @@ class ReachScreen(TableScreen["list[Reach]"]):
 
     def open_row(self, row: list[Reach]) -> None:
         if len(row) > 1:
-            self.app.push_screen(ReachScreen(self.request, Answer(row, self.taken_at), _sources(row)))
+            self.app.push_screen(ReachScreen(self.request, row, _sources(row)))
         else:
             self.open_trace(_request_of(row[0], self.request))
 
@@ -397,8 +395,6 @@ class GridScreen(BaseScreen):
     def grid(self) -> CellGrid:
         return self.query_one(CellGrid)
 
-    # -- computing --------------------------------------------------------------------------------------------
-
     def load(self, *, fresh: bool = False) -> None:
         self.columns = []
         self.taken_at = 0.0
@@ -438,10 +434,8 @@ class GridScreen(BaseScreen):
 
         self._names = names
         self.grid.show(*((titles, names) if self._turned else (names, titles)), cell)
-        self.had(
-            Phrase("{done:,} of {count:,} Services", done=len(self.columns), count=self._wanted),
-            self.taken_at or None,
-        )
+        count = Phrase("{done:,} of {count:,} Services", done=len(self.columns), count=self._wanted)
+        self.had(count, self.taken_at or None)  # another grouping is no new result
         self.show_details()
 
     async def action_back(self) -> None:
@@ -450,8 +444,6 @@ class GridScreen(BaseScreen):
             self.tell("Stopped. Press r to start again.", "warn")
         else:
             await super().action_back()
-
-    # -- one cell ---------------------------------------------------------------------------------------------
 
     def action_by(self) -> None:
         from ko_tui.backend.tracing.grid import GROUPINGS
@@ -487,7 +479,7 @@ class GridScreen(BaseScreen):
         here = self._here()
         found = here[0].of(self.grouping, here[1]) if here is not None else []
         if here is not None and len(found) > 1:
-            self.app.push_screen(ReachScreen(here[0].target.request, Answer(found, self.taken_at), here[1]))
+            self.app.push_screen(ReachScreen(here[0].target.request, found, here[1]))
         elif here is not None and found:
             self.open_trace(_request_of(found[0], here[0].target.request))
 

@@ -11,13 +11,12 @@ from textual.widget import Widget
 from ko_tui.clock import now
 from ko_tui.commands import Command, object_command
 from ko_tui.errors import KoError
-from ko_tui.render.health import finding_text, health_lines
+from ko_tui.render.health import finding_page, finding_text, health_lines
 from ko_tui.render.lines import plain
-from ko_tui.render.status.watch import Watch
 from ko_tui.screens.age import is_old
 from ko_tui.screens.links import object_named_in
 from ko_tui.screens.questions import beside_keys
-from ko_tui.screens.status_board import TILES, Board
+from ko_tui.screens.status_board import CHECKING, Board
 from ko_tui.screens.status_tables import FIND, PAUSE, OverviewScreen, StatusTablesScreen
 from ko_tui.texts import Phrase, plural, tr
 from ko_tui.widgets.bars import age_words
@@ -31,6 +30,7 @@ if TYPE_CHECKING:
     from ko_tui.screens.links import Found
 
 CHANGE_SECONDS = 60.0  # after which the changes are read again: that takes the whole northbound log
+SECTIONS = ("databases", "control", "nodes")  # the tiles that open their tables
 PLACES = {"pods": "pods", "hour": "changes"}  # the parts that open another mode
 
 
@@ -52,12 +52,12 @@ class StatusScreen(OverviewScreen):
     def __init__(self) -> None:
         super().__init__()
         self.board = Board()
-        self.watch_log = Watch()
         self._tests: Check | None = None  # of the file of connectivity tests
+        self._changes: RecentChanges | None = None
         self._changes_read = 0.0
 
     def body(self) -> Iterable[Widget]:
-        yield self.board
+        yield self.board.set_class(self.ko.dashboard, "-dashboard")
 
     def crumbs(self) -> Sequence[str]:
         return (tr("dashboard") if self.ko.dashboard else "",)
@@ -75,7 +75,7 @@ class StatusScreen(OverviewScreen):
             self.ask("tests", self._run_tests, self._tests_arrived)
         if fresh or now() - self._changes_read > CHANGE_SECONDS:
             self._changes_read = now()
-            self.ask("changes", _read_changes, self.board.show_changes)
+            self.ask("changes", _read_changes, self._changes_arrived)
 
     def _run_tests(self, session: Session, cancel: Cancel) -> Check:
         from ko_tui.render.status.problems import failed_tests_check, tests_check
@@ -87,73 +87,77 @@ class StatusScreen(OverviewScreen):
 
     def _tests_arrived(self, check: Check) -> None:
         self._tests = check
-        self._assess()
+        self._draw()
+
+    def _changes_arrived(self, changes: RecentChanges | None) -> None:
+        self._changes = changes
+        self._draw()
 
     def arrived(self, answer: Overview) -> None:
-        is_first = self.overview is None
+        if self.overview is None and self.session is not None and not self.session.live:
+            self.set_timer(self.ko.timing.connections_delay, self._trace_dns)
         self._take(answer)
-        if is_first and self.session is not None and not self.session.live:
-            self.set_timer(self.ko.timing.connections_delay, lambda: self._trace_dns(answer))
         if self.ko.guided_to.startswith("svc/"):  # the guide of the demo has come to its third fault
             self.guide("status")
 
     def _take(self, overview: Overview) -> None:
         self.overview = overview
         self.had(self.count_words)
-        self._assess()
+        self._draw()
 
-    def _trace_dns(self, overview: Overview) -> None:
-        """Trace who reaches DNS. That costs a saved cluster nothing; of a live one only Pods does it."""
+    def _trace_dns(self) -> None:
+        """Trace who reaches DNS. That costs a saved cluster nothing; on a live one only Pods does it."""
 
-        def question(session: Session, cancel: Cancel) -> Overview:
-            from ko_tui.backend.health.overview import with_dns
+        def question(session: Session, cancel: Cancel) -> None:
+            from ko_tui.backend.port_states import trace_dns
 
             with beside_keys():
-                return with_dns(session, overview, cancel)
+                trace_dns(session, cancel)
 
-        self.ask("dns", question, self._take)
+        self.ask("dns", question, lambda _: self.load())
 
-    def _assess(self) -> None:
+    def _draw(self) -> None:
         if self.overview is None:
             return
-        from ko_tui.render.status.problems import assess
+        from ko_tui.render.status.model import StatusModel  # it imports the cluster's side
 
+        model = self.board.model or StatusModel(self.overview)
         dns = self.overview.dns
         dns_age = age_words(dns.taken_at) if dns is not None and is_old(self.session, dns.taken_at) else ""
-        assessment = assess(self.overview, self.watch_log, self._tests, dns_age)
-        self.board.show(assessment, self.watch_log.spans)
+        model.add(self.overview, self._tests, dns_age)
+        model.changes = self._changes
+        self.board.show(model)
         if self.health is not None:
-            self.count_words = plural(
-                assessment.problems, "{count} problem", "{count} problems", none="no problems"
-            )
+            count = model.assessment.problems
+            self.count_words = plural(count, "{count} problem", "{count} problems")
         self.show_place()
 
     def show_place(self) -> None:
         """Update the title line, and let a result look old once it is, or once a query has failed."""
         super().show_place()
-        if self.board.is_mounted and self.is_current:
-            is_stale = self._trouble is not None or is_old(self.session, self.taken_at)
-            age = age_words(self.taken_at) if is_stale else ""
-            self.board.show_age(age, self._trouble.title if self._trouble is not None else "")
+        if not self.is_attached or not self.board.is_mounted:
+            return
+        model = self.board.model
+        looks_old = self._trouble is not None or is_old(self.session, self.taken_at)
+        if model is None:
+            self.board.show_waiting(self._trouble.title if self._trouble is not None else CHECKING)
+        elif looks_old != model.is_old:
+            model.is_old = looks_old
+            self.board.show(model)
 
     def open_line(self) -> None:
         """Open the tables behind a tile, Pods or Changes, or more about the selected problem."""
-        part = self.focused.id if self.focused is not None else None
-        if part in PLACES and not self.ko.dashboard:
+        part = (self.focused or self.view).id or ""
+        entry = self.board.selected if part == "problems" else None
+        may_leave = not self.ko.dashboard
+        if part in PLACES and may_leave:
             self.begin_visit(PLACES[part], "")
-        elif part in (*TILES, *PLACES) or self.board.selected is None:
-            self.action_tables(part if part in TILES and part not in PLACES else "summary")
-        else:
-            self._open_problem()
-
-    def _open_problem(self) -> None:
-        from ko_tui.render.status.problems import whole_lines
-
-        entry = self.board.selected
-        if entry is not None and entry.command and not self.ko.dashboard:
+        elif entry is None:
+            self.action_tables(part if part in SECTIONS else "summary")
+        elif entry.command and may_leave:
             self.run_line(entry.command)
-        elif entry is not None:
-            self.show_text(Phrase("problem"), lines=whole_lines(entry.check))
+        else:
+            self.show_text(Phrase("problem"), lines=finding_page(entry.check))
 
     def action_tables(self, section: str = "summary") -> None:
         if self.health is not None:

@@ -8,17 +8,14 @@ from typing import TYPE_CHECKING
 from textual.app import ComposeResult
 from textual.containers import Horizontal, Vertical
 
-from ko_tui.render.lines import Line
 from ko_tui.render.status.banner import Headline
-from ko_tui.render.status.signs import signed
 from ko_tui.texts import Phrase, tr
 from ko_tui.widgets.panel import Panel
 from ko_tui.widgets.status import ProblemList, StatusBanner, StatusPart, Summary
 
 if TYPE_CHECKING:
-    from ko_tui.backend.health.overview import RecentChanges
-    from ko_tui.render.status.problems import Assessment, Entry
-    from ko_tui.render.status.watch import Span
+    from ko_tui.render.status.model import StatusModel
+    from ko_tui.render.status.problems import ListedProblem
 
 TILES = {
     "databases": Phrase("Databases"),
@@ -30,15 +27,12 @@ CHECKING = Phrase("Checking cluster health…")
 
 
 class Board(Vertical):
-    """Shows an assessment. What draws it imports the cluster's side, and so is imported after the first paint."""
+    """Shows a model; before there is one, only the banner and the empty list."""
 
     def __init__(self) -> None:
         super().__init__(classes="-empty")
-        self.assessment: Assessment | None = None
-        self.spans: Sequence[Span] = ()
-        self.changes: RecentChanges | None = None
-        self.age = ""  # of an old assessment
-        self.entries: Sequence[Entry] = ()  # that the list shows
+        self.model: StatusModel | None = None
+        self.entries: Sequence[ListedProblem] = ()  # that the list shows
         self.banner = StatusBanner()
         self.tiles = [Summary(self._draw_tile, id=name) for name in TILES]
         self.problems = ProblemList(self._draw_problems, id="problems")
@@ -48,7 +42,7 @@ class Board(Vertical):
         self._last_tile = self.tiles[0]
 
     def compose(self) -> ComposeResult:
-        self.banner.show(Headline("unknown", CHECKING))
+        self.show_waiting()
         yield self.banner
         with Horizontal(id="tiles"):
             for tile, title in zip(self.tiles, TILES.values(), strict=True):
@@ -58,29 +52,21 @@ class Board(Vertical):
             yield Panel(self.trends, title=Phrase("Trends"), id="trends-panel")
         yield Panel(self.hour, title=Phrase("Last hour"), id="hour-panel")
 
-    def show(self, assessment: Assessment, spans: Sequence[Span]) -> None:
-        """Show a new result, with the states that were observed before."""
-        self.assessment = assessment
-        self.spans = spans
+    def show(self, model: StatusModel) -> None:
+        """Draw all parts."""
+        self.model = model
         self.remove_class("-empty")
-        self.set_class(assessment.overview.health is None, "-past")
-        self._draw_all()
+        self.set_class(model.assessment.overview.health is None, "-past")
+        self.banner.show(model.headline())
+        for part in (*self.tiles, self.problems, self.trends, self.hour):
+            part.draw(part)
 
-    def show_changes(self, changes: RecentChanges | None) -> None:
-        """Show the changes of the log; None: it could not be read."""
-        self.changes = changes
-        self._draw_hour(self.hour)
-
-    def show_age(self, age: str, error: str) -> None:
-        """Let the result look old by its ``age``, or current with ""; before the first result show the ``error``."""
-        if self.assessment is None:
-            self.banner.show(Headline("unknown", error or CHECKING))
-        elif age != self.age:
-            self.age = age
-            self._draw_all()
+    def show_waiting(self, reason: str = CHECKING) -> None:
+        """Show why there is no result yet."""
+        self.banner.show(Headline("unknown", reason))
 
     @property
-    def selected(self) -> Entry | None:
+    def selected(self) -> ListedProblem | None:
         """Return the problem under the cursor."""
         block = self.problems.block
         return self.entries[block] if block is not None else None
@@ -101,67 +87,43 @@ class Board(Vertical):
         if isinstance(message.part, Summary) and message.part in self.tiles:
             place = self.tiles.index(message.part) + message.columns
             self._last_tile = self.tiles[place % len(self.tiles)]
-        rows = [part for part in (self._last_tile, self.problems, self.hour) if part.region]
-        if message.columns:
-            target = rows[0]
+        rows: list[StatusPart] = [part for part in (self._last_tile, self.problems, self.hour) if part.region]
+        if message.columns or message.part not in rows:
+            target = rows[0] if rows else message.part
         else:
             target = rows[max(0, min(rows.index(message.part) + message.rows, len(rows) - 1))]
         self.screen.set_focus(target)
 
-    def _draw_all(self) -> None:
-        from ko_tui.render.status.problems import headline_of
-
-        if self.assessment is not None:
-            self.banner.show(headline_of(self.assessment, self.age))
-        for part in (*self.tiles, self.problems, self.trends, self.hour):
-            part.draw(part)
-
     def _draw_tile(self, part: StatusPart) -> None:
-        if self.assessment is None or not part.size:
+        if self.model is None or not part.size:
             return
-        from ko_tui.render.status.tiles import tile
-
-        drawn = tile(part.id or "", self.assessment, *part.size, old=bool(self.age))
-        part.show_changed(drawn.lines)
-        panel = _set_footer(part, drawn.footer)
-        panel.update_classes({f"-{state}": state == drawn.state for state in ("critical", "warning")})
+        tile = self.model.tile(part.id or "", *part.size)
+        part.show_changed(tile.lines)
+        panel = _set_footer(part, tile.footer)
+        panel.update_classes({f"-{state}": state == tile.state for state in ("critical", "warning")})
 
     def _draw_problems(self, part: StatusPart) -> None:
-        if self.assessment is None:
+        """Draw the list; the cursor stays on its problem."""
+        if self.model is None:
             return
-        from ko_tui.render.status.problems import entry_lines
-
-        before = self.selected
-        self.entries = self.assessment.entries
-        subjects = [(entry.check.key, entry.check.object) for entry in self.entries]
-        subject = (before.check.key, before.check.object) if before is not None else None
+        before = self.selected.subject if self.selected is not None else None
+        self.entries = self.model.entries
+        subjects = [entry.subject for entry in self.entries]
         width, height = part.outer_size
-        blocks = entry_lines(self.entries, width - 1, height)
-        self.problems.show_blocks(blocks, subjects.index(subject) if subject in subjects else 0)
+        blocks = self.model.problem_blocks(width - 1, height)
+        self.problems.show_blocks(blocks, subjects.index(before) if before in subjects else 0)
         if not blocks:
-            part.show_changed([self._no_problems(self.assessment)])
+            part.show_changed([self.model.no_problems()])
         _set_footer(part, tr("{count:,} in all", count=len(blocks)) if len(blocks) > height else "")
 
-    def _no_problems(self, assessment: Assessment) -> Line:
-        if assessment.overview.health is None:
-            return signed("info", tr("Not recorded for this time."))
-        return signed("ok" if assessment.state == "ok" and not self.age else "info", tr("No problems found"))
-
     def _draw_trends(self, part: StatusPart) -> None:
-        if self.assessment is None or self.assessment.overview.health is None or not part.size:
-            return
-        from ko_tui.render.status.tiles import trend_lines
-
-        part.show_changed(trend_lines(self.assessment.overview.health, part.size.width))
+        if self.model is not None and part.size:
+            part.show_changed(self.model.trend_lines(part.size.width))
 
     def _draw_hour(self, part: StatusPart) -> None:
-        if self.assessment is None or not part.size:
-            return
-        from ko_tui.render.status.last_hour import axis, hour_lines
-
-        overview = self.assessment.overview
-        part.show_changed(hour_lines(overview, self.spans, self.changes, *part.size))
-        _set_footer(part, axis(overview.time, part.size.width))
+        if self.model is not None and part.size:
+            part.show_changed(self.model.hour_lines(*part.size))
+            _set_footer(part, self.model.axis(part.size.width))
 
 
 def _set_footer(part: StatusPart, footer: str) -> Panel:

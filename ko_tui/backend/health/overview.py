@@ -9,10 +9,10 @@ from msgspec import Struct
 from ko_tui.backend.cluster.answers import Answer
 from ko_tui.backend.cluster.connection import Connection
 from ko_tui.backend.cluster.southbound import AHEAD_MB
+from ko_tui.backend.dns_check import DnsCheck, last_dns_check
 from ko_tui.backend.health.collect import collect
 from ko_tui.backend.health.model import Health
 from ko_tui.backend.history import changes_since, present
-from ko_tui.backend.port_states import DnsCheck, check_dns, last_dns_check
 from ko_tui.backend.source import Cancel
 from ko_tui.ovn.explain.changes import Change
 
@@ -39,12 +39,6 @@ def read_overview(cluster: Connection, cancel: Cancel | None = None) -> Overview
     """Return the state of a cluster, by the reads of ``status`` alone. Raises when the cluster is unreachable."""
     health = None if cluster.is_past else collect(cluster, cancel=cancel)
     return Overview(present(cluster), health, last_dns_check(cluster))
-
-
-def with_dns(cluster: Connection, overview: Overview, cancel: Cancel | None = None) -> Overview:
-    """Return the overview of a saved cluster with a trace to DNS. Raises KoError kinds."""
-    check_dns(cluster, cancel)
-    return Overview(overview.time, overview.health, last_dns_check(cluster))
 
 
 def read_changes(cluster: Connection, cancel: Cancel | None = None) -> RecentChanges:

@@ -6,23 +6,25 @@ from collections.abc import Iterable, Iterator, Sequence
 from itertools import groupby
 from typing import TYPE_CHECKING
 
+from msgspec.structs import replace
 from rich.cells import cell_len
 
 from ko_tui.backend.health.components import extended
-from ko_tui.render.changes import change_line
+from ko_tui.render.changes import change_line, moment_text
 from ko_tui.render.lines import BLANK, Line, Piece, glyphs, padded
 from ko_tui.render.status.problems import clock
-from ko_tui.render.status.signs import RANKS, fitted, sign, signed
+from ko_tui.render.status.signs import RANKS, fitted, sign
 from ko_tui.render.status.watch import HOUR, Span
+from ko_tui.text import one_line
 from ko_tui.texts import tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.health.model import Timeline
     from ko_tui.backend.health.overview import Overview, Period, RecentChanges
+    from ko_tui.ovn.explain.changes import Change
 
 LABEL = 10  # cells before a lane
 MARGIN = 2  # cells behind it: there the title in a border ends
-LANES = 3
 LEAST_TICK = 14  # cells from one time of the axis to the next
 
 
@@ -68,23 +70,34 @@ def _dots(count: int, words: str) -> str:
 def hour_lines(
     overview: Overview, spans: Sequence[Span], changes: RecentChanges | None, width: int, height: int
 ) -> list[Line]:
-    """Return the lanes, and below them the newest changes. ``changes`` is None when the log could not be read."""
+    """Return the newest changes, and at the bottom the lanes. ``changes`` is None when the log was not read."""
     now = overview.time
     missing = tr("not observed" if overview.health is not None else "not recorded")
-    lines = [
+    no_log = tr("not read" if changes is None else "not in the log")
+    lanes = [
         _problems(spans, Lane(now, width)).line(tr("problems"), missing),
-        _changes(changes, Lane(now, width)).line(
-            tr("changes"), tr("not read" if changes is None else "no log")
-        ),
+        _changes(changes, Lane(now, width)).line(tr("changes"), no_log),
         _elections(overview, Lane(now, width)).line(tr("elections"), missing),
     ]
-    if height > LANES + 2:
-        lines.append(BLANK)
-    listed = changes.listed[: max(0, height - len(lines))] if changes is not None else ()
-    lines += [fitted(change_line(change, now), width - 1) for change in listed]
-    if changes is not None and not changes.listed:
-        lines.append(signed("info", tr("No changes.")))
-    return lines
+    room = max(0, height - len(lanes))
+    listed = _change_list(changes, now, room - (room > 2))
+    return [*(fitted(line, width - 1) for line in listed), *[BLANK] * (room - len(listed)), *lanes]
+
+
+def _change_list(changes: RecentChanges | None, now: float, most: int) -> list[Line]:
+    if changes is None or not most:
+        return []
+    lines = [_change_line(change, now) for change in changes.listed[:most]]
+    return lines or [[(tr("No changes in the log."), "dim")]]
+
+
+def _change_line(change: Change, now: float) -> Line:
+    """Return a change in short: its commands are in Changes."""
+    _, *words = change_line(replace(change, commands=[], writer=""), now)
+    when = moment_text(change.time, now)
+    by = tr("by hand") if change.commands else one_line(change.writer)
+    short = when[5:-3] if len(when) > LABEL else when
+    return [(f"{short}  ", "dim"), *words, (f"  {by}", "dim")]
 
 
 def _problems(spans: Sequence[Span], lane: Lane) -> Lane:

@@ -19,9 +19,9 @@ from ko_tui.text import one_line
 from ko_tui.texts import Phrase, plural, tr
 
 if TYPE_CHECKING:
+    from ko_tui.backend.dns_check import DnsCheck
     from ko_tui.backend.health.model import Health
     from ko_tui.backend.health.overview import Overview
-    from ko_tui.backend.port_states import DnsCheck
     from ko_tui.backend.tracing.connectivity import ConnectivityResult
     from ko_tui.errors import KoError
 
@@ -31,19 +31,24 @@ TESTS = "tests"
 UNREAD = "unread"
 
 
-class Entry(NamedTuple):
+class ListedProblem(NamedTuple):
     """A problem, when it appeared (0: not observed), and the ``:`` command that shows more, if any."""
 
     check: Check
     since: float = 0.0
     command: str = ""
 
+    @property
+    def subject(self) -> tuple[str, str]:
+        """Return what stays the same from one query to the next."""
+        return self.check.key, self.check.object
+
 
 class Assessment(NamedTuple):
     """An overview with its problems, the worst first. ``dns_age`` is "" unless the trace to DNS is old."""
 
     overview: Overview
-    entries: Sequence[Entry]
+    entries: Sequence[ListedProblem]
     dns_age: str = ""
 
     @property
@@ -63,7 +68,7 @@ class Assessment(NamedTuple):
 
 def assess(overview: Overview, watch: Watch, tests: Check | None = None, dns_age: str = "") -> Assessment:
     """Return the problems of an overview, and add it to what ``watch`` has observed."""
-    entries = [Entry(tests, command="check")] if tests is not None else []
+    entries = [ListedProblem(tests, command="check")] if tests is not None else []
     subjects: list[Hashable] = []
     if (health := overview.health) is not None:
         entries[:0] = [*_findings(health), *_empty_services(health, watch, overview.time)]
@@ -71,28 +76,30 @@ def assess(overview: Overview, watch: Watch, tests: Check | None = None, dns_age
     if overview.dns is not None:
         entries += _dns(overview.dns.value, dns_age)
     entries.sort(key=lambda entry: RANKS[entry.check.severity])
-    entries = [entry._replace(since=_onset(entry.check, watch, overview.time)) for entry in entries]
+    entries = [entry._replace(since=_onset(entry, watch, overview.time)) for entry in entries]
     assessment = Assessment(overview, entries, dns_age)
     if health is not None:
-        subjects += [(entry.check.key, entry.check.object) for entry in entries]
-        watch.note(overview.time, assessment.state, subjects)
+        subjects += [entry.subject for entry in entries]
+        watch.note(overview.time, assessment.state, subjects, is_complete=not health.unread)
     return assessment
 
 
-def _onset(check: Check, watch: Watch, now: float) -> float:
+def _onset(entry: ListedProblem, watch: Watch, now: float) -> float:
     """Return when a problem appeared; 0 for those that are found later than that, by a trace."""
-    return 0.0 if check.key in (DNS, TESTS) else watch.onset((check.key, check.object), now)
+    return 0.0 if entry.check.key in (DNS, TESTS) else watch.onset(entry.subject, now)
 
 
-def _findings(health: Health) -> Iterator[Entry]:
+def _findings(health: Health) -> Iterator[ListedProblem]:
     for finding in health.findings:
         is_port = finding.key.startswith("port.") and finding.object
-        yield Entry(finding, command=f"why {finding.object}" if is_port else "")
+        yield ListedProblem(finding, command=f"why {finding.object}" if is_port else "")
     for names, why in health.not_read:
-        yield Entry(Check(Severity.UNKNOWN, UNREAD, Phrase("Could not read: {names}", names=names), why))
+        yield ListedProblem(
+            Check(Severity.UNKNOWN, UNREAD, Phrase("Could not read: {names}", names=names), why)
+        )
     if health.not_asked:
         title = Phrase("The nodes of a large cluster are not queried")
-        yield Entry(Check(Severity.INFO, "node.not_asked", title, health.not_asked))
+        yield ListedProblem(Check(Severity.INFO, "node.not_asked", title, health.not_asked))
 
 
 def empty_services(health: Health) -> list[str]:
@@ -100,7 +107,7 @@ def empty_services(health: Health) -> list[str]:
     return [fault.name for fault in health.faults if fault.key == EMPTY]
 
 
-def _empty_services(health: Health, watch: Watch, now: float) -> Iterator[Entry]:
+def _empty_services(health: Health, watch: Watch, now: float) -> Iterator[ListedProblem]:
     """Yield a warning for Services that lost their endpoints within the hour, and a note for the others.
 
     Most clusters have Services that are scaled to zero.
@@ -117,7 +124,9 @@ def _empty_services(health: Health, watch: Watch, now: float) -> Iterator[Entry]
             name=names[0],
         )
         evidence = named(names, NAMED) if len(names) > 1 else ""
-        yield Entry(Check(severity, EMPTY, title, evidence, object=names[0]), command=f"pods {names[0]}")
+        yield ListedProblem(
+            Check(severity, EMPTY, title, evidence, object=names[0]), command=f"pods {names[0]}"
+        )
 
 
 def dns_state(dns: DnsCheck) -> Severity:
@@ -125,7 +134,7 @@ def dns_state(dns: DnsCheck) -> Severity:
     return Severity.CRITICAL if 2 * len(dns.failures) > dns.traced else Severity.WARNING
 
 
-def _dns(dns: DnsCheck, age: str) -> Iterator[Entry]:
+def _dns(dns: DnsCheck, age: str) -> Iterator[ListedProblem]:
     if not dns.failures:
         return
     pods = list(dns.failures)
@@ -139,7 +148,7 @@ def _dns(dns: DnsCheck, age: str) -> Iterator[Entry]:
         title = Phrase("{problem} (checked {age})", problem=title, age=age)
         step = Phrase("Press 2: Pods checks it again.")
         check = Check(Severity.UNKNOWN, DNS, title, evidence, next_step=step, object=pods[0])
-    yield Entry(check, command=f"trace {pods[0]} {dns.service} udp 53")
+    yield ListedProblem(check, command=f"trace {pods[0]} {dns.service} udp 53")
 
 
 def tests_check(results: Sequence[ConnectivityResult]) -> Check:
@@ -161,16 +170,17 @@ def failed_tests_check(error: KoError) -> Check:
     return Check(Severity.UNKNOWN, TESTS, title, next_step=error.next_step)
 
 
-def headline_of(assessment: Assessment, age: str = "") -> Headline:
-    """Return what the banner shows. With the ``age`` of an old result the state is unknown."""
+def headline_of(assessment: Assessment, *, old: bool = False) -> Headline:
+    """Return what the banner shows. After an ``old`` result the state is unknown."""
     state = assessment.state
     first = next((entry for entry in assessment.entries if entry.check.severity == state), None)
     if state == "ok" or first is None:
         headline = _without_problem(assessment)
     else:
         headline = Headline(state, first.check.title, _note(first, assessment))
-    if age:
-        return Headline("unknown", Phrase("Last result, {age}: {text}", age=age, text=headline.reason))
+    if old:
+        reason = Phrase("No new result since {time}", time=clock(assessment.overview.time))
+        return Headline("unknown", reason, Phrase("last result: {text}", text=headline.reason))
     return headline
 
 
@@ -183,13 +193,14 @@ def _without_problem(assessment: Assessment) -> Headline:
     return Headline("ok", Phrase("No problems found"), "" if is_checked else Phrase("DNS not checked"))
 
 
-def _note(first: Entry, assessment: Assessment) -> str:
+def _note(first: ListedProblem, assessment: Assessment) -> str:
     notes = []
+    seconds = assessment.overview.time - first.since
     if first.since:
-        age = since(int((assessment.overview.time - first.since) * 1000))
-        notes.append(tr("since {time} ({age})", time=clock(first.since), age=age))
+        text = "since {time}" if seconds < 60 else "since {time} ({age})"
+        notes.append(tr(text, time=clock(first.since), age=since(int(seconds * 1000))))
     if more := assessment.problems - 1:
-        notes.append(tr(plural(more, "{count} more problem", "{count} more problems")))
+        notes.append(tr("+{count} more", count=more))
     return ", ".join(notes)
 
 
@@ -198,7 +209,7 @@ def clock(at: float) -> str:
     return time.strftime("%H:%M", time.localtime(at))
 
 
-def entry_lines(entries: Sequence[Entry], width: int, height: int) -> list[list[Line]]:
+def entry_lines(entries: Sequence[ListedProblem], width: int, height: int) -> list[list[Line]]:
     """Return the lines of each entry: its title, and as many details as ``height`` has room for, the worst first."""
     spare = height - len(entries)
     details = [_details(entry.check, width) for entry in entries[: max(0, height)]]
@@ -211,8 +222,8 @@ def entry_lines(entries: Sequence[Entry], width: int, height: int) -> list[list[
     return blocks
 
 
-def _title(entry: Entry, width: int) -> Line:
-    onset: Piece = (f" {clock(entry.since)} " if entry.since else " ", "dim")
+def _title(entry: ListedProblem, width: int) -> Line:
+    onset: Piece = (f" {clock(entry.since)}  " if entry.since else " ", "dim")
     is_note = RANKS[entry.check.severity] >= RANKS["info"]
     title: Piece = (one_line(tr(entry.check.title)), "" if is_note else "strong")
     return fitted([sign(entry.check.severity), onset, title], width)
@@ -243,12 +254,4 @@ def _shortened(parts: Sequence[Sequence[Line]], height: int, width: int) -> list
         if len(kept) < len(rows):
             kept[-1] = fitted([*kept[-1], (f" {rows[len(kept)][-1][0]}".ljust(width), "")], width)
         lines[:0] = kept
-    return lines
-
-
-def whole_lines(check: Check) -> list[Line]:
-    """Return a problem in full, not folded."""
-    lines: list[Line] = [[sign(check.severity), (f" {one_line(tr(check.title))}", "strong")]]
-    for name, text in finding_parts(check):
-        lines += [BLANK, [(tr(name), "head")], [(text, "")]]
     return lines

@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from ko_tui.backend.health.findings import NB_CFG_LAG
 from ko_tui.backend.health.findings_databases import is_led, is_unknown, leads
-from ko_tui.render.health import counts, short_name, since, sparkline
+from ko_tui.render.health import DAY, counts, short_name, since, sparkline
 from ko_tui.render.lines import BLANK, Line, Piece, cut, glyphs, padded
-from ko_tui.render.status.problems import EMPTY, Assessment, dns_state, empty_services
+from ko_tui.render.status.problems import EMPTY, Assessment, clock, dns_state, empty_services
 from ko_tui.render.status.signs import RANKS, fitted, sign, signed, worst
 from ko_tui.text import one_line
 from ko_tui.texts import Phrase, plural, tr
@@ -66,7 +66,11 @@ def _lines(name: str, assessment: Assessment, width: int, height: int) -> list[L
         return [signed("info", tr("not recorded"))]
     if name == "nodes":
         return _nodes(health, width, height)
-    return _databases(health, width) if name == "databases" else _control(health, width)
+    return (
+        _databases(health, assessment.overview.time, width)
+        if name == "databases"
+        else _control(health, width)
+    )
 
 
 def _faded(line: Line) -> Line:
@@ -74,20 +78,21 @@ def _faded(line: Line) -> Line:
     return [(glyphs().dot if piece == tick else piece[0], "dim") for piece in line]
 
 
-def _grey(text: str) -> Line:
-    return [(f"  {one_line(text)}", "dim")]
-
-
-def _databases(health: Health, width: int) -> list[Line]:
-    members = [member for database in DATABASES for member in health.members.get(database, ())]
-    won = [member.status.election_won_ms for member in members if leads(member)]
-    last = min((ms for ms in won if ms is not None), default=None)
-    elected = BLANK if last is None else [(tr("elected {age}", age=since(last)), "dim")]
-    lines: list[Line] = [*(_database(health, database) for database in DATABASES), elected]
+def _databases(health: Health, now: float, width: int) -> list[Line]:
+    lines = [*(_database(health, database) for database in DATABASES), _last_election(health, now)]
     for database in DATABASES:
-        rows = [_member(database, member, width) for member in health.members.get(database, ())]
-        lines += [BLANK, *rows]
+        lines += [BLANK, *(_member(database, member, width) for member in health.members.get(database, ()))]
     return lines
+
+
+def _last_election(health: Health, now: float) -> Line:
+    leaders = [member for members in health.members.values() for member in members if leads(member)]
+    ages = [leader.status.election_won_ms for leader in leaders]
+    last = min((age for age in ages if age is not None), default=None)
+    if last is None:
+        return BLANK
+    when = clock(now - last / 1000) if last < DAY * 1000 else since(last)
+    return [(tr("elected {when}", when=when), "dim")]
 
 
 def _database(health: Health, database: Database) -> Line:
@@ -110,7 +115,8 @@ def _member(database: Database, member: Member, width: int) -> Line:
         return _row("unknown", name, tr("unknown"), width)
     if member.problem:
         return _row("critical", name, tr("no reply"), width)
-    return _row("ok" if member.well else "warning", name, member.status.role or member.status.kind, width)
+    role = member.status.role or member.status.kind
+    return _row("ok" if member.well and role != "candidate" else "warning", name, role, width)
 
 
 def _row(state: str, name: str, value: str, width: int) -> Line:
@@ -155,8 +161,7 @@ def _northd(daemons: Sequence[NorthdHealth]) -> Line:
 def _nodes(health: Health, width: int, height: int) -> list[Line]:
     if not health.chassis:
         return [signed("unknown", tr("unknown"))]
-    faulty = {fault.facts.get("node", fault.name) for fault in health.faults if _is_of_node(fault.key)}
-    faulty.update(*health.node_pressure.values())
+    faulty = _faulty_nodes(health)
     nodes = [(*_node_state(node, health, faulty=node.node in faulty), node.node) for node in health.chassis]
     states = [state for state, _, _ in nodes]
     lines = [_node_count(health, states), *node_map(states, width, 1), _lag(health)]
@@ -167,11 +172,20 @@ def _nodes(health: Health, width: int, height: int) -> list[Line]:
     if len(nodes) > room:  # the healthy ones are only in the map
         ordered = [node for node in ordered if node[0] != "ok"][: room // 2]
         lines[1:] = [_lag(health), *node_map(states, width, room + 1 - len(ordered))]
-    return [*lines, BLANK, *(_row(state, name, words, width) for state, words, name in ordered)]
+    return [*lines, BLANK, *(_row(state, _host(name), words, width) for state, words, name in ordered)]
 
 
-def _is_of_node(key: str) -> bool:
-    return _TILE_OF.get(key.partition(".")[0]) == "nodes" and key not in ("log.earlier", "bfd.unused")
+def _host(name: str) -> str:
+    """Return the name of a node without its domain; an address stays whole."""
+    host = name.partition(".")[0]
+    return name if host.isdecimal() else host
+
+
+def _faulty_nodes(health: Health) -> set[str]:
+    """Return the nodes with a fault of their own, or under pressure."""
+    faults = [fault for fault in health.faults if _TILE_OF.get(fault.key.partition(".")[0]) == "nodes"]
+    names = {fault.facts.get("node", fault.name) for fault in faults if fault.key != "log.earlier"}
+    return names.union(*health.node_pressure.values())
 
 
 def _node_state(node: ChassisHealth, health: Health, *, faulty: bool) -> tuple[str, str]:
@@ -198,7 +212,7 @@ def _node_count(health: Health, states: Sequence[str]) -> Line:
         return signed("unknown", tr("{name} unknown", name=f"{len(states):,}"))
     up = tally["ok"] + tally["warning"]
     count = f"{up:,}" if up == len(states) > 9 else f"{up:,}/{len(states):,}"
-    text = "{count} ready" if health.not_asked else "{count} connected"
+    text = "{count} connected" if any(node.controller for node in health.chassis) else "{count} ready"
     state = "warning" if tally["critical"] else worst(states)
     return signed(state, tr(text, count=count))
 
@@ -236,7 +250,7 @@ def _mark(state: str) -> Piece:
 def _pods(assessment: Assessment) -> list[Line]:
     health = assessment.overview.health
     if health is None:
-        return [_dns(assessment), signed("info", tr("not recorded"))]
+        return [_dns(assessment)]
     return [_dns(assessment), _ports(health), _services(health, assessment), BLANK, *_pod_details(assessment)]
 
 
@@ -276,12 +290,12 @@ def _ports(health: Health) -> Line:
 
 def _services(health: Health, assessment: Assessment) -> Line:
     if count := len(_stale_services(health)):
-        return signed("warning", tr(plural(count, "{count:,} stale Service", "{count:,} stale Services")))
+        return signed("warning", tr(plural(count, "{count:,} stale Service", "{count:,} stale Svcs")))
     if Phrase.of("health.load_balancers") in health.unread:
-        return signed("unknown", tr("{name} unknown", name=tr("Services")))
+        return signed("unknown", tr("Services unread"))
     if count := len(empty_services(health)):
         state = worst(entry.check.severity for entry in assessment.entries if entry.check.key == EMPTY)
-        return signed(state, tr(plural(count, "{count:,} empty Service", "{count:,} empty Services")))
+        return signed(state, tr(plural(count, "{count:,} empty Service", "{count:,} empty Svcs")))
     return signed("ok", tr("Services OK"))
 
 
@@ -303,7 +317,9 @@ def _pod_details(assessment: Assessment) -> Iterator[Line]:
 def trend_lines(health: Health, width: int) -> list[Line]:
     """Return each count with its values at the last queries below it."""
     lines: list[Line] = []
-    for label, number, values in counts(health):
+    for name, label, number, values in counts(health):
+        if name == "findings":  # the time line shows them
+            continue
         lines.append([(padded(label, width - len(number) - 1), "dim"), (number, "strong")])
         lines += [[(sparkline(values, width - 1), "accent")], BLANK]
     return lines

@@ -23,6 +23,7 @@ class Watch:
     def __init__(self) -> None:
         self.spans: list[Span] = []
         self.onsets: dict[Hashable, float] = {}  # of what is there now; 0: it appeared unobserved
+        self._was_complete = False  # the last query could read everything
 
     def is_watching(self, time: float) -> bool:
         """Return whether ``time`` follows the last query without a gap."""
@@ -30,12 +31,16 @@ class Watch:
 
     def onset(self, subject: Hashable, time: float) -> float:
         """Return when something that is there at ``time`` appeared; 0 when that was not observed."""
-        is_new = self.is_watching(time) and time > self.spans[-1].until
+        is_new = self._was_complete and self.is_watching(time) and time > self.spans[-1].until
         return self.onsets.get(subject, time if is_new else 0.0)
 
-    def note(self, time: float, state: str, subjects: Collection[Hashable]) -> None:
-        """Add a query: the state, and what was wrong."""
-        self.onsets = {subject: self.onset(subject, time) for subject in subjects}
+    def note(
+        self, time: float, state: str, subjects: Collection[Hashable], *, is_complete: bool = True
+    ) -> None:
+        """Add a query: the state, and what was wrong. What an incomplete one did not find may still be there."""
+        onsets = {subject: self.onset(subject, time) for subject in subjects}
+        self.onsets = onsets if is_complete else self.onsets | onsets
+        self._was_complete = is_complete
         since = time
         if self.is_watching(time):
             last = self.spans.pop()

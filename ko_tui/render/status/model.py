@@ -1,0 +1,68 @@
+"""All that the Status screen has learned, and its parts as lines."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING
+
+from ko_tui.render.lines import Line
+from ko_tui.render.status import last_hour, problems, tiles
+from ko_tui.render.status.banner import Headline
+from ko_tui.render.status.signs import signed
+from ko_tui.render.status.watch import Watch
+from ko_tui.texts import tr
+
+if TYPE_CHECKING:
+    from ko_tui.backend.health.overview import Overview, RecentChanges
+    from ko_tui.backend.operations.model import Check
+
+
+class StatusModel:
+    """The last overview with its problems, and what was observed before it."""
+
+    def __init__(self, overview: Overview) -> None:
+        self.watch = Watch()
+        self.assessment = problems.Assessment(overview, ())
+        self.changes: RecentChanges | None = None  # None: the log was not read
+        self.is_old = False  # it may not be true any more
+
+    def add(self, overview: Overview, tests: Check | None = None, dns_age: str = "") -> None:
+        """Take the result of a query. ``dns_age`` is "" unless its trace to DNS is old."""
+        self.assessment = problems.assess(overview, self.watch, tests, dns_age)
+
+    @property
+    def entries(self) -> Sequence[problems.ListedProblem]:
+        """Return the problems and notes, the worst first."""
+        return self.assessment.entries
+
+    def headline(self) -> Headline:
+        """Return what the banner shows."""
+        return problems.headline_of(self.assessment, old=self.is_old)
+
+    def tile(self, name: str, width: int, height: int) -> tiles.Tile:
+        """Return the tile "databases", "control", "nodes" or "pods"."""
+        return tiles.tile(name, self.assessment, width, height, old=self.is_old)
+
+    def problem_blocks(self, width: int, height: int) -> list[list[Line]]:
+        """Return the lines of each entry."""
+        return problems.entry_lines(self.entries, width, height)
+
+    def no_problems(self) -> Line:
+        """Return the line in place of an empty list."""
+        if self.assessment.overview.health is None:
+            return signed("info", tr("Not recorded for this time."))
+        is_sure = self.assessment.state == "ok" and not self.is_old
+        return signed("ok" if is_sure else "info", tr("No problems found"))
+
+    def trend_lines(self, width: int) -> list[Line]:
+        """Return the counts with their sparklines."""
+        health = self.assessment.overview.health
+        return tiles.trend_lines(health, width) if health is not None else []
+
+    def hour_lines(self, width: int, height: int) -> list[Line]:
+        """Return the newest changes and the time line."""
+        return last_hour.hour_lines(self.assessment.overview, self.watch.spans, self.changes, width, height)
+
+    def axis(self, width: int) -> str:
+        """Return the times below the time line."""
+        return last_hour.axis(self.assessment.overview.time, width)
