@@ -130,7 +130,7 @@ def _unrecorded_nodes(known: Known) -> set[str]:
 
 def aged(states: Mapping[str, Check], age: str) -> dict[str, Check]:
     """Return the states with ``age`` in place of "no known problem", which may not be true any more."""
-    old = found("network.old", age=age)
+    old = found("connection.old", age=age)
     return {key: old if state.key == "network.well" else state for key, state in states.items()}
 
 

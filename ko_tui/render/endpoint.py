@@ -36,7 +36,7 @@ _STATES: dict[str, tuple[str, Tone]] = {
     "network.checking": ("ellipsis", "dim"),
     "network.untraced": ("dot", "dim"),
     "network.unrecorded": ("dot", "dim"),
-    "network.old": ("dot", "dim"),
+    "connection.old": ("dot", "dim"),
 }
 
 

@@ -28,6 +28,11 @@ COLUMNS = (
     ("CONTROLLER", "ovn-controller's connection to the southbound database"),
     ("FLOWS", "OpenFlow flows in the node's br-int"),
 )
+_SEVERITIES = {"critical": "CRITICAL", "warning": "WARNING", "unknown": "UNKNOWN", "info": "INFO"}
+
+
+def _severity(finding: Check) -> str:
+    return tr(_SEVERITIES.get(finding.severity, finding.severity.upper()))
 
 
 def finding_parts(finding: Check) -> list[tuple[str, str]]:
@@ -43,16 +48,14 @@ def finding_parts(finding: Check) -> list[tuple[str, str]]:
 def finding_text(finding: Check) -> str:
     """A finding as text for somebody else, nothing folded: a command in it can be pasted."""
     told = [tr("{label}: {text}", label=tr(label), text=text) for label, text in finding_parts(finding)]
-    head = f"{tr(str(finding.severity).upper())} {one_line(tr(finding.title))}"
+    head = f"{_severity(finding)} {one_line(tr(finding.title))}"
     return "\n".join([head, *told]) + "\n"
 
 
 def finding_page(finding: Check) -> list[Line]:
     """Return a finding with a heading above each part, not folded."""
     tone = _TONES.get(str(finding.severity), "warn")
-    lines: list[Line] = [
-        [(tr(str(finding.severity).upper()), tone), (f" {one_line(tr(finding.title))}", "strong")]
-    ]
+    lines: list[Line] = [[(_severity(finding), tone), (f" {one_line(tr(finding.title))}", "strong")]]
     for name, text in finding_parts(finding):
         lines += section(tr(name), [[(text, "")]])
     return lines
@@ -179,7 +182,7 @@ def _unread(words: str, width: int) -> list[Line]:
 def finding_lines(finding: Check, width: int, where: str = "") -> list[Line]:
     """Return a finding after an empty line: severity, title and ``where``, what was seen, effect and next step."""
     tone = _TONES.get(str(finding.severity), "warn")
-    severity = padded(tr(str(finding.severity).upper()), 9)
+    severity = padded(_severity(finding), 9)
     lines: list[Line] = [BLANK, [(f" {severity}", tone), (one_line(tr(finding.title) + where), "strong")]]
     for name, text in finding_parts(finding):
         for number, row in enumerate(wrapped(text, max(20, width - 20))):

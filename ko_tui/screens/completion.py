@@ -333,7 +333,9 @@ def printed(line: str, session: Session, cancel: Cancel) -> list[Line]:
     command = [*own_program(), f"--lang={spoken_language()}", *options, *words]
     process = Popen(command, stdin=DEVNULL, stdout=PIPE, stderr=STDOUT, encoding="utf-8")
     cancel.on_cancel(process.terminate)
-    return [[(text, "")] for text in process.communicate()[0].splitlines()]
+    lines: list[Line] = [[(text, "")] for text in process.communicate()[0].splitlines()]
+    note: Line = [(tr("This command shows the cluster as it is now, not at the earlier time."), "warn")]
+    return [note, *lines] if session.is_past else lines
 
 
 def place_of(line: str) -> tuple[str, str] | None:

@@ -37,7 +37,7 @@ PLACES = {"pods": "pods", "hour": "changes"}  # the parts that open another mode
 class StatusScreen(OverviewScreen):
     """The state of the cluster at a glance, refreshed every few seconds."""
 
-    VERTICAL_BREAKPOINTS = [(0, "-tiny"), (14, "-short"), (23, "-medium"), (40, "-tall")]
+    VERTICAL_BREAKPOINTS = [(0, "-tiny"), (14, "-short"), (23, "-medium"), (32, "-roomy"), (44, "-tall")]
     enter = "open"
     commands: ClassVar[tuple[Command, ...]] = (
         Command("status.tables", "d", "Show the tables of databases, components and nodes", "tables"),

@@ -94,7 +94,7 @@ def main(directory: Path) -> None:
             with Terminal(
                 dashboard, Path(home), width=width, height=height, environment=lab.environment(**ALL_COLOURS)
             ) as terminal:
-                terminal.wait("Healthy", "leader", "active")
+                terminal.wait("No problems found", "NB 3/3", "northd active")
                 shot(terminal, directory / f"dashboard-{size}.svg", "ko-tui --dashboard", width)
 
 

@@ -31,6 +31,7 @@ class Journey(NamedTuple):
 DROPPED = ":trace default/server prod/api-6b9f7 tcp 80"
 JOURNEYS = {
     "status": Journey(("1", "down"), "StatusScreen"),
+    "status-tables": Journey(("1", "up", "enter"), "StatusTablesScreen"),
     "pods": Journey(("2", "down"), "PodsScreen"),
     "pod-groups": Journey(("B",), "PodGroupsScreen"),
     "trace": Journey(("3",), "BuilderScreen"),

@@ -6,6 +6,7 @@ from functools import partial
 
 import pytest
 
+from ko_tui.backend.health.overview import RecentChanges
 from ko_tui.backend.history import Past
 from ko_tui.backend.session import Session
 from tests.screens.conftest import Running, open_demo
@@ -103,21 +104,19 @@ async def test_the_question_about_a_large_log_ends_with_the_program(
 async def test_status_leads_from_the_last_change_to_all(running: Running) -> None:
     async with running((80, 24), open_session=open_with_history) as driven:
         await driven.press("1")
-        await driven.sees("Last change: ", "Vpc ovn-cluster: route")
-        view = driven.app.screen.view
-        view.move_to(next(number for number, text in enumerate(view.texts) if "Last change" in text))
-        await driven.press("enter")
+        await driven.sees("Last hour", "Vpc ovn-cluster: route")
+        await driven.press("G", "down", "enter")
         await driven.sees("np1", "ovn-cluster", "CHANGE")
 
 
 async def test_status_reads_the_last_change_again(running: Running, monkeypatch: pytest.MonkeyPatch) -> None:
     async with running((80, 24), open_session=open_with_history) as driven:
         await driven.press("1")
-        await driven.sees("Last change: ", "Vpc ovn-cluster: route")
-        monkeypatch.setattr("ko_tui.render.changes.change_line", lambda *_: [("a newer", ""), (" one", "")])
+        await driven.sees("Last hour", "Vpc ovn-cluster: route")
+        monkeypatch.setattr("ko_tui.backend.health.overview.read_changes", lambda *_: RecentChanges())
         monkeypatch.setattr("ko_tui.screens.status.CHANGE_SECONDS", 0.0)
         driven.app.screen.load()  # as its timer does
-        await driven.sees("Last change: a newer one")
+        await driven.sees("No changes in the log.")
 
 
 @pytest.mark.slow
@@ -130,9 +129,10 @@ async def test_all_screens_go_back_in_time_and_return(running: Running) -> None:
         await driven.until(lambda: driven.app.session_holder.opened is not driven.app.session_holder.present)
         await driven.traced("default/client svc/default/empty tcp 80")
         await driven.sees("Delivered: 2 of 2 endpoints")
+        await driven.sees("PAST")
         await driven.press("1")
-        await driven.sees("Of an earlier time only OVN's databases are known.")
+        await driven.sees("PAST", ":at returns to now", "not recorded")
         await driven.command("at")
-        await driven.sees("NB 3/3")
+        assert "PAST" not in await driven.sees("NB 3/3")
         await driven.traced("default/client svc/default/empty tcp 80")
         await driven.sees("no ready endpoint")

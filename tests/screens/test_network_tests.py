@@ -32,7 +32,8 @@ async def test_from_the_status_to_the_trace_of_a_broken_path(running: Running, t
         await driven.sees(
             "1 of 2 paths as expected, 1 test not checked", "Clients: default/server → prod/api-6b9f7"
         )
-        await driven.press("j", "j", "enter")
+        await driven.sees("tenant-b")
+        await driven.press("g", "j", "enter")
         await driven.until(lambda: isinstance(driven.app.screen, NetworkTestsScreen))
         await driven.sees("must connect, but cannot. NetworkPolicy prod/np1", "default/clint")
         await driven.press("o")

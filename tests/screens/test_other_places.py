@@ -207,11 +207,11 @@ async def test_a_result_leads_on(running: Running) -> None:
 @drives("status.next-finding", "status.object", "status.filter", "app.raw", "app.exact")
 async def test_the_dashboard_by_its_keys(running: Running) -> None:
     async with running(open_session=open_demo, settings=Settings(start="status")) as driven:
-        await driven.press("u")
-        assert "WARNING" in driven.app.screen.view.plain(driven.app.screen.view.cursor)
+        await driven.press("u", "u")  # from the last back to the first
+        assert driven.app.screen.board.selected.check.key == "port.unbound"
         await driven.press("o")
         await driven.sees("kind: Pod", "name: tenant-b")
-        await driven.press("escape")
+        await driven.press("escape", "d")
         await driven.sees("NORTHD")
         await driven.press("slash")
         await driven.paste("ovn-central")
@@ -343,6 +343,6 @@ async def test_the_logs_of_the_right_node_are_followed(
         await driven.sees("logs › kube-ovn-worker2")
         await driven.press("1")
         await mode(driven, "status")
-        await driven.sees("1 finding")
-        await driven.press("L")  # above the findings: of the first
+        await driven.sees("1 problem")
+        await driven.press("L")
         await driven.sees("logs › WARNING The port of vpc2/tenant-b", "log of kube-ovn-cni-")

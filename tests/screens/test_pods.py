@@ -203,8 +203,8 @@ async def test_a_pod_without_network_tells_the_missing_step(running: Running) ->
         await driven.press("w")
         await driven.sees("why vpc2/tenant-b", "No interface on kube-ovn-worker2 has the port")
         await driven.go(BY_MODE["status"])
-        await driven.sees("next finding", "1 finding")
-        await driven.press("u", "enter")
+        await driven.sees("d tables", "1 problem")
+        await driven.press("enter")
         await driven.sees("Status › why vpc2/tenant-b")
 
 

@@ -16,6 +16,7 @@ from ko_tui.backend.health.model import ChassisHealth, ComponentHealth, Health, 
 from ko_tui.backend.operations.members import Member
 from ko_tui.backend.operations.model import Check, Severity
 from ko_tui.backend.source import ApiUnavailable
+from ko_tui.clock import now
 from ko_tui.config import Settings
 from ko_tui.errors import KoError
 from ko_tui.ovn.output.cluster_status import RaftStatus
@@ -35,6 +36,7 @@ PODS = ("ovn-central-5f7b8d9c6d-2kx7p", "ovn-central-5f7b8d9c6d-8hq4z", "ovn-cen
 def member(pod: str, role: str = "follower", leader: str = "aaaa", **more: Any) -> Member:
     status = RaftStatus(
         "clustered",
+        status="cluster member",
         role=role,
         term=1234,
         leader=leader,
@@ -163,7 +165,7 @@ def _looked(monkeypatch: pytest.MonkeyPatch) -> None:
     def ask(session: Any, *, cancel: Any) -> Health:
         return session.told() if hasattr(session, "told") else collect(session, cancel=cancel)
 
-    monkeypatch.setattr("ko_tui.backend.health.collect.collect", ask)
+    monkeypatch.setattr("ko_tui.backend.health.overview.collect", ask)
 
 
 async def at_status(driven: Driven) -> StatusScreen:
@@ -182,10 +184,10 @@ async def test_findings_are_walked_found_and_the_looking_paused(running: Running
         places = []
         for _ in range(4):
             await driven.press("u")
-            places.append(screen.view.texts[screen.view.cursor])
-        assert [text.split()[-1] for text in places] == ["0", "1", "2", "0"]
+            places.append(screen.board.selected.check.key)
+        assert places == ["f1", "f2", "f0", "f1"]
         await driven.press("slash")
-        await driven.type("ovs")
+        await driven.type("wrong")
         await driven.press("enter")
         await driven.sees(" match")
         assert driven.heard(PromptLine.Submitted)
@@ -208,7 +210,7 @@ async def test_pause_is_offered_once_the_cluster_is_known_to_be_live(
 
     settings = Settings(start="status", lang=lang)
     async with running((120, 30), open_session=slow, settings=settings, settle=False) as driven:
-        await driven.sees("u ", "? ")
+        await driven.sees("enter ", "? ")
         early = driven.text()
         through.set()
         await driven.until(lambda: driven.app.screen.taken_at, "the first answer")
@@ -217,35 +219,38 @@ async def test_pause_is_offered_once_the_cluster_is_known_to_be_live(
         assert (words in driven.text()) == (kind == "live")
 
 
-async def test_y_copies_the_finding_whole_elsewhere_the_line(running: Running) -> None:
+async def test_y_copies_the_finding_whole_elsewhere_the_tile(running: Running) -> None:
     looked = Looked()
     command = "kubectl exec -n kube-system ovn-central-5f7b8d9c6d-2kx7p -- ovn-appctl -t ovn-northd resume"
     looked.health.findings[1] = replace(looked.health.findings[1], next_step=command)
     async with running((80, 24), open_session=looked.open) as driven:
         screen = await at_status(driven)
-        await driven.press("u", "u", "j", "j", "j")
+        await driven.press("j")
         assert f"next: {command}\n" in screen.copy_text() and "number 1" in screen.copy_text()
-        screen.view.move_to(screen.view.texts.index(next(t for t in screen.view.texts if "DATABASES" in t)))
-        assert screen.copy_text().startswith(" DATABASES")
+        await driven.press("left")
+        assert "NB 3/3" in screen.copy_text()
 
 
 async def test_a_new_look_leaves_the_cursor_and_a_failed_one_all_that_is_there(running: Running) -> None:
     looked = Looked()
     async with running((100, 30), open_session=looked.open) as driven:
         screen = await at_status(driven)
-        await driven.press("j", "j", "j")
+        await driven.press("j", "j")
+        looked.health = replace(
+            looked.health, findings=looked.health.findings[::-1][:2] + looked.health.findings[:1]
+        )
         looks = looked.looks
         await driven.press("r")
         await driven.until(lambda: looked.looks > looks)
         await driven.settled()
-        assert screen.view.cursor == 3
+        assert screen.board.selected.check.key == "f2"
         looked.error = ApiUnavailable("The connection was refused.")
         await driven.press("r")
-        await driven.sees("The connection was refused", "Something is wrong, number 0", "DATABASES")
-        await driven.sees("at the last query")
+        await driven.sees("The connection was refused", "Something is wrong, number 0", "NB 3/3")
+        assert "✔" not in await driven.sees("UNKNOWN", "No new result since")
         looked.error = None
         await driven.press("r")
-        await driven.until(lambda: "at the last query" not in driven.text())
+        await driven.until(lambda: "No new result" not in driven.text())
 
 
 @drives("app.raw", "app.exact", "app.save")
@@ -284,13 +289,14 @@ async def test_a_dashboard_takes_no_keys_that_act(running: Running) -> None:
 async def test_another_look_sends_the_cells_that_changed_alone(running: Running) -> None:
     """Over SSH every byte is waited for, and the dashboard looks again every few seconds."""
     looked = Looked()
-    async with running((100, 60), open_session=looked.open) as driven:
+    async with running((120, 60), open_session=looked.open) as driven:
         screen = await at_status(driven)
         await driven.settled()  # the last change arrives by itself
-        cells, rows = ShownCells(), range(screen.view.region.y + 1, screen.view.region.bottom + 1)
+        await driven.sees("Last hour", "logical flows")
+        cells, rows = ShownCells(), range(screen.board.region.y + 1, screen.board.hour.region.y)
 
         def sent() -> list[int]:
-            """Return the lines of the terminal to which something is sent, of those that the view has."""
+            """Return the lines of the terminal to which something is sent, above the last hour, whose times move."""
             update = screen._compositor.render_full_update()
             moves = re.findall(r"\x1b\[(\d+);\d+H", cells.changes(update.render_segments(driven.app.console)))
             return [line for line in map(int, moves) if line in rows]
@@ -302,16 +308,37 @@ async def test_another_look_sends_the_cells_that_changed_alone(running: Running)
         assert len({*sent()}) == 1
 
 
+@drives("status.pane")
 async def test_a_small_terminal_shows_every_member_whole(running: Running) -> None:
     async with running((60, 30), open_session=open_demo, settings=Settings(start="status")) as driven:
+        await driven.press("tab", "tab", "enter")  # the last hour, the first tile
         shown = await driven.sees("NORTHD", "ovn-centr")
         rows = [line.split() for line in shown.splitlines() if line.startswith(" ovn-centr")]
         assert len(rows) == 3 and {row[-1] for row in rows} == {"active", "standby"}
 
 
+@drives("status.tables")
 async def test_counts_have_their_history(running: Running) -> None:
     async with running((100, 60), open_session=Looked().open) as driven:
         await at_status(driven)
-        shown = await driven.sees("logical flows")
+        await driven.press("d")
+        shown = await driven.sees("COUNTS", "logical flows")
         line = next(text for text in shown.splitlines() if "logical flows" in text)
         assert sparkline((10.0, 20.0, 15.0)) in line
+
+
+async def test_what_is_old_has_no_tick(running: Running) -> None:
+    async with running((100, 30), open_session=Looked().open) as driven:
+        screen = await at_status(driven)
+        await driven.sees("✔ NB 3/3")
+        screen.taken_at -= 180
+        screen.show_place()  # as its timer does
+        assert "✔" not in await driven.sees("UNKNOWN", "NB 3/3")
+        assert screen.has_class("-old")
+        await driven.press("2")
+        await driven.sees("client")
+        reader = driven.app.screen.state_reader
+        await driven.until(lambda: "findings" in reader.parts_read)
+        reader.known.read_at["connections"] = now() - 190
+        driven.app.screen.show_place()
+        await driven.sees("checked 3 min ago")

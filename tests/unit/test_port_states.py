@@ -5,9 +5,11 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.backend.cluster.port_bindings import port_bindings
+from ko_tui.backend.dns_check import last_dns_check
 from ko_tui.backend.health.model import ChassisHealth, Fault, Health
-from ko_tui.backend.port_states import Known, port_states
+from ko_tui.backend.port_states import Known, aged, port_states, read_states
 from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.when import session_at
 from ko_tui.render.endpoint import state_piece
 
 
@@ -54,3 +56,27 @@ def test_what_cannot_be_read_is_unknown(demo: Session) -> None:
 def test_no_tick_until_the_connections_are_judged(demo: Session) -> None:
     state = port_states(demo.inventory().endpoints, Known(port_bindings(demo), Health(0.0)))["default/client"]
     assert state_piece(state, brief=False) == ("… checking connections", "dim")
+
+
+def test_an_old_state_has_its_age_in_place_of_the_tick(demo: Session) -> None:
+    known = Known(port_bindings(demo), Health(0.0), judged=True, basis=[demo])
+    states = aged(port_states(demo.inventory().endpoints, known), "3 min ago")
+    assert state_piece(states["default/client"]) == ("· OK 3 min ago", "dim")
+    assert states["vpc2/tenant-b"].key == "network.port.unbound"
+
+
+def test_a_node_that_a_snapshot_lacks_is_not_recorded(demo: Session) -> None:
+    lacking = ChassisHealth("kube-ovn-worker", True, problem="not in the file", unreached="save it again")
+    known = Known(port_bindings(demo), Health(0.0, chassis=[lacking]), is_saved=True)
+    assert port_states(demo.inventory().endpoints, known)["default/client"].key == "network.unrecorded"
+
+
+def test_of_an_earlier_time_only_the_databases_are_judged(demo: Session) -> None:
+    earlier = session_at(demo, "12h")
+    states = read_states(earlier)
+    assert states["default/client"].key == "network.unrecorded"
+    assert states["default/pending"].key == "network.port.absent"
+    assert states["vpc2/tenant-b"].key == "network.port.unbound"
+    dns = last_dns_check(earlier)
+    assert dns is not None
+    assert list(dns.value.failures) == ["default/web-0"]

@@ -61,7 +61,7 @@ def test_every_text_has_a_translation(shown: Shown) -> None:
 def test_the_source_is_read(shown: Shown) -> None:
     """Else nothing could be missing."""
     assert len(shown.texts) > 800
-    assert {"Pods", "next finding", "NAMESPACE"} <= shown.texts.keys()
+    assert {"Pods", "Next problem", "NAMESPACE"} <= shown.texts.keys()
 
 
 def test_what_is_no_text_is_a_mistake(tmp_path: Path) -> None:
@@ -147,7 +147,7 @@ def test_nothing_is_left_over(shown: Shown) -> None:
 @pytest.mark.parametrize(
     ("english", "chinese"),
     [
-        ("next finding", "下一问题"),
+        ("Next problem", "下一个问题"),
         (Phrase("  priority {priority}", priority=100), "  优先级 100"),
         (Phrase("{count:,} items", count=2000), "2,000 项"),
         (Phrase.of("network_map.subnets", count=2), "2 个子网"),

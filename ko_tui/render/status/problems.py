@@ -197,8 +197,10 @@ def _note(first: ListedProblem, assessment: Assessment) -> str:
     notes = []
     seconds = assessment.overview.time - first.since
     if first.since:
-        text = "since {time}" if seconds < 60 else "since {time} ({age})"
-        notes.append(tr(text, time=clock(first.since), age=since(int(seconds * 1000))))
+        age = since(int(seconds * 1000))
+        notes.append(
+            tr("since {time}" if seconds < 60 else "since {time} ({age})", time=clock(first.since), age=age)
+        )
     if more := assessment.problems - 1:
         notes.append(tr("+{count} more", count=more))
     return ", ".join(notes)

@@ -10,11 +10,13 @@ from collections.abc import Callable, Iterator, Sequence
 from itertools import groupby
 from typing import TYPE_CHECKING, NamedTuple
 
+from rich.cells import cell_len
+
 from ko_tui.backend.health.findings import NB_CFG_LAG
 from ko_tui.backend.health.findings_databases import is_led, is_unknown, leads
 from ko_tui.render.health import DAY, counts, short_name, since, sparkline
 from ko_tui.render.lines import BLANK, Line, Piece, cut, glyphs, padded
-from ko_tui.render.status.problems import EMPTY, Assessment, clock, dns_state, empty_services
+from ko_tui.render.status.problems import DNS, EMPTY, TESTS, Assessment, clock, dns_state, empty_services
 from ko_tui.render.status.signs import RANKS, fitted, sign, signed, worst
 from ko_tui.text import one_line
 from ko_tui.texts import Phrase, plural, tr
@@ -26,13 +28,13 @@ if TYPE_CHECKING:
 
 SUMMARY_ROWS = 3
 DATABASES: tuple[Database, ...] = ("nb", "sb")
-# The first part of the key of a check -> its tile.
-_TILE_OF = {
-    **dict.fromkeys(("raft", "database", "storage", "label", "endpoint", "central", "restore", "growth"), "databases"),
-    **dict.fromkeys(("northd", "controller", "component", "version", "clock"), "control"),
-    **dict.fromkeys(("node", "chassis", "bfd", "log", "mtu"), "nodes"),
-    **dict.fromkeys(("port", "service", "subnet", "nat", "object", "route", "dns", "tests"), "pods"),
-}  # fmt: skip
+# Tile -> how the keys of its checks begin.
+_KEYS = {
+    "databases": ("raft.", "database.", "storage.", "label.", "endpoint.", "central.", "restore.", "growth."),
+    "control": ("northd.", "controller.", "component.", "version.", "clock."),
+    "nodes": ("node.", "chassis.", "bfd.", "log.", "mtu."),
+    "pods": ("port.", "service.", "subnet.", "nat.", "object.", "route.", DNS, TESTS),
+}
 
 
 class Tile(NamedTuple):
@@ -48,8 +50,7 @@ def tile(name: str, assessment: Assessment, width: int, height: int, *, old: boo
     states = [
         str(entry.check.severity)
         for entry in assessment.entries
-        if _TILE_OF.get(entry.check.key.partition(".")[0]) == name
-        and RANKS[entry.check.severity] < RANKS["info"]
+        if entry.check.key.startswith(_KEYS[name]) and RANKS[entry.check.severity] < RANKS["info"]
     ]
     lines = [fitted(line, width) for line in _lines(name, assessment, width, height)[:height]]
     if old:
@@ -120,11 +121,12 @@ def _member(database: Database, member: Member, width: int) -> Line:
 
 
 def _row(state: str, name: str, value: str, width: int) -> Line:
-    """Return a name, and a value in the last ten cells."""
-    room = max(9, min(width - 12, 24))
+    """Return a name, and a value at the right."""
+    words = one_line(value)
+    room = max(4, width - cell_len(words) - 3)
     glyph, tone = sign(state)
     label = padded(cut(one_line(name), room - 1, middle=True), room)
-    return [(glyph, tone), (f" {label}", ""), (one_line(value), "dim" if state == "ok" else tone)]
+    return [(glyph, tone), (f" {label}", ""), (words, "dim" if state == "ok" else tone)]
 
 
 def _control(health: Health, width: int) -> list[Line]:
@@ -183,7 +185,7 @@ def _host(name: str) -> str:
 
 def _faulty_nodes(health: Health) -> set[str]:
     """Return the nodes with a fault of their own, or under pressure."""
-    faults = [fault for fault in health.faults if _TILE_OF.get(fault.key.partition(".")[0]) == "nodes"]
+    faults = [fault for fault in health.faults if fault.key.startswith(_KEYS["nodes"])]
     names = {fault.facts.get("node", fault.name) for fault in faults if fault.key != "log.earlier"}
     return names.union(*health.node_pressure.values())
 
@@ -212,9 +214,9 @@ def _node_count(health: Health, states: Sequence[str]) -> Line:
         return signed("unknown", tr("{name} unknown", name=f"{len(states):,}"))
     up = tally["ok"] + tally["warning"]
     count = f"{up:,}" if up == len(states) > 9 else f"{up:,}/{len(states):,}"
-    text = "{count} connected" if any(node.controller for node in health.chassis) else "{count} ready"
+    is_asked = any(node.controller for node in health.chassis)
     state = "warning" if tally["critical"] else worst(states)
-    return signed(state, tr(text, count=count))
+    return signed(state, tr("{count} connected" if is_asked else "{count} ready", count=count))
 
 
 def _lag(health: Health) -> Line:

@@ -1,0 +1,197 @@
+"""The parts of Status: no tick for what was not checked, and no line for time that was not observed."""
+
+from __future__ import annotations
+
+from datetime import datetime
+from typing import Any
+
+import pytest
+from rich.cells import cell_len
+
+from ko_tui.backend.cluster.answers import Answer
+from ko_tui.backend.dns_check import DnsCheck
+from ko_tui.backend.health.model import ChassisHealth, ComponentHealth, Fault, Health, NorthdHealth
+from ko_tui.backend.health.overview import Overview, RecentChanges
+from ko_tui.backend.operations.members import Member
+from ko_tui.backend.operations.model import Check, Severity
+from ko_tui.ovn.explain.changes import Change
+from ko_tui.ovn.explain.model import ObjectRef
+from ko_tui.ovn.output.cluster_status import RaftStatus
+from ko_tui.render.health import sparkline
+from ko_tui.render.lines import plain, use_glyphs
+from ko_tui.render.status.banner import WORDS, Headline, banner_rows
+from ko_tui.render.status.last_hour import LABEL, MARGIN
+from ko_tui.render.status.model import StatusModel
+from ko_tui.render.status.tiles import node_map
+from ko_tui.widgets.past_banner import past_text
+
+NOW = 1_800_000_000.0
+TILES = ("databases", "control", "nodes", "pods")
+WARNING = Check(Severity.WARNING, "chassis.lag", "Lag", "seen " * 40, "effect", "step " * 40)
+CRITICAL = Check(Severity.CRITICAL, "raft.no_leader", "No leader")
+EMPTY = Fault("service.empty", "prod/api", "")
+
+
+@pytest.fixture(autouse=True)
+def _unicode() -> None:
+    use_glyphs("unicode")
+
+
+def overview(ago: float = 0, dns: DnsCheck | None = None, **changes: Any) -> Overview:
+    """Return a healthy cluster ``ago`` seconds before NOW, whose leaders were elected half an hour before NOW."""
+    won_ms = int((1800 - ago) * 1000)
+    status = RaftStatus("clustered", role="leader", status="cluster member", election_won_ms=won_ms)
+    members = [Member("ovn-central-2kx7p", "n1", True, status)]
+    parts: dict[str, Any] = {
+        "members": {"nb": members, "sb": members},
+        "northd": [NorthdHealth("ovn-central-2kx7p", "n1", "active")],
+        "components": [ComponentHealth("ovs-ovn", "DaemonSet", 1, 1, 1, 0)],
+        "chassis": [ChassisHealth("n1", True, lag=0, controller="connected")],
+    }
+    return Overview(NOW - ago, Health(NOW - ago, **parts | changes), dns and Answer(dns, NOW))
+
+
+def model_of(*overviews: Overview, dns_age: str = "") -> StatusModel:
+    model = StatusModel(overviews[0])
+    for result in overviews:
+        model.add(result, dns_age=dns_age)
+    return model
+
+
+def signs(model: StatusModel, tile: str) -> str:
+    """Return the first character of each row."""
+    return "".join(plain(line)[:1] for line in model.tile(tile, 17, 3).lines)
+
+
+def lanes(model: StatusModel) -> list[str]:
+    """Return the cells of problems, changes and elections: one for each minute."""
+    return [plain(line)[LABEL:] for line in model.hour_lines(LABEL + 60 + MARGIN, 3)]
+
+
+def failing(count: int) -> DnsCheck:
+    return DnsCheck("svc/kube-system/kube-dns", 10, {f"a/p{n}": WARNING for n in range(count)})
+
+
+@pytest.mark.parametrize(
+    ("result", "state"),
+    [
+        (overview(), "ok"),
+        (overview(faults=[EMPTY]), "ok"),
+        (overview(findings=[WARNING]), "warning"),
+        (overview(findings=[CRITICAL], blind=True), "critical"),
+        (overview(findings=[WARNING], blind=True), "unknown"),
+        (overview(unread={"ports": "timeout"}), "unknown"),
+        (overview(dns=failing(1)), "warning"),
+        (overview(dns=failing(10)), "critical"),
+        (Overview(NOW, None), "unknown"),
+    ],
+)
+def test_the_state_of_the_banner(result: Overview, state: str) -> None:
+    assert model_of(result).headline().state == state
+
+
+@pytest.mark.parametrize(
+    ("dns", "age", "sign"),
+    [(None, "", "·"), (DnsCheck(), "", "·"), (failing(0), "", "✔"), (failing(0), "3 min ago", "·")],
+)
+def test_dns_has_a_tick_only_after_a_recent_trace(dns: DnsCheck | None, age: str, sign: str) -> None:
+    assert signs(model_of(overview(dns=dns), dns_age=age), "pods")[0] == sign
+
+
+def test_an_old_dns_failure_is_no_verdict() -> None:
+    assert model_of(overview(dns=failing(10)), dns_age="3 min ago").headline().state == "unknown"
+
+
+@pytest.mark.parametrize("tile", TILES)
+def test_what_was_not_read_has_no_tick(tile: str) -> None:
+    unread = dict.fromkeys(("ports", "load balancers", "chassis"), "forbidden")
+    assert "✔" not in signs(model_of(Overview(NOW, Health(NOW, unread=unread, blind=True))), tile)
+
+
+@pytest.mark.parametrize("tile", TILES)
+def test_what_is_old_has_no_tick(tile: str) -> None:
+    model = model_of(overview())
+    assert "✔" in signs(model, tile)
+    model.is_old = True
+    assert "✔" not in signs(model, tile)
+    assert model.headline().state == "unknown"
+
+
+def test_a_tile_has_the_state_of_its_worst_problem() -> None:
+    model = model_of(overview(findings=[CRITICAL, WARNING]))
+    assert [model.tile(name, 17, 3).state for name in TILES] == ["critical", "ok", "warning", "ok"]
+
+
+@pytest.mark.parametrize("place", [0, 500, 999])
+def test_one_node_of_a_thousand_is_in_the_map(place: int) -> None:
+    states = ["ok"] * 1000
+    states[place] = "critical"
+    (line,) = node_map(states, 17, 1)
+    assert plain(line).count("✖") == 1
+
+
+def test_nodes_that_were_not_queried_are_not_called_connected() -> None:
+    nodes = [ChassisHealth(f"n{number}", True, lag=0) for number in range(1000)]
+    assert plain(model_of(overview(chassis=nodes)).tile("nodes", 17, 3).lines[0]) == "✔ 1,000 ready"
+
+
+def test_only_observed_time_has_a_line() -> None:
+    model = model_of(overview(590), overview(530), overview(90, findings=[WARNING]), overview(30), overview())
+    problems, changes, elections = lanes(model)
+    assert problems[-11:] == "·━━······▲▲"
+    assert "━" not in changes
+    assert elections[29:] == "·◆" + "━" * 29
+
+
+def test_changes_are_known_as_far_back_as_the_log() -> None:
+    model = model_of(overview())
+    listed = [Change(1, 1, NOW - ago, ObjectRef("Vpc", "a"), []) for ago in (90, 7200)]
+    model.changes = RecentChanges(listed, [(NOW - 290, NOW)])
+    assert lanes(model)[1][-6:] == "·━━━∆━"
+    assert lanes(model)[1].count("∆") == 1
+
+
+@pytest.mark.parametrize(
+    ("before", "since"),
+    [
+        (overview(15), NOW),
+        (overview(15, findings=[WARNING]), 0),
+        (overview(600), 0),
+        (overview(15, unread={"chassis": "timeout"}), 0),
+    ],
+)
+def test_a_problem_has_a_time_only_if_it_was_seen_to_appear(before: Overview, since: float) -> None:
+    assert model_of(before, overview(findings=[WARNING])).entries[0].since == since
+
+
+def test_a_service_that_has_just_lost_its_endpoints_is_a_warning() -> None:
+    assert model_of(overview(15), overview(faults=[EMPTY])).headline().state == "warning"
+
+
+@pytest.mark.parametrize("height", range(2, 20))
+def test_details_take_only_the_rows_that_are_free(height: int) -> None:
+    blocks = model_of(overview(findings=[WARNING, WARNING])).problem_blocks(76, height)
+    lines = [plain(line) for block in blocks for line in block]
+    assert len(lines) <= height
+    assert max(map(cell_len, lines)) <= 76
+
+
+@pytest.mark.parametrize("state", WORDS)
+@pytest.mark.parametrize(("width", "height"), [(20, 1), (80, 3), (80, 5), (160, 5)])
+def test_the_banner_fits(state: str, width: int, height: int) -> None:
+    rows = banner_rows(Headline(state, "a long reason " * 30, "since 06:18"), width, height)
+    assert len(rows) == height
+    assert max(map(cell_len, rows)) <= width
+    assert ("█" in "".join(rows)) == (height == 5)
+
+
+@pytest.mark.parametrize(("values", "bars"), [((1452, 1454), "▄▄"), ((0, 0), "▁▁"), ((0, 5, 10), "▁▄█")])
+def test_sparklines_start_at_zero(values: tuple[float, ...], bars: str) -> None:
+    assert sparkline(values) == bars
+
+
+@pytest.mark.parametrize("width", [50, 80, 160])
+def test_the_banner_of_the_past_keeps_the_way_back(width: int) -> None:
+    text = past_text(datetime(2026, 12, 22, 6, 34), width, can_return=True)
+    assert cell_len(text) == width
+    assert ":at" in text
