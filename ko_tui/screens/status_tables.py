@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, ClassVar
 
 from textual.widget import Widget
 
+from ko_tui.clock import now
 from ko_tui.commands import Command
 from ko_tui.errors import KoError
 from ko_tui.render.health import health_sections
@@ -86,8 +87,15 @@ class StatusTablesScreen(OverviewScreen):
 
     def on_mount(self) -> None:
         super().on_mount()
-        self._refresh_later()
+        self._refresh()
         self.call_after_refresh(self._go_to_section)
+
+    def _refresh(self) -> None:
+        """Query when the screen below would have: opening the tables reads nothing."""
+        if self._next_load is not None:
+            self._next_load.stop()
+        wait = self.taken_at + self.every() - now()
+        self._next_load = self.set_timer(max(wait, 0.01), super()._refresh)
 
     def _go_to_section(self) -> None:
         if self.health is None:

@@ -145,8 +145,11 @@ async def test_a_text_that_is_cut_says_how_to_see_the_rest(running: Running) -> 
 @pytest.mark.slow
 async def test_shifting_to_the_right_stops_at_the_widest_line(running: Running) -> None:
     async with running(open_session=open_demo) as driven:
-        for line, shown in (("status", "northd active"), ("pods", "client"), ("lflow ovn-default", "ls_in")):
+        for line, shown in (("status", "ovn-central"), ("pods", "client"), ("lflow ovn-default", "ls_in")):
             driven.app.screen.run_line(line)
+            if line == "status":  # there the arrow keys choose a tile
+                await driven.sees("northd active")
+                await driven.press("d")
             await driven.sees(shown)
             await driven.settled()
             before = driven.text()

@@ -319,10 +319,12 @@ async def test_a_small_terminal_shows_every_member_whole(running: Running) -> No
 
 @drives("status.tables")
 async def test_counts_have_their_history(running: Running) -> None:
-    async with running((100, 60), open_session=Looked().open) as driven:
+    looked = Looked()
+    async with running((100, 60), open_session=looked.open) as driven:
         await at_status(driven)
         await driven.press("d")
         shown = await driven.sees("COUNTS", "logical flows")
+        assert looked.looks == 1
         line = next(text for text in shown.splitlines() if "logical flows" in text)
         assert sparkline((10.0, 20.0, 15.0)) in line
 

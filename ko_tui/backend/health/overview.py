@@ -49,4 +49,5 @@ def read_changes(cluster: Connection, cancel: Cancel | None = None) -> RecentCha
         end -= log.age
     edges = [past.history.since, *(edge for gap in past.history.gaps for edge in gap), end]
     covered = list(zip(edges[::2], edges[1::2], strict=True))
-    return RecentChanges([change for change in changes.listed if change.time <= end], covered)
+    listed = [change for change in changes.listed if change.time <= end or not cluster.is_past]
+    return RecentChanges(listed, covered)
