@@ -5,6 +5,7 @@ Textual repaints whole widgets, and after a change of the layout the whole scree
 
 from __future__ import annotations
 
+from functools import lru_cache
 from itertools import compress, count
 from operator import ne
 
@@ -15,6 +16,9 @@ from ko_tui.regex import regex
 _PIECE = regex(r"\x1b\[(\d+);(\d+)H((?:\x1b\[[\d;]*m|[^\x1b])*)")
 _RUN = regex(r"(?:\x1b\[0m)?(\x1b\[[\d;]*m)?([^\x1b\n]*)")
 _RESET = "\x1b[0m"
+# A style as Rich writes it: attributes, then the colour of the text, then that of the background.
+_COLOUR = r"8;5;\d+|8;2;\d+;\d+;\d+|[0-79]"
+_STYLE = regex(rf"\x1b\[((?:\d[;m])*)(?:(3(?:{_COLOUR})|9[0-7])[;m])?(?:(4(?:{_COLOUR})|10[0-7])m)?")
 
 
 class ShownCells:
@@ -36,6 +40,7 @@ class ShownCells:
         """
         sent: list[str] = []
         pen, place = self._cursor, self._cursor
+        ink = ""  # the style that the terminal writes in
         for piece in _PIECE.finditer(frame):
             place = line, column = int(piece[1]), int(piece[2])
             shown = self._lines.setdefault(line, [])
@@ -54,13 +59,29 @@ class ShownCells:
                     if pen != (line, first):
                         sent.append(f"\x1b[{line};{first}H")
                     changed = "".join(characters[first - column : last - column])
-                    sent.append(f"{style}{changed}{_RESET}" if style else changed)
+                    sent.append(_switch(ink, style) + changed)
+                    ink = style
                     pen = line, last
                 column = end
+        sent.append(_switch(ink, ""))
         if pen != place:
             sent.append(f"\x1b[{place[0]};{place[1]}H")
         self._cursor = place
         return "".join(sent)
+
+
+@lru_cache(maxsize=1024)
+def _switch(old: str, new: str) -> str:
+    """Return what changes the terminal's style; where only colours differ, these alone."""
+    if old == new or not old:
+        return "" if old else new
+    before = _STYLE.fullmatch(old)
+    after = _STYLE.fullmatch(new)
+    if before is None or after is None or before[1] != after[1]:
+        return _RESET + new
+    defaults = {2: "39", 3: "49"}
+    colours = [after[part] or default for part, default in defaults.items() if after[part] != before[part]]
+    return f"\x1b[{';'.join(colours)}m"
 
 
 def _cells(text: str) -> list[str]:

@@ -10,7 +10,11 @@ from rich.cells import cell_len, set_cell_size
 from ko_tui.shown_cells import ShownCells
 
 LINES, COLUMNS, MIDDLE = 3, 16, 7
-STYLES = ("", "\x1b[1;38;5;110m", "\x1b[48;5;17m")
+PARAMETERS = (
+    *("1", "7;31", "1;38;5;110", "48;5;17", "38;5;1;48;5;17"),
+    *("38;2;1;4;7;48;2;3;38;5", "1;92;44", "1;39;104"),
+)
+STYLES = ("", *(f"\x1b[{parameters}m" for parameters in PARAMETERS))
 
 runs = st.lists(
     st.tuples(st.sampled_from(STYLES), st.text("ab ─文字", min_size=1, max_size=6)), min_size=1, max_size=3
@@ -59,3 +63,8 @@ def test_what_did_not_change_is_not_sent() -> None:
     assert shown.changes(line.format("web-1")) == "\x1b[2;5H\x1b[1m1\x1b[0m\x1b[1;1H"
     shown.forget()
     assert "ready" in shown.changes(line.format("web-1"))
+
+
+def test_only_the_colour_that_differs_is_sent() -> None:
+    frame = "\x1b[1;1H\x1b[31;44ma\x1b[0m\x1b[31;44mb\x1b[0m\x1b[32;44mc\x1b[0m\x1b[1;4H"
+    assert ShownCells().changes(frame) == "\x1b[1;1H\x1b[31;44mab\x1b[32mc\x1b[0m"
