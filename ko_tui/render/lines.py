@@ -237,6 +237,8 @@ class Glyphs(NamedTuple):
     open: str = "▾"
     closed: str = "▸"
     bullet: str = "•"
+    square: str = "■"
+    diamond: str = "◆"
     line: str = "─"
     down: str = "│"
     joint: str = "┬"
@@ -255,6 +257,7 @@ class Glyphs(NamedTuple):
 
 UNICODE = Glyphs()
 ASCII = Glyphs(
+    square="o", diamond="#",
     ok="+", bad="X", warn="!", unknown="?", changed="*", dot="-", arrow="->", crumb=">", open="v", closed=">",
     bullet="*", line="-", down="|", joint="+", corner="`", tee="|", tee_left="|", box_tl="+", box_tr="+", box_bl="+",
     left="<-", filled="@", hollow="o", dashed=":",

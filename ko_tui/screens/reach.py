@@ -15,6 +15,7 @@ from ko_tui.render.columns import node_column
 from ko_tui.render.connectivity import path_reason, state, summary
 from ko_tui.render.lines import Piece
 from ko_tui.render.report import reach_groups, reach_reason, reach_state, reach_summary
+from ko_tui.screens.age import taken_below
 from ko_tui.screens.command_words import NO_WORDS, GivenWords
 from ko_tui.screens.links import object_of_endpoint
 from ko_tui.screens.table import TableScreen, filter_command
@@ -77,6 +78,7 @@ class ReachScreen(TableScreen["list[Reach]"]):
     def load(self, *, fresh: bool = False) -> None:
         if self._found is not None and not fresh:
             self.arrived(self._found)
+            self.had(self.count_words, taken_below(self))
         else:
             self._origin = ""
             super().load(fresh=fresh)

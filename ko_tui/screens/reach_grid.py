@@ -97,6 +97,7 @@ class GridScreen(BaseScreen):
 
     def load(self, *, fresh: bool = False) -> None:
         self.columns = []
+        self.taken_at = 0.0
         super().load(fresh=fresh)
 
     def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> None:
@@ -143,7 +144,8 @@ class GridScreen(BaseScreen):
         self.grid.show(*((titles, names) if self._turned else (names, titles)), cell)
         rows = max(self._wanted if self._turned else len(names), 1)
         self.query_one("#grid-panel").styles.max_height = rows + self.grid.header_rows + BORDERS
-        self.had(Phrase("{done:,} of {count:,} Services", done=len(self.columns), count=self._wanted))
+        count = Phrase("{done:,} of {count:,} Services", done=len(self.columns), count=self._wanted)
+        self.had(count, self.taken_at or None)  # another grouping is not a new result
         self.show_details()
 
     async def action_back(self) -> None:

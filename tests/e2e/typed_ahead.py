@@ -19,11 +19,11 @@ JOURNEYS = (
     (("4", "TUNNEL KEY"), ("\r", "ls_in_check_port_sec")),
     (("\x1b", "TUNNEL KEY"), ("jjj\r", "› ovn-default"), ("A", "all tables")),
     ((":lflow ovn-default ls_out_acl\r", " 38 flows"), ("/np1\r", "8 of 38 flows")),
-    (("\x1b", "ls_out_acl   "), ("\x1b", "PURPOSE"), ("1", "DATABASES")),
+    (("\x1b", "ls_out_acl   "), ("\x1b", "PURPOSE"), ("1", "northd active")),
     (("2", "NAMESPACE"), ("/web-1\r", "1 of 52"), ("t", "default/web-1")),
     (
         ("\x1b:trace default/client svc/kube-system/kube-dns udp 53\r", "Delivered"),
-        ("jj", "ls_in_pre_lb  table"),
+        ("j", "lr_in_ip_routing"),
     ),
     (("R", "ingress(dp="), ("\x1b", "Delivered"), ("\x1b", "new trace"), ("\x1b2", "/web-1")),
     (("\x1b", "52 items"), ("\r", "logical port"), ("\tj", "back to the list"), ("\t", "enter details")),
@@ -40,7 +40,7 @@ JOURNEYS = (
         ("\x10", "Search for commands"),
         ("\x1b", "Operations"),
         (":reach\r", "Services"),
-        ("\x1b9", " counters by node"),
+        ("\x1b7", " counters by node"),
     ),
 )
 

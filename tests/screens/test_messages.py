@@ -147,6 +147,9 @@ async def test_shifting_to_the_right_stops_at_the_widest_line(running: Running) 
     async with running(open_session=open_demo) as driven:
         for line, shown in (("status", "ovn-central"), ("pods", "client"), ("lflow ovn-default", "ls_in")):
             driven.app.screen.run_line(line)
+            if line == "status":  # there the arrow keys choose a tile
+                await driven.sees("northd active")
+                await driven.press("d")
             await driven.sees(shown)
             await driven.settled()
             before = driven.text()

@@ -35,7 +35,7 @@ def screen_of(driven: Driven) -> PodsScreen:
 
 async def all_states(driven: Driven) -> None:
     """Wait for the last of the states, which changes what the worst problem is."""
-    await driven.until(lambda: "connections" in screen_of(driven).parts_read)
+    await driven.until(lambda: "connections" in screen_of(driven).state_reader.parts_read)
 
 
 def titles(driven: Driven) -> list[str]:
@@ -203,8 +203,8 @@ async def test_a_pod_without_network_tells_the_missing_step(running: Running) ->
         await driven.press("w")
         await driven.sees("why vpc2/tenant-b", "No interface on kube-ovn-worker2 has the port")
         await driven.go(BY_MODE["status"])
-        await driven.sees("next finding", "1 finding")
-        await driven.press("u", "enter")
+        await driven.sees("d tables", "1 problem")
+        await driven.press("enter")
         await driven.sees("Status › why vpc2/tenant-b")
 
 
