@@ -20,7 +20,7 @@ from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.explain.objects import Names, NbRows, find_owner, object_behind, words_in
 from ko_tui.ovn.ovsdb.file import Database, datapath_groups, datapaths_of
 from ko_tui.ovn.ovsdb.query import find_rows
-from ko_tui.ovn.ovsdb.rows import Row, many, parse_table
+from ko_tui.ovn.ovsdb.rows import Row, parse_table
 from ko_tui.ovn.versions import OvnVersion, known_release
 from ko_tui.regex import regex
 
@@ -128,28 +128,6 @@ def flow_counts(cluster: Connection, max_age: float = 120.0) -> Answer[dict[str,
         return dict(counts)
 
     return cluster.answers.get("flow-counts", ask, max_age=max_age)
-
-
-def names_in_matches(cluster: Connection, text: str) -> list[str]:
-    """Return its ports and addresses, and the sets and groups that have one, of a pod, NIC, VM or Service.
-
-    ``text`` is a name, port or address; of any other text the list is empty.
-    """
-    ends = [
-        end
-        for end in cluster.inventory().endpoints
-        if text in (end.key, end.name, end.lsp, end.mac, *end.ips)
-    ]
-    by_name = any(text in (end.key, end.name) for end in ends)
-    own = {name for end in ends for name in ((end.lsp, end.mac, *end.ips) if by_name else (text,)) if name}
-    names = sorted(own)
-    for table, column in (("Address_Set", "addresses"), ("Port_Group", "ports")) if own else ():
-        for row in cluster.rows("sb", table, ("name", column), max_age=ROWS_SECONDS).value:
-            if not own.isdisjoint(many(row[column])):
-                # The name of a port group begins with the key of its datapath there.
-                name = str(row["name"])
-                names.append(f"${name}" if table == "Address_Set" else f"@{name.partition('_')[2]}")
-    return names
 
 
 def load_flows(

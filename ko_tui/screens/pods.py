@@ -31,11 +31,12 @@ from ko_tui.render.endpoint import (
 )
 from ko_tui.render.lines import Line, Piece, Tone, glyphs, plain
 from ko_tui.screens.base import BaseScreen
+from ko_tui.screens.endpoint_list import FLOW_COMMANDS, EndpointListScreen
 from ko_tui.screens.notices import FIRST
 from ko_tui.screens.pod_filter import KIND_CELLS, read_wanted
 from ko_tui.screens.questions import SETTLED, beside_keys
 from ko_tui.screens.registry import make_screen
-from ko_tui.screens.table import DetailsScreen, filter_command
+from ko_tui.screens.table import filter_command
 from ko_tui.texts import Phrase, tr
 from ko_tui.widgets.bars import age_words
 from ko_tui.widgets.line_table import Column, LiveTable, haystack_of
@@ -471,7 +472,7 @@ def _behind(
     return [] if _ADDRESS.fullmatch(text) else _closest_rows(haystack, text.lower()), "", []
 
 
-class PodsScreen(DetailsScreen["Endpoint"]):
+class PodsScreen(EndpointListScreen):
     """The list of endpoints, and the details of the one under the cursor."""
 
     mode = "pods"
@@ -487,6 +488,7 @@ class PodsScreen(DetailsScreen["Endpoint"]):
             "pods.problems", "exclamation_mark", "Sort by the state of the network, problems first", "problems"
         ),
         Command("pods.groups", "B", "Group by workload or namespace, with the worst state of the network", "groups"),
+        *FLOW_COMMANDS,
         Command("pods.capture", "c", "Capture its packets", "capture"),
         Command("pods.since", "J", "Show the changes that concern it", "history"),
         logs_command("pods"),
@@ -819,12 +821,6 @@ class PodsScreen(DetailsScreen["Endpoint"]):
             await super().action_back()
 
     # -- doing ------------------------------------------------------------------------------------------------
-
-    def _current_endpoint(self) -> Endpoint | None:
-        endpoint = self.table.current
-        if endpoint is None:
-            self.tell("No row selected.", "warn")
-        return endpoint
 
     async def action_trace_from(self) -> None:
         endpoint = self._current_endpoint()

@@ -62,7 +62,7 @@ def test_the_language_is_a_setting(tmp_path: Path) -> None:
     with Terminal([*PROGRAM, "--demo", "--config", str(settings)], tmp_path) as terminal:
         terminal.wait("ovn-default")
         terminal.keys("Enter")
-        terminal.wait("ls_in_put_fdb", "FDB 学习")
+        terminal.wait("ls_in_check_port_sec", "FDB 学习")
 
 
 def test_what_is_wrong_stays_in_sight_while_status_is_watched(tmp_path: Path) -> None:

@@ -17,9 +17,9 @@ from tests.e2e.pseudoterminal import Pseudoterminal, load_program, start, start_
 # Each goes on where the one before it ended: keys, and what the screen shows once they are obeyed.
 JOURNEYS = (
     (("4", "TUNNEL KEY"), ("\r", "ls_in_check_port_sec")),
-    (("\x1b", "TUNNEL KEY"), ("jjj\r", "› ovn-default"), ("A", "all tables")),
-    ((":lflow ovn-default ls_out_acl\r", " 38 flows"), ("/np1\r", "8 of 38 flows")),
-    (("\x1b", "ls_out_acl   "), ("\x1b", "PURPOSE"), ("1", "DATABASES")),
+    (("\x1b", "TUNNEL KEY"), ("jjj\r", "› ovn-default"), ("\r", "enter explain")),
+    ((":lflow ovn-default ls_out_acl\r", " 38 flows"), ("/np1\r", " of 268 flows")),
+    (("\x1b", "23 rules"), ("\x1b", "TUNNEL KEY"), ("1", "DATABASES")),
     (("2", "KIND NAMESPACE"), ("/web-1\r", "1 of 52"), ("t", "default/web-1")),
     (
         ("\x1b:trace default/client svc/kube-system/kube-dns udp 53\r", "Delivered"),

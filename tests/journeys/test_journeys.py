@@ -39,7 +39,7 @@ JOURNEYS = {
     "why-not": Journey((DROPPED, "w"), "WhyNotScreen"),
     "history": Journey((":trace default/client svc/default/empty tcp 80", ":when"), "HistoryScreen"),
     "pipeline": Journey(("4", "down"), "PipelineScreen"),
-    "pipeline-tables": Journey((":lflow ovn-default",), "StagesScreen"),
+    "pipeline-tables": Journey((":lflow ovn-default",), "FlowsScreen"),
     "pipeline-flows": Journey((":lflow ovn-default ls_in_lb",), "FlowsScreen"),
     "reach": Journey(("5",), "GridScreen"),
     "reach-pod": Journey((":reach prod/api-6b9f7 tcp 80",), "ReachScreen"),

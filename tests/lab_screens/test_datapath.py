@@ -10,8 +10,8 @@ import pytest
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.config import Settings
 from ko_tui.render.export import FORMS, export
+from ko_tui.screens.flows import FlowsScreen
 from ko_tui.screens.openflow import NodeFlowsScreen
-from ko_tui.screens.pipeline import FlowsScreen
 from ko_tui.screens.questions import Answered, Failed
 from ko_tui.screens.text import TextScreen
 from ko_tui.screens.trace import DatapathScreen
@@ -164,7 +164,7 @@ async def logical_flow(driven: Driven, uuid: str) -> None:
         lambda: isinstance(driven.app.screen, FlowsScreen) and driven.app.screen.taken_at, "Pipeline"
     )
     await driven.settled()
-    assert [f.uuid for f in driven.app.screen.table.shown()] == [uuid]
+    assert [f.uuid for f in driven.app.screen.shown_flows()] == [uuid]
 
 
 @pytest.mark.slow

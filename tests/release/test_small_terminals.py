@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.commands import PLACES
-from ko_tui.screens.pipeline import FlowsScreen, StagesScreen
+from ko_tui.screens.flows import FlowsScreen
 from ko_tui.screens.text import TextScreen
 from ko_tui.screens.trace import TraceScreen
 from ko_tui.widgets.prompt import PromptLine
@@ -30,7 +30,7 @@ async def test_every_screen_fits(running: Running) -> None:
                 await driven.until(lambda: len(driven.app.screen_stack) == 1)
         for line, wanted in (
             ("trace default/server prod/api-6b9f7 tcp 80", TraceScreen),
-            ("lflow ovn-default", StagesScreen),
+            ("lflow ovn-default", FlowsScreen),
             ("lflow ovn-default ls_in_acl", FlowsScreen),
         ):
             await driven.press("escape")

@@ -52,11 +52,11 @@ async def test_crumbs_say_where_one_is(running: Running) -> None:
     async with running((120, 40), open_session=open_demo) as driven:
         await driven.press("4")
         await driven.command("lflow vpc2 lr_in_policy")
-        await driven.sees("demo.kosnap › Flows › vpc2 › lr_in_policy")
+        await driven.sees("demo.kosnap › Flows › vpc2", "lr_in_policy")
         await driven.press("question_mark")
         await driven.sees("demo.kosnap › Flows › help")
-        way = ["demo.kosnap", "Flows", "vpc2", "lr_in_policy"]
-        for depth in (4, 3, 2):
+        way = ["demo.kosnap", "Flows", "vpc2"]
+        for depth in (3, 2):
             await driven.press("escape")
             await driven.until(
                 lambda n=depth: list(filter(None, driven.app.screen.query_one(CrumbBar).crumbs)) == way[:n]

@@ -5,8 +5,9 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.commands import BY_MODE
+from ko_tui.screens.flow_filter import field_filter
+from ko_tui.screens.flows import FlowsScreen
 from ko_tui.screens.openflow import filter_flows
-from ko_tui.screens.pipeline import FlowsScreen, StagesScreen, field_filter
 from tests.screens.conftest import Running, open_demo
 from tests.screens.recorded import open_recorded
 
@@ -21,11 +22,9 @@ async def test_from_a_datapath_to_a_flow_explained(running: Running) -> None:
         await driven.until(lambda: "10.16.0.4:53" in driven.text())
         shown = driven.text()
         assert "10.96.99.10" not in shown
-        assert "Load balancing" in shown and "rewrite the destination" in shown
-        driven.app.screen.run_line("lflow ovn-default")
-        await driven.until(lambda: isinstance(driven.app.screen, StagesScreen))
-        await driven.settled()
-        assert "ls_in_acl_eval" in driven.text() and "324 flows" in driven.text()
+        assert "Load balancing" in shown and "balance" in shown
+        driven.app.screen.run_line("lflow ovn-default ls_in_acl_eval")
+        await driven.sees("ls_in_acl_eval", "324 flows")
 
 
 async def test_a_pod_finds_flows_whose_sets_and_groups_have_it(running: Running) -> None:
@@ -33,19 +32,17 @@ async def test_a_pod_finds_flows_whose_sets_and_groups_have_it(running: Running)
         driven.app.screen.run_line("lflow ovn-default ls_out_acl")
         await driven.until(lambda: isinstance(driven.app.screen, FlowsScreen))
         await driven.settled()
-        table = driven.app.screen.table
+        shown = driven.app.screen.shown_flows
         for name, found in (
             ("prod/api-6b9f7", "@np1.prod"),
             ("10.16.0.10", "$np1.prod.ingress.allow.IPv4.0"),
         ):
             driven.app.screen.filter_changed(name)
-            await driven.until(lambda found=found: any(found in flow.match for flow in table.shown()))
-            assert not any(
-                "10.16.0.101" in flow.match or "@ovn.sg.sg1" in flow.match for flow in table.shown()
-            )
+            await driven.until(lambda found=found: any(found in flow.match for flow in shown()))
+            assert not any("10.16.0.101" in flow.match or "@ovn.sg.sg1" in flow.match for flow in shown())
         await driven.go(BY_MODE["pipeline"])
-        await driven.press("slash", *"api-6b9f7", "enter", "enter")
-        await driven.sees("ovn-default", "3 of 9 datapaths")
+        await driven.press("slash", *"api", "enter")
+        await driven.sees("15 of 268", "3 of 9 datapaths")
 
 
 @pytest.mark.parametrize(

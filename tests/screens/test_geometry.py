@@ -10,6 +10,7 @@ import pytest
 from rich.cells import cell_len
 from textual.events import Paste
 
+from ko_tui.backend.flows import Datapath
 from ko_tui.backend.session import Session, SessionOptions
 from ko_tui.backend.source import ApiUnavailable
 from ko_tui.config import Settings
@@ -17,7 +18,7 @@ from ko_tui.ovn.output.lflow_list import FlowStore
 from ko_tui.render.lines import plain
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.dialogs import TypedConfirmation, Window
-from ko_tui.screens.pipeline import FlowsScreen
+from ko_tui.screens.flows import FlowsScreen
 from ko_tui.screens.text import TextScreen
 from ko_tui.widgets.bars import CrumbBar, KeyBar
 from ko_tui.widgets.line_view import TextView
@@ -68,7 +69,7 @@ async def test_where_one_is_outlasts_what_the_connection_is(
     monkeypatch.setattr("ko_tui.screens.base.age_words", lambda taken_at: age if taken_at else "")
     async with running((80, 24), open_session=open_demo) as driven:
         await driven.command("lflow ovn-default /acl")
-        await driven.sees("demo.kosnap › ovn-default › all tables ", f"of 268 flows · {age}")
+        await driven.sees("demo.kosnap › ovn-default › /acl ", f"of 268 flows · {age}")
         fits(driven, (80, 24), age)
         bar = driven.app.screen.query_one(CrumbBar)
         bar.place(
@@ -192,14 +193,14 @@ async def test_hostile_flows_are_shown_and_not_obeyed(running: Running) -> None:
     store.feed(text.encode())
     store.finish()
     async with running(SMALL, open_session=open_demo, settings=Settings(start="pipeline")) as driven:
-        driven.app.push_screen(FlowsScreen("[/foo]", uuid, store))
+        driven.app.screen.session.answers.put(("flows", "[/foo]"), store)
+        driven.app.push_screen(FlowsScreen(Datapath("[/foo]", uuid, "switch", 1)))
         await driven.sees("9 flows")
         await driven.settled()
-        rows = len(driven.app.screen.table.shown())
+        rows = sum(table.count for table in driven.app.screen.shown)
         assert rows >= len(NAMES) - 1, "what cannot be read is shown as it is"
-        await driven.press("d")
-        for _ in range(rows):
-            await driven.press("j")
+        for key in ("right", "left", "j") * rows:
+            await driven.press(key)
             shown = fits(driven, SMALL, "flows")
             assert not set(shown) & set(FORBIDDEN)
         assert "[/foo]" in driven.app.screen.query_one(CrumbBar).crumbs

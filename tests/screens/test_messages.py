@@ -115,7 +115,7 @@ async def test_a_filter_says_how_many_of_how_many(running: Running) -> None:
     async with running((100, 30), open_session=open_demo) as driven:
         for line, typed, words in (
             ("lflow", "router", "2 of 9 datapaths"),
-            ("lflow ovn-cluster", "policy", "2 of 29 tables"),
+            ("lflow ovn-cluster", "lr_in_admission", "12 of 225 flows"),
             ("openflow", "worker2", "1 of 3 nodes"),
             ("pods", "web-", "2 of 52"),
         ):
@@ -145,7 +145,7 @@ async def test_a_text_that_is_cut_says_how_to_see_the_rest(running: Running) -> 
 @pytest.mark.slow
 async def test_shifting_to_the_right_stops_at_the_widest_line(running: Running) -> None:
     async with running(open_session=open_demo) as driven:
-        for line, shown in (("status", "ovn-central"), ("pods", "client"), ("lflow ovn-default", "ls_in")):
+        for line, shown in (("status", "ovn-central"), ("pods", "client"), ("lflow", "TUNNEL KEY")):
             driven.app.screen.run_line(line)
             await driven.sees(shown)
             await driven.settled()

@@ -1,4 +1,4 @@
-"""Pipeline: every command of its three screens, given by key or by name, on the snapshot."""
+"""Pipeline: every command of its two screens, given by key or by name, on the snapshot."""
 
 from __future__ import annotations
 
@@ -9,7 +9,8 @@ from typing import Any
 import pytest
 
 from ko_tui.config import Settings
-from ko_tui.screens.pipeline import FlowsScreen, PipelineScreen, StagesScreen
+from ko_tui.screens.flows import FlowsScreen
+from ko_tui.screens.pipeline import PipelineScreen
 from ko_tui.screens.questions import Answered
 from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.prompt import PromptLine
@@ -40,16 +41,18 @@ async def test_from_the_datapaths_to_the_tables_and_the_flows(running: Running) 
         await driven.sees("› vpc2", "lr_in_admission")
         assert driven.heard(LineView.Chosen)[-1].index == 8
         await driven.press("slash")
-        await driven.paste("policy")
+        await driven.paste("lr_in_policy")
         await driven.press("enter")
-        shown = await driven.sees("lr_in_policy")
+        shown = await driven.sees("lr_in_policy", "2 of 29")
         assert "lr_in_admission" not in shown
-        await driven.press("enter")
-        await driven.sees("› lr_in_policy", " 1 flow ")
         await driven.press("escape")
-        await driven.until(lambda: isinstance(driven.app.screen, StagesScreen))
-        assert driven.app.screen.table.filter.text == "policy", "its filter is kept"
-        await driven.press("escape", "escape")
+        screen = driven.app.screen
+        assert screen.filter_text() == ""
+        await driven.press("enter")
+        assert driven.app.focused is screen.browser.rules
+        await driven.press("escape")
+        assert driven.app.focused is screen.browser.tables
+        await driven.press("escape")
         await driven.until(lambda: isinstance(driven.app.screen, PipelineScreen))
         assert driven.app.screen.table.cursor == 8, "the line is kept"
 
@@ -58,42 +61,49 @@ async def test_an_address_is_found_in_the_flows_of_all_datapaths(running: Runnin
     async with pipeline(running) as driven:
         await driven.press("slash")
         await driven.paste("198.51.100")
-        await driven.press("enter", "enter")
+        await driven.press("enter")
         await driven.sees("No flow matches '198.51.100'")
-        await driven.press("slash")
+        await driven.press("slash", "ctrl+u")
         await driven.paste("203.0.113.10")
-        await driven.press("enter", "enter")
+        await driven.press("enter")
         await driven.sees("of 9 datapaths", "› /203.0.113.10")
         assert "ovn-cluster" in {each.name for each in driven.app.screen.table.shown()}
         await driven.press("enter")
         await driven.until(lambda: isinstance(driven.app.screen, FlowsScreen) and driven.app.screen.taken_at)
         await driven.settled()
-        await driven.sees(f"{len(driven.app.screen.table.kept)} of ", "203.0.113.10")
+        count = sum(table.count for table in driven.app.screen.shown)
+        await driven.sees(f"{count} of 225 flows", "203.0.113.10")
 
 
 @drives("stages.flows")
-async def test_what_no_table_is_called_is_looked_for_in_all_flows(running: Running) -> None:
-    async with pipeline(running, line="lflow ovn-default", screen=StagesScreen) as driven:
+async def test_the_filter_looks_in_all_tables(running: Running) -> None:
+    async with pipeline(running, line="lflow ovn-default", screen=FlowsScreen) as driven:
+        screen = driven.app.screen
         await driven.press("slash")
         await driven.paste("ip4.dst=10.96.0.10")
         await driven.press("enter")
-        await driven.sees("No match for", "Enter looks for it in the flows of all")
-        await driven.press("enter")
-        await driven.until(lambda: isinstance(driven.app.screen, FlowsScreen) and driven.app.screen.taken_at)
-        await driven.sees("› /ip4.dst=10.96.0.10", "STAGE", "ls_in_lb")
-        found = driven.app.screen.table.shown()
-        assert len(found) > 3 and len({f.stage for f in found}) > 1
-        assert all("10.96.0.10" in f.match for f in found)
+        await driven.sees("› /ip4.dst=10.96.0.10", "6 of 268 flows", "2 of 37")
+        assert [table.stage for table in screen.shown] == ["ls_in_pre_stateful", "ls_in_lb"]
         await driven.press("slash")  # as it was typed, to be changed
-        assert driven.app.screen.query_one(PromptLine).field.value == "ip4.dst=10.96.0.10"
-        await driven.press("enter")
-        await driven.press("escape", "escape")
-        await driven.until(lambda: isinstance(driven.app.screen, StagesScreen))
-        await driven.press("escape")
-        await driven.sees("ls_in_check_port_sec")
-        await driven.press("A")
-        await driven.until(lambda: isinstance(driven.app.screen, FlowsScreen) and driven.app.screen.taken_at)
-        await driven.sees("all tables", "268 flows")
+        assert screen.query_one(PromptLine).field.value == "ip4.dst=10.96.0.10"
+        await driven.press("enter", "j", "A")
+        assert len(screen.shown) == 37
+        assert screen.browser.table.stage == "ls_in_lb", "the table stays selected"
+
+
+@drives("pods.logical", "pods.openflow")
+async def test_a_pod_opens_its_flows(running: Running) -> None:
+    async with running(open_session=open_demo) as driven:
+        pods = driven.app.screen
+        pods.filter_changed("api-6b9f7")
+        await driven.press("P")
+        await driven.sees("15 of 268 flows", "ls_out_acl", "router ovn-cluster")
+        await driven.press("tab", "G", "enter")
+        await driven.sees("4 of 225 flows")
+        await driven.press("escape", "escape", "escape")
+        await driven.until(lambda: driven.app.screen is pods)
+        await driven.press("F")
+        await driven.sees("kube-ovn-worker2 › /prod/api-6b9f7")
 
 
 async def test_stages_are_completed(running: Running) -> None:
@@ -107,7 +117,7 @@ async def test_stages_are_completed(running: Running) -> None:
         await driven.press("tab")
         await driven.press("enter")
         await driven.until(lambda: isinstance(driven.app.screen, FlowsScreen) and driven.app.screen.taken_at)
-        assert driven.app.screen.stage.stage == "ls_in_acl_hint"
+        assert driven.app.screen.browser.table.stage == "ls_in_acl_hint"
         await driven.press("colon")
         await driven.paste("lflow ovn-default l")
         shown = await driven.sees("ls_in_check_port_sec")
@@ -115,28 +125,28 @@ async def test_stages_are_completed(running: Running) -> None:
 
 
 @drives("flows.details", "flows.pane", "flows.filter", "list.down")
-async def test_a_flow_is_explained_beside_or_below_the_list(running: Running) -> None:
+async def test_a_rule_is_explained_below_the_lists(running: Running) -> None:
     async with pipeline(running, line="lflow ovn-default ls_in_acl", screen=FlowsScreen) as driven:
-        pane = driven.app.screen.query_one("#explanation")
-        assert not pane.display, "on a small screen only on request"
+        browser = driven.app.screen.browser
+        await driven.press("j")
+        await driven.sees("(ct.est && ct.rpl && ct_mark.blocked == 1)", "DROP")
         await driven.press("d")
         await driven.sees("Egress policy: ACLs", "When")
-        await driven.press("j")
-        assert driven.heard(LineView.Moved)[-1].index == 1
-        await driven.press("tab")
-        assert driven.app.focused is pane
-        await driven.press("escape")
-        assert driven.app.focused is driven.app.screen.table and not pane.display
+        await driven.press("escape", "tab")
+        assert driven.app.focused is browser.tables
+        await driven.sees("ingress table 8")
+        await driven.press("right")
+        assert driven.app.focused is browser.rules
         await driven.press("slash")
         await driven.paste("icmp6.type")
         await driven.press("enter")
-        await driven.sees(" of 22 flows")
+        await driven.sees(" of 268 flows")
         await driven.press("slash")
         await driven.press("ctrl+u")
         await driven.paste("no such flow")
         await driven.press("enter")
-        shown = await driven.sees("0 of 22 flows", "No match for")
-        assert "When" not in shown, "no flow, no explanation"
+        shown = await driven.sees("0 of 268 flows", "No match for")
+        assert "Match" not in shown, "no flow, no explanation"
         await driven.press("F")
         await driven.sees("Select a flow first")
 
@@ -148,39 +158,40 @@ async def test_flows_are_found_by_field_and_by_priority(running: Running) -> Non
             await driven.press("slash", "ctrl+u")
             await driven.paste(typed)
             await driven.press("enter")
-            await driven.sees(" of 22 flows")
-            found = {flow.priority for flow in driven.app.screen.table.shown()}
+            await driven.sees(" of 268 flows")
+            found = {flow.priority for flow in driven.app.screen.shown_flows()}
             assert (0 not in found and len(found) > 3) if priorities is None else found == priorities, typed
 
 
 @drives("flows.filter")
 async def test_flows_are_found_by_their_object(running: Running) -> None:
     async with pipeline(running, (160, 48), "lflow ovn-default ls_out_acl", FlowsScreen) as driven:
-        await driven.sees("OBJECT", "NetworkPolicy prod/np1")
+        await driven.sees("FROM", "prod/np1")
         await driven.press("slash")
         await driven.paste("NetworkPolicy prod")
         await driven.press("enter")
-        await driven.sees("made from NetworkPolicy prod/np1")
-        found = driven.app.screen.table.shown()
-        assert found and all(driven.app.screen.owners.of(f).owner.name == "np1" for f in found)
+        await driven.sees("Origin NetworkPolicy prod/np1")
+        found = driven.app.screen.shown_flows()
+        assert found and all(driven.app.screen.browser.owners.of(f).owner.name == "np1" for f in found)
 
 
 async def test_flows_of_a_load_balancer_name_their_service(running: Running) -> None:
     async with pipeline(running, (160, 48), "lflow ovn-default ls_in_lb", FlowsScreen) as driven:
-        await driven.sees("Service kube-system/kube-dns")
+        await driven.sees("svc/kube-system/kube-dns")
         await driven.press("slash")
         await driven.paste("kube-dns")
         await driven.press("enter")
-        await driven.sees(" of 14 flows")
-        assert all("10.96.0.10" in f.match or "ip6" in f.match for f in driven.app.screen.table.shown())
+        await driven.sees(" of 268 flows")
+        assert all("10.96.0.10" in f.match or "ip6" in f.match for f in driven.app.screen.shown_flows())
+        await driven.press("enter")
         await driven.sees("Load_Balancer cluster-", "made from Service kube-system/kube-dns")
-        await driven.press("Y")
+        await driven.press("escape", "Y")
         await driven.sees("kind: Service", "name: kube-dns")
 
 
 async def test_registers_mean_what_they_do_in_the_release_that_made_the_flows(running: Running) -> None:
     async with pipeline(running, (160, 48), "lflow ovn-default ls_in_lb", FlowsScreen) as driven:
-        await driven.sees("the remembered backend (reg4) is")
+        await driven.sees("reg4 remembered backend")
 
 
 @drives("flows.object")
@@ -213,17 +224,17 @@ async def test_the_openflow_of_a_flow_is_asked_of_a_node(running: Running) -> No
 
 @drives("app.exact", "app.raw", "app.save", "app.refresh", "app.copy")
 async def test_the_commands_behind_it_its_text_and_its_age(running: Running, tmp_path: Any) -> None:
-    async with pipeline(running, (120, 40), "lflow ovn-cluster", StagesScreen) as driven:
+    async with pipeline(running, (120, 40), "lflow ovn-cluster", FlowsScreen) as driven:
         await driven.press("e")
         await driven.sees("read from demo.kosnap", "ovn-sbctl --uuid lflow-list ovn-cluster")
         await driven.press("escape", "enter")
-        await driven.sees("› lr_in_admission", " 12 flows")
+        await driven.sees("lr_in_admission", " 12 flows")
         await driven.press("R")
         await driven.sees("raw", "table=0 (lr_in_admission), priority=")
         await driven.press("escape")
-        await driven.command(f"save {tmp_path}/flows.tsv")
+        await driven.command(f"save {tmp_path}/flows.txt")
         await driven.sees("Saved to")
-        assert (tmp_path / "flows.tsv").read_text().startswith("PRIO\tMATCH\tACTIONS\tOBJECT\tUUID\n")
+        assert (tmp_path / "flows.txt").read_text().count("priority=") == 225
         asked = len([m for m in driven.heard(Answered) if m.topic == "flows"])
         await driven.press("r")
         await driven.until(lambda: len([m for m in driven.heard(Answered) if m.topic == "flows"]) > asked)
@@ -253,16 +264,16 @@ async def test_the_line_takes_datapath_stage_and_filter(running: Running) -> Non
     async with running((80, 24), open_session=open_demo) as driven:
         await driven.command("lflow ovn-default /acl")
         await driven.until(lambda: isinstance(driven.app.screen, FlowsScreen))
-        await driven.sees("all tables", "ls_in_acl")
-        assert all("acl" in f"{f.stage} {f.match} {f.actions}" for f in driven.app.screen.table.shown())
+        await driven.sees(" of 268 flows", "ls_out_acl")
+        assert all("acl" in table.stage for table in driven.app.screen.shown)
         await driven.command("lflow vpc2 lr_in_ip_routing")
-        await driven.sees("vpc2 › lr_in_ip_routing")
+        await driven.sees("› vpc2", "─ lr_in_ip_routing")
         await driven.command("lflow nowhere")
-        await driven.sees("datapath 'nowhere' not found. All names:", "ovn-default")
+        await driven.sees("router 'nowhere' not found. All names:", "ovn-default")
         await driven.command("lflow vpc")
-        await driven.sees("datapath 'vpc' not found. Similar names:", "vpc2-net")
-        await driven.command("lflow vpc2 lr_in_rout")
-        await driven.sees("stage 'lr_in_rout' not found. All names:", "lr_in_ip_routing")
+        await driven.sees("router 'vpc' not found. Similar names:", "vpc2-net")
+        await driven.command("lflow vpc2 ip_rout")
+        await driven.sees("Table 'ip_rout' not found.", "lr_in_ip_routing")
 
 
 @pytest.mark.parametrize("size", [(60, 15), (80, 24)])

@@ -6,7 +6,7 @@ import re
 
 import pytest
 
-from ko_tui.screens.pipeline import FlowsScreen, StagesScreen
+from ko_tui.screens.flows import FlowsScreen
 from ko_tui.screens.pods import PodsScreen
 from tests.screens.conftest import Driven, Running, open_demo
 from tests.screens.driving import drives
@@ -69,7 +69,7 @@ async def test_esc_goes_back_to_where_one_came_from(running: Running) -> None:
         await driven.press("P")
         await mode(driven, "pipeline")
         await driven.press("enter")
-        await driven.until(lambda: isinstance(driven.app.screen, StagesScreen))
+        await driven.until(lambda: isinstance(driven.app.screen, FlowsScreen))
 
 
 async def test_a_number_opens_the_place_and_not_what_lay_over_it(running: Running) -> None:

@@ -1,0 +1,219 @@
+"""A match in a few words, for a row of a list: ``TCP 80, from default/client``."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from ko_tui.ovn.explain.catalogue import meaning_of
+from ko_tui.ovn.explain.match import Context, show
+from ko_tui.ovn.explain.model import ObjectRef
+from ko_tui.ovn.explain.objects import Names
+from ko_tui.ovn.language.match import (
+    AddressSet,
+    And,
+    Boolean,
+    ChassisResident,
+    Compare,
+    Expression,
+    FieldRef,
+    Not,
+    Or,
+    PortGroup,
+    Range,
+    StringConstant,
+    Value,
+    comparisons,
+    terms,
+)
+from ko_tui.ovn.packet import TRANSPORTS
+from ko_tui.regex import regex
+from ko_tui.texts import Phrase, say, tr
+
+_DIRECTIONS = {
+    **dict.fromkeys(("inport", "eth.src", "ip4.src", "ip6.src", "arp.spa"), Phrase("from {peer}")),
+    **dict.fromkeys(("outport", "eth.dst", "ip4.dst", "ip6.dst"), Phrase("to {peer}")),
+    **dict.fromkeys(("arp.tpa", "nd.target"), Phrase("for {peer}")),
+}
+_PORT_DIRECTIONS = {"inport": Phrase("in by {port}"), "outport": Phrase("out by {port}")}  # of no pod or node
+_WHOLE_TERMS = {
+    'outport == "none"': Phrase("unknown destination"),
+    "arp.op == 1": Phrase("ARP request"),
+    "arp.op == 2": Phrase("ARP reply"),
+    "ip.proto == 112": "VRRP",
+}
+_SHORT_NAMES = {
+    "ip": "IP", "nd": "ND", "nd_ns": "NS", "nd_na": "NA", "nd_rs": "RS", "nd_ra": "RA", "mldv1": "MLDv1",
+    "mldv2": "MLDv2", "eth.mcast": Phrase("multicast"), "ct.new": Phrase("new"), "ct.est": Phrase("established"),
+    "ct.rel": Phrase("related"), "ct.trk": Phrase("tracked"),
+    "ct.rpl": Phrase("reply"), "ct_mark.blocked": Phrase("blocked"),
+    "ct_label.blocked": Phrase("blocked"),
+}  # fmt: skip
+_IMPLIED_BY = {
+    "ip": ("ip.", "ip4", "ip6", "tcp", "udp", "sctp", "icmp", "ct"),
+    "ip4": ("ip4.", "icmp4"),
+    "ip6": ("ip6.", "icmp6", "nd"),
+    **{name: (f"{name}.",) for name in (*TRANSPORTS, "icmp4", "icmp6", "arp")},
+    "ct.trk": ("ct.new", "ct.est"),
+    "!ct.est": ("ct.new",),
+    "!ct.new": ("ct.est",),
+}
+_POLICY_SET = regex(r".+\.(?:ingress|egress)\.(allow|except)\.IPv[46]\.(\d+)")
+_PREFIXES = {"Service": "svc/", "Node": "node//", "SecurityGroup": "sg/"}
+
+
+def match_summary(match: Expression, context: Context, *, both_families: bool = False) -> str:
+    """Return the conditions of a match: protocol and ports first, the port group that it applies to last.
+
+    With ``both_families`` the match stands for its twin of the other IP version too.
+    """
+    every = [_any_family(term) if both_families else term for term in terms(match)]
+    kept = sorted((term for term in every if not _is_implied(term, every)), key=_rank)
+    return ", ".join(_term_words(term, context, alone=len(kept) == 1) for term in kept)
+
+
+def object_label(reference: ObjectRef) -> str:
+    """Return the short name of an object: ``default/web-0``, ``svc/default/web``, ``node//worker``."""
+    if reference.kind == "Subnet" and reference.owner is not None:
+        return f"{reference.name}@{reference.owner.name}"
+    return _PREFIXES.get(reference.kind, "") + reference.path
+
+
+def _address_label(address: str, names: Names) -> str:
+    """Return the owner of an IP or MAC address; the address if that is not known."""
+    reference = names.addresses.get(address)
+    return object_label(reference) if reference else address
+
+
+def port_label(port: str, names: Names) -> str:
+    """Return the pod or node of a logical port; of other ports the name."""
+    reference = names.port(port)
+    return object_label(reference) if reference and reference.kind in ("Pod", "Node") else port
+
+
+def _any_family(term: Expression) -> Expression:
+    return FieldRef("ip") if term in (FieldRef("ip4"), FieldRef("ip6")) else term
+
+
+def _is_implied(term: Expression, others: Sequence[Expression]) -> bool:
+    """Return whether a term adds nothing to the others in a summary."""
+    if isinstance(term, Compare) and term.op == "!=" and isinstance(term.value, AddressSet):
+        return (
+            _POLICY_SET.fullmatch(term.value.name) is not None
+        )  # a rule's exceptions are a part of its peers
+    prefixes = _IMPLIED_BY.get(str(term), ())
+    return any(_field_name(other).startswith(prefixes) for other in others if other != term)
+
+
+def _field_name(term: Expression) -> str:
+    if isinstance(term, Compare | Range):
+        return term.field.name
+    return term.name if isinstance(term, FieldRef) else ""
+
+
+def _rank(term: Expression) -> int:
+    name = _field_name(term)
+    if any(isinstance(value, PortGroup) for compare in comparisons(term) for value in compare.values):
+        return 3
+    if name in _DIRECTIONS:
+        return 1
+    is_protocol = name.startswith(("ip", "icmp", "arp", "nd", *TRANSPORTS))
+    return 0 if is_protocol else 2
+
+
+def _term_words(term: Expression, context: Context, *, alone: bool = False) -> str:
+    match term:
+        case Boolean(value):
+            return tr("any packet") if value else tr("no packet")
+        case FieldRef():
+            return _bit_words(str(term), True, context)
+        case Not(FieldRef() as bit):
+            return _bit_words(str(bit), False, context)
+        case Not(inner):
+            return tr("not {condition}", condition=_term_words(inner, context))
+        case Compare():
+            return _compare_words(term, context)
+        case Range():
+            return _range_words(term, context)
+        case ChassisResident(port):
+            return tr("on the node of {port}", port=port_label(port, context.names))
+    words = _group_words(term, context)
+    return words if alone else f"({words})"
+
+
+def _group_words(group: And | Or, context: Context) -> str:
+    if isinstance(group, And):
+        return match_summary(group, context)
+    return tr(" or ").join(_term_words(term, context) for term in group.terms)
+
+
+def _bit_words(name: str, is_set: bool, context: Context) -> str:
+    title = tr(_SHORT_NAMES[name]) if name in _SHORT_NAMES else context.plain(name)
+    register = context.register(name)
+    meaning = meaning_of("registers", register.key) if register else None
+    if meaning is not None and meaning.yes:
+        return meaning.yes if is_set else meaning.no
+    if is_set:
+        return title
+    return tr("not {condition}", condition=title) if name in _SHORT_NAMES else say("answer.no", text=title)
+
+
+def _range_words(term: Range, context: Context) -> str:
+    if (term.low_op, term.high_op) != ("<=", "<="):
+        return str(term)
+    values = str(term.low) if term.low == term.high else f"{term.low}-{term.high}"
+    return _field_words(str(term.field), values, context)
+
+
+def _compare_words(term: Compare, context: Context) -> str:
+    name = str(term.field)
+    if str(term) in _WHOLE_TERMS:
+        return tr(_WHOLE_TERMS[str(term)])
+    if term.op not in ("==", "!="):
+        return f"{context.plain(name)} {term.op} {term.value}"
+    if context.kind(name) == "bool" and str(term.value) in ("0", "1"):
+        return _bit_words(name, (str(term.value) == "1") is (term.op == "=="), context)
+    words = _equality_words(term, context)
+    return words if term.op == "==" else tr("not {condition}", condition=words)
+
+
+def _equality_words(term: Compare, context: Context) -> str:
+    name = str(term.field)
+    values = dict.fromkeys(_value_words(value, name, context) for value in term.values)
+    listed = ("/" if all(map(str.isdecimal, values)) else tr(" or ")).join(values)
+    is_raw_port = name in _PORT_DIRECTIONS and term.value == StringConstant(listed)
+    return tr(_PORT_DIRECTIONS[name], port=listed) if is_raw_port else _field_words(name, listed, context)
+
+
+def _field_words(name: str, values: str, context: Context) -> str:
+    protocol, _, side = name.partition(".")
+    if protocol in TRANSPORTS and side == "dst":
+        return f"{protocol.upper()} {values}"
+    if name in _DIRECTIONS:
+        return tr(_DIRECTIONS[name], peer=values)
+    return f"{context.plain(name)} {values}"
+
+
+def _value_words(value: Value, field: str, context: Context) -> str:
+    match value:
+        case StringConstant(port):
+            return port_label(port, context.names)
+        case PortGroup(group):
+            return _group_members(group, context.names) or str(value)
+        case AddressSet():
+            return _set_members(value, context.names) or str(value)
+    kind = context.kind(field)
+    return show(kind, str(value)) if kind == "protocol" else _address_label(str(value), context.names)
+
+
+def _group_members(group: str, names: Names) -> str:
+    owner = names.port_group(group)
+    return tr("pods of {owner}", owner=object_label(owner)) if owner else ""
+
+
+def _set_members(addresses: AddressSet, names: Names) -> str:
+    if addresses.port_group is not None:
+        return _group_members(addresses.port_group[0], names)
+    policy_set = _POLICY_SET.fullmatch(addresses.name)
+    if policy_set is None or policy_set[1] != "allow":
+        return ""
+    return tr("peers of rule {number}", number=int(policy_set[2]) + 1)

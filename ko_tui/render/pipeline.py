@@ -1,0 +1,310 @@
+"""The tables and rules of a switch or router: their rows, and the details of the selected one."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+from msgspec import Struct
+from rich.cells import cell_len
+
+from ko_tui.backend.pipeline import FlowOwners, Pipelines, RuleTable
+from ko_tui.ovn.explain.catalogue import meaning_of, purpose_text
+from ko_tui.ovn.explain.flow import explain_flow
+from ko_tui.ovn.explain.match import Context
+from ko_tui.ovn.explain.model import ExplainedFlow, ObjectRef, RegisterValue
+from ko_tui.ovn.explain.objects import Names, object_behind
+from ko_tui.ovn.explain.rules import EffectKind, FlowEffect, Twins, effect_of, hint_of, without_hint
+from ko_tui.ovn.language.match import PortGroup, comparisons, parsed
+from ko_tui.ovn.output.lflow_list import Flow, parse_flow
+from ko_tui.ovn.packet import split_port, with_port
+from ko_tui.regex import regex
+from ko_tui.render.flow import logical_flow_lines, purpose_lines
+from ko_tui.render.highlight import code_line
+from ko_tui.render.lines import Line, Piece, Tone, cut, fold, glyphs, padded, section, text_lines
+from ko_tui.render.match_summary import match_summary, object_label, port_label
+from ko_tui.text import one_line
+from ko_tui.texts import Phrase, plural, say, tr
+
+VERBS: dict[EffectKind, tuple[str, Tone]] = {
+    "drop": (Phrase("DROP"), "bad"),
+    "reject": (Phrase("REJECT"), "bad"),
+    "allow": (Phrase("allow"), "good"),
+    "balance": (Phrase("balance"), "change"),
+    "dnat": ("DNAT", "change"),
+    "snat": ("SNAT", "change"),
+    "rewrite": (Phrase("rewrite"), "change"),
+    "route": (Phrase("route"), ""),
+    "output": (Phrase("output"), ""),
+    "reply": (Phrase("reply"), ""),
+    "track": (Phrase("track"), ""),
+    "commit": (Phrase("commit"), ""),
+    "check": (Phrase("check"), "dim"),
+    "set": (Phrase("set"), "dim"),
+    "next": (Phrase("next"), "dim"),
+    "call": ("", ""),
+    "unknown": (Phrase("unknown"), "warn"),
+}
+LEAST_TARGET = 8  # cells; a shorter piece of a target is left out
+MOST_VERB = 12
+LEAST_WHEN = 26  # cells that the conditions keep beside an owner
+ENOUGH_WHEN = 40  # and beside a target
+LABEL = 7  # cells before the text of a line of the details
+_SENTENCE_END = regex(r"(?<=\.) (?=[A-Z])|(?<=。)")
+_FAMILIES = {"IPv4": regex(r"\bip4\b"), "IPv6": regex(r"\bip6\b")}
+
+
+class RuleRow(Struct, frozen=True):
+    """The cells of a rule. ``owner`` is the Kubernetes object, or the northbound row where there is none."""
+
+    priority: str
+    verb: str
+    tone: Tone
+    target: str
+    when: str
+    owner: ObjectRef | None
+
+    @property
+    def does(self) -> str:
+        return f"{self.verb} {self.target}".strip()
+
+    @property
+    def text(self) -> str:
+        """Return its words, for a filter."""
+        return f"{self.does} {self.when} {object_behind(self.owner)}"
+
+
+def flows_of(twins: Twins) -> list[Flow]:
+    """Return the flows of a rule."""
+    return [parse_flow(line.decode(errors="replace")) for line in twins]
+
+
+def table_title(stage: str) -> str:
+    """Return what a table is for, in a few words; its name if it is not known."""
+    meaning = meaning_of("stages", stage)
+    return meaning.title if meaning else one_line(stage)
+
+
+def rule_row(twins: Twins, pipelines: Pipelines, owners: FlowOwners) -> RuleRow:
+    """Return what a rule does, when, and whose it is."""
+    flows = flows_of(twins)
+    flow = flows[0]
+    if not flow.known:
+        return RuleRow("", tr(VERBS["unknown"][0]), "warn", "", one_line(flow.raw.strip()), None)
+    effect = effect_of(flow.stage, flow.actions, pipelines.version)
+    verb, tone = VERBS[effect.kind]
+    target = ", ".join(_targets(effect, pipelines.names))
+    when = _when(flows, Context(pipelines.version, flow.stage, pipelines.names))
+    row = owners.of(flow)
+    owner = (row.owner or row) if row else _group_owner(flow, pipelines)
+    return RuleRow(str(flow.priority), tr(verb), tone, one_line(target), one_line(when), owner)
+
+
+def _targets(effect: FlowEffect, names: Names) -> Iterable[str]:
+    if effect.kind in ("output", "route"):
+        return (port_label(port, names) for port in effect.targets)
+    if effect.kind == "balance":
+        return (_backend_label(backend, names) for backend in effect.targets)
+    return effect.targets
+
+
+def _backend_label(backend: str, names: Names) -> str:
+    address, port = split_port(backend)
+    owner = names.addresses.get(address)
+    if owner is None:
+        return backend
+    return with_port(owner.name, port)
+
+
+def _when(flows: Sequence[Flow], context: Context) -> str:
+    match = parsed(without_hint(flows[0]), context.version)
+    if match is None:
+        return flows[0].match
+    families = _families(flows)
+    words = match_summary(match, context, both_families=len(families) > 1)
+    # A name does not tell the IP version, as an address does.
+    hides_family = families == ["IPv6"] and ":" not in words and "IPv6" not in words
+    return f"{words}, IPv6" if hides_family else words
+
+
+def _families(flows: Sequence[Flow]) -> list[str]:
+    return [name for name, pattern in _FAMILIES.items() if any(pattern.search(flow.match) for flow in flows)]
+
+
+def _group_owner(flow: Flow, pipelines: Pipelines) -> ObjectRef | None:
+    """Return the object of the port group that a flow applies to; it is known without a request."""
+    match = parsed(flow.match, pipelines.version)
+    if match is None:
+        return None
+    values = (value for comparison in comparisons(match) for value in comparison.values)
+    group = next((value for value in values if isinstance(value, PortGroup)), None)
+    return pipelines.names.port_group(group.name) if group else None
+
+
+class RuleColumns(Struct, frozen=True):
+    """The widths of the columns. ``owner`` is 0 without room or owners; ``kinds``: it has room for their kinds."""
+
+    does: int
+    when: int
+    owner: int
+    kinds: bool = False
+
+    def header(self) -> Line:
+        """Return the titles of the columns."""
+        cells = (
+            padded(tr("DOES"), self.does),
+            padded(tr("WHEN"), self.when),
+            tr("FROM") if self.owner else "",
+        )
+        return [(f"{' ' * (5 - cell_len(tr('PRIO')))}{tr('PRIO')} {'  '.join(cells)}", "dim")]
+
+    def lines(self, row: RuleRow, *, wrap: bool = False) -> list[Line]:
+        """Return the line of a rule; with ``wrap`` as many as its conditions need."""
+        parts = _wrapped(row.when, self.when) if wrap else [cut(row.when, self.when)]
+        verb = cut(row.verb, self.does)
+        room = self.does - cell_len(verb) - bool(verb)
+        target = cut(row.target, room) if room >= min(cell_len(row.target), LEAST_TARGET) else ""
+        first: Line = [
+            (f"{row.priority:>5} ", "dim"),
+            (verb, row.tone),
+            (padded(f" {target}" if verb else target, self.does - cell_len(verb) + 2), "dim"),
+            (padded(parts[0], self.when + 2), ""),
+            (cut(_owner_cell(row, kinds=self.kinds), self.owner) if self.owner else "", "name"),
+        ]
+        return [first, *text_lines(*parts[1:], indent=" " * (self.does + 8))]
+
+
+def rule_columns(rows: Sequence[RuleRow], width: int) -> RuleColumns:
+    """Return the columns for these rows: the conditions get the width first, then the owner, then the targets."""
+    room = width - 8
+    verb = min(MOST_VERB, _widest(tr("DOES"), *(row.verb or row.target for row in rows)))
+    when = min(_widest(tr("WHEN"), *(row.when for row in rows)), max(ENOUGH_WHEN, room // 2))
+    owner, kinds = _owner_width(rows, room - verb - 2, when)
+    room -= owner + 2 if owner else 0
+    does = min(_widest(*(row.does for row in rows)), room - when)
+    does = does if does > verb + LEAST_TARGET else verb
+    return RuleColumns(does, max(1, room - does), owner, kinds)
+
+
+def _owner_width(rows: Sequence[RuleRow], room: int, when: int) -> tuple[int, bool]:
+    """Return the width of the owners, and whether they are shown with their kinds."""
+    whole = _widest(*(_owner_cell(row, kinds=True) for row in rows))
+    if whole + when + 2 * LEAST_TARGET <= room:
+        return whole, True
+    short = min(_widest(*(_owner_cell(row, kinds=False) for row in rows)), room // 3)
+    return (short if room - short >= min(when, LEAST_WHEN) else 0), False
+
+
+def _widest(*texts: str) -> int:
+    return max(map(cell_len, texts), default=0)
+
+
+def _owner_cell(row: RuleRow, *, kinds: bool) -> str:
+    """Return kind and name of the owner. Without ``kinds`` only one: the kind if the conditions have a long name."""
+    if row.owner is None:
+        return ""
+    if kinds:
+        return one_line(object_behind(row.owner))
+    label = one_line(object_label(row.owner))
+    return row.owner.kind if label in row.when and len(row.owner.kind) < len(label) else label
+
+
+def _wrapped(text: str, width: int) -> list[str]:
+    return ["".join(part for part, _ in row).rstrip() for row in fold([(text, "")], width, hanging=0)]
+
+
+def table_row(table: RuleTable, width: int, *, count_width: int, name_width: int = 0) -> Line:
+    """Return the number of a table, its title, its name if ``name_width`` gives room, and its number of flows."""
+    room = max(1, width - 4 - count_width - name_width)
+    is_idle = table.count == 1 and flows_of(table.rules[0])[0].actions == "next;"
+    return [
+        (f"{table.number:>2} ", "dim"),
+        (padded(cut(table_title(table.stage), room), room), "dim" if is_idle else ""),
+        (padded(f" {cut(one_line(table.stage), name_width - 1)}", name_width) if name_width else "", "dim"),
+        (f" {table.count:>{count_width},}", "dim"),
+    ]
+
+
+def table_details(stage: str, width: int) -> list[Line]:
+    """Return the explanation of a table, in rows of at most ``width`` cells."""
+    meaning = meaning_of("stages", stage)
+    parts = purpose_lines(purpose_text(meaning) if meaning else say("stage.unknown_purpose"))
+    lines = [[(text.lstrip(" "), tone) for text, tone in part] for part in parts]
+    return [row for line in lines for row in fold(line, width, hanging=0)]
+
+
+def rule_heading(twins: Twins) -> str:
+    """Return the priority of a rule, and in what its flows differ."""
+    flows = flows_of(twins)
+    parts = [tr("priority {priority}", priority=flows[0].priority)]
+    if len(flows) == 1:
+        return f" {glyphs().dot} ".join(filter(None, (*parts, flows[0].uuid)))
+    parts.append(tr(plural(len(flows), "{count:,} flow", "{count:,} flows")))
+    if len(set(map(hint_of, flows))) > 1:
+        parts.append(tr("new or established"))
+    if len(_families(flows)) > 1:
+        parts.append(tr("IPv4 or IPv6"))
+    return f" {glyphs().dot} ".join(parts)
+
+
+def rule_details(twins: Twins, pipelines: Pipelines, owners: FlowOwners, width: int) -> list[Line]:
+    """Return the whole match and the actions of a rule, its table, owner and registers, and its twins."""
+    flow, *others = flows_of(twins)
+    if not flow.known:
+        return _labelled(tr("Match"), [(flow.raw.strip(), "")], width)
+    explained = _explained(flow, pipelines)
+    row = rule_row(twins, pipelines, owners)
+    lines = _labelled(tr("Match"), [(flow.match, "strong")], width)
+    lines += _labelled(
+        tr("Does"), [(f"{row.verb}  " if row.verb else "", row.tone), (flow.actions, "")], width
+    )
+    lines += _labelled(tr("Table"), [(_first_sentence(flow.stage), "")], width)
+    origin: Line = [
+        (object_behind(row.owner), "name"),
+        (f"  {explained.use}" if row.owner else explained.use, "dim"),
+    ]
+    lines += _labelled(tr("Origin"), origin, width)
+    for register in explained.registers:
+        lines += _register_lines(register, width)
+    for twin in others:
+        lines += _labelled(tr("Twin"), [(f"{twin.match} {glyphs().arrow} {twin.actions}", "dim")], width)
+    return lines
+
+
+def _register_lines(register: RegisterValue, width: int) -> list[Line]:
+    label = tr("Sets") if register.value else tr("Uses")
+    name = f"{register.name} = {register.value}" if register.value else register.name
+    return _labelled(label, [(f"{name}  ", ""), (register.title, "dim")], width)
+
+
+def rule_explanation(twins: Twins, pipelines: Pipelines, owners: FlowOwners) -> list[Line]:
+    """Return all that is known about a rule, for a screen of its own."""
+    flow, *others = flows_of(twins)
+    lines = logical_flow_lines(_explained(flow, pipelines), flow.match, owners.of(flow))
+    twin_lines = (
+        line
+        for twin in others
+        for line in (code_line(twin.match, "match"), code_line(twin.actions, "actions"))
+    )
+    return [*lines, *section(tr("Other flows of this rule"), twin_lines)]
+
+
+def _explained(flow: Flow, pipelines: Pipelines) -> ExplainedFlow:
+    explained = explain_flow(
+        flow.stage, flow.match, flow.actions, priority=flow.priority, version=pipelines.version
+    )
+    explained.uuid = flow.uuid
+    return explained
+
+
+def _first_sentence(stage: str) -> str:
+    meaning = meaning_of("stages", stage)
+    return _SENTENCE_END.split(meaning.decides)[0] if meaning else say("stage.unknown_purpose")
+
+
+def _labelled(label: str, pieces: Sequence[Piece], width: int) -> list[Line]:
+    """Return pieces behind their label, in rows of at most ``width`` cells; nothing if they are empty."""
+    line = [(one_line(text), tone) for text, tone in pieces if text]
+    if not line:
+        return []
+    first, *rest = fold(line, max(LABEL, width - LABEL), hanging=0)
+    return [[(padded(label, LABEL), "dim"), *first], *([(" " * LABEL, ""), *row] for row in rest)]

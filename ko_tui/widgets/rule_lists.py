@@ -1,0 +1,192 @@
+"""The two lists of the pipeline browser: the tables of a datapath, and the rules of one."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from itertools import groupby
+
+from textual import events
+from textual.message import Message
+
+from ko_tui.backend.flows import Datapath
+from ko_tui.backend.pipeline import RuleTable
+from ko_tui.ovn.explain.rules import Twins
+from ko_tui.render.lines import Line, cut, wrapped
+from ko_tui.render.pipeline import RuleRow, rule_columns, table_row
+from ko_tui.texts import Phrase, tr
+from ko_tui.widgets.line_view import LineView
+
+HEADINGS = {"ingress": Phrase("INGRESS"), "egress": Phrase("EGRESS")}
+NAMES_FROM = 64  # cells from which the list of tables has room for their names
+SAMPLE = 60  # rules that decide the widths of the columns
+
+
+class PaneList(LineView):
+    """A list beside another one: left and right go there."""
+
+    @dataclass
+    class Sideways(Message):
+        """Left or right was pressed."""
+
+        right: bool
+
+    def action_shift(self, columns: int) -> None:
+        self.post_message(self.Sideways(columns > 0))
+
+
+class TableList(PaneList):
+    """Tables below the headings of their pipelines, then other datapaths to look at."""
+
+    def __init__(self, *, id: str) -> None:
+        super().__init__(id=id)
+        self.entries: list[str | RuleTable | Datapath] = []
+        self._count_width = self._name_width = 0
+
+    def show(self, tables: Sequence[RuleTable], others: Sequence[Datapath], stage: str) -> None:
+        """Show these tables, with the cursor on ``stage`` or else on the first."""
+        self.entries = []
+        for pipeline, group in groupby(tables, key=lambda table: table.pipeline):
+            self.entries += [tr(HEADINGS[pipeline]), *group]
+        if others:
+            self.entries += [tr("SEE ALSO"), *others]
+        self._count_width = max((len(f"{table.count:,}") for table in tables), default=0)
+        self._name_width = max((len(table.stage) + 1 for table in tables), default=0)
+        stages = [entry.stage if isinstance(entry, RuleTable) else None for entry in self.entries]
+        self.lines_changed(cursor=stages.index(stage) if stage in stages else 1)
+
+    @property
+    def current(self) -> str | RuleTable | Datapath:
+        """Return what is under the cursor; "" in an empty list."""
+        return self.entries[self.cursor] if self.cursor < len(self.entries) else ""
+
+    def line_count(self) -> int:
+        return len(self.entries)
+
+    def selectable(self, index: int) -> bool:
+        return not isinstance(self.entries[index], str)
+
+    def keep_cursor_in_sight(self) -> None:
+        super().keep_cursor_in_sight()
+        if self.cursor == 1 and self.scroll_y:  # the first heading
+            self.scroll_to(y=0, animate=False, force=True)
+
+    def line(self, index: int) -> Line:
+        entry = self.entries[index]
+        width = self.scrollable_content_region.width
+        if isinstance(entry, str):
+            return [(entry, "head")]
+        if isinstance(entry, Datapath):
+            return [(cut(f"   {tr(entry.kind)} {entry.name}", width), "name")]
+        name_width = min(self._name_width, width // 2) if width >= NAMES_FROM else 0
+        return table_row(entry, width, count_width=self._count_width, name_width=name_width)
+
+
+class RuleList(PaneList):
+    """Rules, put into words when they come into sight. Where all have room, their conditions wrap."""
+
+    header_rows = 1
+
+    def __init__(self, describe: Callable[[Twins], RuleRow], *, id: str) -> None:
+        super().__init__(id=id)
+        self.describe = describe
+        self.rules: Sequence[Twins] = ()
+        self.empty = ""  # shown in place of rules
+        self._columns = rule_columns((), 0)
+        self._lines: list[Line] = []  # of wrapped rules, or of ``empty``
+        self._places: list[int] = []  # the rule of each wrapped line
+
+    def show(self, rules: Sequence[Twins], empty: str = "") -> None:
+        """Show these rules; the cursor stays on its rule if that is among the first."""
+        current = self.current
+        first = rules[:SAMPLE]
+        place = self._place if rules is self.rules else 0
+        self.rules = rules
+        self.empty = empty
+        self._lay_out(first.index(current) if current in first else place)
+
+    def on_resize(self, _: events.Resize) -> None:
+        self._lay_out(self._place)
+
+    def _lay_out(self, place: int) -> None:
+        """Fit the rules to the size, with the cursor on the rule at ``place``."""
+        scrolls = len(self.rules) > self.page
+        width = max(1, self.outer_size.width - scrolls)
+        rows = [self.describe(twins) for twins in self.rules[:SAMPLE]]
+        self._columns = rule_columns(rows, width)
+        self._places = []
+        self._lines = []
+        if not rows:
+            self._lines = [[(text, "dim")] for text in wrapped(tr(self.empty), width)]
+        elif not scrolls and len(rows) == len(self.rules):
+            self._wrap(rows)
+        self.lines_changed(cursor=self._places.index(place) if place in self._places else place)
+
+    def _wrap(self, rows: Sequence[RuleRow]) -> None:
+        """Wrap the conditions of as many rules as the free lines allow."""
+        free = self.page - len(rows)
+        for place, row in enumerate(rows):
+            lines = self._columns.lines(row, wrap=True)
+            if len(lines) - 1 > free:
+                lines = self._columns.lines(row)
+            free -= len(lines) - 1
+            self._lines += lines
+            self._places += [place] * len(lines)
+
+    @property
+    def _place(self) -> int:
+        return self._places[self.cursor] if self.cursor < len(self._places) else self.cursor
+
+    @property
+    def current(self) -> Twins | None:
+        """Return the rule under the cursor."""
+        return self.rules[self._place] if self._place < len(self.rules) else None
+
+    @property
+    def shows_cursor(self) -> bool:
+        return bool(self.rules) and self.has_focus
+
+    def line_count(self) -> int:
+        return len(self._lines) or len(self.rules)
+
+    def selectable(self, index: int) -> bool:
+        return not self._places or not index or self._places[index] != self._places[index - 1]
+
+    def header(self, row: int) -> Line:
+        return self._columns.header() if self.rules else ()
+
+    def line(self, index: int) -> Line:
+        if self._lines:
+            return self._lines[index]
+        return self._columns.lines(self.describe(self.rules[index]))[0]
+
+
+class DetailLines(LineView, can_focus=False):
+    """Lines that follow the cursor of a list. They are drawn without a new layout; what has no room is left out."""
+
+    def __init__(self, *, id: str) -> None:
+        super().__init__(id=id)
+        self._make: Callable[[int], Sequence[Line]] = lambda _width: ()
+        self._lines: Sequence[Line] = ()
+
+    def show(self, make: Callable[[int], Sequence[Line]]) -> None:
+        """Show the lines that ``make`` returns for a width."""
+        self._make = make
+        self._lines = make(self.size.width)[: self.size.height] if self.size.width else ()
+        self.refresh()
+
+    def on_resize(self, _: events.Resize) -> None:
+        self.show(self._make)
+
+    @property
+    def shows_cursor(self) -> bool:
+        return False
+
+    def on_click(self, event: events.Click) -> None:
+        event.prevent_default()
+
+    def line_count(self) -> int:
+        return len(self._lines)
+
+    def line(self, index: int) -> Line:
+        return self._lines[index]
