@@ -154,11 +154,12 @@ def _named(endpoints: Sequence[Endpoint], text: str) -> list[Endpoint]:
     exact = [end for end in candidates if text in (end.key, end.name)]
     if any(end.key == text or end.kind != "service" for end in exact) or len(text) < LEAST_PREFIX:
         return exact
-    return [end for end in candidates if end.short_name.startswith(text) or _begins_key(text, end)]
+    return [end for end in candidates if _begins(end, text)]
 
 
-def _begins_key(text: str, endpoint: Endpoint) -> bool:
-    return "/" in text and (endpoint.key.startswith(text) or endpoint.title.startswith(text))
+def _begins(endpoint: Endpoint, text: str) -> bool:
+    names = (endpoint.key, endpoint.title) if "/" in text else (endpoint.short_name,)
+    return any(name.startswith(text) for name in names)
 
 
 def _with_groups(cluster: Connection, own: set[str]) -> list[str]:

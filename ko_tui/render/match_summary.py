@@ -143,7 +143,7 @@ def _term_words(term: Expression, context: Context, *, alone: bool = False) -> s
 def _group_words(group: And | Or, context: Context) -> str:
     if isinstance(group, And):
         return match_summary(group, context)
-    return tr(" or ").join(_term_words(term, context) for term in group.terms)
+    return f" {tr('or')} ".join(_term_words(term, context) for term in group.terms)
 
 
 def _bit_words(name: str, is_set: bool, context: Context) -> str:
@@ -179,7 +179,7 @@ def _compare_words(term: Compare, context: Context) -> str:
 def _equality_words(term: Compare, context: Context) -> str:
     name = str(term.field)
     values = dict.fromkeys(_value_words(value, name, context) for value in term.values)
-    listed = ("/" if all(map(str.isdecimal, values)) else tr(" or ")).join(values)
+    listed = ("/" if all(map(str.isdecimal, values)) else f" {tr('or')} ").join(values)
     is_raw_port = name in _PORT_DIRECTIONS and term.value == StringConstant(listed)
     return tr(_PORT_DIRECTIONS[name], port=listed) if is_raw_port else _field_words(name, listed, context)
 

@@ -144,6 +144,10 @@ class FilteredFlowsScreen(BaseScreen):
         if text and text not in self._subjects:
             question = partial(_find_subjects, text, SETTLED if self.typing else 0)
             self.ask("subjects", question, partial(self._subjects_found, text))
+        self._apply_filter()
+
+    def _apply_filter(self) -> None:
+        text = self._text
         expression = field_filter(text, self._subjects.get(text, Subjects()).names)
         understood = read_filter(expression)
         self.query_one(PromptLine).understood(understood.problem)
@@ -160,7 +164,7 @@ class FilteredFlowsScreen(BaseScreen):
     def _subjects_found(self, text: str, subjects: Subjects) -> None:
         self._subjects[text] = subjects
         if subjects.names:
-            self.filter_changed(text)
+            self._apply_filter()
 
     def _show(self, tables: Sequence[RuleTable]) -> None:
         """Show tables. A filter selects that of the ingress policy, unless another was chosen."""

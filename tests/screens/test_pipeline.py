@@ -31,7 +31,7 @@ async def pipeline(
         yield driven
 
 
-@drives("list.choose", "list.bottom", "app.back", "pipeline.filter")
+@drives("list.choose", "list.bottom", "app.back")
 async def test_from_the_datapaths_to_the_tables_and_the_flows(running: Running) -> None:
     async with pipeline(running) as driven:
         await driven.sees("9 datapaths, 1,275 flows", "Vpc ovn-cluster", "Subnet ovn-default")
@@ -57,6 +57,7 @@ async def test_from_the_datapaths_to_the_tables_and_the_flows(running: Running) 
         assert driven.app.screen.table.cursor == 8, "the line is kept"
 
 
+@drives("pipeline.filter")
 async def test_an_address_is_found_in_the_flows_of_all_datapaths(running: Running) -> None:
     async with pipeline(running) as driven:
         await driven.press("slash")
@@ -265,7 +266,7 @@ async def test_the_line_takes_datapath_stage_and_filter(running: Running) -> Non
         await driven.command("lflow ovn-default /acl")
         await driven.until(lambda: isinstance(driven.app.screen, FlowsScreen))
         await driven.sees(" of 268 flows", "ls_out_acl")
-        assert all("acl" in table.stage for table in driven.app.screen.shown)
+        assert all("acl" in f.raw for f in driven.app.screen.shown_flows())
         await driven.command("lflow vpc2 lr_in_ip_routing")
         await driven.sees("› vpc2", "─ lr_in_ip_routing")
         await driven.command("lflow nowhere")
@@ -285,4 +286,4 @@ async def test_a_prompt_shows_its_whole_sign_and_its_own_keys(
         shown = await driven.sees("node:")
         assert "tab complete" in shown and "esc back" in shown and "/filter" not in shown
         await driven.press("escape")
-        assert "esc back" not in await driven.sees("F OpenFlow")
+        assert "esc back" not in await driven.sees("o object")
