@@ -48,8 +48,10 @@ LEAST_TARGET = 8  # cells; a shorter piece of a target is left out
 MOST_VERB = 12
 LEAST_WHEN = 26  # cells that the conditions keep beside an owner
 ENOUGH_WHEN = 40  # and beside a target
+SHORT_NAME = 15  # cells of the short name of a table
+TITLE_FROM = 26  # cells from which a table is listed by its title
+SUMMARY_FROM = 70  # and with its summary
 LABEL = 7  # cells before the text of a line of the details
-_SENTENCE_END = regex(r"(?<=\.) (?=[A-Z])|(?<=。)")
 _FAMILIES = {"IPv4": regex(r"\bip4\b"), "IPv6": regex(r"\bip6\b")}
 
 
@@ -212,23 +214,33 @@ def _wrapped(text: str, width: int) -> list[str]:
     return ["".join(part for part, _ in row).rstrip() for row in fold([(text, "")], width, hanging=0)]
 
 
-def table_row(table: RuleTable, width: int, *, count_width: int, name_width: int = 0) -> Line:
-    """Return the number of a table, its title, its name if ``name_width`` gives room, and its number of flows."""
-    room = max(1, width - 4 - count_width - name_width)
+def table_row(table: RuleTable, width: int, *, count_width: int) -> Line:
+    """Return the number of a table, as much of its purpose as has room, and its number of flows."""
+    room = max(1, width - 4 - count_width)
     is_idle = table.count == 1 and flows_of(table.rules[0])[0].actions == "next;"
+    purpose = padded(cut(_table_purpose(table.stage, room), room), room)
     return [
         (f"{table.number:>2} ", "dim"),
-        (padded(cut(table_title(table.stage), room), room), "dim" if is_idle else ""),
-        (padded(f" {cut(one_line(table.stage), name_width - 1)}", name_width) if name_width else "", "dim"),
+        (purpose, "dim" if is_idle else ""),
         (f" {table.count:>{count_width},}", "dim"),
     ]
+
+
+def _table_purpose(stage: str, room: int) -> str:
+    meaning = meaning_of("stages", stage)
+    if meaning is None:
+        return one_line(stage)
+    if room >= SUMMARY_FROM:
+        return f"{padded(meaning.short, SHORT_NAME)} {meaning.summary}"
+    return meaning.title if room >= TITLE_FROM else meaning.short
 
 
 def table_details(stage: str, width: int) -> list[Line]:
     """Return the explanation of a table, in rows of at most ``width`` cells."""
     meaning = meaning_of("stages", stage)
     parts = purpose_lines(purpose_text(meaning) if meaning else say("stage.unknown_purpose"))
-    lines = [[(text.lstrip(" "), tone) for text, tone in part] for part in parts]
+    lines = text_lines(meaning.summary if meaning else "", tone="strong")
+    lines += [[(text.lstrip(" "), tone) for text, tone in part] for part in parts]
     return [row for line in lines for row in fold(line, width, hanging=0)]
 
 
@@ -257,7 +269,7 @@ def rule_details(twins: Twins, pipelines: Pipelines, owners: FlowOwners, width: 
     lines += _labelled(
         tr("Does"), [(f"{row.verb}  " if row.verb else "", row.tone), (flow.actions, "")], width
     )
-    lines += _labelled(tr("Table"), [(_first_sentence(flow.stage), "")], width)
+    lines += _labelled(tr("Table"), [(_table_summary(flow.stage), "")], width)
     origin: Line = [
         (object_behind(row.owner), "name"),
         (f"  {explained.use}" if row.owner else explained.use, "dim"),
@@ -296,9 +308,9 @@ def _explained(flow: Flow, pipelines: Pipelines) -> ExplainedFlow:
     return explained
 
 
-def _first_sentence(stage: str) -> str:
+def _table_summary(stage: str) -> str:
     meaning = meaning_of("stages", stage)
-    return _SENTENCE_END.split(meaning.decides)[0] if meaning else say("stage.unknown_purpose")
+    return meaning.summary if meaning else say("stage.unknown_purpose")
 
 
 def _labelled(label: str, pieces: Sequence[Piece], width: int) -> list[Line]:

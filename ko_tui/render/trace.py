@@ -465,8 +465,7 @@ def explained_trace_lines(explained: ExplainedTrace, width: int, *, everything: 
 def plan_lines(plan: TracePlan, engine: Sequence[Line] = ()) -> list[Line]:
     """Ready to be traced; ``engine`` says by what."""
     lines: list[Line] = [
-        [(f"{glyphs().ok} {tr('Ready: ')}", "good"), ("Enter", "head"), (tr(" traces it"), "good")],
-        BLANK,
+        [(tr("Enter traces this packet"), "head")],
         *packet_lines(plan),
         *engine,
     ]

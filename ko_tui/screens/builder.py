@@ -2,49 +2,52 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, ClassVar
 
 from textual.containers import Container, Grid, Vertical
-from textual.timer import Timer
 from textual.widget import Widget
 from textual.widgets import Input
 
 from ko_tui.backend.tracing.lookup import AllowedPorts, allowed_ports, first_port
 from ko_tui.backend.tracing.request import is_address
-from ko_tui.clock import from_recorded
 from ko_tui.commands import Command
 from ko_tui.errors import KoError
-from ko_tui.render.lines import Line
-from ko_tui.render.trace import engine_lines, plan_lines, problem_lines, waiting_lines
+from ko_tui.render.lines import BLANK, Line
+from ko_tui.render.preview import preview_lines
+from ko_tui.render.trace import engine_lines, plan_lines, problem_lines, trace_command, waiting_lines
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.registry import keys_of
 from ko_tui.screens.trace_form import (
     BY_NAME,
+    ENDS,
     FIELDS,
     FieldError,
     Matcher,
     field_problem,
+    make_fields,
+    recent_items,
     request_of,
     values_of,
 )
-from ko_tui.texts import Phrase, tr
-from ko_tui.widgets.bars import KeyBar, age_words
-from ko_tui.widgets.form import ChoiceItem, ChoiceList, Field, FieldInput, fitting_words
+from ko_tui.screens.trace_preview import Preview, Previewer
+from ko_tui.texts import Phrase
+from ko_tui.widgets.bars import KeyBar
+from ko_tui.widgets.form import ChoiceList, Field, FieldInput, fitting_words
+from ko_tui.widgets.panel import Panel
 from ko_tui.widgets.side_pane import SidePane
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.endpoints import Endpoint, Inventory
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
-    from ko_tui.backend.tracing.model import TracePlan, TraceResult
+    from ko_tui.backend.tracing.model import TraceResult
     from ko_tui.backend.tracing.plan import Proposal
     from ko_tui.backend.tracing.request import Engine, TraceRequest
 
 
-ENDS = ("source", "destination")
-START = "Enter source and destination. ↑/↓: select, Enter: accept."
-PAUSE = 0.25  # seconds without typing before the packet is resolved
+START = Phrase("Type a name, or press Enter first to type an address. The verdict appears here.")
 
 
 class FormScreen(BaseScreen):
@@ -55,6 +58,14 @@ class FormScreen(BaseScreen):
     def __init__(self) -> None:
         super().__init__()
         self.matcher = Matcher()
+        self._was_shown = False
+
+    def on_screen_resume(self) -> None:
+        """Leave the keys of the tabs to the tabs until editing begins."""
+        field = self.focused if self._was_shown else self.query(FieldInput).first()
+        self._was_shown = True
+        if isinstance(field, FieldInput):
+            field.resting = True
 
     def field(self, name: str) -> Field:
         return self.query_one(f"#field-{name}", Field)
@@ -82,6 +93,12 @@ class FormScreen(BaseScreen):
     def on_descendant_focus(self) -> None:
         self.offer()
 
+    def begins_editing(self, field: FieldInput) -> bool:
+        """Take Enter in an empty field that nobody edits yet as the wish to type there; return whether it was."""
+        begins = field.resting and not field.value
+        field.resting = False
+        return begins
+
     def on_field_input_stepped(self, event: FieldInput.Stepped) -> None:
         event.stop()
         if event.key != "tab" and self.choices.marked:
@@ -89,7 +106,9 @@ class FormScreen(BaseScreen):
             return
         inputs = [f.input for f in self.query(Field) if f.query_ancestor(Grid).display]
         at = inputs.index(event.field.input) + event.step
-        following = inputs[at % len(inputs)] if event.key == "tab" or at < len(inputs) else self.list_view()
+        view = self.list_view()
+        below = view if view is not None and view.line_count() else None
+        following = inputs[at % len(inputs)] if event.key == "tab" or at < len(inputs) else below
         (self.leave_field(event.field, event.key) or following or event.field).focus()
 
 
@@ -114,16 +133,17 @@ class BuilderScreen(FormScreen):
         Command("builder.clear", "f12", "Clear form", action="clear", colon=("clear",)),
     )  # fmt: skip
 
-    def __init__(self) -> None:
+    def __init__(self, edited: TraceRequest | None = None) -> None:
+        """With ``edited`` the form lies over the trace of that request, and Esc returns there."""
         super().__init__()
-        self.plan: TracePlan | None = None
+        self.edited = edited
+        self.crumb = self.crumb if edited is None else Phrase("edit trace")
+        self.previewer = Previewer(self, self._show_preview, self._show_packet)
         self.proposal: Proposal | None = None  # the engine that suits the cluster, once its size is known
-        self._pause: Timer | None = None
         self._left: FieldInput | None = None  # where the cursor was when the trace began
         self._incomplete = False  # a message says which field is missing
         self._served = ""  # what To held when protocol and port were filled in
         self._allowed: AllowedPorts = {}
-        self._keys_told = False  # a message says how to get back to the fields
         self._from_first = False  # the sender is the first endpoint, once they are known
 
     def save_text(self) -> str:
@@ -131,37 +151,42 @@ class BuilderScreen(FormScreen):
         return ""
 
     def body(self) -> Iterable[Widget]:
+        grids = (
+            Grid(*make_fields(main=True), id="main-fields"),
+            Grid(*make_fields(main=False), id="more-fields"),
+        )
+        choices = ChoiceList(id="choices")
+        choices.header_rows = 0  # its panel has the title
         with Container(classes="panes"):
             with Vertical(id="form"):
-                for grid, main in (("main-fields", True), ("more-fields", False)):
-                    with Grid(id=grid):
-                        for spec in FIELDS:
-                            if spec.main == main:
-                                yield Field(
-                                    spec.name, spec.label, value=spec.default, hint=spec.hint, choices=spec.choices,
-                                    narrow=spec.name not in ENDS,
-                                )  # fmt: skip
-                yield ChoiceList(id="choices")
-            yield SidePane(id="packet")
+                yield Panel(*grids, title=Phrase("Packet"), id="fields-panel")
+                yield Panel(choices, id="choices-panel")
+            yield Panel(SidePane(id="packet"), title=Phrase("Preview"), id="preview-panel")
 
     def on_mount(self) -> None:
         super().on_mount()
         self.query_one("#more-fields").display = False
         self._show_packet(waiting_lines(START))
         self.set_focus(self.field("source").input)
+        if self.edited is None:
+            self.guide("builder")
+        else:
+            self.fill(self.edited)
+            self.set_focus(self.field("port" if self.field("port").value else "destination").input)
         self.offer()
-        self.guide("builder")
 
     def hints(self) -> Sequence[tuple[str, str]]:
-        if isinstance(self.focused, ChoiceList):
+        focused = self.focused
+        if isinstance(focused, ChoiceList):
             return (("enter", Phrase("trace it again") if self.choices.marked else Phrase("trace")),)
-        if self.focused is None:
+        if not isinstance(focused, FieldInput):
             return ()
-        return (
-            ("enter", Phrase("take the match") if self.choices.marked else Phrase("trace")),
-            ("tab", Phrase("next field")),
-            ("esc", Phrase("stop editing")),
-        )
+        enter = Phrase("trace")
+        if self.choices.marked:
+            enter = Phrase("take the match")
+        elif self._focused_field() == "source" and not (focused.resting and self.previewer.current):
+            enter = Phrase("edit") if focused.resting else Phrase("destination")
+        return (("enter", enter), ("tab", Phrase("next field")), ("esc", Phrase("back")))
 
     # -- asking -----------------------------------------------------------------------------------------------
 
@@ -171,6 +196,7 @@ class BuilderScreen(FormScreen):
         if self._from_first and not self.field("source").value:
             self.field("source").value = next((e.key for e in ends if not e.traceable), "")
         self._from_first = False
+        self.previewer.forget_ends()
         super().arrived(answer)
         self._offer_port(self._allowed)
         self._changed()
@@ -274,10 +300,8 @@ class BuilderScreen(FormScreen):
         self._changed()
 
     def _changed(self) -> None:
-        self.plan = None
-        self.cancel_question("plan")
-        if self._pause is not None:
-            self._pause.stop()
+        self.previewer.stop()
+        self.set_class(all(self._is_known(name) for name in ENDS), "-complete")
         if "->" in self.field("source").value:
             self._show_packet(waiting_lines("A complete trace command: press Enter to run it."))
             return
@@ -294,29 +318,10 @@ class BuilderScreen(FormScreen):
         except KoError as error:
             self._show_packet(problem_lines(error))
             return
-        self._show_packet(waiting_lines(f"{request.line()}"))
-        if all(self._is_known(name) for name in ENDS):
-            self._pause = self.set_timer(PAUSE, lambda: self._resolve(request))
-
-    def _resolve(self, request: TraceRequest) -> None:
-        def question(session: Session, _cancel: Cancel) -> tuple[TracePlan, Iterable[str]]:
-            from ko_tui.backend.cluster.policies import pods_behind
-
-            plan = session.preview(request)
-            return plan, pods_behind(session, plan.destination).values()
-
-        def arrived(found: tuple[TracePlan, Iterable[str]]) -> None:
-            self.plan, pods = found
-            self.field("backend").choices = ("", *pods)
-            self._show_plan(self.plan)
-
-        self.ask(
-            "plan",
-            question,
-            arrived,
-            label="resolving the packet",
-            failed=lambda error: self._show_packet(problem_lines(error)),
-        )
+        if self.has_class("-complete") and self.is_current and "trace" not in self.questions:
+            self.previewer.start(request)
+        else:
+            self._show_packet(waiting_lines(request.line()))
 
     def _show_packet(self, lines: Sequence[Line]) -> None:
         self.pane.show(lines, stay=True)
@@ -325,12 +330,9 @@ class BuilderScreen(FormScreen):
         self.query_one(KeyBar).lay_out()  # Enter means another thing
 
     async def action_back(self) -> None:
-        """Go from a field to the list, where the digits are keys again and go to other screens."""
-        if isinstance(self.focused, FieldInput):
-            self.choices.marked = False
-            self.choices.focus()
-            self.tell("1-9: other screens. i or Tab: edit fields.")
-            self._keys_told = True
+        """Return to where the form was opened; without such a place, stop editing."""
+        if isinstance(self.focused, FieldInput) and not self.came_from and self.edited is None:
+            self.focused.resting = True
         else:
             await super().action_back()
 
@@ -354,7 +356,9 @@ class BuilderScreen(FormScreen):
             self._show_packet(problem_lines(error))
             self.tell(error.what, "warn")
             return
-        plan = self.plan if self.plan is not None and self.plan.request == request else None
+        preview = self.previewer.current
+        plan = preview.plan if preview is not None and preview.plan.request == request else None
+        self.cancel_question("plan")
         self.tell("")  # what was missing is there now
 
         def arrived(result: TraceResult) -> None:
@@ -362,7 +366,7 @@ class BuilderScreen(FormScreen):
 
             self.note_trace(request, str(result.whole.verdict))
             self.had(self.count_words, self.taken_at or None)
-            self.lead_to(TraceScreen(result))
+            (self.lead_to if self.edited is None else self.app.switch_screen)(TraceScreen(result))
 
         def failed(error: KoError) -> None:
             if self.focused is None:
@@ -385,16 +389,14 @@ class BuilderScreen(FormScreen):
             self._left = None
 
     def on_screen_resume(self) -> None:
-        super().on_screen_resume()
         if self.matcher.endpoints and self.ko.session_holder.opened is not None:
             self.load()  # pods may have come since
         if "trace" not in self.questions and self._left is not None:
             self._left = None
-            self.field("source").input.focus()  # for another trace
+            self.set_focus(self.field("source").input)  # for another trace
 
     def _show_more(self, shown: bool) -> None:
         self.query_one("#more-fields").display = shown
-        self.set_class(shown, "-all-fields")  # the list of matches needs room below them
 
     def action_more(self) -> None:
         shown = not self.query_one("#more-fields").display
@@ -417,38 +419,44 @@ class BuilderScreen(FormScreen):
         return ""
 
     def copy_text(self) -> str:
-        return self.plan.request.line() if self.plan is not None else ""
+        preview = self.previewer.current
+        return preview.plan.request.line() if preview is not None else ""
 
     def exact_commands(self) -> list[str]:
-        import shlex
-
-        from ko_tui.render.trace import trace_command
-
-        if self.plan is None:
+        if self.previewer.current is None:
             return []
-        runs = (run.kubectl() for run in self.plan.commands)
-        return [trace_command(self.plan), *runs, shlex.join(self.plan.ovn_trace)]
+        plan = self.previewer.current.plan
+        return [trace_command(plan), *(run.kubectl() for run in plan.commands), shlex.join(plan.ovn_trace)]
 
     # -- the engine -------------------------------------------------------------------------------------------
 
     def _engine_proposed(self, proposal: Proposal) -> None:
         """Show by which engine the packet will be traced; resolve it again when that is another."""
         before, self.proposal = self.auto_engine(), proposal
-        if before != proposal.engine:
+        if before == "local" != proposal.engine and self.edited is not None:
+            self.field("engine").value = before  # it was chosen for the edited trace
+        elif before != proposal.engine:
             self._changed()
-        elif self.plan is not None:
-            self._show_plan(self.plan)
+        elif self.previewer.current is not None:
+            self._show_preview(self.previewer.current)
 
     def auto_engine(self) -> Engine:
         """Return the engine that "auto" stands for."""
-        return self.proposal.engine if self.proposal is not None else "ovn-trace"
+        if self.proposal is not None:
+            return self.proposal.engine
+        return "local" if self.edited is not None and self.edited.engine == "local" else "ovn-trace"
 
-    def _show_plan(self, plan: TracePlan) -> None:
-        """Show the resolved packet and the engine that will trace it."""
+    def _show_preview(self, preview: Preview) -> None:
+        """Show what would become of the packet, then its fields and the engine that will trace it."""
+        self.field("backend").choices = ("", *preview.backends)
         chosen = self.field("engine").value not in ("", "auto")
         key = keys_of(self).get("builder.engine", [":engine"])[-1]
-        words = engine_lines(plan.request.engine, self.proposal, key, chosen=chosen)
-        self._show_packet(plan_lines(plan, words))
+        engine = engine_lines(preview.plan.request.engine, self.proposal, key, chosen=chosen)
+        live = self.session is not None and self.session.live
+        width = self.pane.size.width - 1
+        lines = preview_lines(preview.result, width, flows_alone=live, boxes=self.has_class("-wide"))
+        self._show_packet([*lines, BLANK, *plan_lines(preview.plan, engine)])
+        self.query_one(KeyBar).lay_out()
 
     def action_engine(self) -> None:
         names = BY_NAME["engine"].choices
@@ -533,10 +541,8 @@ class BuilderScreen(FormScreen):
 
     def offer(self) -> None:
         """List the matches for the focused field, or the packets that were traced before."""
-        if self._keys_told and isinstance(self.focused, FieldInput):
-            self._keys_told = False
-            self.tell("")
-        name, recent = self._focused_field(), self._recent()
+        name = self._focused_field()
+        recent = recent_items(self.ko.traces_made, self.cluster_name)
         typed = self.field(name).value if name in ENDS else ""
         items = (
             self.matcher.items(typed, sources=name == "source")
@@ -549,22 +555,10 @@ class BuilderScreen(FormScreen):
             return
         else:
             self.choices.offer("recent traces" if recent else "", recent)
+        panel = self.query_one("#choices-panel", Panel)
+        panel.set_titles(self.choices.title)
+        panel.display = bool(self.choices.items)
         self.query_one(KeyBar).lay_out()
-
-    def _recent(self) -> list[ChoiceItem]:
-        here = self.cluster_name
-        entries = [e for e in self.ko.traces_made.entries() if e.get("cluster", here) == here]
-        entries.sort(key=lambda e: (bool(e.get("name")), e.get("at", 0)), reverse=True)
-        return [
-            ChoiceItem(
-                str(e["line"]),
-                str(e.get("name") or e["line"]),
-                f"{tr(str(e.get('verdict', '')))} {tr(age_words(from_recorded(float(e.get('at', 0)))))}"
-                + (f"  {e['line']}" if e.get("name") else ""),
-                "accent" if e.get("name") else "name",
-            )
-            for e in entries[:100]
-        ]
 
     # -- keys of the fields -----------------------------------------------------------------------------------
 
@@ -580,19 +574,26 @@ class BuilderScreen(FormScreen):
         event.stop()
         item = self.choices.current
         field = event.input.query_ancestor(Field)
-        if self.choices.marked and item is not None and field.field_name in ENDS:
+        was_resting = field.input.resting
+        if self.begins_editing(field.input):
+            self.offer()
+        elif self.choices.marked and item is not None and field.field_name in ENDS:
             self._choose(field, item.value)
         elif field.field_name == "source" and "->" in field.value:  # the whole trace in one line
             self.arrive(field.value)
+        elif field.field_name == "source" and not was_resting:
+            self._complete_name(field)
+            self.field("destination").input.focus()
         else:
             self._destination_named(field)
             self.action_run_trace()
 
     def _choose(self, field: Field, key: str) -> None:
-        """Put a match into its field and go on to the next one that is empty."""
+        """Put a match into its field and go on to an empty end, else to the next field."""
         field.value = key
         self._destination_named(field)
-        self.field(next((n for n in ENDS if not self.field(n).value), "port")).input.focus()
+        following = "destination" if field.field_name == "source" else "port"
+        self.field(next((n for n in ENDS if not self.field(n).value), following)).input.focus()
         self.offer()
 
     def open_line(self) -> None:

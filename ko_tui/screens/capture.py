@@ -144,6 +144,8 @@ class CaptureScreen(FormScreen):
     def on_input_submitted(self, event: Input.Submitted) -> None:
         event.stop()
         item = self.choices.current
+        if self.begins_editing(self.field("endpoint").input):
+            return
         if self.choices.marked and item is not None:
             field = self.field("endpoint")
             before = field.value.rpartition(",")[0]

@@ -9,11 +9,12 @@ from collections.abc import Iterable, Iterator, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, ClassVar
 
+from textual import on
 from textual.binding import Binding
 from textual.timer import Timer
 from textual.widget import Widget
 
-from ko_tui.commands import Command, bindings
+from ko_tui.commands import PLACES, Command, bindings
 from ko_tui.errors import KoError, UsageError
 from ko_tui.history import History
 from ko_tui.regex import regex
@@ -127,7 +128,19 @@ WELCOME = (
 )
 
 
-class ConsoleScreen(BaseScreen):
+class OpenLineScreen(BaseScreen):
+    """A screen whose line for commands opens by itself."""
+
+    @on(PromptLine.Changed)
+    def _leave_by_tab_key(self, event: PromptLine.Changed) -> None:
+        """Go to a tab whose key is typed on the empty line: no command begins so."""
+        place = next((place for place in PLACES if place.key and place.key == event.text), None)
+        if event.sign == SIGN and place is not None:
+            self.query_one(PromptLine).close(submitted=False)
+            self.begin_visit(place.mode, "")
+
+
+class ConsoleScreen(OpenLineScreen):
     """The output of the last command above, the line for the next one below."""
 
     mode = "console"

@@ -427,8 +427,7 @@ class TraceScreen(StepsScreen):
     async def action_edit(self) -> None:
         if self._began_elsewhere():
             return
-        request = self.result.plan.request
-        await self.visit("trace", f"edit {request.line()} engine={request.engine}")
+        await self.app.push_screen(make_screen("trace", self.result.plan.request))
 
     async def action_logical(self) -> None:
         stage = self.stages.current

@@ -15,16 +15,21 @@ from ko_tui.backend.tracing.request import (
     is_address,
     with_settings,
 )
+from ko_tui.clock import from_recorded
 from ko_tui.errors import KoError, UsageError
 from ko_tui.ovn.packet import TRANSPORTS, Protocol
 from ko_tui.texts import tr
-from ko_tui.widgets.form import MOST, ChoiceItem
+from ko_tui.widgets.bars import age_words
+from ko_tui.widgets.form import MOST, ChoiceItem, Field
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.endpoints import Endpoint
+    from ko_tui.history import History
 
 
+ENDS = ("source", "destination")
 PROTOCOLS = ("tcp", "udp", "icmp", "sctp", "arp-request", "arp-reply", "nd-ns")
+SUGGESTED = {"ct": ("", "est", "est,rpl", "rel", "inv")}  # left and right go through them
 # IANA's names of ports that people type.
 NAMED_PORTS = {
     "ssh": 22, "domain": 53, "dns": 53, "http": 80, "kerberos": 88, "ntp": 123, "https": 443, "mysql": 3306,
@@ -51,14 +56,39 @@ FIELDS: tuple[FieldSpec, ...] = (
             s.name,
             s.words("label"),
             s.words("hint"),
-            ("auto", *s.choices) if s.choices else (),
+            ("auto", *s.choices) if s.choices else SUGGESTED.get(s.name, ()),
             "auto" if s.choices else "",
-            main=s.name == "backend",
+            main=s.name in ("ct", "backend"),
         )
         for s in SETTINGS
     ),
 )
 BY_NAME = {spec.name: spec for spec in FIELDS}
+
+
+def make_fields(*, main: bool) -> list[Field]:
+    """Return the widgets of the fields that are always shown, or of the others."""
+    return [
+        Field(spec.name, spec.label, value=spec.default, hint=spec.hint, choices=spec.choices)
+        for spec in FIELDS
+        if spec.main == main
+    ]
+
+
+def recent_items(traces: History, cluster: str) -> list[ChoiceItem]:
+    """Return the packets that were traced in a cluster: named ones first, then the newest."""
+    entries = [e for e in traces.entries() if e.get("cluster", cluster) == cluster]
+    entries.sort(key=lambda e: (bool(e.get("name")), e.get("at", 0)), reverse=True)
+    return [
+        ChoiceItem(
+            str(e["line"]),
+            str(e.get("name") or e["line"]),
+            f"{tr(str(e.get('verdict', '')))} {tr(age_words(from_recorded(float(e.get('at', 0)))))}"
+            + (f"  {e['line']}" if e.get("name") else ""),
+            "accent" if e.get("name") else "name",
+        )
+        for e in entries[:100]
+    ]
 
 
 class FieldError(UsageError):

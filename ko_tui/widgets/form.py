@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import ClassVar
+from typing import ClassVar, Self
 
 from msgspec import Struct
 from rich.cells import cell_len
@@ -12,11 +12,11 @@ from textual.actions import SkipAction
 from textual.app import ComposeResult
 from textual.binding import Binding
 from textual.containers import Horizontal
-from textual.events import Paste
+from textual.events import Key, Paste
 from textual.message import Message
 from textual.widgets import Input, Static
 
-from ko_tui.commands import Command
+from ko_tui.commands import PLACES, Command
 from ko_tui.render.lines import Line, Piece, Tone, padded
 from ko_tui.text import one_line
 from ko_tui.texts import plural, tr
@@ -26,6 +26,8 @@ FIELD_KEYS: tuple[Command, ...] = (
     Command("form.next", "tab,down", "Next field or match", action="step(1)"),
     Command("form.previous", "shift+tab,up", "Previous field or match", action="step(-1)"),
 )
+LABEL = 11  # cells
+SCREEN_KEYS = frozenset({*(place.key for place in PLACES if place.key), "colon", "question_mark"})
 
 
 class LineInput(Input):
@@ -66,6 +68,36 @@ class FieldInput(LineInput):
         step: int
         key: str
 
+    @property
+    def resting(self) -> bool:
+        """Return whether it has the focus though nobody asked to edit it: then tab keys, : and ? are not text."""
+        return self.has_class("-resting")
+
+    @resting.setter
+    def resting(self, resting: bool) -> None:
+        if resting != self.resting:
+            self.set_class(resting, "-resting")
+            self.refresh_bindings()
+
+    def focus(self, scroll_visible: bool = True) -> Self:
+        self.resting = False
+        return super().focus(scroll_visible)
+
+    def check_consume_key(self, key: str, character: str | None) -> bool:
+        return super().check_consume_key(key, character) and not (self.resting and key in SCREEN_KEYS)
+
+    def on_key(self, event: Key) -> None:
+        if self.resting and event.key in SCREEN_KEYS:
+            event.prevent_default()
+        elif event.key not in ("enter", "escape"):
+            self.resting = False
+
+    def on_mouse_down(self) -> None:
+        self.resting = False
+
+    def on_paste(self) -> None:
+        self.resting = False
+
     def action_step(self, step: int, key: str = "tab") -> None:
         self.post_message(self.Stepped(self.query_ancestor(Field), step, key))
 
@@ -97,9 +129,8 @@ class Field(Horizontal):
         value: str = "",
         hint: str = "",
         choices: Sequence[str] = (),
-        narrow: bool = False,
     ) -> None:
-        super().__init__(id=f"field-{name}", classes="-short" if narrow else "")
+        super().__init__(id=f"field-{name}")
         self.field_name = name
         self.label = label
         self.choices = tuple(choices)
@@ -107,8 +138,9 @@ class Field(Horizontal):
         self._hint = hint
 
     def compose(self) -> ComposeResult:
-        yield Static(tr(self.label), markup=False)
+        yield Static(f"{padded(tr(self.label), LABEL)}[", markup=False, classes="label")
         yield FieldInput(self._value, placeholder=tr(self._hint), compact=True)
+        yield Static("]", markup=False)
 
     @property
     def input(self) -> FieldInput:

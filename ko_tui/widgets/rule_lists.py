@@ -18,7 +18,6 @@ from ko_tui.texts import Phrase, tr
 from ko_tui.widgets.line_view import LineView
 
 HEADINGS = {"ingress": Phrase("INGRESS"), "egress": Phrase("EGRESS")}
-NAMES_FROM = 64  # cells from which the list of tables has room for their names
 SAMPLE = 60  # rules that decide the widths of the columns
 
 
@@ -41,7 +40,7 @@ class TableList(PaneList):
     def __init__(self, *, id: str) -> None:
         super().__init__(id=id)
         self.entries: list[str | RuleTable | Datapath] = []
-        self._count_width = self._name_width = 0
+        self._count_width = 0
 
     def show(self, tables: Sequence[RuleTable], others: Sequence[Datapath], stage: str) -> None:
         """Show these tables, with the cursor on ``stage`` or else on the first."""
@@ -51,7 +50,6 @@ class TableList(PaneList):
         if others:
             self.entries += [tr("SEE ALSO"), *others]
         self._count_width = max((len(f"{table.count:,}") for table in tables), default=0)
-        self._name_width = max((len(table.stage) + 1 for table in tables), default=0)
         stages = [entry.stage if isinstance(entry, RuleTable) else None for entry in self.entries]
         self.lines_changed(cursor=stages.index(stage) if stage in stages else 1)
 
@@ -78,8 +76,7 @@ class TableList(PaneList):
             return [(entry, "head")]
         if isinstance(entry, Datapath):
             return [(cut(f"   {tr(entry.kind)} {entry.name}", width), "name")]
-        name_width = min(self._name_width, width // 2) if width >= NAMES_FROM else 0
-        return table_row(entry, width, count_width=self._count_width, name_width=name_width)
+        return table_row(entry, width, count_width=self._count_width)
 
 
 class RuleList(PaneList):

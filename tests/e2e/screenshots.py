@@ -49,7 +49,7 @@ def trace(terminal: Terminal) -> None:
     terminal.type("kube-dns")
     terminal.wait("svc/kube-system/kube-dns")
     terminal.keys("Enter")
-    terminal.wait("Ready")
+    terminal.wait("Enter traces this packet")
 
 
 def main(directory: Path) -> None:

@@ -34,7 +34,7 @@ def compose(terminal: Terminal) -> str:
     terminal.type("kube-dns")
     terminal.wait("svc/kube-system/kube-dns")
     terminal.keys("Enter")
-    terminal.wait("svc/kube-system/kube-dns", "Ready")
+    terminal.wait("svc/kube-system/kube-dns", "Enter traces this packet")
     terminal.keys("Enter")
     return terminal.wait("Delivered: 2 of 2 endpoints", "Source port security: check")
 

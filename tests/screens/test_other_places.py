@@ -89,7 +89,7 @@ async def test_the_builder_by_its_keys(running: Running) -> None:
         )
         await driven.press("f12")
         assert screen.field("source").value == "" and screen.field("destination").value == ""
-        await driven.press("escape")
+        screen.choices.focus()
         await driven.press("i")
         assert driven.app.focused is screen.field("source").input
         screen.query_one("#packet").focus()

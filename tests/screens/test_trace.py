@@ -74,7 +74,6 @@ async def test_a_port_that_was_typed_stays_when_the_name_is_completed(running: R
         await driven.until(lambda: isinstance(driven.app.screen, BuilderScreen))
         form = driven.app.screen
         await driven.until(lambda: form.matcher.endpoints)
-        await driven.press("escape", "escape")
         await driven.command("trace default/server prod/api tcp 80")
         await driven.until(lambda: isinstance(driven.app.screen, TraceScreen))
         assert driven.app.screen.result.plan.request.dst_port == 80
@@ -96,7 +95,7 @@ async def test_the_builder_shows_the_resolved_packet_and_the_command(running: Ru
         driven.app.screen.field("destination").value = "10.96.0.10"
         driven.app.screen.field("port").value = "53"
         # The last is why it has this MAC.
-        await driven.sees("Ready", "ea:1c:e1:14:28:c8", "ovn-trace", "Another subnet")
+        await driven.sees("No preview", "ea:1c:e1:14:28:c8", "ovn-trace", "Another subnet")
 
 
 async def test_what_is_missing_is_said_while_one_types(running: Running) -> None:
@@ -122,6 +121,28 @@ async def in_builder(driven: Driven) -> BuilderScreen:
     assert isinstance(screen, BuilderScreen)
     await driven.until(lambda: screen.matcher.endpoints, "the names that there are")
     return screen
+
+
+async def test_the_verdict_follows_the_form_and_esc_returns_to_the_trace(running: Running) -> None:
+    async with running(open_session=open_demo) as driven:
+        await in_builder(driven)
+        await driven.press("2")
+        assert driven.app.current_mode == "pods", "a tab key is not text"
+        await driven.press("3")
+        form = driven.app.screen
+        await driven.paste(CLIENT)
+        await driven.press("enter")
+        assert driven.app.focused is form.field("destination").input
+        await driven.type("10.16.0.20")
+        await driven.press("enter", "ctrl+u", "8", "0")
+        await driven.until(lambda: form.previewer.current.result.works if form.previewer.current else False)
+        await driven.press("enter")
+        await driven.until(lambda: isinstance(driven.app.screen, TraceScreen))
+        trace = driven.app.screen
+        await driven.press("E", "8", "1")
+        await driven.sees("edit trace", "NetworkPolicy prod/np1")
+        await driven.press("escape")
+        assert driven.app.screen is trace
 
 
 async def test_a_part_of_a_name_that_fits_one_alone_is_that_one(running: Running) -> None:
@@ -157,6 +178,7 @@ async def test_a_pod_is_found_by_its_address_too(running: Running) -> None:
     async with running() as driven:
         screen = await in_builder(driven)
         address = next(e.ips[0] for e in screen.matcher.endpoints if e.key == CLIENT)
+        await driven.press("enter")
         await driven.type(address)
         await driven.press("tab")
         assert screen.field("source").value == CLIENT
@@ -287,12 +309,11 @@ async def test_enter_traces_what_the_form_shows(running: Running) -> None:
         screen.arrive("to default/server")
         assert (screen.field("protocol").value, screen.field("port").value) == ("tcp", ""), "not those of DNS"
         screen.arrive("to prod/db-0 tcp 5432")
-        await driven.press("escape")
         await driven.sees("recent traces", "kube-dns:53 udp")
         await driven.press("enter")
         await driven.until(lambda: isinstance(driven.app.screen, TraceScreen), "a result")
         assert driven.app.screen.result.plan.request.line() == "default/client -> prod/db-0:5432 tcp"
-        await driven.press("escape", "escape", "j", "j", "enter")
+        await driven.press("escape", *["down"] * 6, "j", "j", "enter")
         await driven.until(lambda: isinstance(driven.app.screen, TraceScreen), "an older one")
         assert driven.app.screen.result.plan.request.destination == "svc/kube-system/kube-dns"
 

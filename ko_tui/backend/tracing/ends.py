@@ -154,8 +154,13 @@ def is_translated(stage: Stage) -> bool:
 
 def decided_by_ends(plan: TracePlan) -> bool:
     """Return whether both ends alone tell what becomes of a packet, whatever way it takes."""
+    return verdict_of_ends(plan) is not None
+
+
+def verdict_of_ends(plan: TracePlan) -> Diagnosis | None:
+    """Return what both ends alone tell of a packet; None if the flows decide."""
     end = ended(plan.destination) or _diagnose(plan, ExplainedTrace(Trace(""), Verdict.UNKNOWN, ""))
-    return end is not None and end.verdict is not None
+    return end if end is not None and end.verdict is not None else None
 
 
 def judge_affinity(cluster: Connection, plan: TracePlan, explained: ExplainedTrace) -> None:

@@ -24,13 +24,16 @@ _HERE = Path(__file__).parent
 class Meaning(Struct, frozen=True):
     """A stage, register, field or action in words; parts that its kind does not have are "".
 
-    ``yes`` and ``no`` say that a one-bit field holds or not.
+    ``yes`` and ``no`` say that a one-bit field holds or not. ``short`` names a stage in a column, and ``summary``
+    is its purpose in one line.
     """
 
     title: str
     meaning: str = ""
     yes: str = ""
     no: str = ""
+    short: str = ""
+    summary: str = ""
     set_by: str = ""
     read_by: str = ""
     decides: str = ""

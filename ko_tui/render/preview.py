@@ -1,0 +1,33 @@
+"""What would become of the packet in the trace form."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from msgspec.structs import replace
+
+from ko_tui.render.lines import Line, text_lines
+from ko_tui.render.path import picture
+from ko_tui.render.trace import verdict_words, way_back_words
+from ko_tui.texts import Phrase
+
+if TYPE_CHECKING:
+    from ko_tui.backend.tracing.model import TraceResult
+
+NO_PREVIEW = Phrase("No preview: the flows are not loaded. Press Enter to trace.")
+FLOWS_ALONE = Phrase("By the flows alone. Enter also checks nodes, other endpoints and the reply.")
+
+
+def preview_lines(result: TraceResult | None, width: int, *, flows_alone: bool, boxes: bool) -> list[Line]:
+    """Return the verdict, its cause and the path, for ``width`` cells; without a result, that there is none."""
+    if result is None:
+        return text_lines(NO_PREVIEW, tone="dim")
+    explained = result.whole
+    back = result.way_back
+    lines = [verdict_words(explained, back)]
+    if back is not None and back.why:
+        lines.append([way_back_words(back)])
+    lines += text_lines(*explained.cause.splitlines())
+    hops = [replace(hop, note="") if hop.kind == "drop" else hop for hop in explained.hops]
+    lines += picture(hops, width, boxes=boxes)
+    return [*lines, *text_lines(FLOWS_ALONE if flows_alone else "", tone="dim")]

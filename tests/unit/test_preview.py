@@ -1,0 +1,66 @@
+"""The preview of the trace form on a live cluster: the verdict of the flows, without a request."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.tracing.preview import adapt_plan, can_adapt, preview_trace
+from ko_tui.backend.tracing.request import parse_line
+
+
+@pytest.fixture
+def demo() -> Session:
+    return open_session(SessionOptions(demo=True))
+
+
+def go_live(session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Make a saved cluster look live, and fail at any request to it."""
+
+    def refuse(*arguments: Any, **_options: Any) -> None:
+        pytest.fail(f"a request: {arguments}")
+
+    monkeypatch.setattr(Session, "live", True)
+    for name in ("get", "list", "exec"):
+        monkeypatch.setattr(type(session.source), name, refuse)
+
+
+@pytest.mark.parametrize(
+    ("ends", "packet"),
+    [
+        ("default/client prod/api", "tcp 80"),
+        ("default/client prod/api", "udp 80"),
+        ("default/client prod/api", "tcp 81 ct=est,rpl"),
+        ("default/client svc/kube-system/kube-dns", "udp 53"),
+        ("default/client svc/default/empty", "tcp 80"),
+        ("default/client 10.16.0.1", "icmp"),
+        ("default/client default/completed", "tcp 80"),
+    ],
+)
+def test_a_changed_field_needs_no_request(
+    demo: Session, monkeypatch: pytest.MonkeyPatch, ends: str, packet: str
+) -> None:
+    first = demo.plan(parse_line(f"{ends} tcp 1"))
+    request = parse_line(f"{ends} {packet}")
+    planned = demo.plan(request)
+    traced = demo.trace(planned)
+    go_live(demo, monkeypatch)
+    assert can_adapt(first, request)
+    plan = adapt_plan(demo, first, request)
+    assert plan.packet == planned.packet
+    preview = preview_trace(demo, plan)
+    assert preview is not None
+    assert preview.explained.verdict is traced.explained.verdict
+
+
+@pytest.mark.parametrize("other", ["default/server prod/api tcp 80", "default/client prod/api arp request"])
+def test_other_ends_or_another_next_hop_are_looked_up(demo: Session, other: str) -> None:
+    assert not can_adapt(demo.plan(parse_line("default/client prod/api tcp 80")), parse_line(other))
+
+
+def test_flows_are_not_read_for_a_preview(demo: Session, monkeypatch: pytest.MonkeyPatch) -> None:
+    plan = demo.plan(parse_line("default/client prod/api tcp 80"))
+    go_live(demo, monkeypatch)
+    assert preview_trace(demo, plan) is None
