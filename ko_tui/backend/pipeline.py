@@ -152,9 +152,14 @@ def _named(endpoints: Sequence[Endpoint], text: str) -> list[Endpoint]:
     # A pod in the host's network has no flows of its own: its address is the node's.
     candidates = [end for end in endpoints if not end.host_network]
     exact = [end for end in candidates if text in (end.key, end.name)]
-    if any(end.key == text or end.kind != "service" for end in exact) or len(text) < LEAST_PREFIX:
+    # A Service and its pods often share a name: that finds both.
+    if len(text) < LEAST_PREFIX or any(_is_whole_name(end, text) for end in exact):
         return exact
     return [end for end in candidates if _begins(end, text)]
+
+
+def _is_whole_name(endpoint: Endpoint, text: str) -> bool:
+    return endpoint.key == text or endpoint.kind != "service"
 
 
 def _begins(endpoint: Endpoint, text: str) -> bool:

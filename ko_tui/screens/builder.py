@@ -29,10 +29,11 @@ from ko_tui.screens.trace_form import (
     make_fields,
     recent_items,
     request_of,
+    unknown_end,
     values_of,
 )
 from ko_tui.screens.trace_preview import Preview, Previewer
-from ko_tui.texts import Phrase
+from ko_tui.texts import Phrase, tr
 from ko_tui.widgets.bars import KeyBar
 from ko_tui.widgets.form import ChoiceList, Field, FieldInput, fitting_words
 from ko_tui.widgets.panel import Panel
@@ -106,10 +107,12 @@ class FormScreen(BaseScreen):
             return
         inputs = [f.input for f in self.query(Field) if f.query_ancestor(Grid).display]
         at = inputs.index(event.field.input) + event.step
-        view = self.list_view()
-        below = view if view is not None and view.line_count() else None
-        following = inputs[at % len(inputs)] if event.key == "tab" or at < len(inputs) else below
+        following = inputs[at % len(inputs)] if event.key == "tab" or at < len(inputs) else self._list_below()
         (self.leave_field(event.field, event.key) or following or event.field).focus()
+
+    def _list_below(self) -> Widget | None:
+        view = self.list_view()
+        return view if view is not None and view.line_count() else None
 
 
 class BuilderScreen(FormScreen):
@@ -185,7 +188,7 @@ class BuilderScreen(FormScreen):
         if self.choices.marked:
             enter = Phrase("take the match")
         elif self._focused_field() == "source" and not (focused.resting and self.previewer.current):
-            enter = Phrase("edit") if focused.resting else Phrase("destination")
+            enter = Phrase("edit") if focused.resting else Phrase("accept")
         return (("enter", enter), ("tab", Phrase("next field")), ("esc", Phrase("back")))
 
     # -- asking -----------------------------------------------------------------------------------------------
@@ -318,7 +321,7 @@ class BuilderScreen(FormScreen):
         except KoError as error:
             self._show_packet(problem_lines(error))
             return
-        if self.has_class("-complete") and self.is_current and "trace" not in self.questions:
+        if self.has_class("-complete"):
             self.previewer.start(request)
         else:
             self._show_packet(waiting_lines(request.line()))
@@ -501,17 +504,8 @@ class BuilderScreen(FormScreen):
             return None
         for name in ENDS:
             text = self.field(name).value
-            if not text or self._is_known(name):
-                continue
-            matches = self._matches(name)
-            if len(matches) == 1:
-                hint = Phrase("1 match: {key} (Enter or Tab: accept)", key=matches[0].key)
-            elif matches:
-                hint = Phrase("{count:,} matches: ↑/↓ select, Enter accept", count=len(matches))
-            else:
-                hint = Phrase("Enter runs it anyway.")
-            what = "{label}: {text} is not a complete name." if matches else "{label}: {text} not found."
-            return FieldError(name, Phrase(what, label=BY_NAME[name].label, text=text), hint)
+            if text and not self._is_known(name):
+                return unknown_end(name, text, self._matches(name))
         return None
 
     def _complete_name(self, field: Field) -> None:
@@ -556,7 +550,8 @@ class BuilderScreen(FormScreen):
         else:
             self.choices.offer("recent traces" if recent else "", recent)
         panel = self.query_one("#choices-panel", Panel)
-        panel.set_titles(self.choices.title)
+        title = tr(self.choices.title)
+        panel.set_titles(title[:1].upper() + title[1:])
         panel.display = bool(self.choices.items)
         self.query_one(KeyBar).lay_out()
 

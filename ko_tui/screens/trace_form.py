@@ -18,7 +18,7 @@ from ko_tui.backend.tracing.request import (
 from ko_tui.clock import from_recorded
 from ko_tui.errors import KoError, UsageError
 from ko_tui.ovn.packet import TRANSPORTS, Protocol
-from ko_tui.texts import tr
+from ko_tui.texts import Phrase, tr
 from ko_tui.widgets.bars import age_words
 from ko_tui.widgets.form import MOST, ChoiceItem, Field
 
@@ -97,6 +97,18 @@ class FieldError(UsageError):
     def __init__(self, field: str, what: str, next_step: str = "", **values: object) -> None:
         super().__init__(what, next_step, title="", exit_code=None, **values)
         self.field = field
+
+
+def unknown_end(name: str, text: str, matches: Sequence[Endpoint]) -> FieldError:
+    """Return the error for From or To that names no known endpoint; it says what fits."""
+    if len(matches) == 1:
+        hint = Phrase("1 match: {key} (Enter or Tab: accept)", key=matches[0].key)
+    elif matches:
+        hint = Phrase("{count:,} matches: ↑/↓ select, Enter accept", count=len(matches))
+    else:
+        hint = Phrase("Enter runs it anyway.")
+    what = "{label}: {text} is not a complete name." if matches else "{label}: {text} not found."
+    return FieldError(name, Phrase(what, label=BY_NAME[name].label, text=text), hint)
 
 
 def request_of(

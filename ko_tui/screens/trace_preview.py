@@ -68,7 +68,9 @@ class Previewer:
         session = self._screen.session
         last = self._last if self._last is not None and can_adapt(self._last.plan, request) else None
         wait = partial(self._show_lines, waiting_lines(request.line()))
-        if last is not None or (session is not None and not session.live):
+        if not self._screen.is_current or "trace" in self._screen.questions:  # nobody would see it
+            wait()
+        elif last is not None or (session is not None and not session.live):
             self._timer = self._screen.set_timer(PAUSE, wait)  # the verdict before stays only for a moment
             self._ask(request, last)
         else:

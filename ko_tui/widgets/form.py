@@ -26,7 +26,7 @@ FIELD_KEYS: tuple[Command, ...] = (
     Command("form.next", "tab,down", "Next field or match", action="step(1)"),
     Command("form.previous", "shift+tab,up", "Previous field or match", action="step(-1)"),
 )
-LABEL = 11  # cells
+LABEL = 12  # cells
 SCREEN_KEYS = frozenset({*(place.key for place in PLACES if place.key), "colon", "question_mark"})
 
 

@@ -7,7 +7,9 @@ from dataclasses import dataclass
 from itertools import groupby
 
 from textual import events
+from textual.geometry import Size
 from textual.message import Message
+from textual.widget import Widget
 
 from ko_tui.backend.flows import Datapath
 from ko_tui.backend.pipeline import RuleTable
@@ -108,7 +110,7 @@ class RuleList(PaneList):
     def _lay_out(self, place: int) -> None:
         """Fit the rules to the size, with the cursor on the rule at ``place``."""
         scrolls = len(self.rules) > self.page
-        width = max(1, self.outer_size.width - scrolls)
+        width = max(1, self.outer_size.width - self.styles.scrollbar_size_vertical)
         rows = [self.describe(twins) for twins in self.rules[:SAMPLE]]
         self._columns = rule_columns(rows, width)
         self._places = []
@@ -118,6 +120,12 @@ class RuleList(PaneList):
         elif not scrolls and len(rows) == len(self.rules):
             self._wrap(rows)
         self.lines_changed(cursor=self._places.index(place) if place in self._places else place)
+
+    def _set_height(self, height: int) -> None:
+        """Set the number of rows without a new layout: the scroll bar keeps its column."""
+        self.set_reactive(Widget.virtual_size, Size(0, height))
+        self.vertical_scrollbar.window_virtual_size = height
+        self.scroll_to(y=min(self.scroll_y, self.max_scroll_y), animate=False, force=True)
 
     def _wrap(self, rows: Sequence[RuleRow]) -> None:
         """Wrap the conditions of as many rules as the free lines allow."""

@@ -89,6 +89,8 @@ async def test_the_builder_by_its_keys(running: Running) -> None:
         )
         await driven.press("f12")
         assert screen.field("source").value == "" and screen.field("destination").value == ""
+        await driven.press("escape")
+        assert screen.field("source").input.resting
         screen.choices.focus()
         await driven.press("i")
         assert driven.app.focused is screen.field("source").input

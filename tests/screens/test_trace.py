@@ -130,11 +130,11 @@ async def test_the_verdict_follows_the_form_and_esc_returns_to_the_trace(running
         assert driven.app.current_mode == "pods", "a tab key is not text"
         await driven.press("3")
         form = driven.app.screen
-        await driven.paste(CLIENT)
+        await driven.paste("default/client")
         await driven.press("enter")
         assert driven.app.focused is form.field("destination").input
         await driven.type("10.16.0.20")
-        await driven.press("enter", "ctrl+u", "8", "0")
+        await driven.press("tab", "tab", "8", "0")
         await driven.until(lambda: form.previewer.current.result.works if form.previewer.current else False)
         await driven.press("enter")
         await driven.until(lambda: isinstance(driven.app.screen, TraceScreen))
@@ -418,7 +418,7 @@ async def test_all_fields_leave_room_for_the_matches(running: Running) -> None:
     async with running((80, 24)) as driven:
         screen = await in_builder(driven)
         await driven.press("alt+a")
-        await driven.sees("Source port 4")
+        await driven.sees("Source port [4")
         screen.field("source").input.focus()
         await driven.type("clie")
         await driven.sees(f"  {CLIENT}")
