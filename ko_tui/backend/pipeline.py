@@ -66,7 +66,11 @@ def build_pipelines(stages: Sequence[StageFlows], endpoints: Sequence[Endpoint] 
     names = _names(endpoints)
     tables = [
         RuleTable(
-            stage.pipeline, stage.table, stage.stage, merge_twins(stage.lines, version, names), stage.count
+            stage.pipeline,
+            stage.table,
+            stage.stage,
+            merge_twins(stage.stage, stage.lines, version, names),
+            stage.count,
         )
         for stage in stages
     ]

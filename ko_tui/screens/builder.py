@@ -187,7 +187,7 @@ class BuilderScreen(FormScreen):
         enter = Phrase("trace")
         if self.choices.marked:
             enter = Phrase("take the match")
-        elif self._focused_field() == "source" and not (focused.resting and self.previewer.current):
+        elif self._focused_field() == "source" and not (focused.resting and focused.value):
             enter = Phrase("edit") if focused.resting else Phrase("accept")
         return (("enter", enter), ("tab", Phrase("next field")), ("esc", Phrase("back")))
 
@@ -459,7 +459,6 @@ class BuilderScreen(FormScreen):
         width = self.pane.size.width - 1
         lines = preview_lines(preview.result, width, flows_alone=live, boxes=self.has_class("-wide"))
         self._show_packet([*lines, BLANK, *plan_lines(preview.plan, engine)])
-        self.query_one(KeyBar).lay_out()
 
     def action_engine(self) -> None:
         names = BY_NAME["engine"].choices
@@ -488,9 +487,10 @@ class BuilderScreen(FormScreen):
         return focused.query_ancestor(Field).field_name if isinstance(focused, FieldInput) else ""
 
     def _is_known(self, name: str) -> bool:
-        """Return whether the field names a known endpoint, or a whole address to trace to."""
+        """Return whether the field names a known endpoint, an end of the edited trace, or an address to trace to."""
         text = self.field(name).value
-        if is_address(text) and name == "destination":
+        was_traced = self.edited is not None and text == getattr(self.edited, name)
+        if was_traced or (is_address(text) and name == "destination"):
             return True
         return self.matcher.find(text, self._namespace()) is not None
 
@@ -548,11 +548,11 @@ class BuilderScreen(FormScreen):
         elif isinstance(self.focused, ChoiceList):
             return
         else:
-            self.choices.offer("recent traces" if recent else "", recent)
+            self.choices.offer("recent traces", recent)
         panel = self.query_one("#choices-panel", Panel)
         title = tr(self.choices.title)
         panel.set_titles(title[:1].upper() + title[1:])
-        panel.display = bool(self.choices.items)
+        panel.set_class(not self.choices.items, "-empty")
         self.query_one(KeyBar).lay_out()
 
     # -- keys of the fields -----------------------------------------------------------------------------------

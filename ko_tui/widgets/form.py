@@ -148,8 +148,7 @@ class Field(Horizontal):
 
     @property
     def value(self) -> str:
-        inputs = self.query(FieldInput)
-        return inputs.first().value.strip() if inputs else self._value
+        return self.input.value.strip() if self.children else self._value
 
     @value.setter
     def value(self, text: str) -> None:

@@ -81,7 +81,7 @@ ALLOW = "reg8[16] = 1; next;"
 )
 def test_only_twins_are_merged(other: bytes, rules: int) -> None:
     first = line(f"{TIER}reg0[7] == 1 && (ip4.src == $a_ip4 && tcp.dst == 80)", f"reg0[1] = 1; {ALLOW}")
-    assert len(merge_twins([first, other], DEFAULT, Names())) == rules
+    assert len(merge_twins("ls_out_acl_eval", [first, other], DEFAULT, Names())) == rules
 
 
 def test_no_flow_is_lost(switch: Pipelines) -> None:

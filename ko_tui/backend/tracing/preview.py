@@ -54,7 +54,8 @@ def preview_trace(session: Session, plan: TracePlan, cancel: Cancel | None = Non
     """
     if not session.live:
         result = session.trace(plan, cancel=cancel)
-        return replace(result, way_back=session.way_back(result, cancel=cancel))
+        has_replies = bool(result.explained.endpoints)  # the verdict on a Service includes them
+        return result if has_replies else replace(result, way_back=session.way_back(result, cancel=cancel))
     loaded = session.answers.peek("simulator")
     if loaded is None or loaded.value.doubt or not at_hand(session):
         return None

@@ -30,7 +30,8 @@ EffectKind = Literal[
 Twins = tuple[bytes, ...]
 """The lines of lflow-list that make one rule."""
 
-MOST_MERGED = 20_000  # flows of a table; in a larger one each flow is a rule
+MOST_MERGED = 2000  # flows of a table; in a larger one each flow is a rule
+MOST_MERGED_ACLS = 20_000  # the same for a table of ACLs, where every flow has a twin
 # The same bits in every release; since 24.03 the tier comes first.
 _HINT = regex(r"^(reg8\[30\.\.31\] == \d+ && )?reg0\[(?P<bit>7|8|9|10)\] == 1 && ")
 _ADDRESS = regex(r"\b\d+(?:\.\d+){3}\b(?!/)|\[?\b([\da-f]{1,4}(?::[\da-f]{0,4}){2,7})(?![\w:/])\]?")
@@ -166,12 +167,12 @@ def hint_of(flow: Flow) -> str:
     return hint["bit"] if hint else ""
 
 
-def merge_twins(lines: Sequence[bytes], version: OvnVersion, names: Names) -> list[Twins]:
+def merge_twins(stage: str, lines: Sequence[bytes], version: OvnVersion, names: Names) -> list[Twins]:
     """Return the flows of one table as rules, each at the place of its first flow.
 
     Flows that name addresses are twins only if ``names`` gives these the same owner.
     """
-    if len(lines) > MOST_MERGED:
+    if len(lines) > (MOST_MERGED_ACLS if holds_acls(stage) else MOST_MERGED):
         return [(line,) for line in lines]
     rules: dict[object, list[bytes]] = {}
     for line in lines:
