@@ -239,8 +239,7 @@ def table_details(stage: str, width: int) -> list[Line]:
     """Return the explanation of a table, in rows of at most ``width`` cells."""
     meaning = meaning_of("stages", stage)
     parts = purpose_lines(purpose_text(meaning) if meaning else say("stage.unknown_purpose"))
-    lines = text_lines(meaning.summary if meaning else "", tone="strong")
-    lines += [[(text.lstrip(" "), tone) for text, tone in part] for part in parts]
+    lines = [[(text.lstrip(" "), tone) for text, tone in part] for part in parts]
     return [row for line in lines for row in fold(line, width, hanging=0)]
 
 

@@ -418,6 +418,9 @@ class BuilderScreen(FormScreen):
             self.field(spec.name).value = spec.default
         self.action_fields()
 
+    def list_view(self) -> ChoiceList:
+        return self.choices
+
     def filter_text(self) -> str:
         return ""
 

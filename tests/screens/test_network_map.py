@@ -34,7 +34,7 @@ async def test_from_the_map_to_everything_on_it(running: Running) -> None:
         await driven.press("escape", "t")
         await driven.until(lambda: isinstance(driven.app.screen, BuilderScreen))
         await driven.until(lambda: driven.app.screen.field("source").value == "vpc2/tenant-a")
-        await driven.press("escape", "escape")
+        await driven.press("escape")
         await driven.until(lambda: driven.app.screen is screen, "back on the map")
         await driven.press("M")
         await driven.until(lambda: isinstance(driven.app.screen, PodsScreen))

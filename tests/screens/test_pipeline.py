@@ -273,8 +273,8 @@ async def test_the_line_takes_datapath_stage_and_filter(running: Running) -> Non
         await driven.sees("router 'nowhere' not found. All names:", "ovn-default")
         await driven.command("lflow vpc")
         await driven.sees("router 'vpc' not found. Similar names:", "vpc2-net")
-        await driven.command("lflow vpc2 ip_rout")
-        await driven.sees("Table 'ip_rout' not found.", "lr_in_ip_routing")
+        await driven.command("lflow vpc2 lr_in_pol")
+        await driven.sees("Table 'lr_in_pol' not found.", "lr_in_policy")
 
 
 @pytest.mark.parametrize("size", [(60, 15), (80, 24)])
