@@ -552,10 +552,9 @@ class BuilderScreen(FormScreen):
             return
         else:
             self.choices.offer("recent traces", recent)
-        panel = self.query_one("#choices-panel", Panel)
         title = tr(self.choices.title)
-        panel.set_titles(title[:1].upper() + title[1:])
-        panel.set_class(not self.choices.items, "-empty")
+        self.query_one("#choices-panel", Panel).set_titles(title[:1].upper() + title[1:])
+        self.set_class(not self.choices.items, "-no-choices")
         self.query_one(KeyBar).lay_out()
 
     # -- keys of the fields -----------------------------------------------------------------------------------

@@ -114,13 +114,14 @@ class FilteredFlowsScreen(BaseScreen):
         stages = [table.stage for table in self.browser.pipelines.tables]
         self.ko.known[f"stage {self.datapath.name}"] = stages
         self.had("", taken_at)
-        self.tell("")
-        if self._stage and self._stage not in stages:
-            self.tell(Phrase("Table {name!r} not found. Choose one from the list.", name=self._stage), "warn")
-            self._stage = next((stage for stage in stages if self._stage in stage), "")
+        unknown = self._stage if self._stage not in stages else ""
+        if unknown:
+            self._stage = next((stage for stage in stages if unknown in stage), "")
             self.set_focus(self.browser.tables)
         self._subjects.clear()
         self.filter_changed(self._text)
+        missing = Phrase("Table {name!r} not found. Choose one from the list.", name=unknown)
+        self.tell(missing if unknown else "", "warn")
 
     def show_reason(self, said: Sequence[str]) -> None:
         if not self.taken_at:

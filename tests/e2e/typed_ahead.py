@@ -25,7 +25,7 @@ JOURNEYS = (
         ("\x1b:trace default/client svc/kube-system/kube-dns udp 53\r", "Delivered"),
         ("jj", "ls_in_pre_lb  table"),
     ),
-    (("R", "ingress(dp="), ("\x1b", "Delivered"), ("\x1b", "new trace"), ("\x1b2", "/web-1")),
+    (("R", "ingress(dp="), ("\x1b", "Delivered"), ("\x1b", "/web-1")),
     (("\x1b", "52 items"), ("\r", "logical port"), ("\tj", "back to the list"), ("\t", "enter details")),
     (
         ("?", "help"),

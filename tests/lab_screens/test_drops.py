@@ -70,7 +70,7 @@ async def test_packets_one_by_one(
         await driven.press("9", "t")
         await driven.until(lambda: isinstance(driven.app.screen, BuilderScreen))
         await driven.until(lambda: driven.app.screen.field("source").value == "default/server")
-        await driven.press("escape", "9")
+        await driven.press("escape")
         await driven.until(lambda: driven.app.screen is screen)
         await driven.press("escape", "escape")
         await driven.until(lambda: isinstance(driven.app.screen, DropsScreen))

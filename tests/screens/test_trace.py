@@ -309,7 +309,7 @@ async def test_enter_traces_what_the_form_shows(running: Running) -> None:
         screen.arrive("to default/server")
         assert (screen.field("protocol").value, screen.field("port").value) == ("tcp", ""), "not those of DNS"
         screen.arrive("to prod/db-0 tcp 5432")
-        await driven.sees("recent traces", "kube-dns:53 udp")
+        await driven.sees("Recent traces", "kube-dns:53 udp")
         await driven.press("enter")
         await driven.until(lambda: isinstance(driven.app.screen, TraceScreen), "a result")
         assert driven.app.screen.result.plan.request.line() == "default/client -> prod/db-0:5432 tcp"
