@@ -7,10 +7,11 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from ko_tui.backend.cluster.policies import pods_behind
 from ko_tui.backend.cluster.unasked import unasked
-from ko_tui.backend.tracing.preview import adapt_plan, can_adapt, preview_trace
+from ko_tui.backend.tracing.preview import adapt_plan, can_adapt, trace_by_flows
 from ko_tui.render.trace import problem_lines, waiting_lines
 
 if TYPE_CHECKING:
@@ -101,4 +102,13 @@ def _make_preview(request: TraceRequest, last: Preview | None, session: Session,
     else:
         plan = adapt_plan(session, last.plan, request)
         backends = last.backends
-    return Preview(plan, backends, None if cancel.cancelled else preview_trace(session, plan, cancel))
+    return Preview(plan, backends, None if cancel.cancelled else _trace(session, plan, cancel))
+
+
+def _trace(session: Session, plan: TracePlan, cancel: Cancel) -> TraceResult | None:
+    """Return the whole trace of a saved cluster, with its reply; of a live one what its flows alone do."""
+    if session.live:
+        return trace_by_flows(session, plan)
+    result = session.trace(plan, cancel=cancel)
+    has_replies = bool(result.explained.endpoints)  # the verdict on a Service includes them
+    return result if has_replies else replace(result, way_back=session.way_back(result, cancel=cancel))

@@ -30,7 +30,16 @@ def test_every_stage_of_every_release_has_all_its_texts(lang):
     for name in names:
         entry = read(lang, "ovn/stages").get(name)
         assert entry, name
-        assert set(entry) == {"title", "decides", "reads", "sets", "kube_ovn", "trouble"}, name
+        assert set(entry) == {
+            "title",
+            "short",
+            "summary",
+            "decides",
+            "reads",
+            "sets",
+            "kube_ovn",
+            "trouble",
+        }, name
         assert all(text.strip() for text in entry.values()), name
 
 

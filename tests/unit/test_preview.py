@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from ko_tui.backend.session import Session, SessionOptions, open_session
-from ko_tui.backend.tracing.preview import adapt_plan, can_adapt, preview_trace
+from ko_tui.backend.tracing.preview import adapt_plan, can_adapt, trace_by_flows
 from ko_tui.backend.tracing.request import parse_line
 
 
@@ -50,7 +50,7 @@ def test_a_changed_field_needs_no_request(
     assert can_adapt(first, request)
     plan = adapt_plan(demo, first, request)
     assert plan.packet == planned.packet
-    preview = preview_trace(demo, plan)
+    preview = trace_by_flows(demo, plan)
     assert preview is not None
     assert preview.explained.verdict is traced.explained.verdict
 
@@ -63,4 +63,4 @@ def test_other_ends_or_another_next_hop_are_looked_up(demo: Session, other: str)
 def test_flows_are_not_read_for_a_preview(demo: Session, monkeypatch: pytest.MonkeyPatch) -> None:
     plan = demo.plan(parse_line("default/client prod/api tcp 80"))
     go_live(demo, monkeypatch)
-    assert preview_trace(demo, plan) is None
+    assert trace_by_flows(demo, plan) is None

@@ -22,8 +22,6 @@ from ko_tui.texts import Phrase
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.connection import Connection
-    from ko_tui.backend.session import Session
-    from ko_tui.backend.source import Cancel
     from ko_tui.ovn.simulate.packet_state import Tracker
 
 
@@ -47,28 +45,24 @@ def adapt_plan(cluster: Connection, plan: TracePlan, request: TraceRequest) -> T
     return replace(adapted, request=request, reasons=reasons, commands=plan.commands)
 
 
-def preview_trace(session: Session, plan: TracePlan, cancel: Cancel | None = None) -> TraceResult | None:
-    """Return the trace of a saved cluster; of a live one what its flows alone do. None without trustworthy flows.
+def trace_by_flows(cluster: Connection, plan: TracePlan) -> TraceResult | None:
+    """Return what the flows alone do with a packet; None unless a current copy of them is loaded.
 
-    Raises as ``Session.trace`` does.
+    Raises as ``run_local`` does.
     """
-    if not session.live:
-        result = session.trace(plan, cancel=cancel)
-        has_replies = bool(result.explained.endpoints)  # the verdict on a Service includes them
-        return result if has_replies else replace(result, way_back=session.way_back(result, cancel=cancel))
-    loaded = session.answers.peek("simulator")
-    if loaded is None or loaded.value.doubt or not at_hand(session):
+    loaded = cluster.answers.peek("simulator")
+    if loaded is None or loaded.value.doubt or not at_hand(cluster):
         return None
 
     def simulate(plan: TracePlan, connections: Tracker | None = None) -> TraceResult:
-        return _by_flows(session, plan, connections)
+        return _simulate(cluster, plan, connections)
 
     result = settled(by_all_hops(simulate(plan), simulate), simulate)
     conclude(result.explained, verdict_of_ends(plan))
     return result
 
 
-def _by_flows(cluster: Connection, plan: TracePlan, connections: Tracker | None) -> TraceResult:
+def _simulate(cluster: Connection, plan: TracePlan, connections: Tracker | None) -> TraceResult:
     """Simulate a plan without asking nodes or Kubernetes what else may stop the packet."""
     options = Options(plan.packet.ct, plan.lb_dst, plan.request.select_id)
     if connections is not None:
