@@ -163,9 +163,8 @@ def _decided(session: Session, result: TraceResult) -> tuple[Connection, TraceRe
 
 def _way_back(args: argparse.Namespace, session: Session, result: TraceResult) -> WayBack | None:
     """Whether the answer comes back is looked at unasked where that takes little; an error there takes nothing away."""
-    from ko_tui.backend.tracing.trace import QUICK_MS
 
-    if args.reply or args.one_way or result.duration_ms > QUICK_MS:
+    if args.reply or args.one_way or not result.is_cheap:
         return None
     try:
         return session.way_back(result)

@@ -30,13 +30,14 @@ from ko_tui.render.endpoint import (
 )
 from ko_tui.render.lines import Line, Piece, glyphs, plain
 from ko_tui.screens.base import BaseScreen
+from ko_tui.screens.endpoint_list import FLOW_COMMANDS, EndpointListScreen
 from ko_tui.screens.notices import FIRST
 from ko_tui.screens.pod_columns import more_columns, usual_columns
 from ko_tui.screens.pod_filter import read_wanted, row_pattern
 from ko_tui.screens.pod_states import StateReader
 from ko_tui.screens.questions import SETTLED
 from ko_tui.screens.registry import make_screen
-from ko_tui.screens.table import DetailsScreen, filter_command
+from ko_tui.screens.table import filter_command
 from ko_tui.texts import Phrase, tr
 from ko_tui.widgets.bars import age_words
 from ko_tui.widgets.line_table import Column, LiveTable, haystack_of
@@ -395,7 +396,7 @@ def _behind(
     return [] if _ADDRESS.fullmatch(text) else _closest_rows(haystack, text.lower()), "", []
 
 
-class PodsScreen(DetailsScreen["Endpoint"]):
+class PodsScreen(EndpointListScreen):
     """The list of endpoints, and the details of the one under the cursor."""
 
     mode = "pods"
@@ -411,6 +412,7 @@ class PodsScreen(DetailsScreen["Endpoint"]):
             "pods.problems", "exclamation_mark", "Sort by the state of the network, problems first", "problems"
         ),
         Command("pods.groups", "B", "Group by workload or namespace, with the worst state of the network", "groups"),
+        *FLOW_COMMANDS,
         Command("pods.capture", "c", "Capture its packets", "capture"),
         Command("pods.since", "J", "Show the changes that concern it", "history"),
         logs_command("pods"),

@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 from textual.widgets import Static
 
-from ko_tui.backend.tracing.trace import QUICK_MS
 from ko_tui.clock import to_record
 from ko_tui.render import export
 from ko_tui.render.lines import Line
@@ -41,7 +40,7 @@ class TracedPacketScreen(CountingScreen):
     def check_reply(self) -> None:
         """Trace the reply too, once the trace is on the screen and where that is quick."""
         result = self.result
-        if result.duration_ms > QUICK_MS:
+        if not result.is_cheap:
             return
 
         def arrived(found: WayBack | None) -> None:
@@ -129,8 +128,7 @@ class TracedPacketScreen(CountingScreen):
     async def action_edit(self) -> None:
         if self._began_elsewhere():
             return
-        request = self.result.plan.request
-        await self.visit("trace", f"edit {request.line()} engine={request.engine}")
+        await self.app.push_screen(make_screen("trace", self.result.plan.request))
 
     def with_datapath(self, then: Callable[[TraceResult], object]) -> None:
         """Trace the packet through the nodes' OpenFlow, if it was not yet."""

@@ -11,8 +11,8 @@ from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.config import Settings
 from ko_tui.render.export import FORMS, export
 from ko_tui.screens.datapath import DatapathScreen
+from ko_tui.screens.flows import FlowsScreen
 from ko_tui.screens.openflow import NodeFlowsScreen
-from ko_tui.screens.pipeline import FlowsScreen
 from ko_tui.screens.questions import Answered, Failed
 from ko_tui.screens.text import TextScreen
 from ko_tui.widgets.line_view import LineView
@@ -164,7 +164,7 @@ async def logical_flow(driven: Driven, uuid: str) -> None:
         lambda: isinstance(driven.app.screen, FlowsScreen) and driven.app.screen.taken_at, "Pipeline"
     )
     await driven.settled()
-    assert [f.uuid for f in driven.app.screen.table.shown()] == [uuid]
+    assert [f.uuid for f in driven.app.screen.shown_flows()] == [uuid]
 
 
 @pytest.mark.slow
@@ -254,6 +254,6 @@ async def test_a_big_cluster_is_traced_here(running: Running, running_lab: Runni
         assert screen.result.engine == "local" and screen.result.plan.request.engine == "local"
         await driven.sees("Traced by ko-tui on")
         await driven.press("E")
-        await driven.until(lambda: driven.app.screen is builder)
-        assert builder.field("engine").value == "auto"
+        await driven.until(lambda: getattr(driven.app.screen, "proposal", None))
+        assert driven.app.screen.field("engine").value == "auto"
         await driven.sees("ko-tui, on a copy of the SB database", "would read them all each time")

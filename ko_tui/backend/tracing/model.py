@@ -20,6 +20,8 @@ if TYPE_CHECKING:
     from ko_tui.ovn.simulate.flow_index import Step as SimulatedStep
     from ko_tui.ovn.simulate.packet_state import Tracker
 
+QUICK_MS = 3000.0  # the longest run of ovn-trace that is followed by others unasked
+
 
 class Reason(Struct, frozen=True):
     """Why a part of the packet is what it is: ``field`` as shown (``dst MAC``), ``value``, ``why`` a sentence."""
@@ -89,6 +91,14 @@ class TraceResult(Struct, frozen=True):
         address = self.explained.last_packet.get(f"ip{self.plan.packet.family}.dst")
         address = split_port(self.plan.lb_dst)[0] or address
         return next((choice for choice in choices if split_port(choice.address)[0] == address), None)
+
+    @property
+    def is_cheap(self) -> bool:
+        """Whether related packets, such as the reply, may be traced unasked.
+
+        Each run of ovn-trace costs the database leader as much as this one did. The simulator costs it nothing.
+        """
+        return self.engine == "local" or self.duration_ms < QUICK_MS
 
     @property
     def parts(self) -> tuple[TraceResult, ...]:

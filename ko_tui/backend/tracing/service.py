@@ -19,7 +19,7 @@ from ko_tui.backend.tracing.model import ServiceEndpoint, TracePlan, TraceResult
 from ko_tui.backend.tracing.plan import make_plan
 from ko_tui.backend.tracing.reach import Tracer
 from ko_tui.backend.tracing.request import TraceRequest
-from ko_tui.backend.tracing.trace import QUICK_MS, run_trace, trace_way_back
+from ko_tui.backend.tracing.trace import run_trace, trace_way_back
 from ko_tui.errors import KoError, UsageError
 from ko_tui.ovn.explain.model import EndpointRemark
 from ko_tui.ovn.output.trace_model import Verdict
@@ -88,7 +88,7 @@ def _judge_endpoints(
     """Return endpoint -> why it does not respond, "" when it does; empty where tracing them costs too much."""
     if at_hand(cluster):
         return _simulated(cluster, result, endpoints, cancel)
-    return _traced(cluster, result, endpoints[:MOST], cancel) if result.duration_ms < QUICK_MS else {}
+    return _traced(cluster, result, endpoints[:MOST], cancel) if result.is_cheap else {}
 
 
 def _choices(
@@ -124,7 +124,7 @@ def _better_endpoint(result: TraceResult, choices: Sequence[ServiceEndpoint], *,
     is_poor = shown is None or (
         shown.is_sender and not first.is_sender
     )  # not evident from the trace, or a hairpin
-    return first.address if is_poor and result.duration_ms < QUICK_MS else ""
+    return first.address if is_poor and result.is_cheap else ""
 
 
 def _summarize(cluster: Connection, result: TraceResult, service: str, count: int) -> None:

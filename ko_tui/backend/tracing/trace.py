@@ -83,7 +83,7 @@ def run_trace(
     nodes = (plan.source.node, plan.destination.node)
     cluster.pool.submit(ask_nodes, cluster, plan.source, plan.destination)  # while ovn-trace runs
     result = _run(cluster, plan, cancel, connections)
-    if connections is None and result.duration_ms < QUICK_MS:
+    if connections is None and result.is_cheap:
         result = by_all_hops(result, lambda chosen: _run(cluster, chosen, cancel))
 
     def again(plan: TracePlan, connections: Tracker | None = None) -> TraceResult:
@@ -365,8 +365,6 @@ def _second_if_lost(result: TraceResult, trace_again: Callable[..., TraceResult]
 
 REPLY_STATE = ("est,rpl",) * 4
 TCP_SYN_ACK = 18
-QUICK_MS = 3000.0
-"""The longest trace whose reply is traced unasked: ovn-trace costs the leader of the database as much again."""
 
 
 def reply_request(
