@@ -142,6 +142,7 @@ class KoTuiApp(App[int], inherit_bindings=False):
         variables.setdefault("ko-change", variables["secondary"])
         if self.theme == ANSI:  # its blue is hardly seen on black
             variables["primary"] = "ansi_bright_blue"
+            variables["accent"] = "ansi_magenta"  # its own is green, which means good news here
         elif self.console.color_system == "256" and not self.theme.startswith("ansi"):
             # These colours have only navy for a dark grey with some blue in it.
             variables |= {name: Color.parse(variables[name]).monochrome.hex for name in ("panel", "ko-bar")}

@@ -153,6 +153,15 @@ def fold(line: Line, width: int, *, hanging: int | None = None) -> Sequence[Line
     return rows
 
 
+def with_ellipsis(row: Line, width: int) -> Line:
+    """Return a row that ends in an ellipsis, without the last pieces if they leave it no room in ``width`` cells."""
+    mark = f" {glyphs().ellipsis}"
+    pieces = list(row)
+    while pieces and cell_len(plain(pieces) + mark) > width:
+        pieces.pop()
+    return [*pieces, (mark, "dim")]
+
+
 def wrapped(text: str, width: int) -> list[str]:
     """A text in rows, every one from the edge on; what is between its line ends is folded by itself."""
     return [plain(row).rstrip() for part in text.split("\n") for row in fold([(part, "")], width, hanging=0)]

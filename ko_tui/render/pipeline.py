@@ -44,6 +44,7 @@ VERBS: dict[EffectKind, tuple[str, Tone]] = {
     "call": ("", ""),
     "unknown": (Phrase("unknown"), "warn"),
 }
+WHOLE_PURPOSE_FROM = 100  # cells
 LEAST_TARGET = 8  # cells; a shorter piece of a target is left out
 MOST_VERB = 12
 LEAST_WHEN = 26  # cells that the conditions keep beside an owner
@@ -236,9 +237,14 @@ def _table_purpose(stage: str, room: int) -> str:
 
 
 def table_details(stage: str, width: int) -> list[Line]:
-    """Return the explanation of a table, in rows of at most ``width`` cells."""
+    """Return the explanation of a table in rows of at most ``width`` cells: all of it if they are wide."""
     meaning = meaning_of("stages", stage)
-    parts = purpose_lines(purpose_text(meaning) if meaning else say("stage.unknown_purpose"))
+    if meaning is None:
+        parts = purpose_lines(say("stage.unknown_purpose"))
+    elif width >= WHOLE_PURPOSE_FROM:
+        parts = purpose_lines(purpose_text(meaning))
+    else:
+        parts = [[(meaning.summary, "")], *purpose_lines(say("label.kube_ovn", text=meaning.kube_ovn))]
     lines = [[(text.lstrip(" "), tone) for text, tone in part] for part in parts]
     return [row for line in lines for row in fold(line, width, hanging=0)]
 

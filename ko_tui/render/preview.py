@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from msgspec.structs import replace
-
+from ko_tui.ovn.explain.model import Weight
+from ko_tui.ovn.explain.rail import make_rail
 from ko_tui.render.lines import Line, text_lines
-from ko_tui.render.path import picture
+from ko_tui.render.rail import rail_lines
 from ko_tui.render.trace import verdict_words, way_back_words
 from ko_tui.texts import Phrase
 
@@ -18,7 +18,7 @@ NO_PREVIEW = Phrase("No preview: the flows are not loaded. Press Enter to trace.
 FLOWS_ALONE = Phrase("By the flows alone. Enter also checks nodes, other endpoints and the reply.")
 
 
-def preview_lines(result: TraceResult | None, width: int, *, flows_alone: bool, boxes: bool) -> list[Line]:
+def preview_lines(result: TraceResult | None, width: int, *, flows_alone: bool) -> list[Line]:
     """Return the verdict, its cause and the path, for ``width`` cells; without a result, that there is none."""
     if result is None:
         return text_lines(NO_PREVIEW, tone="dim")
@@ -28,6 +28,6 @@ def preview_lines(result: TraceResult | None, width: int, *, flows_alone: bool, 
     if back is not None and back.why:
         lines.append([way_back_words(back)])
     lines += text_lines(*explained.cause.splitlines())
-    hops = [replace(hop, note="") if hop.kind == "drop" else hop for hop in explained.hops]
-    lines += picture(hops, width, boxes=boxes)
-    return [*lines, *text_lines(FLOWS_ALONE if flows_alone else "", tone="dim")]
+    lines += text_lines(FLOWS_ALONE if flows_alone else "", tone="dim")
+    lines += rail_lines(make_rail(explained), width, Weight.MAJOR)
+    return lines

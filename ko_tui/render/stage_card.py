@@ -6,14 +6,12 @@ from collections.abc import Iterable, Iterator, Sequence
 from itertools import chain, repeat
 from typing import TYPE_CHECKING, NamedTuple
 
-from rich.cells import cell_len
-
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.dataflow import OUTPORT, find_setter, values_first
 from ko_tui.ovn.explain.labels import port_label
 from ko_tui.ovn.explain.objects import Names, object_behind
 from ko_tui.render.highlight import highlight
-from ko_tui.render.lines import Line, Piece, fold, glyphs, in_use, padded, plain
+from ko_tui.render.lines import Line, Piece, fold, glyphs, in_use, padded, with_ellipsis
 from ko_tui.render.packet import changed_fields
 from ko_tui.text import one_line
 from ko_tui.texts import say, tr
@@ -156,13 +154,5 @@ def _squeezed(entries: list[list[Line]], width: int, height: int) -> list[Line]:
     for entry, count in zip(entries, counts, strict=True):
         rows += entry[:count]
         if count < len(entry):
-            rows[-1] = _with_ellipsis(rows[-1], width)
+            rows[-1] = with_ellipsis(rows[-1], width)
     return rows[:height]
-
-
-def _with_ellipsis(row: Line, width: int) -> Line:
-    mark = f" {glyphs().ellipsis}"
-    pieces = list(row)
-    while pieces and cell_len(plain(pieces) + mark) > width:
-        pieces.pop()
-    return [*pieces, (mark, "dim")]

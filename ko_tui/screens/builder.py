@@ -460,7 +460,7 @@ class BuilderScreen(FormScreen):
         engine = engine_lines(preview.plan.request.engine, self.proposal, key, chosen=chosen)
         live = self.session is not None and self.session.live
         width = self.pane.size.width - 1
-        lines = preview_lines(preview.result, width, flows_alone=live, boxes=self.has_class("-wide"))
+        lines = preview_lines(preview.result, width, flows_alone=live)
         self._show_packet([*lines, BLANK, *plan_lines(preview.plan, engine)])
 
     def action_engine(self) -> None:

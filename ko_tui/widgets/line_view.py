@@ -180,7 +180,7 @@ class LineView(ScrollView, can_focus=True):
         for text, tone in line:
             style = base
             # Under the cursor only what is a verdict keeps its colour: it reads better, and costs fewer bytes.
-            if tone and (not cursor or tone in VERDICTS):
+            if tone and (not cursor or (tone in VERDICTS and not base.reverse)):
                 style += self.get_component_rich_style(f"line--{tone}", partial=True)
                 if cursor:
                     style += Style(bgcolor=base.bgcolor)

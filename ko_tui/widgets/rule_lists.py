@@ -14,7 +14,7 @@ from textual.widget import Widget
 from ko_tui.backend.flows import Datapath
 from ko_tui.backend.pipeline import RuleTable
 from ko_tui.ovn.explain.rules import Twins
-from ko_tui.render.lines import Line, cut, wrapped
+from ko_tui.render.lines import Line, cut, with_ellipsis, wrapped
 from ko_tui.render.pipeline import RuleRow, rule_columns, table_row
 from ko_tui.texts import Phrase, tr
 from ko_tui.widgets.line_view import LineView
@@ -167,7 +167,7 @@ class RuleList(PaneList):
 
 
 class DetailLines(LineView, can_focus=False):
-    """Lines that follow the cursor of a list. They are drawn without a new layout; what has no room is left out."""
+    """Lines that follow the cursor of a list. They are drawn without a new layout; an ellipsis marks what has no room."""
 
     def __init__(self, *, id: str) -> None:
         super().__init__(id=id)
@@ -177,7 +177,11 @@ class DetailLines(LineView, can_focus=False):
     def show(self, make: Callable[[int], Sequence[Line]]) -> None:
         """Show the lines that ``make`` returns for a width."""
         self._make = make
-        self._lines = make(self.size.width)[: self.size.height] if self.size.width else ()
+        width, height = self.size
+        lines = list(make(width)) if width else []
+        if len(lines) > height > 0:
+            lines[height - 1] = with_ellipsis(lines[height - 1], width)
+        self._lines = lines[:height]
         self.refresh()
 
     def on_resize(self, _: events.Resize) -> None:

@@ -59,7 +59,7 @@ def traced(session: Session, line: str) -> TraceResult:
         (
             "node-kube-ovn-worker",
             "default/client node//kube-ovn-worker tcp 22",
-            "node/kube-ovn-worker",
+            "node//kube-ovn-worker",
         ),
         (GATEWAY, "default/web-0 8.8.8.8 icmp", f"{GATEWAY} (GatewayPort {GATEWAY[3:]})"),
     ],

@@ -5,11 +5,11 @@ from __future__ import annotations
 from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.explain.objects import Names
 
-_PREFIXES = {"Pod": "", "VirtualMachine": "", "Service": "svc/", "Node": "node/"}
+_PREFIXES = {"Pod": "", "VirtualMachine": "", "Service": "svc/", "Node": "node//"}
 
 
 def object_label(thing: ObjectRef | None) -> str:
-    """Return ``default/web-1``, ``svc/default/web`` or ``node/worker``; "" for objects of other kinds.
+    """Return ``default/web-1``, ``svc/default/web`` or ``node//worker``; "" for objects of other kinds.
 
     A pod's second NIC has the name of its network attachment: ``default/web-1 (net1)``.
     """
