@@ -167,7 +167,7 @@ class RuleList(PaneList):
 
 
 class DetailLines(LineView, can_focus=False):
-    """Lines that follow the cursor of a list. They are drawn without a new layout; an ellipsis marks what has no room."""
+    """Lines that follow the cursor of a list, drawn without a new layout. An ellipsis marks what has no room."""
 
     def __init__(self, *, id: str) -> None:
         super().__init__(id=id)

@@ -15,11 +15,12 @@ from rich.console import Console
 from rich.terminal_theme import MONOKAI, TerminalTheme
 from rich.text import Text
 
-from ko_tui.app import NIGHT
+from ko_tui.app import THEMES
 from tests.e2e import ssh
 from tests.e2e.terminal import PROGRAM, Terminal
 from tests.lab.running import RunningLab
 
+NIGHT = next(theme for theme in THEMES if theme.name == "ko-night")
 ALL_COLOURS = {"COLORTERM": "truecolor"}
 
 
@@ -60,19 +61,18 @@ def main(directory: Path) -> None:
             with Terminal(
                 PROGRAM, Path(home), width=width, height=height, environment=lab.environment(**ALL_COLOURS)
             ) as terminal:
-                terminal.wait("client", "10.16.0.10")
+                terminal.wait("client", "10.16.0.10", "a static route")
                 shot(terminal, directory / f"pods-{size}.svg", "ko-tui: pods", width)
                 trace(terminal)
                 shot(terminal, directory / f"builder-{size}.svg", "ko-tui: a packet", width)
                 terminal.keys("Enter")
-                terminal.wait("Delivered: 2 of 2 endpoints")
-                terminal.keys("j", "j", "j", "j")
-                terminal.wait("It starts a new connection")
+                terminal.wait("Delivered: 2 of 2 endpoints", "Picks an endpoint")
                 shot(terminal, directory / f"trace-{size}.svg", "ko-tui: a trace, explained", width)
                 terminal.keys(":")
                 terminal.type("trace default/server prod/api-6b9f7 tcp 80")
                 terminal.keys("Enter")
-                terminal.wait("Dropped")
+                terminal.wait("Dropped", "set in table")
+                shot(terminal, directory / f"dropped-{size}.svg", "ko-tui: a dropped packet", width)
                 terminal.keys("w")
                 terminal.wait("› why not: ls_out_acl")
                 shot(terminal, directory / f"why-not-{size}.svg", "ko-tui: why not", width)
@@ -89,7 +89,16 @@ def main(directory: Path) -> None:
                 terminal.wait("client", "10.16.0.10")
                 terminal.keys("4")
                 terminal.wait("ovn-default", "flows")
-                shot(terminal, directory / f"ssh-{size}.svg", "ssh bastion ko-tui", width)
+                terminal.keys(":")
+                terminal.type("lflow ovn-default ls_out_acl /prod/api")
+                terminal.keys("Enter")
+                terminal.wait("prod/np1", "Match")
+                terminal.keys("j")
+                terminal.wait("priority 3001")
+                shot(terminal, directory / f"flows-{size}.svg", "ssh bastion ko-tui: the flows of a pod", width)
+                terminal.keys("1")
+                terminal.wait("NB 3/3", "northd active")
+                shot(terminal, directory / f"status-{size}.svg", "ssh bastion ko-tui: status", width)
             dashboard = [*PROGRAM, "--dashboard"]
             with Terminal(
                 dashboard, Path(home), width=width, height=height, environment=lab.environment(**ALL_COLOURS)
