@@ -96,7 +96,7 @@ def rule_row(twins: Twins, pipelines: Pipelines, owners: FlowOwners) -> RuleRow:
     effect = effect_of(flow.stage, flow.actions, pipelines.version)
     verb, tone = VERBS[effect.kind]
     target = ", ".join(_targets(effect, pipelines.names))
-    when = _when(flows, Context(pipelines.version, flow.stage, pipelines.names))
+    when = _when(flows, Context(pipelines.version, flow.stage, pipelines.names.for_match(flow.match)))
     row = owners.of(flow)
     owner = (row.owner or row) if row else _group_owner(flow, pipelines)
     return RuleRow(str(flow.priority), tr(verb), tone, one_line(target), one_line(when), owner)
@@ -140,7 +140,7 @@ def _group_owner(flow: Flow, pipelines: Pipelines) -> ObjectRef | None:
         return None
     values = (value for comparison in comparisons(match) for value in comparison.values)
     group = next((value for value in values if isinstance(value, PortGroup)), None)
-    return pipelines.names.port_group(group.name) if group else None
+    return pipelines.names.for_match(flow.match).port_group(group.name) if group else None
 
 
 class RuleColumns(Struct, frozen=True):
@@ -290,7 +290,7 @@ def rule_details(twins: Twins, pipelines: Pipelines, owners: FlowOwners, width: 
 def _register_lines(register: RegisterValue, width: int) -> list[Line]:
     label = tr("Sets") if register.value else tr("Uses")
     name = f"{register.name} = {register.value}" if register.value else register.name
-    return _labelled(label, [(f"{name}  ", ""), (register.title, "dim")], width)
+    return _labelled(label, [(f"{name}  ", ""), (register.fact or register.title, "dim")], width)
 
 
 def rule_explanation(twins: Twins, pipelines: Pipelines, owners: FlowOwners) -> list[Line]:

@@ -65,8 +65,8 @@ def _flow_facts(stage: ExplainedStage, row: str) -> Iterator[str]:
             "{table}, priority {priority}: {match}", table=flow.name, priority=flow.priority, match=flow.match
         )
         yield from stage.assumptions
-    for thing in stage.objects:
-        yield tr("created by {kind} {name}", kind=thing.kind, name=thing.path)
+    for kind, name in dict.fromkeys((thing.kind, thing.path) for thing in stage.objects):
+        yield tr("created by {kind} {name}", kind=kind, name=name)
 
 
 def table_name(stage: ExplainedStage) -> str:
@@ -106,12 +106,12 @@ def _stage_sign(stage: ExplainedStage) -> Piece:
 
 
 def _sets_column(stage: ExplainedStage, room: int, effect_cells: int) -> list[Piece]:
-    """Return the registers that a stage set, in a third of ``room``, or in less after a long effect."""
+    """Return the registers that a stage set, in what the effect leaves of ``room``."""
     names = set_register_names(stage)
     if not names:
         return []
-    cells = max(LEAST_SETS, min(room // 3, room - effect_cells - 2))
-    return [(f"  {padded(_first_names(names, cells), cells)}", "dim")]
+    least = max(LEAST_SETS, cell_len(names[0]) + len(" +9"))
+    return [(f"  {_first_names(names, max(least, room - effect_cells - 2))}", "dim")]
 
 
 def set_register_names(stage: ExplainedStage) -> list[str]:
@@ -138,7 +138,7 @@ def _spread(left: Line, right: Piece, width: int) -> Line:
 
 
 def _on_node(stage: ExplainedStage) -> str:
-    return tr("on {nodes}", nodes=stage.node) if stage.node else ""
+    return tr("on {node}", node=stage.node) if stage.node else ""
 
 
 def _endpoint(sign: Piece, name: str, address: str, tone: Tone) -> Line:

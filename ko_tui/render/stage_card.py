@@ -70,34 +70,51 @@ def stage_card(
     """
     stage = stages[index]
     columns = _Columns(TALL_LABEL_CELLS if height >= TALL else LABEL_CELLS, width)
-    entries = [entry for entry in _main_entries(stages, index, selected) if entry.items]
+    entries = _main_entries(stages, index, selected, brief=False)
     packet = _Entry(tr("Packet"), changed_fields(stage))
     roomy = [row for entry in (*entries, packet) for row in columns.listed(entry)]
     if len(roomy) <= height:
         extras = [*_flow_entries(stage), *(_table_notes(stage) if height >= TALL else ())]
         return _filled(roomy, map(columns.listed, extras), height)
+    if sum(len(columns.joined(entry)) for entry in (*entries, packet)) > height:
+        entries = _main_entries(stages, index, selected, brief=True)
     rows = _squeezed([columns.joined(entry) for entry in entries], width, height)
     return _filled(rows, [columns.joined(packet)], height)  # the packet strip has the same changes
 
 
-def read_items(stages: Sequence[ExplainedStage], index: int, selected: str = "") -> list[Line]:
-    """Return each register that a stage reads: its value, what that means, and where it was set."""
+def read_items(
+    stages: Sequence[ExplainedStage], index: int, selected: str = "", *, brief: bool = False
+) -> list[Line]:
+    """Return each register that a stage reads: its value, what that means, and where it was set.
+
+    In ``brief``, only the ``selected`` register has its origin.
+    """
     items: list[Line] = []
     for register in stages[index].reads:
-        setter = find_setter(stages, index, register.name)
-        origin = (
-            tr("not set") if setter is None else tr("set in table {table}", table=stages[setter].stage.table)
-        )
-        items.append([*register_pieces(register, selected), (f" ({origin})", "dim")])
+        pieces = list(_register_pieces(register, selected, brief=brief))
+        if not brief or register.name == selected:
+            pieces.append((f" ({_origin(stages, index, register.name)})", "dim"))
+        items.append(pieces)
     return items
 
 
-def register_pieces(register: RegisterValue, selected: str = "") -> Line:
-    """Return ``reg0[9]=1 an ACL may drop it``."""
+def _origin(stages: Sequence[ExplainedStage], index: int, name: str) -> str:
+    setter = find_setter(stages, index, name)
+    if setter is None:
+        return tr("not set")
+    table = stages[setter].stage.table
+    if stages[setter].block is stages[index].block:
+        return tr("set in table {table}", table=table)
+    return tr("set in ingress table {table}", table=table)
+
+
+def _register_pieces(register: RegisterValue, selected: str, *, brief: bool) -> Line:
+    """Return ``reg0[9]=1 an ACL may drop it``. In ``brief``, flags and cleared registers have no meaning."""
     value = port_label(register.value, Names()) if register.name == OUTPORT else register.value
-    meaning = register.fact or (
-        "" if register.title == register.name or register.name == OUTPORT else register.title
-    )
+    meaning = register.fact or register.title
+    is_minor = register.value == "0" or register.name.startswith("flags")
+    if register.name in (OUTPORT, meaning) or (brief and is_minor and register.name != selected):
+        meaning = ""
     return [
         (one_line(register.name), "marked" if register.name == selected else "name"),
         (f"={one_line(value)}", "code"),
@@ -105,13 +122,21 @@ def register_pieces(register: RegisterValue, selected: str = "") -> Line:
     ]
 
 
-def _main_entries(stages: Sequence[ExplainedStage], index: int, selected: str) -> Iterator[_Entry]:
+def _main_entries(
+    stages: Sequence[ExplainedStage], index: int, selected: str, *, brief: bool
+) -> list[_Entry]:
     stage = stages[index]
     meaning = meaning_of("stages", stage.stage.name)
-    yield _Entry(tr("Table"), [[(meaning.summary if meaning else say("pane.unknown_stage"), "")]])
-    yield _Entry(tr("Match"), [_match(stage)])
-    yield _Entry(tr("Reads"), read_items(stages, index, selected))
-    yield _Entry(tr("Sets"), [register_pieces(register, selected) for register in values_first(stage)])
+    entries = (
+        _Entry(tr("Table"), [[(meaning.summary if meaning else say("pane.unknown_stage"), "")]]),
+        _Entry(tr("Match"), [_match(stage)]),
+        _Entry(tr("Reads"), read_items(stages, index, selected, brief=brief)),
+        _Entry(
+            tr("Sets"),
+            [_register_pieces(register, selected, brief=brief) for register in values_first(stage)],
+        ),
+    )
+    return [entry for entry in entries if entry.items]
 
 
 def _match(stage: ExplainedStage) -> Line:

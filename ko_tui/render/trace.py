@@ -258,7 +258,7 @@ def _registers(stage: ExplainedStage) -> Iterator[Line]:
         yield [
             (f" {one_line(register.name):<{width}} ", "name"),
             (f"= {one_line(register.shown or register.value)}  ", "strong"),
-            (visible(register.title), ""),
+            (visible(register.fact or register.title), ""),
             (meaning, "dim"),
         ]
 

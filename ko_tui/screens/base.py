@@ -884,7 +884,7 @@ class BaseScreen(AskingScreen):
         if prompt is None:
             return False
         if not prompt.sign:
-            if reason := idle_key_reason(self, event):
+            if reason := idle_key_reason(self, event, dashboard=self.ko.dashboard):
                 self.answer_key(reason)
             return False
         if event.key == "escape":

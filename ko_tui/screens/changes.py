@@ -18,6 +18,7 @@ from ko_tui.screens.table import DetailsScreen, filter_command
 from ko_tui.text import json_text
 from ko_tui.texts import Phrase, join, plural, tr
 from ko_tui.widgets.line_table import Column, LineTable
+from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.side_pane import SidePane
 
 if TYPE_CHECKING:
@@ -29,6 +30,8 @@ if TYPE_CHECKING:
     from ko_tui.backend.when import Fate, Turn
     from ko_tui.ovn.explain.changes import Change, Changes
     from ko_tui.screens.links import Found
+
+NEWEST_FIRST = Phrase("Changes, the newest first")
 
 
 class TimeLine(LineTable[Any]):
@@ -76,7 +79,7 @@ class ChangesScreen(DetailsScreen["Change"]):
         yield from self.panes(
             TimeLine(*columns),
             SidePane(id="details", title=Phrase("Effect")),
-            Phrase("Changes, the newest first"),
+            NEWEST_FIRST,
         )
 
     def crumbs(self) -> Sequence[str]:
@@ -124,12 +127,17 @@ class ChangesScreen(DetailsScreen["Change"]):
         self.found = answer
         found, past, now = answer
         self.table.empty = "No changes."
+        if self.about and self.mode == "changes":
+            self.table.empty = Phrase(
+                "No change concerns {name}. To name a time, use --since.", name=self.about
+            )
         self.table.show(found.listed)
         count = plural(len(found.listed), "{count:,} change", "{count:,} changes", none="no changes")
         self.pane.display = self.pane.display or bool(self.about and found.listed)
         self.had(
             Phrase("{count} since {time}", count=count, time=render.moment_text(past.history.since, now))
         )
+        self.query_one(ListPanel).set_titles(NEWEST_FIRST, Phrase(":at TIME shows the cluster as it was"))
         self.show_details()
         self.guide("changes")
         if doubts := render.origin(past, now)[1:]:

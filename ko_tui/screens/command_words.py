@@ -74,7 +74,8 @@ _INSTEAD: Mapping[str, str] = {
     "--html": Phrase("Press s to save the view."),
     "--help": Phrase("Press ? for help."),
 }
-_WORD = regex(r"""(?:'[^']*'|"[^"]*"|\S)+""")
+_DATE_AND_TIME = r"\d{4}-\d\d-\d\d \d\d?:\d\d\S*"  # one word, also without quotes
+_WORD = regex(rf"""{_DATE_AND_TIME}|(?:'[^']*'|"[^"]*"|\S)+""")
 _OPTION = regex(r"--?[A-Za-z][\w-]*(?:=.*)?")
 
 

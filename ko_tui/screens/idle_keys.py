@@ -2,18 +2,17 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from ko_tui.commands import PLACES
 from ko_tui.texts import Phrase
 
 if TYPE_CHECKING:
     from textual.events import Key
+    from textual.screen import Screen
 
-    from ko_tui.screens.base import BaseScreen
 
-
-def idle_key_reason(screen: BaseScreen, event: Key) -> str:
+def idle_key_reason(screen: Screen[Any], event: Key, *, dashboard: bool) -> str:
     """Return why a character that was typed does nothing; "" if it has a command."""
     key = event.character or ""
     if not event.is_printable or key.isspace() or event.key in screen.active_bindings:
@@ -21,7 +20,7 @@ def idle_key_reason(screen: BaseScreen, event: Key) -> str:
     actions = {binding.action for binding in screen._bindings.key_to_bindings.get(event.key, ())}
     if "pause" in actions:
         return Phrase("Pause needs a live cluster: a snapshot does not change.")
-    if actions and screen.ko.dashboard:
+    if actions and dashboard:
         return Phrase("{key} is turned off on the dashboard. Start ko-tui without --dashboard.", key=key)
     if key.isdigit():
         return Phrase(

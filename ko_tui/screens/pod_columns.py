@@ -10,11 +10,13 @@ from ko_tui.render.columns import Column, node_column
 from ko_tui.render.endpoint import state_piece, state_rank
 from ko_tui.render.lines import Tone, glyphs
 from ko_tui.screens.pod_filter import KIND_CELLS
+from ko_tui.texts import Phrase, plural
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.endpoints import Endpoint
     from ko_tui.backend.operations.model import Check
 
+TITLE = Phrase("Pods, nodes and Services")
 _WELL = frozenset({"Running", "Ready", "Succeeded", "Completed", ""})
 
 
@@ -50,6 +52,16 @@ def _name(endpoint: Endpoint) -> str:
 
 def _name_tone(endpoint: Endpoint) -> Tone:
     return "dim" if endpoint.traceable and endpoint.kind != "service" else ""
+
+
+def problem_count(states: Mapping[str, Check]) -> str:
+    """Return how many endpoints have a problem, and the key that lists them first; "" for none."""
+    count = sum(state.severity in ("critical", "warning") for state in states.values())
+    return (
+        plural(count, "{count:,} problem: ! lists it first", "{count:,} problems: ! lists them first")
+        if count
+        else ""
+    )
 
 
 def usual_columns(states: Mapping[str, Check]) -> list[Column[Endpoint]]:

@@ -8,11 +8,21 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from ko_tui.regex import regex
+from ko_tui.texts import Phrase
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.endpoints import Endpoint
     from ko_tui.backend.operations.model import Check
 
+# What the kinds of row are called in a filter (-k pod), and to a person.
+KINDS = {
+    "": Phrase("all kinds"),
+    "pod": Phrase("pods"),
+    "nic": Phrase("attachment NICs"),
+    "vm": Phrase("VMs"),
+    "node": Phrase("nodes"),
+    "svc": Phrase("Services"),
+}
 KIND_CELLS = {
     "pod": "pod",
     "attachment": "nic",

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import ipaddress
-import shlex
 import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -32,8 +31,9 @@ from ko_tui.render.lines import Line, Piece, glyphs, plain
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.endpoint_list import FLOW_COMMANDS, EndpointListScreen
 from ko_tui.screens.notices import FIRST
-from ko_tui.screens.pod_columns import more_columns, usual_columns
-from ko_tui.screens.pod_filter import read_wanted, row_pattern
+from ko_tui.screens.pod_columns import TITLE, more_columns, problem_count, usual_columns
+from ko_tui.screens.pod_commands import shell_commands
+from ko_tui.screens.pod_filter import KINDS, read_wanted, row_pattern
 from ko_tui.screens.pod_states import StateReader
 from ko_tui.screens.questions import SETTLED
 from ko_tui.screens.registry import make_screen
@@ -41,6 +41,7 @@ from ko_tui.screens.table import filter_command
 from ko_tui.texts import Phrase, tr
 from ko_tui.widgets.bars import age_words
 from ko_tui.widgets.line_table import Column, LiveTable, haystack_of
+from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.side_pane import SidePane
 
 if TYPE_CHECKING:
@@ -307,36 +308,6 @@ def _group(endpoint: Endpoint) -> str:
 # -- Commands that show the same in a shell --
 
 
-def shell_commands(endpoint: Endpoint | None) -> list[str]:
-    """Return commands for a shell that list the endpoints and show this one in full."""
-    lists = [f"kubectl get {kind} -A -o wide" for kind in ("pods", "nodes", "services")]
-    if endpoint is None:
-        return lists
-    namespace = ["-n", endpoint.namespace] if endpoint.namespace else []
-    from ko_tui.screens.links import object_of_endpoint
-
-    kind = object_of_endpoint(endpoint).kind.lower()
-    commands = [["kubectl", "get", kind, *namespace, endpoint.name, "-o", "yaml"]]
-    if endpoint.lsp:
-        commands += [
-            ["kubectl", "ko", "nbctl", "find", "Logical_Switch_Port", f'name="{endpoint.lsp}"'],
-            ["kubectl", "ko", "sbctl", "find", "Port_Binding", f'logical_port="{endpoint.lsp}"'],
-        ]
-    return [*map(shlex.join, commands), *lists]
-
-
-# -- The screen --
-
-
-# What the kinds of row are called in a filter (-k pod), and to a person.
-KINDS = {
-    "": Phrase("all kinds"),
-    "pod": Phrase("pods"),
-    "nic": Phrase("attachment NICs"),
-    "vm": Phrase("VMs"),
-    "node": Phrase("nodes"),
-    "svc": Phrase("Services"),
-}
 NAMES_SECONDS = 10.0  # after which completion has the names of new endpoints
 FIRST_ROWS = 100  # of a long list are shown while the others are on their way
 MORE_ROWS = 8  # and again when it is so many times longer
@@ -450,7 +421,7 @@ class PodsScreen(EndpointListScreen):
             empty="Waiting for the cluster's pods.",
             id="endpoints",
         )
-        return self.panes(table, EndpointDetails(self), Phrase("Pods, nodes and Services"))
+        return self.panes(table, EndpointDetails(self), TITLE)
 
     @property
     def table(self) -> LiveTable[Endpoint]:
@@ -526,6 +497,7 @@ class PodsScreen(EndpointListScreen):
         self.states.clear()
         self.states.update(states)
         self.table.read_again()
+        self.query_one(ListPanel).set_titles(TITLE, problem_count(states))
         self._show_state()
 
     def _offer_names(self) -> None:

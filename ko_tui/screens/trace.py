@@ -61,7 +61,7 @@ class TraceScreen(TracedPacketScreen):
         Command("trace.counts", "number_sign", "Show packet counters (again: delta)", "counts"),
         Command("trace.no-counts", "", "Hide counters", colon=("no-counts",)),
         logs_command("trace"),
-        Command("trace.zoom", "Z", "Hide or show the selected stage", action="zoom"),
+        Command("trace.details", "d", "Hide or show the selected stage"),
         Command("trace.filter", "slash", "Find in the stages; n next, N previous", "/find", action="filter"),
         Command("trace.name", "", "Give this trace a name", action="name", colon=("name",), usage="NAME"),
         Command(
@@ -90,14 +90,11 @@ class TraceScreen(TracedPacketScreen):
     def hints(self) -> Sequence[tuple[str, str]]:
         keys = {name: shown[0] for name, shown in keys_of(self).items()}
         registers = f"{keys.get('stages.setter', '')} {keys.get('stages.reader', '')}"
-        return (
-            ("enter", Phrase("all")),
-            (keys.get("stages.unfold", ""), Phrase("unfold")),
-            (registers, Phrase("register")),
-        )
+        return ((keys.get("stages.unfold", ""), Phrase("unfold")), (registers, Phrase("register")))
 
     def crumbs(self) -> Sequence[str]:
-        return (self.result.plan.request.line(), tr(self.kind))
+        line = self.result.plan.request.line()
+        return (tr("{name}: {text}", name=tr(self.kind), text=line) if self.kind else line,)
 
     def on_mount(self) -> None:
         super().on_mount()
@@ -156,7 +153,7 @@ class TraceScreen(TracedPacketScreen):
             trace = replace(rail.trace, stages=list(rail.stages), outcomes=rail.ending.outcomes)
             self.show_text(stage.stage.name, lines=stage_lines(trace, self.stages.current_number))
 
-    def action_zoom(self) -> None:
+    def action_details(self) -> None:
         self.trace_view.toggle_details()
 
     def on_rail_view_refused(self, event: RailView.Refused) -> None:

@@ -75,6 +75,11 @@ def make_fields(*, main: bool) -> list[Field]:
     ]
 
 
+def _verdict_words(verdict: str) -> str:
+    """Return a verdict in the words of a person: ``controller`` and ``left`` are keys of the JSON form."""
+    return {"controller": tr("unknown"), "left": tr("leaves OVN")}.get(verdict) or tr(verdict)
+
+
 def recent_items(traces: History, cluster: str) -> list[ChoiceItem]:
     """Return the packets that were traced in a cluster: named ones first, then the newest."""
     entries = [e for e in traces.entries() if e.get("cluster", cluster) == cluster]
@@ -83,7 +88,7 @@ def recent_items(traces: History, cluster: str) -> list[ChoiceItem]:
         ChoiceItem(
             str(e["line"]),
             str(e.get("name") or e["line"]),
-            f"{tr(str(e.get('verdict', '')))} {tr(age_words(from_recorded(float(e.get('at', 0)))))}"
+            f"{_verdict_words(str(e.get('verdict', '')))} {tr(age_words(from_recorded(float(e.get('at', 0)))))}"
             + (f"  {e['line']}" if e.get("name") else ""),
             "accent" if e.get("name") else "name",
         )

@@ -148,7 +148,7 @@ def tr(text: str, /, **values: object) -> str:
     """Return ``text``, filled with ``values``, in the language of the interface; in English without a translation."""
     if _language == ENGLISH:
         return text.format(**values) if values else text
-    return _translated(text if isinstance(text, Phrase) else Phrase(text, **values), _language)
+    return _translated(text if isinstance(text, Phrase) and not values else Phrase(text, **values), _language)
 
 
 def say(key: str, row: object = None, /, **values: object) -> str:

@@ -30,12 +30,12 @@ STEPPING: tuple[Command, ...] = (
     Command("stages.reader", "greater_than_sign", "Go to the next stage that reads the marked register"),
     Command("stages.register", "x", "Mark the next register of this stage", action="next_register"),
     Command(
-        "stages.previous-endpoint",
+        "stages.left",
         "left,h",
         "Show the previous endpoint of the Service",
         action="endpoint(-1)",
     ),
-    Command("stages.next-endpoint", "right,l", "Show the next endpoint of the Service", action="endpoint(1)"),
+    Command("stages.right", "right,l", "Show the next endpoint of the Service", action="endpoint(1)"),
 )
 _SIDEWAYS = ("list.left", "list.right")
 _KEYS = (*STEPPING, *(move for move in MOVES if move.id not in _SIDEWAYS))
@@ -199,7 +199,7 @@ class RailView(LineView, inherit_bindings=False):
     def _fitting_rows(self) -> list[RailRow]:
         if self._unfolded:
             return self.rail.rows(Weight.IDLE)
-        weights = [Weight.MINOR] if self._unfolded is False else [Weight.IDLE, Weight.DETAIL, Weight.MINOR]
+        weights = [weight for weight in Weight if self._unfolded is None or weight >= Weight.MINOR]
         opening = {self.rail.deciding_stage()}
         fitting = (weight for weight in weights if len(self.rail.rows(weight, opening)) <= self.size.height)
-        return self.rail.rows(next(fitting, Weight.MAJOR), self._revealed)
+        return self.rail.rows(next(fitting, Weight.CRUCIAL), self._revealed)

@@ -100,6 +100,7 @@ class TraceView(Container):
         spare = height - 2 * BORDER - len(rail.rows(Weight.MAJOR, {rail.deciding_stage()}))
         least, most = CARD_ROWS
         card_rows = max(least, min(spare, most, height * 2 // 5 - 1))
+        card_rows = max(1, min(card_rows, (height - 2 * BORDER) // 2))  # a very short terminal
         self._details.styles.height = "1fr" if is_wide else card_rows + BORDER
 
     def _path_title(self) -> str:
@@ -108,7 +109,7 @@ class TraceView(Container):
         stages = tr("{count} stages", count=count)
         if folded:
             stages = tr("{count} stages, {folded} folded", count=count, folded=folded)
-        return f"{tr('Path')} {glyphs().dot} {stages}"
+        return f" {glyphs().dot} ".join((tr("Path"), stages, tr("enter explains one")))
 
     def _card_lines(self, size: Size) -> Sequence[Line]:
         view = self.rail_view

@@ -95,7 +95,9 @@ def main(directory: Path) -> None:
                 terminal.wait("prod/np1", "Match")
                 terminal.keys("j")
                 terminal.wait("priority 3001")
-                shot(terminal, directory / f"flows-{size}.svg", "ssh bastion ko-tui: the flows of a pod", width)
+                shot(
+                    terminal, directory / f"flows-{size}.svg", "ssh bastion ko-tui: the flows of a pod", width
+                )
                 terminal.keys("1")
                 terminal.wait("NB 3/3", "northd active")
                 shot(terminal, directory / f"status-{size}.svg", "ssh bastion ko-tui: status", width)

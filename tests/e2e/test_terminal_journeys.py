@@ -36,16 +36,16 @@ def compose(terminal: Terminal) -> str:
     terminal.keys("Enter")
     terminal.wait("svc/kube-system/kube-dns", "Enter traces this packet")
     terminal.keys("Enter")
-    return terminal.wait("Delivered: 2 of 2 endpoints", "Source port security: check")
+    return terminal.wait("Delivered: 2 of 2 endpoints", "Picks an endpoint")
 
 
 def test_the_demo_needs_nothing(tmp_path: Path) -> None:
     with Terminal([*PROGRAM, "--demo"], tmp_path) as terminal:
         terminal.wait("default", "client", "snapshot", "Fault 1 of 4")
         screen = compose(terminal)
-        assert "ls_in_check_port_sec" in screen
-        terminal.keys("j", "j", "j", "j")
-        terminal.wait("ls_in_acl_hint", "It starts a new connection")
+        assert "ls_in_lb" in screen
+        terminal.keys("j")
+        terminal.wait("lr_in_ip_routing", "the longest prefix wins")
         terminal.keys("R")
         terminal.wait('ingress(dp="ovn-default"')
         terminal.keys("Escape")

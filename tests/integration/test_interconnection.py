@@ -22,7 +22,7 @@ def test_a_cluster_that_does_not_answer(
     words = ["--snapshot", f"{zones}/az1-sb.db", "trace", "-v", "client", "10.17.0.12", "tcp", "80"]
     assert main([*words, "--continue-in", "az2"]) == 3  # unknown
     said = capsys.readouterr().out
-    assert "Not traced in cluster az2." in said and "127.0.0.1:1" in said and "ls_in_l2_lkup" in said
+    assert "Not traced in cluster az2." in said and "127.0.0.1:1" in said and "L2 lookup" in said
     assert main([*words[:3], "--microflow", "tcp", "--continue-in", "az2"]) == 2
     assert "--microflow" in capsys.readouterr().err
     assert main([*words, "--continue-in", "az9"]) == 2

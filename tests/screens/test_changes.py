@@ -50,7 +50,7 @@ async def test_changes_with_their_effect(running: Running, size: tuple[int, int]
 async def test_since_when_a_traced_connection_is_broken(running: Running) -> None:
     async with running((80, 24), open_session=open_with_history) as driven:
         await driven.command("trace default/client prod/api-6b9f7 tcp 80")
-        await driven.sees("api-6b9f7.prod")
+        await driven.sees("Delivered to prod/api-6b9f7")
         await driven.press("J")
         await driven.sees("Broken since", "now allows TCP 8080", "✖ ls_out_acl")
         await driven.press("left")

@@ -124,7 +124,7 @@ async def test_a_pod_is_traced_to_what_is_typed_next(running: Running) -> None:
             assert builder.field("port").value == port, "a pod does not take over the port of a Service"
 
 
-@drives("stages.setter", "stages.reader", "stages.register", "stages.unfold", "trace.zoom")
+@drives("stages.setter", "stages.reader", "stages.register", "stages.unfold", "trace.details")
 async def test_a_register_is_followed_through_a_trace(running: Running) -> None:
     async with running((80, 24), open_session=open_demo) as driven:
         stages = (await driven.traced("default/server prod/api tcp 80")).stages
@@ -135,12 +135,12 @@ async def test_a_register_is_followed_through_a_trace(running: Running) -> None:
         assert (stages.current.stage.name, stages.register) == ("ls_in_l2_lkup", "outport")
         await driven.press("less_than_sign")
         await driven.sees("No earlier stage of this pipeline sets outport.")
-        await driven.press("z", "Z")
+        await driven.press("z", "d")
         assert stages.folded_count == 0
         await driven.until(lambda: "Table  " not in driven.text(), "the rail alone")
 
 
-@drives("stages.previous-endpoint", "stages.next-endpoint")
+@drives("stages.left", "stages.right")
 async def test_left_and_right_pick_the_endpoint_of_a_service(running: Running) -> None:
     async with running((80, 24), open_session=open_demo) as driven:
         screen = await driven.traced("default/client svc/web tcp 80")

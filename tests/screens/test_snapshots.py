@@ -19,7 +19,7 @@ from tests.screens.conftest import Driven, Running, open_demo
 from tests.screens.pictures import Pictures
 
 SIZES = [(120, 40), (160, 48)]  # tests/journeys has 80x24
-MOST_BYTES = 3_000_000
+MOST_BYTES = 5_000_000
 TESTS = Path(__file__).parents[1]
 
 

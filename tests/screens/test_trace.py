@@ -503,7 +503,7 @@ async def test_the_demo_leads_to_four_faults_in_few_keys_each(running: Running) 
         await driven.sees("Static route src-ip 10.16.0.12/32", "203.0.113.1", "Fault 3 of 4")
         await driven.press("1")
         await driven.sees(
-            "The port of vpc2/tenant-b is not bound to any node", "kube-ovn-cni", "Fault 4 of 4"
+            "The port of vpc2/tenant-b is not bound to any node", "has its interface", "Fault 4 of 4"
         )
         await driven.command("changes")
         await driven.sees("Try next: :map")

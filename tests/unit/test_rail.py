@@ -60,6 +60,8 @@ def index_of(rail: Rail, name: str) -> int:
         ("svc-empty-backend", NEW, "ls_in_lb"),
         ("pod-unknown-dst-ip-via-gw", NEW, "lr_in_ip_routing"),  # not the ARP request
         ("svc-dns-udp", NEW, "ls_in_lb"),
+        ("pod-external-distributed-gw", NEW, "lr_in_policy"),  # not the route that it overrules
+        ("acl-sg-allow", NEW, "ls_out_acl_eval"),
         ("pod-router-ip-ping", NEW, "lr_in_ip_input"),
         ("pod-pod-same-node-icmp", OLD, "ls_in_acl"),
     ],
@@ -226,3 +228,33 @@ def test_a_packet_that_waits_for_arp_is_followed_to_its_end(demo: Session) -> No
 
 def test_no_reply_is_assumed_of_an_address_that_no_pod_has(demo: Session) -> None:
     assert traced(demo, "default/client 10.17.9.9 icmp").explained.resumed is None
+
+
+def test_an_admin_policy_is_not_taken_for_a_network_policy() -> None:
+    text = traces(NEW)["trace-acl-np-ingress-drop"].replace(
+        "reg8[30..31] == 2 && reg0[9]", "reg8[30..31] == 1 && reg0[9]"
+    )
+    rail = make_rail(explain_trace(parse(text)))
+    acl = rail.stages[rail.deciding_stage()]
+    assert acl.objects == []
+    assert acl.effect.text == "denied by an admin policy (tier 1)"
+
+
+def test_an_acl_reads_its_hint_first() -> None:
+    rail = recorded("acl-np-ingress-drop")
+    card = " ".join(map(plain, stage_card(rail.stages, rail.deciding_stage(), WIDTH, CARD_ROWS, "reg0[9]")))
+    assert "Reads  reg0[9]=1 an ACL may drop it (set in table 5)" in card
+
+
+@pytest.mark.parametrize(
+    "line", ["default/dhcp-pod 8.8.8.8 tcp 53", "default/web-0 svc/kube-system/kube-dns udp 53"]
+)
+def test_a_path_with_a_long_verdict_fits_80x24_without_its_routine_rows(demo: Session, line: str) -> None:
+    result = traced(demo, line)
+    rows = make_rail(result.whole).rows(Weight.CRUCIAL)
+    assert len(head_lines(result, 80, 0, {})) + len(rows) <= RAIL_AND_HEAD_ROWS
+
+
+def test_a_packet_from_outside_has_the_node_of_its_receiver(demo: Session) -> None:
+    rail = make_rail(traced(demo, "203.0.113.1 203.0.113.10 tcp 8080").whole)
+    assert rail.stages[rail.path[-1]].node == "kube-ovn-worker2"

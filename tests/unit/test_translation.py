@@ -193,3 +193,11 @@ def test_help_is_in_the_language_of_the_interface(capsys: pytest.CaptureFixture[
         said = capsys.readouterr().out
         assert "选项" in said and "显示此帮助并退出" in said
         assert not re.search(r"\b(the|and|with|of)\b", said)
+
+
+def test_a_phrase_takes_its_values_in_every_language() -> None:
+    speak("zh")
+    try:
+        assert tr(Phrase("from {peer}"), peer="default/client") == "来自 default/client"
+    finally:
+        speak("en")

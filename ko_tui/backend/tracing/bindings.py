@@ -167,13 +167,13 @@ def nodes_passed(
     if not outputs and (end := main_outcome(trace)) is not None and end.reason != REMOTE:
         outputs = [egress_port(end, explained.stages)]
     chassis = [bindings.ports[port].chassis for port in (*ports, *outputs) if port in bindings.ports]
-    if len(outputs) > 1 or not all(chassis[:1]):
-        return ()
     try:
         names = node_names(cluster)
     except KoError:
         return ()
     _place_stages(explained.stages, inport, bindings, names)
+    if len(outputs) > 1 or not all(chassis[:1]):
+        return ()
     copies = [
         names[one] for port in outputs if port in bindings.ports for one in bindings.ports[port].copied_to
     ]

@@ -30,6 +30,7 @@ from ko_tui.backend.cluster.static_routes import unused_route
 from ko_tui.backend.flows import flow_objects
 from ko_tui.backend.source import PODS, NotFound
 from ko_tui.backend.tracing.ends import meant_for_node
+from ko_tui.backend.tracing.label_selectors import selector_words
 from ko_tui.backend.tracing.lookup import endpoint_of_port, known_names, owner_of_address
 from ko_tui.backend.tracing.model import TracePlan, TraceResult
 from ko_tui.errors import KoError
@@ -289,12 +290,19 @@ def failed_rule(
         if peer_fits and port_fits:
             return say("cause.not_applied", direction=say(f"cause.{direction}"), number=number)
         facts = {**_facts(number, peers, ports, namespace), "end": peer.name}
-        key = "port" if peer_fits else "peer" if with_end else "only"
+        key = "port" if peer_fits else _other_peer_key(port_fits, with_end=with_end)
         if key == "peer":
             facts["has"] = say("join.list").join(dict.fromkeys(_has(peers, peer, namespace)))
         rank = 0 if peer_fits else 1 if port_fits else 2
         found.append((rank, say(f"cause.{direction}_{key}", **facts)))
     return min(found, key=itemgetter(0))[1]
+
+
+def _other_peer_key(port_fits: bool | None, *, with_end: bool) -> str:
+    """Return the key of the sentence about a rule whose peers do not match."""
+    if not with_end:
+        return "only"
+    return "neither" if port_fits is False else "peer"
 
 
 def rules_in_words(rules: Sequence[Spec], namespace: str, direction: str) -> list[str]:
@@ -395,21 +403,6 @@ def _peer_words(each: Spec, namespace: str) -> str:
     else:
         where = say("cause.in_any_namespace")
     return say("cause.pods" if pods else "cause.all_pods", labels=pods, where=where)
-
-
-def selector_words(selector: Spec | None) -> str:
-    """Return a LabelSelector as kubectl writes it: ``role=client,tier in (a,b),!old``; "" for one that has no terms."""
-    selector = selector or {}
-    terms = [f"{name}={value}" for name, value in (selector.get("matchLabels") or {}).items()]
-    for each in selector.get("matchExpressions") or []:
-        name, values = each.get("key"), ",".join(map(str, each.get("values") or []))
-        forms = {
-            "In": f"{name} in ({values})",
-            "NotIn": f"{name} notin ({values})",
-            "DoesNotExist": f"!{name}",
-        }
-        terms.append(forms.get(str(each.get("operator")), str(name)))
-    return ",".join(terms)
 
 
 def _has(peers: Sequence[Spec], peer: Peer, namespace: str) -> Iterator[str]:

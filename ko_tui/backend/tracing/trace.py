@@ -111,7 +111,7 @@ def run_trace(
     if end is not None and end.key == "to_itself":
         explained.hops = explained.hops[:1]
     elif end is not None and not decides:
-        explained.notes.insert(0, end.text())
+        explained.notes.insert(0, end.note())
     flow = outcome.decided if explained.decided and (outcome := main_outcome(explained.trace)) else None
     age = None
     if flow and flow.uuid and not (cluster.live and plan.request.engine == "local"):

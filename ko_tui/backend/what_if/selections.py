@@ -6,7 +6,8 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from ko_tui.backend.cluster.endpoints import networks
 from ko_tui.backend.cluster.policies import WIDE
-from ko_tui.backend.tracing.cause import SIDES, Spec, policy_words, selector_words
+from ko_tui.backend.tracing.cause import SIDES, Spec, policy_words
+from ko_tui.backend.tracing.label_selectors import selector_words
 from ko_tui.backend.what_if.edits import Edit
 from ko_tui.texts import Phrase
 

@@ -16,6 +16,7 @@ from ko_tui.ovn.explain.symbolic_packet import register_bits
 from ko_tui.regex import regex
 
 OUTPORT = "outport"
+_ACL_TIER = "reg8[30..31]"
 _NAME = r"(?:x{0,2}reg\d+(?:\[[\d.]+\])?|flags(?:\.\w+|\[[\d.]+\])|outport)"
 _REGISTER = regex(rf"(?<![\w.$@]){_NAME}(?![\w.\[])")
 _ASSIGNED = regex(rf"{_NAME} = ")
@@ -30,10 +31,13 @@ def is_register(name: str) -> bool:
 
 @lru_cache(maxsize=4096)
 def registers_read(match: str, actions: tuple[str, ...]) -> tuple[str, ...]:
-    """Return the registers that a flow tests in its match or takes a value from, in written order."""
+    """Return the registers that a flow tests in its match or takes a value from, in written order.
+
+    The tier of ACLs comes last: every ACL tests it, so it explains the least.
+    """
     texts = [_STRING.sub("", text) for text in (match, *actions)]
     operands = _ASSIGNED.sub("", " ".join(texts))
-    return tuple(dict.fromkeys(_REGISTER.findall(operands)))
+    return tuple(sorted(dict.fromkeys(_REGISTER.findall(operands)), key=lambda name: name == _ACL_TIER))
 
 
 def registers_set(stage: ExplainedStage) -> list[RegisterValue]:

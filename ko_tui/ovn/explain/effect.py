@@ -13,7 +13,7 @@ from ko_tui.ovn.explain.catalogue import section_text
 from ko_tui.ovn.explain.dataflow import registers_set
 from ko_tui.ovn.explain.labels import address_label, port_label
 from ko_tui.ovn.explain.model import ExplainedStage, StageEffect, Weight
-from ko_tui.ovn.explain.objects import ACL_OFFSET, Names
+from ko_tui.ovn.explain.objects import ACL_OFFSET, Names, admin_tier
 from ko_tui.ovn.explain.symbolic_packet import UNKNOWN, RunningPacket
 from ko_tui.ovn.explain.verdict import acl_use, known_value, reason_text
 from ko_tui.ovn.output.trace_model import Outcome, Verdict
@@ -162,6 +162,8 @@ def _acl_owner(stage: ExplainedStage) -> str:
     owner = next((thing for thing in stage.objects if thing.kind.endswith(_POLICY_KINDS)), None)
     if owner is not None:
         return f"{owner.kind} {owner.path}"
+    if tier := admin_tier(stage.stage.match):
+        return say(f"effect.owner.tier{tier}")
     use = acl_use(stage.stage)
     if use in ("acl_node_allow", "acl_gateway", "acl_subnet_allow", "acl_private_subnet", "acl_east_west"):
         return say(f"effect.owner.{use}")
@@ -227,7 +229,7 @@ def _output_port(visit: _Visit) -> StageEffect | None:
     if not port:
         return None
     if port.startswith("_MC_"):
-        return _effect("flooded", Weight.MINOR, group=port)
+        return _effect("flooded_unknown" if port == "_MC_unknown" else "flooded", Weight.MINOR)
     if port.startswith("cr-"):
         return _effect("to_gateway", Weight.MINOR)
     if port in ("none", UNKNOWN):
@@ -265,6 +267,12 @@ def _fixed_step(visit: _Visit) -> StageEffect | None:
         return _effect("admitted", Weight.DETAIL)
     if visit.name.endswith(("_pre_acl", "_pre_lb")) and visit.explained.quiet:
         return _effect("skips_conntrack", Weight.DETAIL)
+    if visit.runs("clone"):
+        return _effect("copied", Weight.MINOR)
+    if visit.runs("put_arp", "put_nd", "put_fdb"):
+        return _effect("mac_learned", Weight.MINOR)
+    if visit.runs("mac_cache_use"):
+        return _effect("mac_in_use", Weight.DETAIL)
     if visit.explained.stage.actions[:1] == ["output;"]:
         return _effect("output", Weight.DETAIL)
     return None
@@ -289,7 +297,7 @@ def _other(visit: _Visit) -> StageEffect:
         return _effect("unchanged", Weight.DETAIL)
     if not stage.known:
         return StageEffect("unknown_stage", " ".join(stage.stage.actions), Weight.MAJOR, "doubt")
-    return StageEffect("action", stage.actions[0].text, Weight.DETAIL)
+    return StageEffect("action", " ".join(stage.stage.actions), Weight.DETAIL)
 
 
 _RULES: tuple[Callable[[_Visit], StageEffect | None], ...] = (

@@ -12,6 +12,7 @@ from ko_tui.ovn.explain.actions import action_sentences, parsed_actions
 from ko_tui.ovn.explain.catalogue import infer_version, meaning_of, purpose_text
 from ko_tui.ovn.explain.match import Context, match_objects, match_sentence, show
 from ko_tui.ovn.explain.model import ExplainedFlow, RegisterValue
+from ko_tui.ovn.explain.objects import Names
 from ko_tui.ovn.explain.verdict import purpose_of
 from ko_tui.ovn.language.actions import Assign, Result, walk
 from ko_tui.ovn.language.match import Expression, fields, parsed
@@ -142,7 +143,7 @@ def explain_flow(
     stage: str, match: str, actions: str, *, priority: int | None = None, version: OvnVersion = DEFAULT
 ) -> ExplainedFlow:
     """Explain a logical flow: its table, match, actions and the registers that it reads or writes."""
-    context = Context(version, stage)
+    context = Context(version, stage, Names().for_match(match))
     text = meaning_of("stages", stage)
     tree = parsed(match, version)
     return ExplainedFlow(
@@ -184,5 +185,6 @@ def _registers(match: Expression | None, actions: str, context: Context) -> list
         text = meaning_of("registers", register.key) if register else None
         if register is not None and text is not None:
             shown = show(register.kind, assigned) if assigned else ""
-            registers.append(RegisterValue(name, text.title, text.meaning, assigned, shown))
+            fact = context.fact(name, assigned == "1") if assigned in ("0", "1") else ""
+            registers.append(RegisterValue(name, text.title, text.meaning, assigned, shown, fact))
     return registers

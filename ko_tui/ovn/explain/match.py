@@ -17,7 +17,7 @@ from msgspec import Struct, field
 
 from ko_tui.ovn.explain.catalogue import meaning_of, register_family
 from ko_tui.ovn.explain.model import ObjectRef, Sentence
-from ko_tui.ovn.explain.objects import Names, address_set_object, said
+from ko_tui.ovn.explain.objects import Names, said
 from ko_tui.ovn.explain.registers import RegisterField, Scope, find_register, scope_of_stage
 from ko_tui.ovn.language.lexer import ETHERNET, IPV4, IPV6, Format, format_value
 from ko_tui.ovn.language.match import (
@@ -310,7 +310,7 @@ def value_words(value: Value, name: str, context: Context) -> str:
             if behind:
                 owner = context.names.port_group(behind[0])
                 return say("group_addresses", name=behind[0]) + owner_words(owner)
-            return say("address_set", name=group) + owner_words(address_set_object(group))
+            return say("address_set", name=group) + owner_words(context.names.address_set(group))
         case Constant():
             text = str(value)
             shown = show(context.kind(name), text) if value.mask is None else text
@@ -339,7 +339,7 @@ def match_objects(match: Expression, names: Names) -> list[ObjectRef]:
             reference = names.port_group(value.name)
         elif isinstance(value, AddressSet):
             behind = value.port_group
-            reference = names.port_group(behind[0]) if behind else address_set_object(value.name)
+            reference = names.port_group(behind[0]) if behind else names.address_set(value.name)
         elif isinstance(value, Constant):
             reference = names.addresses.get(str(value))
         if reference is not None and reference not in objects:

@@ -33,6 +33,7 @@ class Weight(IntEnum):
     DETAIL = 1  # OVN's bookkeeping
     MINOR = 2  # a usual step of forwarding
     MAJOR = 3  # a decision or a rewrite
+    CRUCIAL = 4  # one that not every packet meets
 
 
 class StageEffect(Struct, frozen=True):
@@ -133,6 +134,10 @@ class Diagnosis(Struct, frozen=True):
     def text(self) -> str:
         """Return the diagnosis as a sentence."""
         return say(f"end.{self.key}", **self.facts)
+
+    def note(self) -> str:
+        """Return the diagnosis as a note on a trace. That a packet is a reply casts no doubt."""
+        return Remark(self.text()) if self.key == "answer" else self.text()
 
     def next_step(self) -> str:
         """Return what to do about it, "" where only the rest of the trace tells."""

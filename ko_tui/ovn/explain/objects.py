@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import NamedTuple
 
 from msgspec import Struct, field
+from msgspec.structs import replace
 
 from ko_tui.ovn.explain.catalogue import shared
 from ko_tui.ovn.explain.model import ObjectRef
@@ -41,6 +42,7 @@ _COLON_NAME = regex(
     r"(?::(?P<rule>\d+))?"
 )
 _WORD = regex(r"cookie[= ]0x(\w+)|(\d+(?:\.\d+){3})(?!/[12]?\d\b|\d)|([\w:-]*\w(?:\.[\w-]+)*)")
+_ADMIN_TIER = regex(r"\breg8\[30\.\.31\] == ([13])\b")
 _LABEL = regex(r"[a-z0-9](?:[a-z0-9-]*[a-z0-9])?")
 
 
@@ -52,6 +54,18 @@ class Names(Struct):
     port_groups: Mapping[str, ObjectRef] = field(default_factory=dict)
     addresses: Mapping[str, ObjectRef] = field(default_factory=dict)  # IP -> Pod, Service, Node
     namespaces: frozenset[str] = frozenset()
+    of_admin_tier: bool = False  # the names are those in an ACL of an admin or baseline policy
+
+    def for_match(self, match: str) -> Names:
+        """Return the names for one flow. In an admin tier, no name is taken for that of a NetworkPolicy."""
+        return replace(self, of_admin_tier=True) if admin_tier(match) else self
+
+    def address_set(self, name: str) -> ObjectRef | None:
+        """Return the object behind an address set, by the naming rules."""
+        return self._possible(address_set_object(name))
+
+    def _possible(self, guess: ObjectRef | None) -> ObjectRef | None:
+        return None if self.of_admin_tier and guess is not None and guess.kind == "NetworkPolicy" else guess
 
     def port(self, name: str) -> ObjectRef | None:
         """Return the object behind a logical port: a known row first, else the naming rules."""
@@ -59,7 +73,7 @@ class Names(Struct):
 
     def port_group(self, name: str) -> ObjectRef | None:
         """Return the object behind a port group."""
-        return self.port_groups.get(name) or port_group_object(name) or self._policy(name)
+        return self.port_groups.get(name) or self._possible(port_group_object(name) or self._policy(name))
 
     def _policy(self, name: str) -> ObjectRef | None:
         """Return the NetworkPolicy of a port group ``<policy>.<namespace>``: Kube-OVN writes dots for hyphens."""
@@ -68,6 +82,12 @@ class Names(Struct):
             return None
         policy = name[: -len(fits[0]) - 1].replace(".", "-")
         return ObjectRef("NetworkPolicy", policy, namespace=fits[0])
+
+
+def admin_tier(match: str) -> str:
+    """Return "1" for an ACL in the tier of admin policies, "3" for one in that of baseline policies, else ""."""
+    tier = _ADMIN_TIER.search(match)
+    return tier[1] if tier else ""
 
 
 def port_object(name: str, datapaths: Iterable[str] = ()) -> ObjectRef | None:

@@ -83,7 +83,7 @@ class Rail(Struct, frozen=True):
         for index in self.path:
             if self.crosses_tunnel(index) and self._is_empty_heading(rows[-1]):
                 rows.pop()  # the row of the tunnel names the same datapath
-            if self._enters_datapath(index) or self.crosses_tunnel(index):
+            if self.crosses_tunnel(index) or (least < Weight.CRUCIAL and self._enters_datapath(index)):
                 rows.append(RailRow("datapath", index))
             if index in revealed or self._weight(index) >= least:
                 rows.append(RailRow("stage", index))
@@ -104,7 +104,10 @@ class Rail(Struct, frozen=True):
         """Return the weight of a stage. What every switch does counts only next to the sender and the receiver."""
         stage = self.stages[index]
         at_end = any(stage.block is self.stages[end].block for end in (self.path[0], self.path[-1]))
-        if stage.effect.weight > Weight.DETAIL and (at_end or not stage.effect.key.startswith(_ROUTINE)):
+        is_routine = stage.effect.key.startswith(_ROUTINE)
+        if stage.effect.weight is Weight.MAJOR and not is_routine:
+            return Weight.CRUCIAL
+        if stage.effect.weight > Weight.DETAIL and (at_end or not is_routine):
             return stage.effect.weight
         return (
             Weight.DETAIL if any(register.value != "0" for register in registers_set(stage)) else Weight.IDLE
@@ -125,9 +128,23 @@ class Rail(Struct, frozen=True):
         return next((index for index in self.path if self.stages[index].stage is decided), None)
 
     def _first_rewrite(self) -> int:
-        major = [index for index in self.path if self._weight(index) is Weight.MAJOR]
-        rewrites = [index for index in major if self.stages[index].effect.kind == "rewrite"]
-        return next(iter([*rewrites, *major, *self.path]), 0)
+        """Return the first rewrite that lasts; without one, the first of the weightiest stages."""
+        rewrites = (
+            index
+            for index in self.path
+            if self._weight(index) is Weight.CRUCIAL
+            and self.stages[index].effect.kind == "rewrite"
+            and not self._is_overruled(index)
+        )
+        return next(rewrites, max(self.path, key=self._weight, default=0))
+
+    def _is_overruled(self, index: int) -> bool:
+        """Return whether a later stage of the same router replaces the next hop that a stage chose."""
+        stage = self.stages[index]
+        later = (self.stages[other] for other in self.path if other > index)
+        return sets_next_hop(stage) and any(
+            other.block is stage.block and sets_next_hop(other) for other in later
+        )
 
 
 def make_rail(trace: ExplainedTrace) -> Rail:

@@ -279,7 +279,7 @@ def _add_names(explained: ExplainedTrace, outcome: Outcome | None, work: _Work) 
 
 def _stage(step: Step, stage: Stage, at: int, work: _Work) -> ExplainedStage:
     packet = step.branch.packet
-    context = Context(work.version, stage.name, work.names)
+    context = Context(work.version, stage.name, work.names.for_match(stage.match))
     text = meaning_of("stages", stage.name)
     block = step.block
     explained = ExplainedStage(
@@ -304,7 +304,7 @@ def _stage(step: Step, stage: Stage, at: int, work: _Work) -> ExplainedStage:
     state = packet.fields.get("ct_state")
     if tree is not None:
         symbolic_packet.learn(packet, required(stage.match, work.version))
-        explained.objects = match_objects(tree, work.names)
+        explained.objects = match_objects(tree, context.names)
         if note := match_assumption(tree):
             explained.assumptions.append(note)
     before = packet.copy()

@@ -13,6 +13,7 @@ from ko_tui.ovn.explain.objects import (
     Names,
     acl_name_object,
     acl_purpose,
+    admin_tier,
     group_rule_priority,
     policy_purpose,
     said,
@@ -41,7 +42,6 @@ _LOG_NAME = regex(r'\blog\(name="([^"]+)"')
 _DEFAULT_DENY = regex(  # of OVN-Kubernetes, one for all policies of a namespace
     r"^(?:NP:(?P<new>[^:]+):(?:In|E)gress$|(?P<old>[^:]+)_(?:in|e)gressDefaultDeny)"
 )
-_TIER = regex(r"\breg8\[30\.\.31\] == ([13])\b")
 _TIER_KINDS = {"1": "AdminNetworkPolicy", "3": "BaselineAdminNetworkPolicy"}
 # Phrase ``reason.<key>`` -> its blanks, each from the first field of the packet that is known.
 _BLANKS: Mapping[str, Mapping[str, tuple[str, ...]]] = {
@@ -109,8 +109,8 @@ def _refusal(outcome: Outcome, names: Names) -> str:
         return say("reason.acl_private_subnet", subnet=outcome.datapath)
     if rule := _named_rule(stage):
         return rule
-    if group and (tier := _TIER.search(stage.match)) and owner and owner.kind in ("", "NetworkPolicy"):
-        return say("reason.acl_policy", name=f"{_TIER_KINDS[tier[1]]} ({say('port_group', name=group[1])})")
+    if group and (tier := admin_tier(stage.match)) and owner and owner.kind in ("", "NetworkPolicy"):
+        return say("reason.acl_policy", name=f"{_TIER_KINDS[tier]} ({say('port_group', name=group[1])})")
     if owner is None:
         return ""
     if owner.kind.endswith("NetworkPolicy") and owner.kind != "NetworkPolicy":

@@ -87,7 +87,9 @@ def hour_lines(
 def _change_list(changes: RecentChanges | None, now: float, most: int) -> list[Line]:
     if changes is None or not most:
         return []
-    lines = [_change_line(change, now) for change in changes.listed[:most]]
+    lines = [_change_line(change, now) for change in changes.listed[:most] if change.time >= now - HOUR]
+    if changes.listed and not lines:
+        return [[(f"{tr('Earlier:')} ", "dim"), *_change_line(changes.listed[0], now)]]
     return lines or [[(tr("No changes in the log."), "dim")]]
 
 
