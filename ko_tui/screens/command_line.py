@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any, Protocol
 
 from ko_tui.backend.tracing.request import check_request, parse_words
 from ko_tui.commands import KINDS_BY_NAME, Command
@@ -14,12 +14,32 @@ from ko_tui.screens.registry import every_command, make_screen
 from ko_tui.texts import Phrase
 
 if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
+    from textual.app import App
     from textual.dom import DOMNode
 
-    from ko_tui.screens.base import BaseScreen
+    from ko_tui.backend.session import Session
+    from ko_tui.render.lines import Line, Tone
 
 
-def run_command(screen: BaseScreen, node: DOMNode, command: Command, name: str, words: str) -> None:
+class CommandHost(Protocol):
+    """What a command needs of the screen where it was typed."""
+
+    @property
+    def app(self) -> App[Any]: ...
+    @property
+    def ko(self) -> Any: ...
+    @property
+    def session(self) -> Session | None: ...
+    @property
+    def ask(self) -> Callable[..., object]: ...
+    def tell(self, words: str, tone: Tone = "") -> None: ...
+    def begin_visit(self, mode: str, words: str) -> None: ...
+    def show_text(self, title: str, *, lines: Sequence[Line] | None = None) -> None: ...
+
+
+def run_command(screen: CommandHost, node: DOMNode, command: Command, name: str, words: str) -> None:
     """Run a command of ``node``, typed as ``name`` and ``words``. Raises UsageError for words that it does not take."""
     if command.id.startswith("go."):
         _open_place(screen, command.id.removeprefix("go."), name, words)
@@ -41,7 +61,7 @@ def run_command(screen: BaseScreen, node: DOMNode, command: Command, name: str, 
         raise UsageError(Phrase(":{command} takes no arguments: {words}", command=name, words=words))
 
 
-def run_word(screen: BaseScreen, name: str, text: str) -> None:
+def run_word(screen: CommandHost, name: str, text: str) -> None:
     """Run a word of the command line that this screen has no command for. Raises UsageError for its options."""
     place = place_of(text)
     elsewhere = next((place for place, command in every_command() if name in command.colon), "")
@@ -59,7 +79,7 @@ def run_word(screen: BaseScreen, name: str, text: str) -> None:
         screen.tell(Phrase("Unknown command: {name}. Press ? for help.", name=name), "bad")
 
 
-def _show_printed(screen: BaseScreen, name: str, text: str) -> None:
+def _show_printed(screen: CommandHost, name: str, text: str) -> None:
     screen.ask(
         "printed",
         partial(printed, text),
@@ -69,7 +89,7 @@ def _show_printed(screen: BaseScreen, name: str, text: str) -> None:
     )
 
 
-def _open_place(screen: BaseScreen, mode: str, name: str, words: str) -> None:
+def _open_place(screen: CommandHost, mode: str, name: str, words: str) -> None:
     if mode == "console":  # its words are those of a tool
         screen.begin_visit(mode, words)
         return
@@ -92,7 +112,7 @@ def _screen_words(mode: str, name: str, words: str, given: GivenWords) -> str:
     return words if mode in OPTIONS and mode != "status" else given.rest
 
 
-def open_reach(screen: BaseScreen, given: GivenWords) -> None:
+def open_reach(screen: CommandHost, given: GivenWords) -> None:
     """Open who reaches ``DESTINATION [PROTOCOL] [PORT]``, without one the table of all Services. Raises UsageError."""
     if not given.rest:
         screen.app.push_screen(make_screen("reach", str(given)))

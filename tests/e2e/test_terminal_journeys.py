@@ -36,14 +36,13 @@ def compose(terminal: Terminal) -> str:
     terminal.keys("Enter")
     terminal.wait("svc/kube-system/kube-dns", "Enter traces this packet")
     terminal.keys("Enter")
-    return terminal.wait("Delivered: 2 of 2 endpoints", "Picks an endpoint")
+    return terminal.wait("Delivered: 2 of 2 endpoints", "ls_in_lb", "Picks an endpoint")
 
 
 def test_the_demo_needs_nothing(tmp_path: Path) -> None:
     with Terminal([*PROGRAM, "--demo"], tmp_path) as terminal:
         terminal.wait("default", "client", "snapshot", "Fault 1 of 4")
-        screen = compose(terminal)
-        assert "ls_in_lb" in screen
+        compose(terminal)
         terminal.keys("j")
         terminal.wait("lr_in_ip_routing", "the longest prefix wins")
         terminal.keys("R")

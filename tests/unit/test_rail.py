@@ -15,7 +15,7 @@ from ko_tui.backend.tracing.service import with_endpoint
 from ko_tui.ovn.explain.catalogue import meaning_of, stage_names
 from ko_tui.ovn.explain.dataflow import find_next_reader, find_setter, registers_read
 from ko_tui.ovn.explain.model import Remark, Weight
-from ko_tui.ovn.explain.rail import Rail, make_rail
+from ko_tui.ovn.explain.rail import Rail, RailRow, make_rail
 from ko_tui.ovn.explain.registers import all_fields
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.output.ovn_trace import parse
@@ -258,3 +258,22 @@ def test_a_path_with_a_long_verdict_fits_80x24_without_its_routine_rows(demo: Se
 def test_a_packet_from_outside_has_the_node_of_its_receiver(demo: Session) -> None:
     rail = make_rail(traced(demo, "203.0.113.1 203.0.113.10 tcp 8080").whole)
     assert rail.stages[rail.path[-1]].node == "kube-ovn-worker2"
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "default/client prod/api tcp 80",
+        "default/client default/server icmp",
+        "203.0.113.1 203.0.113.10 tcp 8080",
+    ],
+)
+@pytest.mark.parametrize("least", Weight)
+def test_every_fold_keeps_both_ends_the_tunnels_and_the_deciding_stage(
+    demo: Session, line: str, least: Weight
+) -> None:
+    rail = make_rail(traced(demo, line).whole)
+    rows = rail.rows(least, {rail.deciding_stage()})
+    assert (rows[0].kind, rows[-1].kind) == ("sender", "receiver")
+    assert RailRow("stage", rail.deciding_stage()) in rows
+    assert set(filter(rail.crosses_tunnel, rail.path)) <= {row.stage for row in rows}

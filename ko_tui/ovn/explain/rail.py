@@ -81,7 +81,7 @@ class Rail(Struct, frozen=True):
     def _folded_rows(self, least: Weight, revealed: Collection[int]) -> list[RailRow]:
         rows: list[RailRow] = []
         for index in self.path:
-            if self.crosses_tunnel(index) and self._is_empty_heading(rows[-1]):
+            if rows and self.crosses_tunnel(index) and self._is_empty_heading(rows[-1]):
                 rows.pop()  # the row of the tunnel names the same datapath
             if self.crosses_tunnel(index) or (least < Weight.CRUCIAL and self._enters_datapath(index)):
                 rows.append(RailRow("datapath", index))
