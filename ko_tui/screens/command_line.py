@@ -21,6 +21,7 @@ if TYPE_CHECKING:
 
     from ko_tui.backend.session import Session
     from ko_tui.render.lines import Line, Tone
+    from ko_tui.screens.questions import Shared
 
 
 class CommandHost(Protocol):
@@ -29,7 +30,7 @@ class CommandHost(Protocol):
     @property
     def app(self) -> App[Any]: ...
     @property
-    def ko(self) -> Any: ...
+    def ko(self) -> Shared: ...
     @property
     def session(self) -> Session | None: ...
     @property

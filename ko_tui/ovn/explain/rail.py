@@ -81,7 +81,7 @@ class Rail(Struct, frozen=True):
     def _folded_rows(self, least: Weight, revealed: Collection[int]) -> list[RailRow]:
         rows: list[RailRow] = []
         for index in self.path:
-            if rows and self.crosses_tunnel(index) and self._is_empty_heading(rows[-1]):
+            if self.crosses_tunnel(index) and self._ends_in_heading(rows):
                 rows.pop()  # the row of the tunnel names the same datapath
             if self.crosses_tunnel(index) or (least < Weight.CRUCIAL and self._enters_datapath(index)):
                 rows.append(RailRow("datapath", index))
@@ -91,8 +91,8 @@ class Rail(Struct, frozen=True):
             rows.append(RailRow("copies", self.path[-1]))
         return rows
 
-    def _is_empty_heading(self, last_row: RailRow) -> bool:
-        return last_row.kind == "datapath" and not self.crosses_tunnel(last_row.stage)
+    def _ends_in_heading(self, rows: Sequence[RailRow]) -> bool:
+        return bool(rows) and rows[-1].kind == "datapath" and not self.crosses_tunnel(rows[-1].stage)
 
     def _enters_datapath(self, index: int) -> bool:
         stage = self.stages[index]
