@@ -29,7 +29,7 @@ def test_a_trace_of_a_live_cluster_by_keys_alone(running_lab: RunningLab, tmp_pa
         terminal.keys("Escape")
         terminal.wait("Delivered: 2 of 2 endpoints")
         terminal.resize(160, 48)
-        terminal.wait("The packet after this stage")
+        terminal.wait("Packet and registers")
 
 
 @pytest.fixture
