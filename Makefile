@@ -27,7 +27,7 @@ BY_RELEASE  := tests/release/test_faults.py $(addprefix tests/lab_tests/test_,dr
 # The given folders with ARGS; ARGS alone when it names tests.
 tests = $(if $(filter tests/%,$(ARGS)),,$(1)) $(ARGS)
 
-.PHONY: demo test test-integration test-lab test-release record lint format bench lab differential faults binary \
+.PHONY: demo test test-integration test-lab test-release record lint format translations bench lab differential faults binary \
 	plugin docs screenshots snapshot-demo clean
 
 # Exit status 1 and 3 are answers ("no" and "unknown"), and the demo has faults on purpose.
@@ -63,18 +63,23 @@ record: $(STAMP)
 	@$(BIN)/python -m pytest -q --snapshot-update tests/outputs tests/journeys tests/screens/test_snapshots.py \
 	  tests/ovn_tools/test_outputs.py
 
-## make lint: style, types, import rules, and the limits on complexity
+## make lint: style, types, import rules, the limits on complexity, and the translations
 lint: $(STAMP)
 	@$(BIN)/ruff check .
 	@$(BIN)/ruff format --check .
 	@$(BIN)/mypy
 	@$(BIN)/lint-imports
 	@$(BIN)/python -m lint.limits
+	@$(BIN)/python -m lint.translations
 
 ## make format: format the code, and drop the exceptions to the limits that are no longer needed
 format: $(STAMP)
 	@$(BIN)/ruff check --fix -q . ; $(BIN)/ruff format -q .
 	@$(BIN)/python -m lint.limits --shrink
+
+## make translations: add new texts to the Chinese catalogue, drop unused ones, and compile it
+translations: $(STAMP)
+	@$(BIN)/python -m lint.translations --update
 
 ## make bench: one line a figure: name value goal ok|short
 bench: $(STAMP)

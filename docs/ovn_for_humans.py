@@ -6,10 +6,10 @@ import sys
 from collections.abc import Iterable, Iterator
 from itertools import groupby
 
+from ko_tui.catalog import read_texts
 from ko_tui.ovn.explain.catalogue import meaning_of, releases, section_text
 from ko_tui.ovn.explain.registers import RegisterField, all_fields
 from ko_tui.ovn.versions import KNOWN
-from ko_tui.texts import read
 
 _PIPELINES = {
     "switch_ingress": "Switch, ingress: packets that a port sends",
@@ -127,7 +127,7 @@ def _span(field: RegisterField) -> str:
 
 
 def _fields() -> Iterator[tuple[str, ...]]:
-    for name in read("en", "ovn/fields"):
+    for name in read_texts("ovn/fields"):
         text = meaning_of("fields", name)
         assert text is not None, name
         shown = {"reg": "reg0 … reg9", "xreg": "xreg0 … xreg4", "xxreg": "xxreg0, xxreg1"}.get(name, name)
@@ -136,14 +136,14 @@ def _fields() -> Iterator[tuple[str, ...]]:
 
 def _actions() -> Iterator[tuple[str, ...]]:
     names = {"assignment": "field = value", "exchange": "field <-> field"}
-    for name in read("en", "ovn/actions"):
+    for name in read_texts("ovn/actions"):
         text = meaning_of("actions", name)
         assert text is not None, name
         yield f"`{names.get(name, name)}`", text.title, text.meaning
 
 
 def _texts(section: str) -> Iterator[tuple[str, ...]]:
-    for name in read("en", f"ovn/{section}"):
+    for name in read_texts(f"ovn/{section}"):
         yield f"`{name}`", section_text(section, name) or ""
 
 

@@ -33,11 +33,11 @@ from textual.theme import Theme
 from ko_tui.config import ANSI, Settings, load, theme_of
 from ko_tui.data_files import load_toml
 from ko_tui.history import History
+from ko_tui.i18n import N_, pick_language, set_language, tr
 from ko_tui.keyboard import KeyboardDriver, KeyOrder
 from ko_tui.render.lines import use_glyphs
 from ko_tui.screens.questions import NO_WIDGET, SessionHolder, widgets_may_be_gone
 from ko_tui.screens.registry import MODES, every_command, palette_rows
-from ko_tui.texts import Phrase, pick_language, speak, tr
 from ko_tui.timing import Timing
 from ko_tui.widgets.scroll_bar import ThinBar
 
@@ -107,7 +107,7 @@ class KoTuiApp(App[int], inherit_bindings=False):
     ) -> None:
         self.settings = settings or Settings()
         self.timing = timing or Timing()
-        speak(pick_language(self.settings.lang, "", {}))
+        set_language(pick_language(self.settings.lang, "", {}))
         self.dashboard = dashboard
         # Textual takes the first mode from the class.
         type(self).DEFAULT_MODE = "status" if dashboard else self.settings.start
@@ -193,8 +193,8 @@ class KoTuiApp(App[int], inherit_bindings=False):
         from ko_tui.screens.dialogs import Choice
 
         answers: SimpleQueue[bool | None] = SimpleQueue()
-        text = Phrase("The log on {pod} has {size:.0f} MB. Read it?", pod=pod, size=size / 1e6)
-        self.call_later(lambda: self.push_screen(Choice(text, "Enter: read. Esc: cancel."), answers.put))
+        text = tr("The log on {pod} has {size:.0f} MB. Read it?", pod=pod, size=size / 1e6)
+        self.call_later(lambda: self.push_screen(Choice(text, N_("Enter: read. Esc: cancel.")), answers.put))
         while self.is_running:
             with suppress(Empty):
                 return bool(answers.get(timeout=0.2))
@@ -351,7 +351,7 @@ def first_place(start: str, snapshot: str) -> str:
 def run(options: argparse.Namespace) -> int:
     """Run the app as the command line asks; return the exit status."""
     # Where a shell has exported them the terminal's own size, and every change of it, would go unseen.
-    for name in ("COLUMNS", "LINES"):
+    for name in (N_("COLUMNS"), "LINES"):
         os.environ.pop(name, None)
     named = Path(options.config) if options.config else None
     settings = load(named)

@@ -14,7 +14,7 @@ from typing import Literal
 from textual.binding import Binding, BindingType
 from textual.keys import KEY_TO_UNICODE_NAME, REPLACED_KEYS, Keys, _character_to_key
 
-from ko_tui.texts import Phrase
+from ko_tui.i18n import N_, tr
 
 Completion = Literal[
     "", "endpoint", "trace", "datapath", "node", "tool", "context", "theme", "file", "namespace"
@@ -65,13 +65,13 @@ def bindings(commands: Iterable[Command]) -> list[BindingType]:
 
 def object_command(place: str) -> Command:
     """Return the command of a screen that opens the object behind the current line."""
-    return Command(f"{place}.object", "o,Y", Phrase("Show the object behind this line as YAML"), "object")
+    return Command(f"{place}.object", "o,Y", tr("Show the object behind this line as YAML"), N_("object"))
 
 
 def logs_command(place: str) -> Command:
     """Return the command of a screen that shows the logs of the current line's node."""
-    summary = Phrase("Follow the logs of ovn-controller and kube-ovn-cni on its node")
-    return Command(f"{place}.logs", "L", summary, "logs", colon=("logs",))
+    summary = tr("Follow the logs of ovn-controller and kube-ovn-cni on its node")
+    return Command(f"{place}.logs", "L", summary, N_("logs"), colon=("logs",))
 
 
 @dataclass(frozen=True, slots=True)
@@ -92,7 +92,7 @@ class Place:
         return Command(
             f"go.{self.mode}",
             f"{self.key},f{self.key}" if self.key else "",
-            Phrase("Go to {heading}: {summary}", heading=Phrase(self.title), summary=Phrase(self.summary)),
+            tr("Go to {heading}: {summary}", heading=tr(self.title), summary=tr(self.summary)),
             action=f"go('{self.mode}')",
             colon=self.colon,
             usage=self.usage,
@@ -104,95 +104,178 @@ _REACH = "[DESTINATION [PROTOCOL] [PORT] | --from REGEX]"
 _TRACE = "[SOURCE DESTINATION[:PORT] [PROTOCOL] [PORT]]"
 _PODS = "[-n NAMESPACE] [-l SELECTOR] [FILTER]"
 PLACES: tuple[Place, ...] = (
-    Place("status", "1", "Status", "control plane health", ("status", "health")),
+    Place("status", "1", N_("Status"), N_("control plane health"), ("status", "health")),
     Place(
-        "pods", "2", "Pods", "pods, VMs, nodes and Services",
-        ("pods", "pod", "po", "nodes", "no", "svc", "services", "vm"), _PODS, "endpoint",
+        "pods",
+        "2",
+        N_("Pods"),
+        N_("pods, VMs, nodes and Services"),
+        ("pods", "pod", "po", "nodes", "no", "svc", "services", "vm"),
+        _PODS,
+        "endpoint",
     ),
-    Place("trace", "3", "Trace", "where a packet goes, and why", ("trace", "t"), _TRACE, "trace"),
+    Place("trace", "3", N_("Trace"), N_("where a packet goes, and why"), ("trace", "t"), _TRACE, "trace"),
     Place(
-        "pipeline", "4", "Flows", "switches, routers, their tables and flows", ("lflow", "pipeline", "flows"),
-        "[DATAPATH [STAGE]] [/FILTER]", "datapath",
+        "pipeline",
+        "4",
+        N_("Flows"),
+        N_("switches, routers, their tables and flows"),
+        ("lflow", "pipeline", "flows"),
+        "[DATAPATH [STAGE]] [/FILTER]",
+        "datapath",
     ),
-    Place("reach", "5", "Reach", "which pods can connect to which Services", ("reach",), _REACH, "endpoint"),
-    Place("changes", "6", "Changes", "what changed in the network", ("changes",), "[OBJECT] [--since TIME]"),
-    Place("drops", "7", "Drops", "dropped packets, each with its rule", ("drops",), "[--all] [FILTER]"),
-    Place("map", "8", "Map", "VPCs, subnets and gateways", ("map",), "[FILTER]"),
-    Place("what-if", "", "What-if", "what a change breaks or allows", ("what-if",), "FILE | nbctl COMMAND"),
     Place(
-        "openflow", "", "OpenFlow", "the flows of a node", ("openflow", "of"), "[NODE] [FILTER]", "node",
+        "reach",
+        "5",
+        N_("Reach"),
+        N_("which pods can connect to which Services"),
+        ("reach",),
+        _REACH,
+        "endpoint",
+    ),
+    Place(
+        "changes",
+        "6",
+        N_("Changes"),
+        N_("what changed in the network"),
+        ("changes",),
+        "[OBJECT] [--since TIME]",
+    ),
+    Place(
+        "drops", "7", N_("Drops"), N_("dropped packets, each with its rule"), ("drops",), "[--all] [FILTER]"
+    ),
+    Place("map", "8", N_("Map"), N_("VPCs, subnets and gateways"), ("map",), "[FILTER]"),
+    Place(
+        "what-if",
+        "",
+        N_("What-if"),
+        N_("what a change breaks or allows"),
+        ("what-if",),
+        N_("FILE | nbctl COMMAND"),
+    ),
+    Place(
+        "openflow",
+        "",
+        N_("OpenFlow"),
+        N_("the flows of a node"),
+        ("openflow", "of"),
+        "[NODE] [FILTER]",
+        "node",
         "Flows",
     ),
     Place(
-        "console", "", "Console", "nbctl, sbctl, vsctl, ofctl, dpctl, appctl", ("console", "run"),
-        "[TOOL ARGUMENTS...]", "tool",
+        "console",
+        "",
+        N_("Console"),
+        N_("nbctl, sbctl, vsctl, ofctl, dpctl, appctl"),
+        ("console", "run"),
+        "[TOOL ARGUMENTS...]",
+        "tool",
     ),
     Place(
-        "capture", "", "Capture", "packets of a pod, decoded", ("capture", "tcpdump"), "[ENDPOINT [FILTER]]",
+        "capture",
+        "",
+        N_("Capture"),
+        N_("packets of a pod, decoded"),
+        ("capture", "tcpdump"),
+        "[ENDPOINT [FILTER]]",
         "endpoint",
     ),
-    Place("operations", "", "Operations", "checks and repairs", ("operations", "ops"), "[NAME]"),
+    Place("operations", "", N_("Operations"), N_("checks and repairs"), ("operations", "ops"), "[NAME]"),
     Place(
-        "netpol", "", "NetworkPolicies", "whom they select and what they allow", ("netpol", "np", "networkpolicy"),
-        "[FILTER]", tab="Pods",
+        "netpol",
+        "",
+        N_("NetworkPolicies"),
+        N_("whom they select and what they allow"),
+        ("netpol", "np", "networkpolicy"),
+        "[FILTER]",
+        tab="Pods",
     ),
-    Place("sg", "", "Security groups", "which pods have them and what they allow", ("sg",), "[FILTER]", tab="Pods"),
-)  # fmt: skip
+    Place(
+        "sg",
+        "",
+        N_("Security groups"),
+        N_("which pods have them and what they allow"),
+        ("sg",),
+        "[FILTER]",
+        tab="Pods",
+    ),
+)
 # ``:svc`` is ``:pods -k svc``: only the rows of that kind.
 KINDS_BY_NAME = {
-    "pod": "pod", "po": "pod", "nodes": "node", "no": "node", "svc": "svc", "services": "svc", "vm": "vm",
-}  # fmt: skip
+    "pod": "pod",
+    "po": "pod",
+    "nodes": "node",
+    "no": "node",
+    "svc": "svc",
+    "services": "svc",
+    "vm": "vm",
+}
 BY_MODE = {place.mode: place for place in PLACES}
 EVERYWHERE: tuple[Command, ...] = (
     *(place.command for place in PLACES),
-    Command("app.command", "colon", "Type a command with arguments", ":command", action="command_line"),
-    Command("app.help", "question_mark", "Help: keys and commands", "help"),
-    Command("app.copy", "y", "Copy the current line or the selection", colon=("copy", "y")),
-    Command("app.save", "s", "Save the view to a file", colon=("save", "w"), usage="[FILE]", complete="file"),
-    Command("app.exact", "e", "Show the commands behind this view", "commands"),
-    Command("app.raw", "R", "Show raw output", "raw"),
+    Command(
+        "app.command", "colon", N_("Type a command with arguments"), N_(":command"), action="command_line"
+    ),
+    Command("app.help", "question_mark", N_("Help: keys and commands"), N_("help")),
+    Command("app.copy", "y", N_("Copy the current line or the selection"), colon=("copy", "y")),
+    Command(
+        "app.save", "s", N_("Save the view to a file"), colon=("save", "w"), usage="[FILE]", complete="file"
+    ),
+    Command("app.exact", "e", N_("Show the commands behind this view"), N_("commands")),
+    Command("app.raw", "R", N_("Show raw output"), N_("raw")),
     Command(
         "app.check",
         "",
-        "Check who can connect to what against a file of tests",
+        N_("Check who can connect to what against a file of tests"),
         colon=("check",),
         usage="[FILE]",
     ),
-    Command("app.explain", "", "Explain a file, or text that you paste", colon=("explain",), usage="FILE"),
+    Command(
+        "app.explain", "", N_("Explain a file, or text that you paste"), colon=("explain",), usage="FILE"
+    ),
     Command(
         "app.namespace",
         "",
-        "Show the pods and Services of a namespace",
+        N_("Show the pods and Services of a namespace"),
         action="pick_namespace",
         colon=("ns", "namespace"),
         usage="[NAME]",
         complete="namespace",
     ),
-    Command("app.refresh", "r", "Refresh", colon=("refresh",)),
-    Command("app.redraw", "ctrl+l", "Redraw the screen", action="app.redraw"),
-    Command("app.back", "escape", "Back"),
+    Command("app.refresh", "r", N_("Refresh"), colon=("refresh",)),
+    Command("app.redraw", "ctrl+l", N_("Redraw the screen"), action="app.redraw"),
+    Command("app.back", "escape", N_("Back")),
     Command(
-        "app.theme", "", "Set theme", action="pick_theme", colon=("theme",), usage="NAME", complete="theme"
+        "app.theme",
+        "",
+        N_("Set theme"),
+        action="pick_theme",
+        colon=("theme",),
+        usage="NAME",
+        complete="theme",
     ),
     Command(
         "app.context",
         "",
-        "Open another cluster",
+        N_("Open another cluster"),
         action="pick_context",
         colon=("ctx", "context"),
         usage="NAME",
         complete="context",
     ),
-    Command("app.at", "", "Show the cluster at an earlier time; again: now", colon=("at",), usage="14:03"),
-    Command("app.mouse", "", "Toggle mouse support", action="toggle_mouse", colon=("mouse",)),
+    Command(
+        "app.at", "", N_("Show the cluster at an earlier time; again: now"), colon=("at",), usage="14:03"
+    ),
+    Command("app.mouse", "", N_("Toggle mouse support"), action="toggle_mouse", colon=("mouse",)),
     Command(
         "app.suspend",
         "ctrl+z",
-        "Back to the shell; fg returns",
+        N_("Back to the shell; fg returns"),
         action="app.suspend_process",
         colon=("suspend",),
     ),
-    Command("app.quit", "q", "Quit", action="leave", colon=("q", "quit", "exit")),
+    Command("app.quit", "q", N_("Quit"), action="leave", colon=("q", "quit", "exit")),
 )
 
 
@@ -210,11 +293,11 @@ def by_colon(name: str, commands: Iterable[Command]) -> Command | None:
 
 
 TAKEN = {
-    "ctrl+a": "screen and readline",
+    "ctrl+a": N_("screen and readline"),
     "ctrl+b": "tmux",
-    "ctrl+s": "the terminal's flow control",
-    "ctrl+q": "the terminal's flow control",
-    "ctrl+c": "stopping what runs",
+    "ctrl+s": N_("the terminal's flow control"),
+    "ctrl+q": N_("the terminal's flow control"),
+    "ctrl+c": N_("stopping what runs"),
 }
 _ANY_SCREEN, _ANY_LIST = "everywhere", "lists"
 _NAMED = {key.value for key in Keys} | set(KEY_TO_UNICODE_NAME) | set(REPLACED_KEYS)
@@ -243,7 +326,7 @@ def keymap_problems(keys: Mapping[str, str], commands: Iterable[Placed]) -> list
     for name, text in keys.items():
         if name not in known:
             near = difflib.get_close_matches(name, known, 1)
-            hint = f" Is it {near[0]}?" if near else " ko-tui config --keys lists them."
+            hint = f" Is it {near[0]}?" if near else N_(" ko-tui config --keys lists them.")
             told.append(f"[keys] names {name!r}, which is no command.{hint}")
         for key in split_keys(text):
             if not _is_key(key):

@@ -10,6 +10,7 @@ from typing import Annotated, Any, get_args, get_type_hints
 
 from ko_tui.errors import UsageError, reason_of
 from ko_tui.files import xdg_path
+from ko_tui.i18n import N_, tr
 from ko_tui.text import shallow
 
 ANSI = "ansi-dark"
@@ -21,6 +22,8 @@ _KIND_WORDS = {bool: "true or false", int: "a number", str: "text in quotes", di
 
 class BadConfig(UsageError):
     """The configuration file does not say what it must."""
+
+    title = N_("Invalid configuration file")
 
 
 class Settings(SimpleNamespace):
@@ -92,16 +95,23 @@ def load(path: Path | None = None) -> Settings:
         text = chosen.read_text(encoding="utf-8")
     except FileNotFoundError:
         if path is not None:
-            raise BadConfig.of("config_exist", path=path) from None
+            raise BadConfig(
+                tr("{path} does not exist.", path=path), tr("ko-tui config --print writes one to start from.")
+            ) from None
         return Settings()
     except (OSError, UnicodeDecodeError) as error:
-        raise BadConfig.of("config_read", chosen=chosen, error=reason_of(error)) from error
+        raise BadConfig(
+            tr("{chosen} cannot be read: {error}.", chosen=chosen, error=reason_of(error))
+        ) from error
     import tomllib  # a first paint without a file does not wait for it
 
     try:
         values = shallow(tomllib.loads(text))
     except (tomllib.TOMLDecodeError, RecursionError) as error:
-        raise BadConfig.of("config_load", chosen=chosen, error=reason_of(error)) from error
+        raise BadConfig(
+            tr("{chosen}: {error}.", chosen=chosen, error=reason_of(error)),
+            tr("It must be TOML; ko-tui config --print shows the form."),
+        ) from error
     return settings_of(values, str(chosen))
 
 
@@ -118,21 +128,33 @@ def settings_of(values: Mapping[str, Any], origin: str) -> Settings:
     settings = Settings()
     for name, value in values.items():
         if name not in known:
-            raise BadConfig.of("config_unknown_setting", origin=origin, name=name, known=", ".join(known))
+            raise BadConfig(
+                tr("{origin}: unknown setting {name!r}.", origin=origin, name=name),
+                tr("The settings are {known}.", known=", ".join(known)),
+            )
         kind = type(getattr(settings, name))
         if type(value) is not kind:
-            raise BadConfig.of(
-                "config_must", origin=origin, name=name, kind_words=_KIND_WORDS[kind], value=value
+            raise BadConfig(
+                tr(
+                    "{origin}: {name} must be {kind_words}, not {value!r}.",
+                    origin=origin,
+                    name=name,
+                    kind_words=_KIND_WORDS[kind],
+                    value=value,
+                )
             )
         choices = known[name][1]
         if choices and value not in choices:
-            raise BadConfig.of(
-                "config_possible", origin=origin, name=name, value=value, choices=", ".join(choices)
+            raise BadConfig(
+                tr("{origin}: {name} = {value!r} is not possible.", origin=origin, name=name, value=value),
+                tr("Choose from {choices}.", choices=", ".join(choices)),
             )
         if kind is int and value < 0:
-            raise BadConfig.of("config_must_negative", origin=origin, name=name)
+            raise BadConfig(tr("{origin}: {name} must not be negative.", origin=origin, name=name))
         if kind is dict and not all(isinstance(v, str) for v in value.values()):
-            raise BadConfig.of("config_every_value", origin=origin, name=name)
+            raise BadConfig(
+                tr("{origin}: every value in [{name}] must be text in quotes.", origin=origin, name=name)
+            )
         setattr(settings, name, value)
     return settings
 

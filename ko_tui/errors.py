@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Any, Self
-
-from ko_tui.texts import Phrase, known
+from ko_tui.i18n import N_, Phrase, tr
 
 
 def reason_of(error: BaseException) -> str:
@@ -12,11 +10,11 @@ def reason_of(error: BaseException) -> str:
     if isinstance(error, OSError) and error.strerror:
         return error.strerror.partition(" (_ssl.c")[0]
     if isinstance(error, UnicodeError):
-        return Phrase("it is not UTF-8 text")
+        return tr("it is not UTF-8 text")
     if isinstance(error, RecursionError):
-        return Phrase("it is nested too deeply")
+        return tr("it is nested too deeply")
     if isinstance(error, (LookupError, TypeError, AttributeError)) or "invalid literal" in str(error):
-        return Phrase("unexpected content")
+        return tr("unexpected content")
     return str(error)
 
 
@@ -40,7 +38,7 @@ def hidden(text: str) -> str:
         for name, shown in {name: str(value) for name, value in values.items()}.items():
             if any(secret in shown for secret in found):
                 values[name] = hidden(values[name] if isinstance(values[name], str) else shown)
-        return text.filled_with(values)
+        return text.with_values(values)
     for secret in found:
         text = text.replace(secret, "***")
     return text
@@ -49,13 +47,14 @@ def hidden(text: str) -> str:
 class KoError(Exception):
     """An error that a user can meet in normal use.
 
-    ``title`` is a few words, by default the text ``errors.titles.CLASS``. ``what`` is one or two sentences of fact,
+    ``title`` is a few words, by default those of the class. ``what`` is one or two sentences of fact,
     ``next_step`` what the user can do about it; both may be templates, filled with ``values``:
     ``KoError("No node {node}.", node=name)``. ``exit_code`` is the status of the command line (2 usage, 3 cluster or
     exec failure).
     Texts may hold hostile characters from the cluster: whoever shows them must not read them as markup.
     """
 
+    title: str = N_("Error")
     exit_code: int = 3
     reason: str = ""  # of an error that tells why a packet cannot arrive: a stable key, as of a trace
 
@@ -69,27 +68,14 @@ class KoError(Exception):
         **values: object,
     ) -> None:
         if values:
-            what, next_step = Phrase(what, **values), Phrase(next_step, **values)
+            what, next_step = tr(what, **values), tr(next_step, **values)
         what, next_step = hidden(what), hidden(next_step)
         super().__init__(what)
         self.what = what
         self.next_step = next_step
-        self._title = title
+        self.title = tr(title or self.title)
         if exit_code is not None:
             self.exit_code = exit_code
-
-    @property
-    def title(self) -> str:
-        keys = (f"errors.titles.{kind.__name__}" for kind in type(self).__mro__)
-        return self._title or Phrase.of(next(filter(known, keys)))
-
-    @classmethod
-    def of(cls, key: str, /, **values: Any) -> Self:
-        """Return the error with the texts ``errors.KEY.what`` and, where there are, ``.next`` and ``.title``."""
-        step, title = (
-            Phrase.of(text) if known(text := f"errors.{key}.{part}") else "" for part in ("next", "title")
-        )
-        return cls(Phrase.of(f"errors.{key}.what"), step, **{"title": title, **values})
 
     def __str__(self) -> str:
         return f"{self.title}: {self.what} {self.next_step}".rstrip()
@@ -98,15 +84,19 @@ class KoError(Exception):
 class UsageError(KoError):
     """The request itself is wrong; no cluster was asked."""
 
+    title = N_("Invalid request")
     exit_code = 2
 
 
 class PolicyRefusal(KoError):
     """The read-only policy does not let this run. The message holds the words "read-only"."""
 
+    title = N_("Blocked (read-only mode)")
     exit_code = 2
     audited = False  # the audit log has a line about it
 
 
 class ClusterError(KoError):
     """The cluster, its API or a pod of it did not answer as needed."""
+
+    title = N_("No response from the cluster")

@@ -14,6 +14,7 @@ from string import Template
 from typing import Any
 
 from ko_tui.errors import UsageError
+from ko_tui.i18n import N_, tr
 
 LOCK_SECONDS = 2.0
 
@@ -44,7 +45,7 @@ def xdg_path(variable: str, usual: str) -> Path:
 
 
 def check_free(
-    path: Path, *, force: bool = False, advice: str = "Choose another name, or give --force."
+    path: Path, *, force: bool = False, advice: str = N_("Choose another name, or give --force.")
 ) -> None:
     """Check that ``path`` may be written: it is new, or a regular file and ``force`` is given. Raises UsageError.
 
@@ -52,9 +53,9 @@ def check_free(
     """
     exists = os.path.exists(path)  # noqa: PTH110  # False for a name that is too long: writing it tells that
     if exists and not force:
-        raise UsageError("{path} exists already.", advice, path=path)
+        raise UsageError(tr("{path} exists already."), advice, path=path)
     if exists and not path.is_file():
-        raise UsageError.of("files_regular", path=path)
+        raise UsageError(tr("{path} is not a regular file.", path=path), tr("Choose another name."))
 
 
 def output_path(given: str, name: str | Path) -> Path:
@@ -66,7 +67,9 @@ def output_path(given: str, name: str | Path) -> Path:
     if os.path.isdir(path):  # noqa: PTH112  # as above
         return path / name
     if given.endswith("/"):
-        raise UsageError.of("files_directory_found", path=given)
+        raise UsageError(
+            tr("Directory {path} not found.", path=given), tr("Create it first, or name a file.")
+        )
     return path
 
 
@@ -178,14 +181,14 @@ def any_journal() -> bool:
 
 
 @contextlib.contextmanager
-def writable(path: Path, next_step: str = "Free disk space or choose another path.") -> Iterator[None]:
+def writable(path: Path, next_step: str = N_("Free disk space or choose another path.")) -> Iterator[None]:
     """Raise UsageError with the reason when a file cannot be written in this block."""
     try:
         yield
     except OSError as error:
         reason = error.strerror or error
         raise UsageError(
-            "{path} cannot be written: {strerror}.", next_step, path=path, strerror=reason
+            tr("{path} cannot be written: {strerror}."), next_step, path=path, strerror=reason
         ) from error
 
 

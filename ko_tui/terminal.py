@@ -11,7 +11,7 @@ import os
 from collections.abc import Mapping
 
 from ko_tui.files import replace_file, short_path, state_path
-from ko_tui.texts import Phrase
+from ko_tui.i18n import N_, tr
 
 TMUX_S = 2.0  # seconds for tmux to take a text
 MAX_OSC52 = 74_994  # bytes of text: what common terminals take in one sequence once it is base64
@@ -31,26 +31,26 @@ def osc52(text: str, environment: Mapping[str, str] | None = None) -> str:
     return plain
 
 
-def copy(text: str, how: str = "auto", environment: Mapping[str, str] | None = None) -> tuple[str, Phrase]:
+def copy(text: str, how: str = "auto", environment: Mapping[str, str] | None = None) -> tuple[str, str]:
     """Write ``text`` to the clip file and to tmux; return the sequence for the terminal ("": none) with a message."""
     env = os.environ if environment is None else environment
     encoded = text.encode("utf-8", "replace")
-    file = _write_clip(text) or Phrase("no file (the state directory is not writable)")
+    file = _write_clip(text) or tr("no file (the state directory is not writable)")
     lines = text.count("\n") + (0 if text.endswith("\n") else 1)
-    amount = Phrase("{count:,} lines", count=lines)
+    amount = tr("{count:,} lines", count=lines)
     if lines < 2:
-        amount = Phrase("{count:,} characters", count=len(text))
+        amount = tr("{count:,} characters", count=len(text))
     sequence = ""
     if how == "file":
-        words = "Copied {amount} to {file}"
+        words = N_("Copied {amount} to {file}")
     elif how == "auto" and env.get("TMUX") and _load_tmux(encoded, env):
-        words = "Copied {amount} to tmux (prefix ]) and {file}"
+        words = N_("Copied {amount} to tmux (prefix ]) and {file}")
     elif len(encoded) > MAX_OSC52:
-        words = "Too long for the terminal: copied {amount} to {file}"
+        words = N_("Too long for the terminal: copied {amount} to {file}")
     else:
-        words = "Sent {amount} to the terminal; also in {file}"
+        words = N_("Sent {amount} to the terminal; also in {file}")
         sequence = osc52(text, env)
-    return sequence, Phrase(words, amount=amount, file=file)
+    return sequence, tr(words, amount=amount, file=file)
 
 
 def _load_tmux(text: bytes, environment: Mapping[str, str]) -> bool:

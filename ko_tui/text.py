@@ -6,6 +6,8 @@ import time
 import unicodedata
 from typing import TypeVar
 
+from ko_tui.i18n import english
+
 T = TypeVar("T")
 _KEEP = "\n\t"
 
@@ -48,10 +50,19 @@ def json_text(value: object, *, indent: int | None = None) -> str:
     """Return ``value`` as JSON. Non-ASCII letters stay; characters that a terminal obeys are escaped, as U+009B."""
     import json
 
-    text = json.dumps(value, ensure_ascii=False, indent=indent)
+    text = json.dumps(_in_english(value), ensure_ascii=False, indent=indent)
     if text.isprintable():
         return text
     return "".join(c if c == "\n" or c.isprintable() else json.dumps(c)[1:-1] for c in text)
+
+
+def _in_english(value: object) -> object:
+    """Return a value of JSON with each phrase in English."""
+    if isinstance(value, str):
+        return english(value)
+    if isinstance(value, dict):
+        return {_in_english(key): _in_english(item) for key, item in value.items()}
+    return [_in_english(item) for item in value] if isinstance(value, list | tuple) else value
 
 
 def _shown(character: str) -> str:

@@ -10,6 +10,7 @@ from msgspec import Struct
 from yaml import YAMLError
 
 from ko_tui.errors import UsageError
+from ko_tui.i18n import tr
 
 __all__ = ["YAMLError", "read_yaml"]
 
@@ -60,9 +61,22 @@ def _check_limits(events: Iterable[Any], name: object) -> None:
             expansion += node.size
             _add_child(parents[-1], node)
         if expansion > MAX_EXPANSION:
-            raise UsageError.of("yaml_too_large", name=name, line=event.start_mark.line + 1)
+            raise UsageError(
+                tr(
+                    "The YAML aliases in {name} expand beyond the size limit at line {line}. Use fewer aliases.",
+                    name=name,
+                    line=event.start_mark.line + 1,
+                )
+            )
         if len(parents) + parents[-1].depth - 2 > MAX_DEPTH:
-            raise UsageError.of("yaml_too_deep", name=name, line=event.start_mark.line + 1, most=MAX_DEPTH)
+            raise UsageError(
+                tr(
+                    "{name} is nested too deeply at line {line}. The limit is {most} levels.",
+                    name=name,
+                    line=event.start_mark.line + 1,
+                    most=MAX_DEPTH,
+                )
+            )
 
 
 def _add_child(parent: _Node, child: _Node) -> None:

@@ -6,7 +6,9 @@ Tests that break things start a lab of their own; those that share one leave it 
 from __future__ import annotations
 
 import gc
+import importlib
 import os
+import pkgutil
 import signal
 import tempfile
 from collections import Counter
@@ -17,8 +19,9 @@ from typing import TYPE_CHECKING
 import pytest
 from hypothesis import HealthCheck, settings
 
+import ko_tui
 from ko_tui import errors
-from ko_tui.texts import ENGLISH, speak
+from ko_tui.i18n import ENGLISH, set_language
 from tests.exec_check import checked_execs, only_permitted_execs
 
 if TYPE_CHECKING:
@@ -33,13 +36,21 @@ settings.register_profile(
 settings.load_profile("any machine")
 
 
+@pytest.fixture(autouse=True, scope="session")
+def modules_in_english() -> None:
+    """Import every module now: its constants must not keep the language of the first test that needs it."""
+    for module in pkgutil.walk_packages(ko_tui.__path__, "ko_tui."):
+        if module.name != "ko_tui.__main__":
+            importlib.import_module(module.name)
+
+
 @pytest.fixture(autouse=True)
 def language(request: pytest.FixtureRequest) -> Iterator[None]:
     """Speak the language that a test names by its parameter ``lang``, else English. Secrets are hidden in one test."""
     given = getattr(request.node, "callspec", None)
-    speak(str(given.params.get("lang", ENGLISH)) if given is not None else ENGLISH)
+    set_language(str(given.params.get("lang", ENGLISH)) if given is not None else ENGLISH)
     yield
-    speak(ENGLISH)
+    set_language(ENGLISH)
     errors._secrets.clear()
 
 

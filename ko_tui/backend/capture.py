@@ -25,8 +25,8 @@ from ko_tui.backend.policy.tables import INTERFACE as TYPED
 from ko_tui.backend.source import Cancel, PodRef
 from ko_tui.errors import ClusterError, KoError, UsageError
 from ko_tui.files import NewFile, writable
+from ko_tui.i18n import N_, tr
 from ko_tui.regex import regex
-from ko_tui.texts import Phrase
 
 NETNS = regex(r"^/(?:var/)?run/netns/[A-Za-z0-9._-]+$")
 INTERFACE = regex(r"^[A-Za-z0-9_.@-]{1,15}$")
@@ -44,9 +44,13 @@ OnSeen = Callable[[Seen], None]
 class CaptureFailed(ClusterError):
     """tcpdump in the pod did not do what was asked."""
 
+    title = N_("The capture failed")
+
 
 class NoInterface(ClusterError):
     """The endpoint has no interface that can be captured on."""
+
+    title = N_("No interface to capture on")
 
 
 class CaptureRequest(Struct, frozen=True):
@@ -83,15 +87,15 @@ def capture(
     """
     check_filter(request.filter)
     for least, value, most, limit in (
-        (0, request.count, MAX_COUNT, Phrase.of("capture.count_to_packets_or_for_no_limit")),
-        (0, request.snaplen, MAX_PACKET, Phrase.of("capture.packet_bytes_at_most")),
-        (1, request.seconds, MAX_SECONDS, Phrase.of("capture.capture_lasts_to_seconds")),
+        (0, request.count, MAX_COUNT, tr("A count is 1 to {most:,} packets, or 0 for no limit.")),
+        (0, request.snaplen, MAX_PACKET, tr("A packet has {most:,} bytes at most; 0 keeps all.")),
+        (1, request.seconds, MAX_SECONDS, tr("A capture lasts 1 to {most} seconds.")),
     ):
         if not least <= value <= most:
-            raise UsageError(Phrase(limit, most=most), Phrase.of("capture.given", value=value))
+            raise UsageError(tr(limit, most=most), tr("{value} was given.", value=value))
     places = [(e, find_place(cluster, e, request.interface)) for e in request.endpoints]
     for endpoint, place in places:
-        on_note(Phrase("{key}: {why}", key=endpoint.key, why=place.why))
+        on_note(tr("{key}: {why}", key=endpoint.key, why=place.why))
     file = PcapFile(Path(request.file)) if request.file else None
     speaking = threading.Lock()  # each place speaks from a thread of its own
 
@@ -106,12 +110,12 @@ def capture(
                         file.pcap.put(packet)
                     on_seen(Seen(endpoint, packet, decode(packet)))
                 if not heard:
-                    on_note(Phrase.of("capture.listening", key=endpoint.key))
+                    on_note(tr("{key}: listening.", key=endpoint.key))
             heard = True
 
         def lost(words: str) -> None:
             with speaking:
-                on_note(Phrase("{key}: {words}", key=endpoint.key, words=words))
+                on_note(tr("{key}: {words}", key=endpoint.key, words=words))
 
         listen(cluster, place.pod, command, cancel=cancel, on_packets=take, on_lost=lost)
 
@@ -138,7 +142,7 @@ def capture(
     if file is not None:
         on_note(file_words(request.file, file.pcap.written, partial=bool(problems)))
     if problems and len(problems) == len(places):
-        raise CaptureFailed(" ".join(problems), Phrase.of("capture.see_commands_ran_for_exact"))
+        raise CaptureFailed(" ".join(problems), tr("See the commands that ran for the exact words."))
     return problems
 
 
@@ -147,7 +151,10 @@ def check_filter(words: Sequence[str]) -> tuple[str, ...]:
     split = [w for word in words for w in word.split()]
     for word in split:
         if word.startswith("-") or not _WORD.match(word):
-            raise UsageError.of("capture_filter", word=word)
+            raise UsageError(
+                tr("{word!r} is not allowed in a capture filter: ko-tui is read-only.", word=word),
+                tr("Only a pcap-filter(7) expression may follow, such as: tcp port 80 and host 10.16.0.5."),
+            )
     return tuple(split)
 
 
@@ -166,11 +173,11 @@ def tcpdump_argv(interface: str, request: CaptureRequest) -> tuple[str, ...]:
 def file_words(file: str, packets: int, *, partial: bool) -> str:
     """Return what the capture file holds, in words."""
     if not partial:
-        return Phrase.of("capture.written_to", file=file)
+        return tr("written to {file}", file=file)
     if not packets:
-        return Phrase.of("capture.no_packets_were_captured", file=file)
-    count = Phrase.of("capture.packet") if packets == 1 else Phrase.of("capture.packets", packets=packets)
-    return Phrase.of("capture.partial_holds_each_whole", file=file, count=count)
+        return tr("{file}: no packets were captured before that", file=file)
+    count = tr("1 packet") if packets == 1 else tr("{packets:,} packets", packets=packets)
+    return tr("{file} is partial: it holds {count}, each whole", file=file, count=count)
 
 
 def listen(
@@ -192,7 +199,7 @@ def listen(
         try:
             packets = list(stream.feed(part))
         except NotPcap as error:
-            raise CaptureFailed.of("tcpdump_unexpected_output", error=error) from error
+            raise CaptureFailed(tr("Unexpected output of tcpdump: {error}", error=error)) from error
         if stream.header:  # tcpdump writes it when its filter is set
             on_packets(packets)
 
@@ -227,10 +234,10 @@ class PcapFile:
             with contextlib.suppress(OSError):
                 os.lseek(out, before, os.SEEK_SET)
                 os.ftruncate(out, before)
-            self._full = Phrase.of(
-                "capture.cannot_written_any_more", path=self._path, strerror=error.strerror
+            self._full = tr(
+                "{path} cannot be written any more: {strerror}.", path=self._path, strerror=error.strerror
             )
-            raise CaptureFailed(self._full, Phrase.of("capture.free_disk_space_or_choose")) from error
+            raise CaptureFailed(self._full, tr("Free disk space or choose another path.")) from error
 
     def close(self) -> None:
         """Close the file; without a packet it has a header only. Raises CaptureFailed when it cannot be written."""
@@ -303,45 +310,69 @@ def find_place(cluster: Connection, endpoint: Endpoint, interface: str = "") -> 
         return own
     check_interface(interface)
     if not own.netns and not (endpoint.host_network or endpoint.kind == "node"):
-        raise UsageError.of("interface_of_node", key=endpoint.key, interface=interface)
+        raise UsageError(
+            tr(
+                "{key} is captured on the node's side of its port, where {interface} would be another's.",
+                key=endpoint.key,
+                interface=interface,
+            ),
+            tr("Leave -i out; an attachment is named NAMESPACE/POD@ATTACHMENT."),
+        )
     where = (
-        Phrase.of("capture.inside_pods_network_namespace")
-        if own.netns
-        else Phrase.of("capture.of_node", node=endpoint.node)
+        tr("inside the pod's network namespace") if own.netns else tr("of node {node}", node=endpoint.node)
     )
     return replace(own, interface=interface, why=f"{interface} {where}.")
 
 
 def _own_place(cluster: Connection, endpoint: Endpoint) -> CapturePlace:
     if not endpoint.node:
-        raise NoInterface.of("capture_not_running", key=endpoint.key)
+        raise NoInterface(
+            tr("{key} is not on any node.", key=endpoint.key),
+            tr("Only running pods, VMs and nodes can be captured."),
+        )
     ovs = cluster.ovs(endpoint.node)
     if endpoint.host_network or endpoint.kind == "node":
-        why = Phrase.of("capture.uses_network_of_node", key=endpoint.key, node=endpoint.node)
+        why = tr("{key} uses the network of node {node}.", key=endpoint.key, node=endpoint.node)
         return CapturePlace(ovs, "any", "", why)
     rows = interface_of(cluster, endpoint)
     if not rows:
-        raise NoInterface.of("port_without_interface", node=endpoint.node, lsp=endpoint.lsp)
+        raise NoInterface(
+            tr("No interface on node {node} carries the port {lsp}.", node=endpoint.node, lsp=endpoint.lsp),
+            tr("The pod's network was not set up on that node; see the kube-ovn-cni log there."),
+        )
     name, kind = str(rows[0]["name"]), str(rows[0]["type"] or "")
     ids = rows[0]["external_ids"] or {}
     if not INTERFACE.match(name):
-        raise NoInterface.of("tcpdump_unsafe_interface", name=name)
+        raise NoInterface(tr("Unsafe interface name: {name!r}.", name=name))
     if kind in ("dpdkvhostuser", "dpdkvhostuserclient", "dpdk"):
-        raise NoInterface.of("dpdk_port", key=endpoint.key, name=name)
+        raise NoInterface(
+            tr(
+                "{key} has a DPDK port ({name}): the kernel never sees its packets.",
+                key=endpoint.key,
+                name=name,
+            ),
+            tr("Capture on the other end, or mirror the port."),
+        )
     netns = str(ids.get("pod_netns", ""))
     if kind == "internal":
         if not NETNS.match(netns):
-            raise NoInterface.of("netns_unknown", key=endpoint.key, name=name)
-        why = Phrase.of("capture.internal_port_inside_pods", name=name)
+            raise NoInterface(
+                tr(
+                    "The network namespace of {key} is not recorded on its interface {name}.",
+                    key=endpoint.key,
+                    name=name,
+                )
+            )
+        why = tr("An internal port: {name} inside the pod's network namespace.", name=name)
         return CapturePlace(cluster.cni(endpoint.node), name, netns, why)
     if endpoint.kind == "pod" and NETNS.match(netns):
-        why = Phrase.of("capture.eth0_inside_pods_network")
+        why = tr("eth0 inside the pod's network namespace.")
         return CapturePlace(cluster.cni(endpoint.node), "eth0", netns, why)
-    why = Phrase.of("capture.nodes_side_of_port", name=name, lsp=endpoint.lsp)
+    why = tr("{name}, the node's side of the port {lsp}.", name=name, lsp=endpoint.lsp)
     return CapturePlace(ovs, name, "", why)
 
 
 def check_interface(name: str) -> None:
     """Raises UsageError for what cannot be an interface's name; "" is the endpoint's own."""
     if name and not NAMED.match(name):
-        raise UsageError.of("tcpdump_valid_interface", name=name)
+        raise UsageError(tr("{name!r} is not a valid interface name, and ko-tui is read-only.", name=name))

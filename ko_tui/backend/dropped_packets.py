@@ -36,6 +36,7 @@ from ko_tui.backend.tracing.plan import make_plan
 from ko_tui.backend.tracing.request import TraceRequest
 from ko_tui.backend.tracing.trace import run_trace
 from ko_tui.errors import ClusterError, KoError, UsageError
+from ko_tui.i18n import plural, tr
 from ko_tui.ovn.explain.model import ObjectRef, fields_of
 from ko_tui.ovn.explain.objects import find_owner, object_behind, object_json, port_object
 from ko_tui.ovn.explain.verdict import main_outcome
@@ -44,7 +45,6 @@ from ko_tui.ovn.output.ipfix import Message, Reader
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.packet import IP_PROTOCOLS, Protocol
 from ko_tui.text import utc_time
-from ko_tui.texts import Phrase
 
 # In the node's Open vSwitch container, whose network is the node's. It has a socket, so that no record meets a closed
 # port. First the port is printed, then each datagram behind its length, for any process there may send some: those of
@@ -164,7 +164,7 @@ class DroppedPacket(Struct, frozen=True):
         behind = object_behind(self.owner)
         if not behind or behind.rpartition(" ")[2] in self.rule:
             return self.rule
-        return Phrase("{rule} ({object})", rule=self.rule, object=behind)
+        return tr("{rule} ({object})", rule=self.rule, object=behind)
 
     def to_json(self) -> dict[str, Any]:
         return {
@@ -405,9 +405,13 @@ class _Listeners:
             time.sleep(TICK / 4)
         ports = self._ports()
         for node in self.streams.keys() - ports.keys():
-            self.failed.setdefault(node, Phrase.of("drops.no_listener_within", seconds=limit))
+            self.failed.setdefault(node, tr("no listener within {seconds:.0f} s", seconds=limit))
         if not ports:
-            raise ClusterError.of("dropped_packets_node_could", why=next(iter(self.failed.values())))
+            raise ClusterError(
+                tr("No node could be listened on: {why}", why=next(iter(self.failed.values()))),
+                tr("ko-tui drops counts packets without a listener."),
+                title=tr("Dropped packets cannot be received"),
+            )
         return ports
 
     def _ports(self) -> dict[str, int]:
@@ -458,7 +462,7 @@ def watch_packets(
             sampled: set[tuple[str, str]] = set()  # node and reason
             count = len(ready) - len(late)
             if not cancel.cancelled:
-                on_text(Phrase.of("drops.receiving_from_of_nodes", count=count, all=len(plan.nodes)))
+                on_text(tr("receiving from {count} of {all} nodes", count=count, all=len(plan.nodes)))
             over = threading.Timer(seconds, cancel.cancel)
             over.daemon = True
             over.start()
@@ -467,7 +471,7 @@ def watch_packets(
             try:
                 while not cancel.cancelled:
                     for node in listeners.failed.keys() - told:
-                        on_text(Phrase.of("drops.no_packets", node=node, why=listeners.failed[node]))
+                        on_text(tr("{node}: no packets: {why}", node=node, why=listeners.failed[node]))
                         told.add(node)
                     waiting += listeners.take()
                     if (lost := listeners.lost()) > watched.lost:
@@ -477,7 +481,9 @@ def watch_packets(
                         packets = names.name(waiting)
                     except KoError as error:  # an election, or the API server is away
                         count = len(waiting)
-                        on_text(Phrase.of("drops.packets_wait_for_their", count=count, why=error.what))
+                        on_text(
+                            tr("{count} packets wait for their names: {why}", count=count, why=error.what)
+                        )
                         cancel.wait(RETRY_SECONDS)
                         continue
                     watched.packets += len(packets)
@@ -491,14 +497,22 @@ def watch_packets(
                 if drop.new and not drop.routine and (drop.node, drop.reason) not in sampled:
                     watched.unsampled.append(drop)
                     about = f"{drop.where}, {drop.node}"
-                    on_text(Phrase.of("drops.not_sampled", count=drop.new, rule=drop.rule, about=about))
+                    on_text(
+                        plural(
+                            drop.new,
+                            "{count:,} more packet, not sampled by OVN: {rule} ({about})",
+                            "{count:,} more packets, not sampled by OVN: {rule} ({about})",
+                            rule=drop.rule,
+                            about=about,
+                        )
+                    )
         if ignored := sum(stream.ignored for stream in listeners.streams.values()):
-            on_text(Phrase.of("drops.other_datagrams_ignored", count=ignored))
+            on_text(plural(ignored, "{count:,} other datagram ignored", "{count:,} other datagrams ignored"))
         watched.left = run.left
         watched.lost = len(waiting) + listeners.lost()
-        why_late = Phrase.of("drops.flows_not_sample_in_time")
+        why_late = tr("its flows did not sample in time")
         if ready and len(late) == len(ready):
-            why_late = Phrase.of("drops.ovn_northd_not_turn")
+            why_late = tr("ovn-northd did not turn drop sampling on in time; see ko-tui status")
         silent = dict.fromkeys(late, why_late)
         silent = {node: why for node, why in silent.items() if not listeners.streams[node].received}
         watched.failed = dict(sorted({**silent, **listeners.failed}.items()))
@@ -556,7 +570,10 @@ def decode_acl_sample(cluster: Connection, text: str) -> AclSample:
     except ValueError:
         number = 0
     if not 0 < number < 1 << 64 or not number & 0xFFFFFFFF:
-        raise UsageError.of("acl_samples_cookie_metadata", text=text)
+        raise UsageError(
+            tr("{text!r} is not the cookie or metadata of a sample.", text=text),
+            tr("Write a decimal number, or a hexadecimal one as 0x640abcde000000c8."),
+        )
     metadata, key, application = number & 0xFFFFFFFF, number >> 32 & 0xFFFFFF, number >> 56
     places = {each.tunnel_key: each.name for each in datapaths(cluster).value} if key else {}
     acl, apps = None, list[Row]()
@@ -591,7 +608,14 @@ def listen_to_acls(
     words = [str(word) for each in containers for word in each.get("args") or ()]
     group = next((word.removeprefix(GROUP) for word in words if word.startswith(GROUP)), "")
     if f"{ENABLED}true" not in words or not group.isdecimal():
-        raise ClusterError.of("acl_samples_sampling_off", option=ENABLED)
+        raise ClusterError(
+            tr("ACL sampling is off: kube-ovn-cni runs without {option}true.", option=ENABLED),
+            tr(
+                "It needs OVN 24.09, Open vSwitch 3.4 and a kernel with psample. ko-tui drops --packets "
+                "does not."
+            ),
+            title=tr("No ACL samples"),
+        )
     rest = b""
 
     def take(part: bytes) -> None:
@@ -603,4 +627,8 @@ def listen_to_acls(
     argv = (ACL_LISTENER, "listen", f"--group-id={group}")
     run = run_long(cluster, cluster.cni(node), long_command(argv, MAX_SECONDS), cancel=cancel, on_stdout=take)
     if why := failure(run):
-        raise ClusterError.of("acl_samples_node", node=node, why=why)
+        raise ClusterError(
+            tr("No samples from node {node}: {why}", node=node, why=why),
+            tr("They need Open vSwitch 3.4 and a kernel with psample. ko-tui drops --packets does not."),
+            title=tr("No ACL samples"),
+        )

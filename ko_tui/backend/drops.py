@@ -29,8 +29,10 @@ from ko_tui.backend.policy import STRICT
 from ko_tui.backend.policy.tables import ALL_FLOWS, COMPLETE, DROP_ACTIONS, DROPPING, OWN_FLOWS
 from ko_tui.backend.source import NETWORK_POLICIES, SERVICES, Cancel, CouldNotStart, Forbidden, NotInSnapshot
 from ko_tui.backend.tracing.cause import rules_in_words
+from ko_tui.catalog import text_for
 from ko_tui.clock import now, to_record
 from ko_tui.errors import KoError
+from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import section_text
 from ko_tui.ovn.explain.flow import explain_flow
 from ko_tui.ovn.explain.model import ExplainedFlow, ObjectRef, fields_of
@@ -41,7 +43,6 @@ from ko_tui.ovn.output.trace_model import Outcome, Stage, Verdict, reason_of
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.regex import regex
 from ko_tui.text import utc_time
-from ko_tui.texts import Phrase, say
 
 DUMP_SECONDS = 90
 SMALL = 10_000  # flows; up to so many, reading all is cheaper than to select
@@ -192,7 +193,19 @@ def look(
         else:
             fresh[node] = answer
     if not fresh and not cluster.live:
-        raise NotInSnapshot.of("state_past" if cluster.is_past else "drops_snapshot_openflow")
+        if cluster.is_past:
+            raise NotInSnapshot(
+                tr("Only OVN's databases are recorded for an earlier time."),
+                tr("Type :at to return to now."),
+                title=tr("Not recorded"),
+            )
+        raise NotInSnapshot(
+            tr("This snapshot has no OpenFlow flows, so no drop counters."),
+            tr(
+                "Save it again with a user that may run commands in the Open vSwitch pods: ko-tui snapshot save"
+            ),
+            title=tr("No drop counters"),
+        )
     drops.failed = dict(sorted(drops.failed.items()))
     drops.commands = sorted(reading.command for reading in fresh.values())
     names = Rules(cluster)
@@ -243,7 +256,7 @@ def _filtered(run: CommandRun, selection: str, before: Reading | None) -> Readin
     lines = run.stdout.splitlines()
     if not COMPLETE.issubset(lines):
         check(run)
-        raise ToolFailed.of("drops_ovs_ofctl", pod=run.pod, why=run.stderr.strip())
+        raise ToolFailed(tr("ovs-ofctl in {pod} ended early: {why}", pod=run.pod, why=run.stderr.strip()))
     printed = map(parse_line, (line for line in lines if "actions=" in line))
     flows = _by_key(filter(drops_packets, printed))
     selected = frozenset(line for line in lines if _SELECTOR.fullmatch(line))
@@ -425,9 +438,11 @@ def packet_words(cluster: Connection, drop: Drop) -> str:
 
 def failure_words(drops: Drops) -> list[str]:
     """Return a sentence for each node that was not read, and for rules that are missing."""
-    words: list[str] = [Phrase.of("drops.not_read", node=node, why=why) for node, why in drops.failed.items()]
+    words: list[str] = [
+        tr("{node} was not read: {why}", node=node, why=why) for node, why in drops.failed.items()
+    ]
     if drops.unnamed:
-        words.append(Phrase.of("drops.without_rules_and_objects", why=drops.unnamed))
+        words.append(tr("Without rules and objects: {why}", why=drops.unnamed))
     return words
 
 
@@ -544,7 +559,7 @@ class Rules:
     def _of_counter(self, node: str, name: str) -> Rule:
         """Return the cause of a counter outside of the flows; of a port's with the pod behind it."""
         reason, _, interface = name.partition(" ")
-        text = section_text("outcomes", reason) or say("openflow.counter", name=reason)
+        text = section_text("outcomes", reason) or text_for("openflow.counter", name=reason)
         if not interface:
             return Rule("Open vSwitch", "", reason, text, ObjectRef("Node", node))
         port = ""
@@ -585,7 +600,7 @@ class Rules:
         text = section_text("outcomes", reason) or reason
         return Rule(
             place or "br-int",
-            Phrase.of("drops.table", table=flow.table),
+            tr("table {table}", table=flow.table),
             reason,
             text,
             owner or _of_datapath(datapath) or ObjectRef("Node", node),

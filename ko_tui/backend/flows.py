@@ -16,6 +16,7 @@ from ko_tui.backend.cluster.endpoints import names_of
 from ko_tui.backend.cluster.pods import Leader
 from ko_tui.backend.source import Cancel
 from ko_tui.errors import ClusterError, KoError
+from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.explain.objects import Names, NbRows, find_owner, object_behind, words_in
 from ko_tui.ovn.ovsdb.file import Database, datapath_groups, datapaths_of
@@ -109,7 +110,11 @@ def flow_counts(cluster: Connection, max_age: float = 120.0) -> Answer[dict[str,
 
     def ask() -> dict[str, int]:
         if is_large(cluster):
-            raise ClusterError.of("flows_not_counted")
+            raise ClusterError(
+                tr("Flows are not counted: that would block the SB leader of a large cluster."),
+                tr("To count them anyway, run ko-tui sbctl count-flows."),
+                title=tr("Flows not counted"),
+            )
         database = _whole_database(cluster)
         if database is not None:
             groups = datapath_groups(database)

@@ -28,6 +28,7 @@ from ko_tui.backend.history_check import differing_rows, is_far_from_saved
 from ko_tui.backend.operations.members import ask_members
 from ko_tui.backend.source import SERVICES, Cancel, Forbidden, NotInSnapshot, PodRef
 from ko_tui.errors import ClusterError, KoError, UsageError
+from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.changes import Change, Changes, changes, learned, moves
 from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.explain.objects import HINT
@@ -52,9 +53,13 @@ _HINT = regex(rb'"stage-hint", ?"([\da-f]{8})"')
 class NoHistory(ClusterError):
     """No member's log can be read."""
 
+    title = N_("The history is not available")
+
 
 class LargeLog(UsageError):
     """The file is larger than ASK_MB, and nobody has agreed to read it."""
+
+    title = N_("The log is large")
 
 
 class Past(Struct, frozen=True):
@@ -85,7 +90,9 @@ def moment(text: str, now: float) -> float:
             return (at if at <= today else at - timedelta(days=1)).timestamp()
         return datetime.fromisoformat(text).timestamp()
     except ValueError:
-        raise UsageError.of("history_time", text=text) from None
+        raise UsageError(
+            tr("Invalid time: {text!r}.", text=text), tr("Write 2h, 14:00 or '2026-12-22 14:00'.")
+        ) from None
 
 
 def changes_since(
@@ -180,12 +187,18 @@ def past(cluster: Connection, database: Database, **options: Any) -> Past:
         try:
             pod, packed = fetch_log(cluster, database, **options)
         except NotInSnapshot:
-            raise NoHistory.of("history_not_saved", name=cluster.info.label) from None
+            raise NoHistory(
+                tr("{name} has no history.", name=cluster.info.label),
+                tr("ko-tui snapshot save keeps it in new snapshots."),
+            ) from None
         try:
             with gzip.open(io.BytesIO(packed)) as stream:
                 history = read_history(stream, file_of(database))  # type: ignore[arg-type]
         except (OSError, EOFError, zlib.error) as error:
-            raise NoHistory.of("history_cut_off", pod=pod, error=error) from None
+            raise NoHistory(
+                tr("The log of {pod} did not arrive whole: {error}", pod=pod, error=error),
+                tr("Run the command again."),
+            ) from None
         return _verified(cluster, database, Past(history, pod, packed))
 
     def ask() -> Past:
@@ -194,7 +207,10 @@ def past(cluster: Connection, database: Database, **options: Any) -> Past:
             older = past(saved, database, limit=inf).history
             roots = {uuid for each in (older, known.history) for uuid in each.at(1).table(root)}
             if len(roots) > 1 or present(saved) > present(cluster):
-                raise NoHistory.of("history_of_another", name=saved.info.label)
+                raise NoHistory(
+                    tr("{name} is not an earlier snapshot of these databases.", name=saved.info.label),
+                    tr("Give --history only older snapshots of the same cluster."),
+                )
             known = replace(known, history=older.continued(present(saved), known.history))
         return known
 
@@ -209,7 +225,14 @@ def _verified(cluster: Connection, database: Database, known: Past) -> Past:
     except KoError:
         differs = None
     if differs:
-        raise NoHistory.of("history_differs", schema=SCHEMA[database], pod=known.pod)
+        raise NoHistory(
+            tr(
+                "The log of {schema} on {pod} does not match the database, so its history is not used.",
+                schema=SCHEMA[database],
+                pod=known.pod,
+            ),
+            tr("Check the members with ko-tui status, then run the command again."),
+        )
     return replace(known, unverified=differs is None)
 
 
@@ -290,7 +313,15 @@ def fetch_log(
         if new is not None:
             return pod.name, before.value.packed + gzip.compress(new, 1)
     if size > (limit or ASK_MB) * 1e6 and (limit or not cluster.agree(size, pod.name)):
-        raise LargeLog.of("history_large", size=size / 1e6, pod=pod.name, schema=SCHEMA[database])
+        raise LargeLog(
+            tr(
+                "The log of {schema} on {pod} has {size:.0f} MB.",
+                schema=SCHEMA[database],
+                pod=pod.name,
+                size=size / 1e6,
+            ),
+            tr("To read it, add --large on the command line, or confirm the question."),
+        )
     packed, argv = bytearray(), ("nice", "gzip", "-c", file_of(database))
     run = cluster.run(pod, argv, timeout=BACKUP_SECONDS, cancel=cancel, on_stdout=packed.extend)
     if run.exit_code != 2 or not packed:  # a warning: the file grew meanwhile
@@ -321,7 +352,10 @@ def _longest(cluster: Connection, database: Database) -> PodRef:
         member for member in members if member.status.cluster_id == max(clusters, key=clusters.__getitem__)
     ]
     if not own:
-        raise NoHistory.of("history_no_member", schema=SCHEMA[database])
+        raise NoHistory(
+            tr("No member of {schema} responds, so its log cannot be read.", schema=SCHEMA[database]),
+            tr("See ko-tui status."),
+        )
     current = max(member.status.log_next for member in own) - BEHIND
     best = min(own, key=lambda m: (m.status.log_next < current, m.status.log_first, m.status.is_leader))
     return next(ref(pod) for pod in cluster.app_pods(CENTRAL) if pod.name == best.pod)

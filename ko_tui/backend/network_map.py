@@ -27,9 +27,9 @@ from ko_tui.backend.operations.all_nodes import ask_all
 from ko_tui.backend.owners import FIELDS, own_address
 from ko_tui.backend.source import Cancel, NotFound, NotInSnapshot
 from ko_tui.errors import KoError
+from ko_tui.i18n import join, plural, tr
 from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.ovsdb.rows import many
-from ko_tui.texts import Phrase, join
 
 _RULES = ("OvnFip", "OvnSnatRule", "OvnDnatRule", "IptablesFIPRule", "IptablesSnatRule", "IptablesDnatRule")
 _READ = ("Vpc", "Subnet", "Vlan", "ProviderNetwork", "VpcNatGateway", "OvnEip", "IptablesEIP", *_RULES)
@@ -115,7 +115,11 @@ class _Map:
             place = {one.uuid: one.name for one in datapaths(cluster).value}
             for (switch, address), ports in bindings.claimed.items():
                 if len(ports) > 1:
-                    text = Phrase.of("network_map.shared_address", address=address, ports=", ".join(ports))
+                    text = tr(
+                        "{address} is assigned to several ports: {ports}",
+                        address=address,
+                        ports=", ".join(ports),
+                    )
                     self._wrong["Subnet", place.get(switch, "")].append(Problem(text))
             for fault in (one for one in bfd_down(cluster) if one.seen in bindings.ports):
                 router = place.get(bindings.ports[fault.seen].datapath, "")
@@ -148,10 +152,8 @@ class _Map:
             vpc.ports = sum(entry.ports or 0 for entry in below)
             vpc.sender = max(below, key=lambda entry: entry.ports or 0).sender if below else ""
             has_gateway = any(entry.kind == "gateway" for entry in vpc.entries)
-            outside = (
-                () if has_gateway or name == DEFAULT_VPC else (Phrase.of("network_map.no_external_gateway"),)
-            )
-            vpc.details = (Phrase.of("network_map.subnets", count=len(below)), *outside)
+            outside = () if has_gateway or name == DEFAULT_VPC else (tr("no external gateway"),)
+            vpc.details = (plural(len(below), "{count} subnet", "{count} subnets"), *outside)
         _note_overlaps(subnets, vpcs)
         ordered = sorted(vpcs.values(), key=lambda vpc: (vpc.name != DEFAULT_VPC, vpc.name))
         return [*ordered, *self._providers()]
@@ -160,10 +162,8 @@ class _Map:
         """Return the entry of an object, with what its status says is wrong."""
         made = Entry(of, thing.name, address, details=details, thing=ObjectRef(kind, thing.name))
         if (reason := self._unready.get((kind, thing.name))) is not None:
-            text = Phrase.of("network_map.not_ready", kind=kind, reason=reason)
-            made.problems.append(
-                Problem(text if reason else Phrase.of("network_map.not_ready_kind", kind=kind))
-            )
+            text = tr("{kind} is not ready: {reason}", kind=kind, reason=reason)
+            made.problems.append(Problem(text if reason else tr("{kind} is not ready", kind=kind)))
         made.problems += self._wrong[kind, thing.name]
         return made
 
@@ -179,32 +179,28 @@ class _Map:
             details.append(_tag(vlan.spec))
         provider = str(spec.get("provider") or "ovn")
         if provider != "ovn":
-            details.append(Phrase.of("network_map.attachment", name=provider.split(".")[0]))
+            details.append(tr("attachment {name}", name=provider.split(".")[0]))
         if spec.get("private"):
-            details.append(Phrase.of("network_map.private"))
+            details.append(tr("private"))
         active = str(subnet.status.get("activateGateway") or spec.get("gatewayNode") or "")
         if spec.get("gatewayType") == "centralized":
-            details.append(
-                Phrase.of("network_map.gateway_on", node=active)
-                if active
-                else Phrase.of("network_map.no_gateway_node")
-            )
+            details.append(tr("gateway on {node}", node=active) if active else tr("no gateway node"))
         elif spec.get("natOutgoing"):
-            details.append(Phrase.of("network_map.snat_on_each_node"))
+            details.append(tr("SNAT on each node"))
         made = self._entry("Subnet", subnet, "subnet", str(spec.get("cidrBlock") or ""), *details)
         ends = self._senders.get(subnet.name, [])
         made.ports = len(ends)
         made.sender = next((end.key for end in ends if end.kind != "node"), ends[0].key if ends else "")
         if family := self._full.get(subnet.name):
-            made.problems.append(Problem(Phrase.of("network_map.no_free_addresses", family=family)))
+            made.problems.append(Problem(tr("No free {family} addresses", family=family)))
         if spec.get("gatewayType") == "centralized" and not active:
-            made.problems.append(Problem(Phrase.of("network_map.no_node_gateway_external")))
+            made.problems.append(Problem(tr("No node is its gateway: external connections fail")))
         made.problems += self._node_problems([active] if spec.get("gatewayType") == "centralized" else [])
         return made
 
     def _node_problems(self, nodes: Sequence[str]) -> list[Problem]:
         return [
-            Problem(Phrase.of("network_map.node_not_ready_external", node=node))
+            Problem(tr("Node {node} is not ready: external connections fail", node=node))
             for node in nodes
             if self._nodes.get(node) is False
         ]
@@ -230,14 +226,10 @@ class _Map:
             external = port.removeprefix(f"{router}-")
             words = " ".join(str(text) for text in many(row["mac"])).split()
             address = next((word.partition("/")[0] for word in words if "/" in word), "")
-            active = (
-                Phrase.of("network_map.active_on", node=node)
-                if node
-                else Phrase.of("network_map.not_active_on_any")
-            )
+            active = tr("active on {node}", node=node) if node else tr("not active on any node")
             made = Entry("gateway", external, address, details=(active,), thing=ObjectRef("Subnet", external))
             if not node:
-                made.problems.append(Problem(Phrase.of("network_map.no_node_hosts_external")))
+                made.problems.append(Problem(tr("No node hosts it: external connections fail")))
             made.problems += self._node_problems([node])
             made.entries += self._rules(
                 "OvnEip", lambda eip, name=external: eip.get("externalSubnet") == name, router
@@ -249,9 +241,7 @@ class _Map:
         for gateway in self._objects["VpcNatGateway"]:
             if str(gateway.spec.get("vpc") or "") == vpc:
                 address = str(gateway.spec.get("lanIp") or "")
-                made = self._entry(
-                    "VpcNatGateway", gateway, "gateway", address, Phrase.of("network_map.gateway_pod")
-                )
+                made = self._entry("VpcNatGateway", gateway, "gateway", address, tr("gateway pod"))
                 made.entries += self._rules(
                     "IptablesEIP", lambda eip, name=gateway.name: eip.get("natGwDp") == name, ""
                 )
@@ -270,9 +260,7 @@ class _Map:
                     yield self._rule(rule_kind, rule, own_address(kind, eips[eip]))
         for idle in eips.values():
             if idle.name not in used and idle.spec.get("type") in (None, "", "nat"):
-                yield self._entry(
-                    kind, idle, "nat", own_address(kind, idle), Phrase.of("network_map.eip_without_rule")
-                )
+                yield self._entry(kind, idle, "nat", own_address(kind, idle), tr("EIP without a rule"))
 
     def _rule(self, kind: str, rule: KubeObject, address: str) -> Entry:
         spec, inside = rule.spec, next(iter(rule.values(FIELDS[kind].inner)), "?")
@@ -282,13 +270,17 @@ class _Map:
         if "Dnat" in kind:
             port, internal = spec.get("externalPort"), spec.get("internalPort")
             protocol = str(spec.get("protocol") or "tcp").upper()
-            detail: str = Phrase.of(
-                "network_map.dnat_to_port", protocol=protocol, port=port, target=target, internal=internal
+            detail: str = tr(
+                "DNAT {protocol} {port} to {target} port {internal}",
+                protocol=protocol,
+                port=port,
+                target=target,
+                internal=internal,
             )
         elif "Snat" in kind:
-            detail = Phrase.of("network_map.snat_for", target=target)
+            detail = tr("SNAT for {target}", target=target)
         else:
-            detail = Phrase.of("network_map.floating_ip_of", target=target)
+            detail = tr("floating IP of {target}", target=target)
         made = self._entry(kind, rule, "nat", address, detail)
         made.sender = pod.key if pod is not None else ""
         return made
@@ -302,9 +294,11 @@ class _Map:
             other = self._named("Vpc").get(remote)
             back = (other.spec.get("vpcPeerings") if other is not None else None) or ()
             if other is None:
-                made.problems.append(Problem(Phrase.of("network_map.vpc_not_exist", name=remote)))
+                made.problems.append(Problem(tr("VPC {name} does not exist", name=remote)))
             elif not any(each.get("remoteVpc") == name for each in back):
-                made.problems.append(Problem(Phrase.of("network_map.vpc_no_peering_back", name=remote)))
+                made.problems.append(
+                    Problem(tr("VPC {name} has no peering back: no packets pass", name=remote))
+                )
             yield made
 
     # -- the physical networks --
@@ -313,27 +307,27 @@ class _Map:
         for provider in self._objects["ProviderNetwork"]:
             interface = str(provider.spec.get("defaultInterface") or "")
             ready = provider.status.get("readyNodes") or ()
-            nodes = Phrase.of("network_map.nodes", count=len(ready))
+            nodes = plural(len(ready), "{count} node", "{count} nodes")
             made = self._entry(
                 "ProviderNetwork",
                 provider,
                 "provider",
                 "",
-                Phrase.of("network_map.interface", name=interface),
+                tr("interface {name}", name=interface),
                 nodes,
             )
             for vlan in self._objects["Vlan"]:
                 if vlan.spec.get("provider") == provider.name:
                     subnets = [
-                        Phrase.of("network_map.subnet", name=subnet.name)
+                        tr("subnet {name}", name=subnet.name)
                         for subnet in self._objects["Subnet"]
                         if subnet.spec.get("vlan") == vlan.name
                     ]
                     tag = vlan.spec.get("id")
-                    name = Phrase.of("network_map.vlan", id=tag) if tag else Phrase.of("network_map.untagged")
+                    name = tr("VLAN {id}", id=tag) if tag else tr("untagged")
                     below = self._entry("Vlan", vlan, "vlan", "", name, *subnets)
                     if vlan.status.get("conflict"):
-                        below.problems.append(Problem(Phrase.of("network_map.another_vlan_object_same")))
+                        below.problems.append(Problem(tr("Another VLAN object has the same ID")))
                     made.entries.append(below)
             yield made
 
@@ -342,8 +336,8 @@ def _tag(vlan: Mapping[str, Any]) -> str:
     """Return the tag of a VLAN and the network where it is."""
     provider = vlan.get("provider")
     if not vlan.get("id"):
-        return Phrase.of("network_map.untagged_on", provider=provider)
-    return Phrase.of("network_map.vlan_on", id=vlan["id"], provider=provider)
+        return tr("untagged on {provider}", provider=provider)
+    return tr("VLAN {id} on {provider}", id=vlan["id"], provider=provider)
 
 
 def _note_overlaps(subnets: Sequence[tuple[str, Entry]], vpcs: Mapping[str, Entry]) -> None:
@@ -366,19 +360,19 @@ def _note_overlaps(subnets: Sequence[tuple[str, Entry]], vpcs: Mapping[str, Entr
         vpc, entry = subnets[index]
         between[vpc] |= {subnets[other][0] for other in others} - {vpc}
         if names := sorted(subnets[other][1].name for other in others if subnets[other][0] == vpc):
-            text = Phrase.of("network_map.overlaps_in_same_vpc", names=_some(names))
+            text = tr("Overlaps {names} in the same VPC: routes are ambiguous", names=_some(names))
             entry.problems.append(Problem(text))
     for vpc, overlapping in between.items():
         peers = {entry.name for entry in vpcs[vpc].entries if entry.kind == "peering"} & overlapping
         if peers:
-            text = Phrase.of("network_map.overlaps_vpc_peer_routes", names=_some(sorted(peers)))
+            text = tr("Overlaps VPC {names}, its peer: routes are ambiguous", names=_some(sorted(peers)))
             vpcs[vpc].problems.append(Problem(text))
         if unrelated := sorted(overlapping - peers):
-            text = Phrase.of("network_map.overlaps_vpc_they_cannot", names=_some(unrelated))
+            text = tr("Overlaps VPC {names}: they cannot be peered", names=_some(unrelated))
             vpcs[vpc].problems.append(Problem(text, serious=False))
 
 
 def _some(names: Sequence[str]) -> str:
     listed = join(", ", names[:NAMED])
     more = len(names) - NAMED
-    return Phrase.of("network_map.and_more", names=listed, count=more) if more > 0 else listed
+    return tr("{names} and {count} more", names=listed, count=more) if more > 0 else listed

@@ -13,6 +13,7 @@ from typing import Any
 import msgspec
 
 from ko_tui.errors import UsageError
+from ko_tui.i18n import tr
 from ko_tui.regex import regex
 
 
@@ -108,7 +109,7 @@ def label_test(selector: str) -> Test:
 def _label_requirement(text: str) -> Callable[[Mapping[str, str]], bool]:
     match = _REQUIREMENT.fullmatch(text)
     if match is None:
-        raise UsageError.of("objects_invalid_label", text=text)
+        raise UsageError(tr("Invalid label selector: {text!r}.", text=text))
     if name := match[8]:
         return lambda labels: (name in labels) is not bool(match[7])
     key, values = match[1] or match[4], {value.strip() for value in (match[3] or match[6] or "").split(",")}

@@ -17,12 +17,12 @@ from ko_tui.backend.flows import Datapath, datapaths, flow_rows
 from ko_tui.backend.source import Cancel, NoSuchContainer
 from ko_tui.clock import now
 from ko_tui.errors import KoError
+from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import infer_version
 from ko_tui.ovn.explain.openflow import openflow_table, release_of_stages
 from ko_tui.ovn.output.dump_flows import OpenFlow, parse_dump
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
-from ko_tui.texts import Phrase
 
 DUMP_SECONDS = 120
 MAX_AGE = 120.0  # seconds for which southbound rows are used again
@@ -180,7 +180,7 @@ def _naming_values(row: Row, columns: Sequence[str], names: dict[str, str]) -> l
     for column in columns:
         value = str(row.get(column) or "")
         if column == "datapath":
-            value = Phrase.of("flows.of", names=names[value]) if value in names else ""
+            value = tr("of {names}", names=names[value]) if value in names else ""
         elif column in ("dp_key", "port_key"):
             value = f"{column} {value}"
         values.append(value)

@@ -21,12 +21,13 @@ from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.operations.all_nodes import ask_all
 from ko_tui.backend.source import PODS, Cancel, NotFound, NotInSnapshot
 from ko_tui.backend.tracing.cause import policy_words
+from ko_tui.catalog import text_for
 from ko_tui.errors import KoError, UsageError
+from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.explain.objects import object_json
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.ovn.packet import MAC, parse_mac, split_port
-from ko_tui.texts import Phrase
 
 MAX_AGE = 30.0  # seconds for which the index is used again
 
@@ -78,7 +79,7 @@ class Owner(Struct, frozen=True):
     @property
     def title(self) -> str:
         """Return what it is, in words."""
-        return Phrase.of(f"owners.role.{self.role}") if self.role else self.thing.kind
+        return text_for(f"owners.role.{self.role}") if self.role else self.thing.kind
 
     @property
     def name(self) -> str:
@@ -233,7 +234,12 @@ def policies_of(cluster: Connection, endpoint: Endpoint) -> list[RelatedObject]:
         if applies(cluster, kind, policy, pod)
     ]
     missing = {*endpoint.security_groups} - {one.name for one in found if one.kind == "SecurityGroup"}
-    found += (RelatedObject("SecurityGroup", name, Phrase.of("cluster.named_by_pod_but")) for name in missing)
+    found += (
+        RelatedObject(
+            "SecurityGroup", name, tr("named by the pod, but not found: all traffic of the pod is dropped")
+        )
+        for name in missing
+    )
     if endpoint.switch and (words := refusals_of_subnet(cluster, endpoint.switch)):
         found.append(RelatedObject("Subnet", endpoint.switch, words))
     return found
@@ -302,7 +308,10 @@ def whose(cluster: Connection, text: str, *, cancel: Cancel | None = None) -> Wh
     index, text = read_index(cluster, cancel=cancel), text.strip()
     address, owners = canonical(text), index.find(text)
     if not (owners or address) and re.fullmatch(r"\d+(\.\d+){3}", text):
-        raise UsageError.of("invalid_ipv4", text=text)
+        raise UsageError(
+            tr("Invalid IPv4 address: {text}", text=text),
+            tr("Use four numbers from 0 to 255, without leading zeros."),
+        )
     if owners or not address:
         return Whose(address or text, owners, problems=index.problems)
     # There are as many of these as NICs: asked for only where no NIC has the address.

@@ -16,8 +16,8 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.i18n import tr
 from ko_tui.ovn.packet import with_port
-from ko_tui.texts import Phrase
 
 LINKTYPE_ETHERNET = 1
 LINKTYPE_LINUX_SLL = 113
@@ -296,7 +296,7 @@ class PcapStream:
         self._rest += part
         if not self.header:
             if len(self._rest) >= 4 and bytes(self._rest[:4]) not in _MAGICS:
-                raise NotPcap(Phrase.of("capture.not_pcap"))
+                raise NotPcap(tr("The stream has no pcap header."))
             if len(self._rest) < 24:
                 return
             self._begin()
@@ -304,7 +304,7 @@ class PcapStream:
         while len(self._rest) - place >= 16:
             seconds, fraction, kept, length = struct.unpack_from(f"{self._order}IIII", self._rest, place)
             if kept > MAX_PACKET:
-                raise NotPcap(Phrase.of("capture.invalid_size", size=kept))
+                raise NotPcap(tr("Invalid packet size: {size} bytes.", size=kept))
             if len(self._rest) - place - 16 < kept:
                 break
             content = bytes(self._rest[place + 16 : place + 16 + kept])

@@ -34,14 +34,14 @@ from ko_tui.backend.tracing.local import at_hand, is_followed, simulator
 from ko_tui.backend.tracing.lookup import allowed_ports, first_port
 from ko_tui.backend.tracing.reach import Reach, Reachability, place_of, senders
 from ko_tui.backend.tracing.request import TraceRequest
+from ko_tui.catalog import has_text
 from ko_tui.clock import now
 from ko_tui.errors import KoError, UsageError
+from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.ovsdb.file import Table
 from ko_tui.ovn.packet import Protocol
 from ko_tui.regex import regex
-from ko_tui.texts import Phrase
-from ko_tui.texts import known as has_text
 
 HEALTH_AGE = 60.0  # seconds for which the findings of Status are used again
 STEP_AGE = 20.0  # seconds for which the missing step of an endpoint is used again
@@ -358,12 +358,18 @@ def explain_network(cluster: Connection, end: Endpoint, cancel: Cancel | None = 
     The problem only of a saved cluster: to judge a live one takes seconds.
     """
     if end.kind in ("service", "node", "address"):
-        raise UsageError.of("why_takes_pod", name=end.key)
+        raise UsageError(
+            tr("{name} is not a pod.", name=end.key),
+            tr(
+                "This command takes a pod. To see who can connect to {name}: ko-tui reach {name}",
+                name=end.key,
+            ),
+        )
     report = pod_network(cluster, end, *end.attached)
     if not cluster.live and report.worst in PASSED | {Severity.INFO}:
         state = read_states(cluster, cancel).get(end.key)
         if state is not None and state.severity not in PASSED:
-            report.title = Phrase.of("health.has_problem", pod=end.key, cause=state.title)
+            report.title = tr("{pod} has a network. Problem: {cause}", pod=end.key, cause=state.title)
             report.checks.append(state)
     aimed = cluster.options.aimed_within
     report.checks = [replace(one, next_step=aimed(one.next_step)) for one in report.checks]

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Literal, Protocol, TypedDict, Unpack
 from msgspec import Struct
 
 from ko_tui.errors import ClusterError, KoError
-from ko_tui.texts import Phrase
+from ko_tui.i18n import N_, tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.objects import KubeObject
@@ -135,6 +135,8 @@ class Cancel:
 class ExecFailed(ClusterError):
     """An exec without a trustworthy end. ``stdout`` and ``stderr`` hold what came: partial, never shown as whole."""
 
+    title = N_("The command in the pod did not finish")
+
     begun = True
 
     def __init__(
@@ -158,13 +160,19 @@ class ExecFailed(ClusterError):
 class ExecTimeout(ExecFailed):
     """The deadline passed. ``begun`` is False when the handshake was not answered: the node's kubelet is silent."""
 
+    title = N_("The command took too long")
+
 
 class ExecInterrupted(ExecFailed):
     """The stream ended before the status arrived: the output may be cut short."""
 
+    title = N_("The connection to the pod was cut")
+
 
 class ExecCancelled(ExecFailed):
     """The caller cancelled it. ``begun`` says whether the command had started."""
+
+    title = N_("Cancelled")
 
     begun = False
 
@@ -172,33 +180,49 @@ class ExecCancelled(ExecFailed):
 class ExecOutputLimit(ExecFailed):
     """More output than the caller allowed."""
 
+    title = N_("The output is larger than allowed")
+
 
 class CouldNotStart(ExecFailed):
     """The container runtime could not start the program (not found, not executable)."""
+
+    title = N_("The program could not be started")
 
 
 class NoSuchContainer(ExecFailed):
     """The pod or container does not exist or is not running."""
 
+    title = N_("No such pod or container")
+
 
 class NotAuthorised(ClusterError):
     """401: the credentials are missing, wrong or expired."""
+
+    title = N_("The API server does not accept these credentials")
 
 
 class Forbidden(ClusterError):
     """403: the user may not do this; the server's own words are in ``what``."""
 
+    title = N_("Not allowed by the cluster's RBAC")
+
 
 class NotFound(ClusterError):
     """404: no such object, or this cluster does not have this kind."""
+
+    title = N_("Not found")
 
 
 class ApiUnavailable(ClusterError):
     """The API server cannot be reached, or answered 5xx."""
 
+    title = N_("The API server cannot be reached")
+
 
 class PodUnreached(ApiUnavailable):
     """The API server could not bring a command to its pod: nothing was run, and the pod may be well."""
+
+    title = N_("The command did not reach the pod")
 
 
 def is_inconclusive(error: KoError) -> bool:
@@ -214,16 +238,22 @@ def advice_for_inconclusive(error: KoError) -> str:
     if not is_inconclusive(error):
         return ""
     if isinstance(error, ExecInterrupted):
-        return Phrase.of("network.check_whether_proxy_or_load")
-    return error.next_step or Phrase.of("network.try_again_in_moment")
+        return tr(
+            "Check whether a proxy or load balancer in front of the API server cuts WebSocket connections."
+        )
+    return error.next_step or tr("Try again in a moment.")
 
 
 class NotInSnapshot(ClusterError):
     """A saved cluster does not hold this answer."""
 
+    title = N_("Not in this snapshot")
+
 
 class Interrupted(ClusterError):
     """The call was cancelled or the source was closed."""
+
+    title = N_("Cancelled")
 
 
 OnBytes = Callable[[bytes], None]

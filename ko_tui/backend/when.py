@@ -21,6 +21,7 @@ from ko_tui.backend.tracing.request import TraceRequest
 from ko_tui.backend.tracing.trace import trace_way_back
 from ko_tui.backend.what_if.comparison import Comparison, CopiedSource, NetworkState, compare, senders
 from ko_tui.errors import KoError, UsageError
+from ko_tui.i18n import tr
 from ko_tui.ovn.explain.changes import TOGETHER, Change, changes
 from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.explain.objects import HINT, NbRows, find_owner, said
@@ -75,14 +76,22 @@ def session_at(cluster: Connection, at: str, **options: Any) -> Session:
     north, south = (each.history for each in pasts)
     if (number := at.removeprefix("#")).isdecimal():
         if not (count := north.count_to(int(number))) or int(number) > north.transactions[-1].number:
-            raise UsageError.of("history_number", number=at)
+            raise UsageError(
+                tr("The history has no change {number}.", number=at), tr("ko-tui changes shows the numbers.")
+            )
         time, flows = north.transactions[count - 1].time, _computed(north, south, count)
     elif (time := moment(at, now) + SHOWN) > now + SKEW:
-        raise UsageError.of("history_future", text=at)
+        raise UsageError(tr("{text} is in the future.", text=at), tr("Name an earlier time."))
     else:
         count, flows = north.count_until(time), south.count_until(time)
     if time < (since := max(north.known_from(time), south.known_from(time))):
-        raise NoHistory.of("history_begins_later", time=f"{datetime.fromtimestamp(since):%Y-%m-%d %H:%M:%S}")
+        raise NoHistory(
+            tr(
+                "OVN's history does not have that time; it begins or continues at {time}.",
+                time=f"{datetime.fromtimestamp(since):%Y-%m-%d %H:%M:%S}",
+            ),
+            tr("Name a later time."),
+        )
     databases = {"nb": north.at(count), "sb": south.at(flows)}
     session = session_of(cluster, databases, datetime.fromtimestamp(time, UTC).isoformat())
     session.is_past = True

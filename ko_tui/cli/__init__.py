@@ -32,8 +32,8 @@ from ko_tui.cli.options import (
 )
 from ko_tui.errors import KoError, PolicyRefusal, UsageError
 from ko_tui.files import any_journal
+from ko_tui.i18n import ENGLISH, current_language, pick_language, set_language, tr
 from ko_tui.text import visible
-from ko_tui.texts import Phrase, pick_language, speak, tr
 
 NO_ROOM = frozenset({errno.ENOSPC, errno.EDQUOT, errno.EFBIG})
 UNASKED = SimpleNamespace(
@@ -49,7 +49,7 @@ def main(argv: Sequence[str] | None = None) -> int:
         arguments = list(sys.argv[1:] if argv is None else argv)
         position = find_word(arguments)
         # The parser may have something to tell.
-        speak(pick_language(_value(arguments, "--lang"), "", os.environ))
+        set_language(pick_language(_value(arguments, "--lang"), "", os.environ))
         if position is None:
             return _screen(arguments)
         word = arguments[position]
@@ -59,10 +59,8 @@ def main(argv: Sequence[str] | None = None) -> int:
             import difflib
 
             near = difflib.get_close_matches(word, WORDS, 1)  # ovn-nbctl is nbctl here, as with kubectl ko
-            meant = (
-                Phrase("Did you mean ko-tui {near}?", near=near[0]) if near else Phrase("See ko-tui --help.")
-            )
-            note(Phrase("unknown command: {word!r}. {meant}", word=visible(word), meant=meant))
+            meant = tr("Did you mean ko-tui {near}?", near=near[0]) if near else tr("See ko-tui --help.")
+            note(tr("unknown command: {word!r}. {meant}", word=visible(word), meant=meant))
             return 2
         try:
             status = _word(word, arguments[:position], arguments[position + 1 :])
@@ -108,7 +106,7 @@ def unexpected(error: Exception) -> int:
     except OSError:
         traceback.print_exception(error)
     if isinstance(error, RecursionError):
-        report(UsageError("The input is nested too deeply.", "Details: {path}", path=path))
+        report(UsageError(tr("The input is nested too deeply."), tr("Details: {path}", path=path)))
         return 2
     print(
         f"ko-tui: a defect of ko-tui itself: {type(error).__name__}: {visible(str(error))}", file=sys.stderr
@@ -140,9 +138,7 @@ def _close_stdout() -> None:
 def _cut_short(error: OSError) -> int:
     """Standard output goes to a file, and its disk is full."""
     _close_stdout()
-    what = Phrase(
-        "Cannot write the output: {strerror}. The written part is incomplete.", strerror=error.strerror
-    )
+    what = tr("Cannot write the output: {strerror}. The written part is incomplete.", strerror=error.strerror)
     note(what)
     print(f"  {tr('Free disk space, or write to another file.')}", file=sys.stderr)
     return 3
@@ -181,7 +177,10 @@ def _screen(arguments: list[str]) -> int:
     args: Any = _screen_options(arguments) if arguments else UNASKED
     # It reads its keys from the one and paints on the other.
     if not (sys.stdin.isatty() and sys.stderr.isatty()):
-        raise UsageError.of("screen_no_terminal")
+        raise UsageError(
+            tr("The terminal UI needs a terminal."),
+            tr("Commands work without one: see ko-tui --help. ko-tui explain reads piped text."),
+        )
     # What is imported stays: looking through it again and again would only hold up the first paint (app.on_ready).
     gc.disable()
     os.environ.setdefault("TEXTUAL_FPS", "120")  # the details of a row are painted one frame after its cursor
@@ -243,6 +242,9 @@ def _word(word: str, before: list[str], after: list[str]) -> int:
     AuditLog.told = Silence.told = note
     note_unused_namespace(args)
     _tell_leftovers(word)
+    language = current_language()
+    if getattr(args, "json", False):
+        set_language(ENGLISH)
     try:
         with unwinding():
             return int(module.run(args))
@@ -252,6 +254,8 @@ def _word(word: str, before: list[str], after: list[str]) -> int:
     except KeyboardInterrupt:
         _tell_leftovers("")
         raise
+    finally:
+        set_language(language)
 
 
 # CPython maps and unmaps 16 kB of frames each time a call passes their end; a frame this large makes room for all.

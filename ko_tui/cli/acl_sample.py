@@ -9,8 +9,8 @@ from ko_tui.cli.messages import report
 from ko_tui.cli.options import opened, refuse_saved, refuse_strict
 from ko_tui.cli.signals import cancelled_by_signals
 from ko_tui.errors import KoError, UsageError
+from ko_tui.i18n import N_, tr
 from ko_tui.text import json_text, visible
-from ko_tui.texts import tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.dropped_packets import AclSample
@@ -31,13 +31,15 @@ def run(args: argparse.Namespace) -> int:
 
     if args.action == "decode":
         if not args.number:
-            raise UsageError("acl-sample decode needs a number.", "The cookie or the metadata of a sample.")
+            raise UsageError(
+                tr("acl-sample decode needs a number."), tr("The cookie or the metadata of a sample.")
+            )
         with opened(args) as session:
             sample = decode_acl_sample(session, args.number)
         show(sample, args)
         return 0 if sample.acl is not None or sample.rule is not None else 1
     if not args.node:
-        raise UsageError("acl-sample listen needs --node.", "It listens on one node.")
+        raise UsageError(tr("acl-sample listen needs --node."), tr("It listens on one node."))
     refuse_saved(args, "acl-sample listen")
     refuse_strict(args, "acl-sample listen reads samples of packets")
     with opened(args) as session, cancelled_by_signals("stopping") as cancel:
@@ -61,9 +63,9 @@ def show(sample: AclSample, args: argparse.Namespace) -> None:
         return
     acl, rule = sample.acl, sample.rule
     facts = {
-        "OBJECT": object_behind(sample.owner),
+        N_("OBJECT"): object_behind(sample.owner),
         "ACL": f"{acl.uuid[:8]}  {acl.detail}" if acl is not None else "",
-        "DROPPED BY": f"{tr(rule.text)}, {rule.where}" if rule is not None else "",
+        N_("DROPPED BY"): f"{tr(rule.text)}, {rule.where}" if rule is not None else "",
         "APPLICATION": f"{sample.application_id or ''} {sample.application}".strip(),
         "DATAPATH": sample.datapath,
         "METADATA": f"{sample.metadata} ({sample.metadata:#x})",

@@ -11,7 +11,7 @@ from ko_tui.cli.messages import counter, note
 from ko_tui.cli.options import opened
 from ko_tui.cli.signals import cancelled_by_signals
 from ko_tui.files import check_free, writable, write_file
-from ko_tui.texts import Phrase
+from ko_tui.i18n import tr
 
 SUMMARY = """Check who can connect to what, and who cannot, against a file of tests. Every path is simulated: no packet
 is sent and no pod is created. Exit status 0: all paths are as expected; 1: some are not; 3: some are unknown."""
@@ -37,12 +37,12 @@ def run(args: argparse.Namespace) -> int:
     if args.junit:
         check_free(Path(args.junit), force=True)
     started = time.monotonic()
-    on_progress = counter(Phrase("{done:,} of {count:,} tests checked"))
+    on_progress = counter(tr("{done:,} of {count:,} tests checked"))
     with opened(args) as session, cancelled_by_signals("stopping") as cancel:
         results = check_connectivity(session, tests, cancel=cancel, on_progress=on_progress)
     if args.junit:
         _save(Path(args.junit), junit_xml(results, path.stem, time.monotonic() - started))
-        note(Phrase("wrote {path}", path=args.junit))
+        note(tr("wrote {path}", path=args.junit))
     lines = partial(connectivity_lines, results, everything=args.all)
     print_result(args.json, partial(connectivity_json, results), lines)
     return exit_status(result.passed for result in results)
@@ -54,14 +54,14 @@ def write(args: argparse.Namespace, path: Path) -> int:
     from ko_tui.render.connectivity import tests_text
 
     check_free(path, force=args.force)
-    on_progress = counter(Phrase("{done:,} of {count:,} destinations traced"))
+    on_progress = counter(tr("{done:,} of {count:,} destinations traced"))
     with opened(args) as session, cancelled_by_signals("stopping") as cancel:
         found = baseline(session, cancel=cancel, on_progress=on_progress)
     if cancel.cancelled:
-        note(Phrase("{path} was not written", path=path))
+        note(tr("{path} was not written", path=path))
         return 3
     _save(path, tests_text(found, path.name))
-    note(Phrase("wrote {count} tests to {path}", count=len(found.tests), path=path))
+    note(tr("wrote {count} tests to {path}", count=len(found.tests), path=path))
     return 0
 
 

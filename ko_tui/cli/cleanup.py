@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING
 
 from ko_tui.cli.messages import confirm, note
 from ko_tui.cli.options import opened
+from ko_tui.i18n import N_, tr
 from ko_tui.text import visible
-from ko_tui.texts import Phrase
 
 if TYPE_CHECKING:
     from ko_tui.backend.session import Session
@@ -29,20 +29,20 @@ def run(args: argparse.Namespace) -> int:
         unread: list[str] = []
         found = find_leftovers(session, unread=unread)
         for problem in sorted(unread):
-            note(Phrase("not read: {problem}", problem=problem))
+            note(tr("not read: {problem}", problem=problem))
         if args.json:
             print(json.dumps([leftover.to_json() for leftover in found], indent=2))
         elif found:
             print("\n".join(visible(str(leftover)) for leftover in found))
         chosen = [leftover for leftover in found if args.busy or not leftover.busy]
         if not found:
-            note("leftovers unknown" if unread else "no leftovers in the cluster")
+            note(N_("leftovers unknown") if unread else N_("no leftovers in the cluster"))
             return 3 if unread else 0
         if not chosen:
             note("another machine may be using them; --busy removes them all the same")
             return 1
         if session.options.mode != "allow-write":
-            note("read-only mode: to remove it, run ko-tui --allow-write cleanup")
+            note(N_("read-only mode: to remove it, run ko-tui --allow-write cleanup"))
             return 1
         things = [str(thing) for leftover in chosen for thing in leftover.things]
         effect = [f"Delete {', '.join(things)}."] if things else []
@@ -50,9 +50,9 @@ def run(args: argparse.Namespace) -> int:
         confirm("\n  ".join(effect), target=TARGET, given=args.yes)
         left = remove(session, chosen, on_text=note)
     for problem in left:
-        note(Phrase("left in the cluster: {problem}", problem=problem))
+        note(tr("left in the cluster: {problem}", problem=problem))
     if not left:
-        note("removed, as far as the nodes could be read" if unread else "removed")
+        note(N_("removed, as far as the nodes could be read") if unread else "removed")
     return 3 if left or unread else 0
 
 
@@ -76,10 +76,17 @@ def _tell_restores() -> None:
     from ko_tui.backend.operations.restore import next_steps
     from ko_tui.backend.operations.restore_journal import stopped
 
-    told = "the restore of {context}, begun {time}, stopped at {following!r}.\n  {journal}"
     for journal in stopped():
         begun, steps = journal.events[0].time, next_steps(journal)
-        note(Phrase(told, context=journal.context, time=begun, following=journal.following, journal=steps))
+        note(
+            tr(
+                "the restore of {context}, begun {time}, stopped at {following!r}.\n  {journal}",
+                context=journal.context,
+                time=begun,
+                following=journal.following,
+                journal=steps,
+            )
+        )
 
 
 def _tell_created() -> None:
@@ -108,13 +115,13 @@ def offer(session: Session) -> None:
     if not found:
         return
     for leftover in found:
-        note(Phrase("left by a run that was killed: {leftover}", leftover=leftover))
+        note(tr("left by a run that was killed: {leftover}", leftover=leftover))
     if session.options.mode != "allow-write":
-        note("read-only mode: to remove it, run ko-tui --allow-write cleanup")
+        note(N_("read-only mode: to remove it, run ko-tui --allow-write cleanup"))
     elif not sys.stdin.isatty():
-        note("to remove it, run ko-tui --allow-write cleanup")
+        note(N_("to remove it, run ko-tui --allow-write cleanup"))
     else:
         print(f"Type {WORD} to remove it first, or Enter to leave it: ", end="", file=sys.stderr, flush=True)
         if sys.stdin.readline().strip() == WORD:
             for problem in remove(session, found, on_text=note):
-                note(Phrase("left in the cluster: {problem}", problem=problem))
+                note(tr("left in the cluster: {problem}", problem=problem))

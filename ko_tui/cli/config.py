@@ -9,7 +9,7 @@ from pathlib import Path
 from ko_tui.cli.messages import note
 from ko_tui.cli.options import ONE_OF, Options
 from ko_tui.config import config_path, documented, load
-from ko_tui.texts import tr
+from ko_tui.i18n import tr
 
 SUMMARY = "Show the configuration: every setting with what it does, its value, and the ids of all keys."
 OPTIONS: Options = {

@@ -16,10 +16,10 @@ from ko_tui.cli.options import ONE_OF, Options, opened, refuse_read_only, refuse
 from ko_tui.cli.output import exit_status, layout_width, print_lines
 from ko_tui.errors import UsageError
 from ko_tui.files import output_path
+from ko_tui.i18n import tr
 from ko_tui.render.health import finding_lines
 from ko_tui.render.report import member_lines
 from ko_tui.text import visible
-from ko_tui.texts import Phrase, tr
 
 if TYPE_CHECKING:
     import argparse
@@ -51,13 +51,20 @@ def run(args: argparse.Namespace) -> int:
     if args.action == "restore":
         check_words(args)
     if args.action == "kick" or (args.action == "restore" and not args.status):
-        refuse_read_only(
-            args, Phrase("{word} {action} changes the cluster", word=args.word, action=args.action)
-        )
+        refuse_read_only(args, tr("{word} {action} changes the cluster", word=args.word, action=args.action))
     if args.action in ("status", "dbstatus") and args.argument:
-        raise UsageError.of("argument_unexpected", action=args.action, argument=args.argument)
+        raise UsageError(
+            tr(
+                "{action} takes no argument, but {argument!r} was given.",
+                action=args.action,
+                argument=args.argument,
+            )
+        )
     if args.action == "kick" and not args.argument:
-        raise UsageError.of("kick_no_server", word=args.word)
+        raise UsageError(
+            tr("Missing server ID."),
+            tr("ko-tui {word} status lists the servers and their IDs.", word=args.word),
+        )
     if args.action in ("backup", "kick"):
         refuse_saved(args, f"{args.word} {args.action}")
 
@@ -158,9 +165,12 @@ def _kick(session: Session, database: Database, args: argparse.Namespace) -> int
 def check_words(args: argparse.Namespace) -> None:
     """What can be refused without a cluster. Raises UsageError."""
     if args.word != "nb":
-        raise UsageError.of("restore_only_nb")
+        raise UsageError(
+            tr("Only the northbound database is restored; for the southbound one ko-tui is read-only."),
+            tr("ovn-northd rebuilds it from the NB database."),
+        )
     if sum((args.resume, args.abort, args.status, bool(args.argument))) > 1:
-        raise UsageError("Use only one of FILE, --resume, --abort and --status.")
+        raise UsageError(tr("Use only one of FILE, --resume, --abort and --status."))
 
 
 def restore(session: Session, args: argparse.Namespace) -> int:

@@ -10,6 +10,7 @@ from ko_tui.cli.options import opened
 from ko_tui.cli.output import print_report
 from ko_tui.cli.signals import cancelled_by_signals, looking
 from ko_tui.errors import UsageError
+from ko_tui.i18n import tr
 
 SUMMARY = """Check the health of Kube-OVN. The pingers of Kube-OVN send test packets, except with --no-probes or
 --read-only-strict. With --allow-write, and after you confirm, a NodePort Service (for a subnet: a server pod on each
@@ -27,7 +28,10 @@ def run(args: argparse.Namespace) -> int:
     from ko_tui.backend.health.diagnose import check_targets, diagnose, diagnose_creating, plan_probe
 
     if args.scope != "all" and not args.target:
-        raise UsageError.of("diagnose_no_target", scope=args.scope)
+        raise UsageError(
+            tr("diagnose {scope} needs a target.", scope=args.scope),
+            tr("Name a node, a subnet, or tcp-IP-PORT,udp-IP-PORT."),
+        )
     if args.scope == "IPPorts":
         check_targets(args.target)
     with opened(args) as session:

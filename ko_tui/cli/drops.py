@@ -12,8 +12,8 @@ from ko_tui.cli.options import CONFIRMED, opened, refuse_read_only, refuse_saved
 from ko_tui.cli.signals import cancelled_by_signals
 from ko_tui.clock import now
 from ko_tui.errors import UsageError
+from ko_tui.i18n import tr
 from ko_tui.text import json_text, visible
-from ko_tui.texts import Phrase
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -44,13 +44,18 @@ def run(args: argparse.Namespace) -> int:
     if args.packets:
         return run_packets(args)
     if args.node:
-        raise UsageError("--node needs --packets.", "Without --packets all nodes are read.")
+        raise UsageError(tr("--node needs --packets."), tr("Without --packets all nodes are read."))
     from ko_tui.backend.drops import look
 
     if args.once and args.span:
-        raise UsageError("Use either --once or --for, not both.", "--for counts the drops within a time.")
+        raise UsageError(
+            tr("Use either --once or --for, not both."), tr("--for counts the drops within a time.")
+        )
     if not LEAST_SECONDS <= args.interval <= MOST_SECONDS:
-        raise UsageError.of("drops_interval", seconds=args.interval)
+        raise UsageError(
+            tr("Invalid interval: {seconds:g} s.", seconds=args.interval),
+            tr("Write a number of seconds from 1 to 86400."),
+        )
     span = seconds(args.span) if args.span else 0.0
     if span:
         refuse_saved(args, "drops --for")
@@ -72,10 +77,10 @@ def seconds(text: str) -> float:
     """Return ``30s``, ``5m`` or ``1h`` in seconds. Raises UsageError."""
     parts = re.fullmatch(r"(\d+(?:\.\d+)?)([smh]?)", text)
     if parts is None or not float(parts[1]):
-        raise UsageError("Invalid time: {text!r}.", "Write --for 30s or --for 5m.", text=text)
+        raise UsageError(tr("Invalid time: {text!r}.", text=text), tr("Write --for 30s or --for 5m."))
     span = float(parts[1]) * _UNITS[parts[2]]
     if span > MOST_SECONDS:
-        raise UsageError("{text} is too long.", "Write --for 24h or less.", text=text)
+        raise UsageError(tr("{text} is too long.", text=text), tr("Write --for 24h or less."))
     return span
 
 
@@ -114,12 +119,12 @@ def run_packets(args: argparse.Namespace) -> int:
     from ko_tui.render.drops import PacketLines
 
     if args.once:
-        raise UsageError("--packets and --once exclude each other.", "Use --for to set a time.")
+        raise UsageError(tr("--packets and --once exclude each other."), tr("Use --for to set a time."))
     refuse_saved(args, "drops --packets")
-    refuse_read_only(args, Phrase("drops --packets changes the configuration of OVN"), CONFIRMED)
+    refuse_read_only(args, tr("drops --packets changes the configuration of OVN"), CONFIRMED)
     span = seconds(args.span) if args.span else MAX_SECONDS
     if span > MAX_SECONDS:
-        raise UsageError("--packets lasts an hour at most.", "Write --for 1h or less.")
+        raise UsageError(tr("--packets lasts an hour at most."), tr("Write --for 1h or less."))
     with opened(args) as session:
         plan = plan_sampling(session, args.node)
         confirm(plan.effect.replace("\n", "\n  "), target=plan.target, given=args.yes)
@@ -142,8 +147,8 @@ def run_packets(args: argparse.Namespace) -> int:
                 session, plan, cancel=cancel, on_packets=put, on_text=note, seconds=int(span) or 1
             )
     for node, why in watched.failed.items():
-        note(Phrase("{node}: no packets: {why}", node=node, why=why))
+        note(tr("{node}: no packets: {why}", node=node, why=why))
     if watched.lost:
-        note(Phrase("{lost:,} packets are missing: their records were lost on a node", lost=watched.lost))
+        note(tr("{lost:,} packets are missing: their records were lost on a node", lost=watched.lost))
     note_left(watched.left)
     return 1 if count or watched.unsampled else 3 if watched.failed or watched.left else 0

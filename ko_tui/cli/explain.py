@@ -12,11 +12,12 @@ from itertools import chain
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from ko_tui.catalog import text_for
 from ko_tui.cli.messages import note
 from ko_tui.errors import UsageError
+from ko_tui.i18n import N_, tr
 from ko_tui.ovn.output.sections import whole_log
 from ko_tui.ovn.versions import DEFAULT, KNOWN, OvnVersion, known_release
-from ko_tui.texts import say
 
 if TYPE_CHECKING:
     from ko_tui.ovn.language.actions import Pipeline
@@ -45,9 +46,12 @@ def run(args: argparse.Namespace) -> int:
     version = known_release(args.ovn_version)
     if args.ovn_version and version is None:
         known = ", ".join(KNOWN)
-        raise UsageError.of("explain_release", version=args.ovn_version, versions=known)
+        raise UsageError(
+            tr("Unknown OVN release: {version}.", version=args.ovn_version),
+            tr("Known: {versions}.", versions=known),
+        )
     if args.match is not None and args.action is not None:
-        raise UsageError("Both --match and --action were given.", "Give one of them.")
+        raise UsageError(tr("Both --match and --action were given."), tr("Give one of them."))
     if args.check:
         return _check(args, version or DEFAULT)
     if args.against is not None:
@@ -84,7 +88,10 @@ def _archive(path: Path, args: argparse.Namespace) -> int:
     try:
         found = list(explain_archive(path))
     except (OSError, TarError) as error:
-        raise UsageError.of("explain_read", name=str(path), strerror=error) from error
+        raise UsageError(
+            tr("{name} cannot be read: {strerror}.", name=str(path), strerror=error),
+            tr("Name a file, or - for standard input."),
+        ) from error
     as_json = lambda: {name: {"summary": state.summary, "problems": state.problems} for name, state in found}  # noqa: E731
     print_result(args.json, as_json, lambda: archive_lines(found))
     return 0
@@ -97,7 +104,10 @@ def _parts(name: str) -> Iterator[str]:
             while lines := file.readlines(2 * PART):
                 yield b"".join(lines).decode("utf-8", "replace")
     except OSError as error:
-        raise UsageError.of("explain_read", name=name, strerror=error.strerror) from error
+        raise UsageError(
+            tr("{name} cannot be read: {strerror}.", name=name, strerror=error.strerror),
+            tr("Name a file, or - for standard input."),
+        ) from error
 
 
 def _against(args: argparse.Namespace, version: OvnVersion) -> int:
@@ -107,7 +117,9 @@ def _against(args: argparse.Namespace, version: OvnVersion) -> int:
     lines: Iterable[str] = (line for line in sys.stdin if line.strip())
     if (args.match, args.against) != ("-", "-"):
         if args.match in (None, "-") or args.against == "-":
-            raise UsageError("--against needs a match.", "Give --match X --against MICROFLOW, or - for both.")
+            raise UsageError(
+                tr("--against needs a match."), tr("Give --match X --against MICROFLOW, or - for both.")
+            )
         lines = [json.dumps({"match": args.match, "microflow": args.against})]
     return 0 if answer_lines(lines, sys.stdout, partial(evaluate_line, version=version)) else 1
 
@@ -116,7 +128,10 @@ def _check(args: argparse.Namespace, version: OvnVersion) -> int:
     from ko_tui.cli.language_check import answer_lines, check_actions, check_match, tell
 
     if args.match is None and args.action is None:
-        raise UsageError.of("explain_check_nothing")
+        raise UsageError(
+            tr("--check needs --match or --action."),
+            tr("For example: --match 'ip4 && tcp.dst == 80' --check."),
+        )
     pipeline, table = _place(args.stage, version) if args.stage else ("ingress", 0)
     check = partial(check_match, version=version)
     if args.match is None:
@@ -135,7 +150,10 @@ def _place(stage: str, version: OvnVersion) -> tuple[Pipeline, int]:
 
     place = place_of(version, stage)
     if place is None:
-        raise UsageError.of("explain_no_table", version=version, stage=stage)
+        raise UsageError(
+            tr("OVN {version} has no table {stage}.", version=version, stage=stage),
+            tr("Name one as lflow-list does, such as ls_in_acl_eval."),
+        )
     return place
 
 
@@ -154,8 +172,8 @@ def _one(args: argparse.Namespace, version: OvnVersion) -> int:
         text = sys.stdin.read().strip() if args.action == "-" else args.action
         sentences = action_sentences(text, context)
     print_result(args.json, lambda: list(map(sentence_json, sentences)), lambda: clause_lines(sentences))
-    if [sentence.text for sentence in sentences] == [say("raw", text=text)]:
-        note("--check shows where the syntax is wrong.")
+    if [sentence.text for sentence in sentences] == [tr("{text} (not recognised)", text=text)]:
+        note(N_("--check shows where the syntax is wrong."))
     return 0
 
 
@@ -178,7 +196,7 @@ def _text(text: str, args: argparse.Namespace, version: OvnVersion | None) -> in
             print(f"ko-tui: {explanation.left_out}", file=sys.stderr)
     explained = [one for one in explained if not one[2].is_empty]
     if not explained:
-        print(f"ko-tui: {say('ui.nothing')}", file=sys.stderr)
+        print(f"ko-tui: {text_for('ui.nothing')}", file=sys.stderr)
         return 1
     as_json = explained[0][2].json if len(explained) == 1 else partial(several_json, explained)
     print_result(args.json, as_json, lambda: several_lines(explained, text, args.all))
@@ -197,7 +215,9 @@ def _compared(args: argparse.Namespace, version: OvnVersion | None) -> int:
     for name in names:
         traces = [section.text for kind, section in outputs("".join(_parts(name))) if kind == "trace"]
         if not traces:
-            raise UsageError.of("explain_no_trace", name=name)
+            raise UsageError(
+                tr("{name} contains no trace.", name=name), tr("--compare needs two outputs of ovn-trace.")
+            )
         texts.append(traces[0])
     a, b = (explain_trace(parse(text), version=version) for text in texts)
     return print_comparison((names[0], names[1]), a, b, as_json=args.json)

@@ -6,10 +6,11 @@ import argparse
 import sys
 from typing import TYPE_CHECKING
 
+from ko_tui.catalog import text_for
 from ko_tui.cli.messages import counter, note, note_left, progress
 from ko_tui.cli.options import Options, note_ping, opened
 from ko_tui.errors import UsageError
-from ko_tui.texts import Phrase
+from ko_tui.i18n import tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.what_if.repairs import Repair
@@ -39,7 +40,7 @@ def run(args: argparse.Namespace) -> int:
         note_ping(session, request, find_destination(session, request.destination, request.namespace))
         copy = copy_for(session, args)
         try:
-            compared = counter(Phrase("{done:,} of {count:,} pairs compared"))
+            compared = counter(tr("{done:,} of {count:,} pairs compared"))
             found, repairs = find_repairs(session, copy, request, compared)
         finally:
             progress()
@@ -51,7 +52,10 @@ def run(args: argparse.Namespace) -> int:
     elif 0 < args.manifest <= len(repairs):
         return _print_manifest(repairs[args.manifest - 1])
     else:
-        raise UsageError.of("no_such_repair", number=args.manifest, count=len(repairs))
+        raise UsageError(
+            tr("No repair {number}: {count} were found.", number=args.manifest, count=len(repairs)),
+            tr("Run ko-tui fix without --manifest to see them."),
+        )
     return 0 if found.reached or repairs else 3 if found.reached is None else 1
 
 
@@ -64,8 +68,10 @@ def _print_manifest(repair: Repair) -> int:
     for text in repair.selects:
         note(text)
     for name in repair.overrides:
-        note(Phrase.of("what_if.repair.overrides", name=name))
+        note(text_for("what_if.repair.overrides", name=name))
     for edit in repair.edits:
         if edit.command:
-            note(Phrase.of("what_if.repair.not_in_manifest", name=str(edit), command=edit.command))
+            note(
+                tr("The manifest cannot change {name}. Run: {command}", name=str(edit), command=edit.command)
+            )
     return 1 if any(edit.command for edit in repair.edits) else 0

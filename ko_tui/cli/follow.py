@@ -11,7 +11,7 @@ from ko_tui.cli.messages import confirm, note
 from ko_tui.cli.options import opened, refuse_read_only, refuse_saved, refuse_strict
 from ko_tui.cli.signals import cancelled_by_signals
 from ko_tui.errors import ClusterError, UsageError
-from ko_tui.texts import Phrase
+from ko_tui.i18n import tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.session import Session
@@ -57,16 +57,19 @@ def run(args: argparse.Namespace) -> int:
     refuse_saved(args, "follow")
     refuse_strict(args, "A capture reads the payload of packets")
     if not 0 <= args.span <= 300:
-        raise UsageError("--for takes 1 to 300 seconds.", "{span} was given.", span=args.span)
+        raise UsageError(tr("--for takes 1 to 300 seconds."), tr("{span} was given.", span=args.span))
     if args.probe:
-        step = "Start it with --allow-write, or make the connection yourself and leave --probe out."
-        refuse_read_only(args, Phrase("follow --probe sends packets"), Phrase(step))
+        refuse_read_only(
+            args,
+            tr("follow --probe sends packets"),
+            tr("Start it with --allow-write, or make the connection yourself and leave --probe out."),
+        )
     request = check_request(parse_words(args.words))
     with opened(args) as session, cancelled_by_signals("stopping") as cancel:
         result = trace_to_follow(session, replace(request, namespace=session.default_namespace), cancel)
         if args.probe:
             need_sender(result)
-            effect = Phrase("Sends a few packets as {source}.", source=result.plan.source.key)
+            effect = tr("Sends a few packets as {source}.", source=result.plan.source.key)
             confirm(effect, target=result.plan.source.key, given=args.yes)
         seconds = args.span or None
         ways = follow(session, result, probe=args.probe, seconds=seconds, cancel=cancel, on_text=note)

@@ -10,13 +10,13 @@ import json
 from collections.abc import Callable, Iterable
 from typing import Any, TextIO
 
+from ko_tui.i18n import tr
 from ko_tui.ovn.language import actions
 from ko_tui.ovn.language.actions import Pipeline, printed
 from ko_tui.ovn.language.lexer import LanguageError
 from ko_tui.ovn.language.match import ExpressionError, parse
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
 from ko_tui.text import json_text, visible
-from ko_tui.texts import tr
 
 _AROUND = 60
 """Characters shown before and after the place of an error."""

@@ -9,7 +9,7 @@ from ko_tui.cli.messages import note
 from ko_tui.cli.options import opened, refuse_saved, refuse_strict
 from ko_tui.cli.signals import cancelled_by_signals
 from ko_tui.files import check_free, output_path, replace_file, writable
-from ko_tui.texts import Phrase, tr
+from ko_tui.i18n import N_, tr
 
 SUMMARY = (
     "Collect the logs and the state of every node into one archive, and list what could not be collected."
@@ -34,9 +34,9 @@ def run(args: argparse.Namespace) -> int:
     with opened(args) as session, cancelled_by_signals("stopping") as cancel:
         done = collect(session, args.what, path, on_text=note, cancel=cancel)
     for problem in group_by_reason(done.failed):
-        note(Phrase("not collected: {problem}", problem=problem))
+        note(tr("not collected: {problem}", problem=problem))
     if not done.files:
-        note("The log directories are empty on all nodes.")
+        note(N_("The log directories are empty on all nodes."))
     is_large = done.size >= 100_000
     size = f"{done.size / 1e6:.1f} MB" if is_large else f"{done.size / 1e3:.1f} kB"
     print(tr("{path}: {files} files, {size}", path=done.path, files=done.files, size=size))

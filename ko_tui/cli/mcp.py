@@ -19,6 +19,7 @@ from ko_tui.cli.options import GLOBAL, read_options
 from ko_tui.data_files import load_toml
 from ko_tui.errors import UsageError
 from ko_tui.files import own_program
+from ko_tui.i18n import tr
 from ko_tui.regex import regex
 from ko_tui.text import json_text
 
@@ -72,11 +73,17 @@ def command(call: Call, arguments: Mapping[str, Any], folder: Path) -> list[str]
     for name in dict.fromkeys((*arguments, *known["required"])):
         value = str(arguments.get(name, ""))
         if name not in known["properties"]:
-            raise UsageError.of("mcp_parameter", name=name, names=", ".join(known["properties"]))
+            raise UsageError(
+                tr("Unknown parameter {name!r}.", name=name),
+                tr("Parameters: {names}", names=", ".join(known["properties"])),
+            )
         is_word = name not in FILES and call.words != "explain"
         wrong = is_word and (value.startswith("-") or not value.isprintable())
         if wrong or not value or (name in NUMBERS and not value.isdecimal()):
-            raise UsageError.of("mcp_value", name=name, value=value[:LONGEST_TEXT], meaning=PARAMETERS[name])
+            raise UsageError(
+                tr("The parameter {name} cannot be {value!r}.", name=name, value=value[:LONGEST_TEXT]),
+                tr("Give it as: {meaning}", meaning=PARAMETERS[name]),
+            )
     arguments = {"protocol": "tcp", **arguments} if "port" in arguments else arguments
     for part, word in _PART.findall(call.words):
         names = _BLANK.findall(part or word)
@@ -191,7 +198,9 @@ def run(args: argparse.Namespace) -> int:
         from mcp.server.lowlevel import Server
         from mcp.server.stdio import stdio_server
     except ImportError as error:
-        raise UsageError.of("mcp_missing") from error
+        raise UsageError(
+            tr("The Python package mcp is not installed."), tr("pip install 'ko-tui[mcp]'")
+        ) from error
     before = [*own_program(), *cluster_options(args), "--lang=en"]
 
     async def tools(_context: Any, _params: Any) -> types.ListToolsResult:
@@ -207,7 +216,9 @@ def run(args: argparse.Namespace) -> int:
 
     async def execute(name: str, arguments: Mapping[str, Any]) -> tuple[str, bool]:
         if name not in CALLS:
-            raise UsageError.of("mcp_tool", name=name, tools=", ".join(CALLS))
+            raise UsageError(
+                tr("Unknown tool {name!r}.", name=name), tr("Tools: {tools}", tools=", ".join(CALLS))
+            )
         call = CALLS[name]
         text = str(arguments.get("text", "")).encode()
         async with processes:

@@ -6,8 +6,8 @@ import sys
 from collections.abc import Callable, Iterable
 
 from ko_tui.errors import KoError, UsageError
+from ko_tui.i18n import N_, tr
 from ko_tui.text import visible
-from ko_tui.texts import Phrase, tr
 
 
 def note(text: str) -> None:
@@ -18,19 +18,19 @@ def note(text: str) -> None:
 def note_left(problems: Iterable[str]) -> None:
     """Print what a command could not remove from the cluster."""
     for left in problems:
-        note(Phrase("left in the cluster: {left}; ko-tui --allow-write cleanup removes it", left=left))
+        note(tr("left in the cluster: {left}; ko-tui --allow-write cleanup removes it", left=left))
 
 
 def report(error: KoError) -> None:
     """Print an expected error: title, what happened, what to do next."""
-    note(Phrase("{name}: {text}", name=tr(error.title), text=tr(error.what)))
+    note(tr("{name}: {text}", name=tr(error.title), text=tr(error.what)))
     if error.next_step:
         print(f"  {visible(tr(error.next_step))}", file=sys.stderr)
 
 
-def counter(text: Phrase) -> Callable[[int, int], None]:
+def counter(text: str) -> Callable[[int, int], None]:
     """Return a function that shows a text with {done} and {count} as the line of progress."""
-    return lambda done, count: progress(Phrase(text.template, done=done, count=count))
+    return lambda done, count: progress(tr(text, done=done, count=count))
 
 
 def progress(text: str = "") -> None:
@@ -45,6 +45,8 @@ def progress(text: str = "") -> None:
 class NotConfirmed(UsageError):
     """The person did not confirm; nothing was done."""
 
+    title = N_("No changes were made")
+
 
 def confirm(what: str, *, target: str, given: str = "") -> None:
     """Say ``what`` will happen and ask for ``target`` to be typed. Raises NotConfirmed.
@@ -56,13 +58,18 @@ def confirm(what: str, *, target: str, given: str = "") -> None:
     print(f"{tr('This will change the cluster:')}\n  {visible(said)}", file=sys.stderr)
     if given:
         if given != target:
-            raise NotConfirmed.of("confirmed_other_target", given=given, target=target)
+            raise NotConfirmed(
+                tr("--yes names {given!r}, but the target is {target!r}.", given=given, target=target),
+                tr("Use --yes {target}.", target=target),
+            )
         return
     if not sys.stdin.isatty():
-        raise NotConfirmed("Confirmation needs a terminal.", "Confirm with --yes {target}.", target=target)
+        raise NotConfirmed(
+            tr("Confirmation needs a terminal."), tr("Confirm with --yes {target}.", target=target)
+        )
     print(tr("Type {target} to continue: ", target=visible(target)), end="", file=sys.stderr, flush=True)
     if sys.stdin.readline().strip() != target:
-        raise NotConfirmed("The typed name does not match.")
+        raise NotConfirmed(tr("The typed name does not match."))
 
 
 def agreed(given: bool) -> Callable[[int, str], bool]:

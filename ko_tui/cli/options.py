@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING, Any
 from ko_tui.cli.messages import agreed, note
 from ko_tui.data_files import load_toml
 from ko_tui.errors import PolicyRefusal, UsageError
+from ko_tui.i18n import N_, current_language, tr
 from ko_tui.regex import regex
-from ko_tui.texts import Phrase, read, spoken
 
 if TYPE_CHECKING:
     import argparse
@@ -24,13 +24,13 @@ if TYPE_CHECKING:
     from ko_tui.backend.tracing.request import TraceRequest
 
 
-WRITE = Phrase("Start it with --allow-write.")
-CONFIRMED = Phrase("Start it with --allow-write; it shows the changes and asks for confirmation.")
+WRITE = tr("Start it with --allow-write.")
+CONFIRMED = tr("Start it with --allow-write; it shows the changes and asks for confirmation.")
 
 
 def help_text(text: str) -> str:
     """Return a text of the help in the language of the interface."""
-    return str(read(spoken(), "help").get(" ".join(text.split()), text))
+    return text if current_language() == "en" else str(tr(" ".join(text.split())))
 
 
 # -- Options, each declared once: how it is written -> its help --
@@ -146,7 +146,12 @@ def pattern(option: str, text: str) -> re.Pattern[str]:
     try:
         return re.compile(text)
     except re.error as error:
-        raise UsageError.of("reach_expression", option=option, text=text, error=error) from error
+        raise UsageError(
+            tr(
+                "{option} {text!r} is not a valid expression: {error}.", option=option, text=text, error=error
+            ),
+            tr("Try {option} '^prod/'.", option=option),
+        ) from error
 
 
 def selection(names: re.Pattern[str], namespace: str) -> Callable[[Endpoint], bool]:
@@ -172,8 +177,8 @@ def opened(args: argparse.Namespace) -> Iterator[Session]:
                 from ko_tui.render.changes import clock_notes, moment_text
 
                 with closing(session_at(session, args.at)) as earlier:
-                    text = "--at {time}: OVN databases of that time, Kubernetes objects of now"
-                    note(Phrase(text, time=moment_text(present(earlier), time.time())))
+                    text = N_("--at {time}: OVN databases of that time, Kubernetes objects of now")
+                    note(tr(text, time=moment_text(present(earlier), time.time())))
                     for doubt in {text: None for past in both_pasts(earlier) for text in clock_notes(past)}:
                         note(doubt)
                     yield earlier
@@ -197,19 +202,24 @@ def warn_of_file(source: Source) -> None:
 def refuse_strict(args: argparse.Namespace, what: str) -> None:
     """For a command that --read-only-strict leaves nothing of; before any cluster. Raises PolicyRefusal."""
     if args.read_only_strict:
-        raise PolicyRefusal.of("blocked_strict", problem=what)
+        raise PolicyRefusal(
+            tr("{problem}: blocked by --read-only-strict. ko-tui is read-only.", problem=what),
+            tr("Start it without --read-only-strict."),
+        )
 
 
 def refuse_read_only(args: argparse.Namespace, what: str, next_step: str = WRITE) -> None:
     """For a command that changes something; before any cluster. Raises PolicyRefusal."""
     if not args.allow_write or args.read_only_strict:
-        raise PolicyRefusal("{problem}, and ko-tui is read-only.", next_step, problem=what)
+        raise PolicyRefusal(tr("{problem}, and ko-tui is read-only."), next_step, problem=what)
 
 
 def refuse_saved(args: argparse.Namespace, what: str) -> None:
     """For a command that only a running cluster can answer. Raises UsageError."""
     if args.snapshot or args.demo:
-        raise UsageError.of("needs_live_cluster", problem=what)
+        raise UsageError(
+            tr("{problem} needs a live cluster.", problem=what), tr("Omit --snapshot and --demo.")
+        )
 
 
 WORDS: dict[str, tuple[str, str]] = {
@@ -241,8 +251,12 @@ NAMESPACED = frozenset(
 def note_unused_namespace(args: argparse.Namespace) -> None:
     """Print a note if ``-n`` was given to a command that covers the whole cluster."""
     if args.namespace and args.word not in NAMESPACED:
-        text = "-n has no effect on {word}. To name the namespace of Kube-OVN, use --kube-ovn-namespace."
-        note(Phrase(text, word=args.word))
+        note(
+            tr(
+                "-n has no effect on {word}. To name the namespace of Kube-OVN, use --kube-ovn-namespace.",
+                word=args.word,
+            )
+        )
 
 
 def note_ping(session: Session, request: TraceRequest, end: Endpoint) -> None:
@@ -252,4 +266,4 @@ def note_ping(session: Session, request: TraceRequest, end: Endpoint) -> None:
 
         found = first_port(end, {}) or first_port(end, allowed_ports(session) if end.lsp else {})
         port = " ".join(map(str, found or ("tcp", 80)))
-        note(Phrase("no port given: this is a ping. To test a port, add it: {port}", port=port))
+        note(tr("no port given: this is a ping. To test a port, add it: {port}", port=port))

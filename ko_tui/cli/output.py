@@ -7,9 +7,9 @@ import sys
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING
 
+from ko_tui.i18n import tr
 from ko_tui.render.lines import Line, Tone, folded, in_ascii, plain, plain_terminal
 from ko_tui.text import json_text, visible
-from ko_tui.texts import tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.operations.model import Report

@@ -14,14 +14,14 @@ from types import ModuleType
 from typing import Any, NoReturn
 
 from ko_tui.cli.options import GLOBAL, add_options, help_text
-from ko_tui.texts import Phrase, tr
+from ko_tui.i18n import N_, tr
 
 _ARGPARSE = (
-    Phrase("unrecognized arguments: {arguments}"),
-    Phrase("argument {name}: expected one argument"),
-    Phrase("argument {name}: invalid choice: {value} (choose from {choices})"),
-    Phrase("argument {name}: invalid int value: {value}"),
-    Phrase("argument {name}: invalid float value: {value}"),
+    N_("unrecognized arguments: {arguments}"),
+    N_("argument {name}: expected one argument"),
+    N_("argument {name}: invalid choice: {value} (choose from {choices})"),
+    N_("argument {name}: invalid int value: {value}"),
+    N_("argument {name}: invalid float value: {value}"),
 )
 
 
@@ -74,20 +74,18 @@ class WordParser(Parser):
                 if (action.dest in named or action.metavar in named) and action.nargs not in ("?", "*")
             ]
             lines = [
-                Phrase("missing argument: {names}", names=", ".join(str(a.metavar or a.dest) for a in needed))
+                tr("missing argument: {names}", names=", ".join(str(a.metavar or a.dest) for a in needed))
             ]
             for action in needed:
                 if action.choices:
                     choices = ", ".join(map(str, action.choices))
-                    lines.append(Phrase("  {name}: {choices}", name=action.dest, choices=choices))
+                    lines.append(tr("  {name}: {choices}", name=action.dest, choices=choices))
                 elif action.help:
                     lines.append(f"  {action.metavar or action.dest}: {action.help}")
         tool = getattr(self._module, "TOOL", "")
         if tool and ("unrecognized" in message or "ignored explicit" in message):
-            lines.append(
-                Phrase("  ko-tui is read-only, so only known options are passed to {tool}.", tool=tool)
-            )
-        said = "\n".join(map(tr, [*lines, Phrase("  See {program} --help.", program=self.prog)]))
+            lines.append(tr("  ko-tui is read-only, so only known options are passed to {tool}.", tool=tool))
+        said = "\n".join(map(tr, [*lines, tr("  See {program} --help.", program=self.prog)]))
         print(f"{self.prog}: {said}", file=sys.stderr)
         raise SystemExit(getattr(self._module, "ERROR_STATUS", 2))
 
@@ -111,5 +109,5 @@ def _of_argparse(message: str) -> str:
     for template in _ARGPARSE:
         pattern = re.sub(r"\\{(\w+)\\}", r"(?P<\1>.+)", re.escape(template))
         if found := re.fullmatch(pattern, message, re.DOTALL):
-            return Phrase(template, **found.groupdict())
+            return tr(template, **found.groupdict())
     return message

@@ -12,8 +12,8 @@ from ko_tui.cli.options import CONFIRMED, opened, refuse_read_only
 from ko_tui.cli.output import print_result
 from ko_tui.cli.signals import cancelled_by_signals
 from ko_tui.errors import UsageError
+from ko_tui.i18n import tr
 from ko_tui.render.report import result_lines
-from ko_tui.texts import Phrase
 
 SUMMARY = """Measure latency and throughput between two nodes. Creates pods and a Service, and removes them afterwards.
 The network between the nodes is busy meanwhile. --kill-leaders also deletes the leader pods. Nothing starts before you
@@ -34,7 +34,7 @@ def run(args: argparse.Namespace) -> int:
     from ko_tui.backend.operations.perf import plan_perf, run_perf
     from ko_tui.backend.operations.temporary_objects import need_write
 
-    refuse_read_only(args, Phrase("perf creates pods"), CONFIRMED)
+    refuse_read_only(args, tr("perf creates pods"), CONFIRMED)
     parts, sizes = parts_of(args.parts), sizes_of(args.sizes)
     with opened(args) as session:
         need_write(session, "perf makes pods in the cluster")
@@ -72,7 +72,10 @@ def parts_of(text: str) -> tuple[Part, ...]:
     words = [] if text == "none" else text.split(",")
     for word in words:
         if word not in PARTS:
-            raise UsageError.of("perf_unknown_part", word=word, parts=", ".join(PARTS))
+            raise UsageError(
+                tr("Unknown measurement: {word!r}.", word=word),
+                tr("Choose from {parts}, or none.", parts=", ".join(PARTS)),
+            )
     return cast(tuple[Part, ...], tuple(dict.fromkeys(words)))
 
 
@@ -84,6 +87,8 @@ def sizes_of(text: str) -> tuple[int, ...]:
     for word in text.lower().split(","):
         number, scale = (word[:-1], 1024) if word.endswith("k") else (word, 1)
         if not (number.isascii() and number.isdigit()):
-            raise UsageError("{word!r} is not a size in bytes.", "Write them as 64,512,1k.", word=word)
+            raise UsageError(
+                tr("{word!r} is not a size in bytes.", word=word), tr("Write them as 64,512,1k.")
+            )
         sizes.append(int(number) * scale)
     return tuple(dict.fromkeys(sizes))

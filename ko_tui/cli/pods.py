@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from ko_tui.cli.options import Options, opened, pattern, selection
 from ko_tui.cli.signals import cancelled_by_signals
 from ko_tui.errors import UsageError
+from ko_tui.i18n import tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.endpoints import Endpoint
@@ -68,5 +69,7 @@ def _selected(
 ) -> list[Endpoint]:
     """Return the selected endpoints. Raises UsageError if a namespace was named and has none."""
     if namespace and not any(end.namespace == namespace for end in ends):
-        raise UsageError("No pods found in namespace {name}.", "Omit -n for all namespaces.", name=namespace)
+        raise UsageError(
+            tr("No pods found in namespace {name}.", name=namespace), tr("Omit -n for all namespaces.")
+        )
     return [end for end in ends if is_selected(end)]

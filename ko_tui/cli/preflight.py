@@ -6,8 +6,8 @@ import argparse
 
 from ko_tui.cli.options import opened
 from ko_tui.errors import KoError
+from ko_tui.i18n import tr
 from ko_tui.text import visible
-from ko_tui.texts import tr
 
 SUMMARY = "Check what your user is allowed to do, and list which parts of ko-tui work."
 MARKS = {True: "yes", False: "no ", None: "?  "}

@@ -10,7 +10,7 @@ from ko_tui.cli.messages import note, progress
 from ko_tui.cli.options import AT, Options, note_ping, opened, pattern, selection
 from ko_tui.cli.signals import cancelled_by_signals
 from ko_tui.errors import UsageError
-from ko_tui.texts import Phrase
+from ko_tui.i18n import N_, tr
 
 SUMMARY = """Trace the same packet from every pod, VM and node, and show which sources cannot connect, and why. For a
 Service every endpoint is tried. Exit status 0: all sources can connect; 1: some cannot; 3: some are unknown. Without a
@@ -46,17 +46,17 @@ def _to_all(args: argparse.Namespace) -> int:
     is_target = selection(pattern("--to", args.to), "" if args.sources else args.namespace)
     args.by = args.by or ("pod" if args.sources else "namespace")
     columns: list[Column] = []
-    with opened(args) as session, cancelled_by_signals("stopping; results so far:") as cancel:
+    with opened(args) as session, cancelled_by_signals(N_("stopping; results so far:")) as cancel:
         wanted = targets(session, is_target=is_target, cancel=cancel)
         if not wanted:
-            raise UsageError("No Service matches.", "Omit --to and -n for all Services.")
-        progress(Phrase("0 of {count:,} Services traced", count=len(wanted)))
+            raise UsageError(tr("No Service matches."), tr("Omit --to and -n for all Services."))
+        progress(tr("0 of {count:,} Services traced", count=len(wanted)))
         for column in reach_grid(session, wanted, is_source=is_source, cancel=cancel):
             columns.append(column)
-            progress(Phrase("{done:,} of {count:,} Services traced", done=len(columns), count=len(wanted)))
+            progress(tr("{done:,} of {count:,} Services traced", done=len(columns), count=len(wanted)))
         label = session.source.info.label
     if len(columns) < len(wanted):
-        note(Phrase("stopped after {count:,} of {all:,} Services.", count=len(columns), all=len(wanted)))
+        note(tr("stopped after {count:,} of {all:,} Services.", count=len(columns), all=len(wanted)))
     if args.json:
         print_json(grid_json(columns, args.by))
     elif args.csv or args.html:
@@ -86,7 +86,7 @@ def _to_one(args: argparse.Namespace) -> int:
         everybody = count
         progress(f"{done:,} of {count:,} traced")
 
-    with opened(args) as session, cancelled_by_signals("stopping; results so far:") as cancel:
+    with opened(args) as session, cancelled_by_signals(N_("stopping; results so far:")) as cancel:
         request = replace(request, namespace=session.default_namespace)
         note_ping(session, request, find_destination(session, request.destination, request.namespace))
         found = reach(
@@ -98,9 +98,7 @@ def _to_one(args: argparse.Namespace) -> int:
         )
         whole = len(found) == everybody and (session.inventory().complete or not session.live)
     if len(found) < everybody:
-        note(
-            Phrase("stopped after {count:,} of {everybody:,} sources.", count=len(found), everybody=everybody)
-        )
+        note(tr("stopped after {count:,} of {everybody:,} sources.", count=len(found), everybody=everybody))
     most = len(found) if args.all else NAMED
     print_result(args.json, lambda: reach_json(found), lambda: reach_lines(found, most))
     return exit_status([*(one.reached for one in found), *([] if whole else [None])])

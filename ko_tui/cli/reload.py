@@ -7,8 +7,8 @@ import argparse
 from ko_tui.cli.messages import confirm, note
 from ko_tui.cli.options import opened, refuse_read_only, refuse_saved
 from ko_tui.cli.signals import cancelled_by_signals
+from ko_tui.i18n import tr
 from ko_tui.text import visible
-from ko_tui.texts import Phrase
 
 SUMMARY = "Restart the components of Kube-OVN in order. Stops at the first that does not become ready."
 TARGET = "kube-ovn"
@@ -18,7 +18,7 @@ OPTIONS = {"--seconds SECONDS=300.0": "time limit of each component"}
 def run(args: argparse.Namespace) -> int:
     from ko_tui.backend.operations.rollout import plan_text, reload
 
-    refuse_read_only(args, Phrase("reload restarts pods"))
+    refuse_read_only(args, tr("reload restarts pods"))
     refuse_saved(args, "reload")
     confirm(plan_text(), target=TARGET, given=args.yes)
     with (

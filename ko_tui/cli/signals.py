@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 
 from ko_tui.backend.source import Cancel, ExecCancelled, Interrupted
 from ko_tui.cli.messages import note, progress
-from ko_tui.texts import Phrase
+from ko_tui.i18n import tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.operations.model import Check, OnChecks
@@ -167,5 +167,5 @@ def looking() -> Iterator[tuple[OnChecks, Cancel]]:
                 f"{count:,} checks, {len(places):,} places, {ill:,} not well (Ctrl-C shows what there is)"
             )
 
-    with cancelled_by_signals(Phrase("stopping; results so far:")) as cancel:
+    with cancelled_by_signals(tr("stopping; results so far:")) as cancel:
         yield take, cancel

@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING
 from ko_tui.cli.messages import progress
 from ko_tui.cli.options import opened, warn_of_file
 from ko_tui.files import check_free
+from ko_tui.i18n import N_, tr
 from ko_tui.text import visible
-from ko_tui.texts import tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.snapshot.source import Manifest
@@ -71,7 +71,7 @@ def show(args: argparse.Namespace) -> int:
         manifest = archive.manifest
         taken = {"label": info.label, "cluster": manifest.cluster, "taken_at": manifest.taken_at}
         print(visible(tr("{label}: cluster {cluster}, taken {taken_at}", **taken)))
-        by = "  saved by {program}, redacted" if manifest.redacted else "  saved by {program}"
+        by = N_("  saved by {program}, redacted") if manifest.redacted else N_("  saved by {program}")
         print(visible(tr(by, program=manifest.program)))
         for name, member in manifest.members.items():
             archive.read(name)

@@ -10,9 +10,9 @@ from ko_tui.backend.health.model import Health
 from ko_tui.cli.options import opened
 from ko_tui.cli.output import UNFOLDED, print_lines, terminal_size
 from ko_tui.errors import KoError
+from ko_tui.i18n import tr
 from ko_tui.render.health import health_lines
 from ko_tui.text import json_text, visible
-from ko_tui.texts import tr
 
 SUMMARY = """Show the health of the control plane: findings first, then databases, northd, components and nodes.
 Exit status as for monitoring plugins: 0 healthy, 1 warning, 2 critical, 3 unknown (not everything could be read)."""

@@ -17,8 +17,8 @@ from ko_tui.cli.options import Options, opened, refuse_saved, refuse_strict
 from ko_tui.cli.signals import cancelled_by_signals
 from ko_tui.errors import PolicyRefusal, UsageError
 from ko_tui.files import check_free
+from ko_tui.i18n import tr
 from ko_tui.text import visible
-from ko_tui.texts import Phrase
 
 # -- Captured packets on standard output: a line each, or a pcap stream for another program --
 
@@ -143,17 +143,29 @@ def read_arguments(given: Sequence[str]) -> tuple[list[str], list[str]]:
             letter, following = following[0], following[1:]
             letters += letter
             if letter in _NEVER:
-                raise PolicyRefusal.of("tcpdump_never", letter=letter, never=_NEVER[letter])
+                raise PolicyRefusal(
+                    tr(
+                        "tcpdump -{letter} {never}; ko-tui is read-only and never allows it.",
+                        letter=letter,
+                        never=_NEVER[letter],
+                    ),
+                    tr("-w FILE writes a file here, -w - to a pipe."),
+                )
             option = _OPTIONS.get(letter)
             if option is None:
-                raise UsageError.of("tcpdump_option", letter=letter)
+                raise UsageError(
+                    tr("tcpdump option -{letter} is not allowed; ko-tui is read-only.", letter=letter),
+                    tr("See ko-tui tcpdump --help; -w - gives the packets to a tcpdump of your own."),
+                )
             if option.endswith("="):
                 if not following and not rest:
-                    raise UsageError("-{letter} needs a value.", "See ko-tui tcpdump --help.", letter=letter)
+                    raise UsageError(
+                        tr("-{letter} needs a value.", letter=letter), tr("See ko-tui tcpdump --help.")
+                    )
                 option, following = f"{option}{following or rest.pop(0)}", ""
             words += [option] if option else []
     if letters.count("t") >= len(TIMES):
-        raise UsageError("-t may be given five times at most.", "See ko-tui tcpdump --help.")
+        raise UsageError(tr("-t may be given five times at most."), tr("See ko-tui tcpdump --help."))
     if "t" in letters:
         words.insert(0, f"--time={TIMES[letters.count('t')]}")
     return words, [f"-{letter}" for letter in "vS" if letter in letters]
@@ -170,8 +182,12 @@ def read_words(given: Sequence[str]) -> list[str]:
     """tcpdump's own spellings as ko-tui's. Raises UsageError or PolicyRefusal."""
     words, own_way = read_arguments(given)
     if own_way:
-        told = "{own_way}: printed in ko-tui's own way; tcpdump's is -w - | tcpdump -nn -v -r -"
-        note(Phrase(told, own_way=" ".join(own_way)))
+        note(
+            tr(
+                "{own_way}: printed in ko-tui's own way; tcpdump's is -w - | tcpdump -nn -v -r -",
+                own_way=" ".join(own_way),
+            )
+        )
     return words
 
 
@@ -205,7 +221,9 @@ def run(args: argparse.Namespace) -> int:
     capture.check_interface(args.interface)
     piped = args.write == "-"
     if piped and sys.stdout.isatty():
-        raise UsageError.of("pcap_on_terminal")
+        raise UsageError(
+            tr("-w - gives a pcap stream, and standard output is a terminal."), tr("| wireshark -k -i -")
+        )
     if args.write and not piped:
         check_free(Path(args.write), force=args.force)
     many = bool(args.also)
@@ -225,8 +243,12 @@ def run(args: argparse.Namespace) -> int:
             args.direction,
         )
         if args.write and args.snaplen == capture.SNAPLEN:
-            kept = "the first {snaplen} bytes of each packet are kept; -s 0 keeps all."
-            note(Phrase(kept, snaplen=capture.SNAPLEN))
+            note(
+                tr(
+                    "the first {snaplen} bytes of each packet are kept; -s 0 keeps all.",
+                    snaplen=capture.SNAPLEN,
+                )
+            )
 
         def say(packets: Sequence[pcap.Seen]) -> None:
             for due in packets:

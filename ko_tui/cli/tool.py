@@ -12,8 +12,8 @@ from ko_tui.backend.source import OnBytes
 from ko_tui.cli.messages import confirm, note
 from ko_tui.cli.options import opened
 from ko_tui.errors import UsageError
+from ko_tui.i18n import tr
 from ko_tui.text import visible
-from ko_tui.texts import Phrase, tr
 
 if TYPE_CHECKING:
     import argparse
@@ -22,8 +22,8 @@ if TYPE_CHECKING:
 OWN = frozenset(
     {"--allow-write", "--read-only-strict", "--yes", "--kubeconfig", "--context", "--snapshot", "--demo"}
 )
-HELP_BEHIND = Phrase("With --no-leader-only it still responds, but its data may be stale.")
-HELP_CUT_OFF = Phrase(
+HELP_BEHIND = tr("With --no-leader-only it still responds, but its data may be stale.")
+HELP_CUT_OFF = tr(
     "OVN's own tools reject its data, even with --no-leader-only. ko-tui status, ko-tui trace and "
     "ko-tui nb backup can still read it. Bring the other ovn-central pods back."
 )
@@ -39,11 +39,14 @@ def tool_help(word: str, usual: str) -> str:
 
     tool = TOOLS[word]
     node, indent = "NODE " if tool.place == "node" else "", " " * 4
-    place = "Runs {program} in the right pod. Options of ko-tui come before {word}."
     lines = [
         f"usage: ko-tui {word} {node}COMMAND [ARGUMENT ...]",
         "",
-        tr(place, program=tool.program, word=word),
+        tr(
+            "Runs {program} in the right pod. Options of ko-tui come before {word}.",
+            program=tool.program,
+            word=word,
+        ),
     ]
     lines += ["", tr("Read-only commands; the others need --allow-write:")]
     fill = textwrap.TextWrapper(78, indent, indent, break_on_hyphens=False).fill
@@ -64,8 +67,15 @@ def run(args: argparse.Namespace) -> int:
     options = session_options(args)
     own = next((w for w in words if w.partition("=")[0] in OWN), "")
     if own:
-        key = "tool_own_option" if args.allow_write else "tool_own_option_read_only"
-        raise UsageError.of(key, own=own, words=words[0])
+        if args.allow_write:
+            raise UsageError(
+                tr("{own} must come before {words}.", own=own, words=words[0]),
+                tr("Write ko-tui {own} {words} ...", own=own, words=words[0]),
+            )
+        raise UsageError(
+            tr("{own} must come before {words}. ko-tui is read-only.", own=own, words=words[0]),
+            tr("Write ko-tui {own} {words} ...", own=own, words=words[0]),
+        )
     call = prepare(words, options.mode)  # before any cluster: a refusal needs none
 
     with opened(args) as session:
@@ -75,8 +85,14 @@ def run(args: argparse.Namespace) -> int:
         if done.exit_code == 0:
             return 0
         # Its own status would look like ours: 2 is a refusal here, 1 the answer no.
-        ended = "{argv} ended with status {status} in {pod}."
-        note(Phrase(ended, argv=call.argv[0], status=done.exit_code, pod=done.pod))
+        note(
+            tr(
+                "{argv} ended with status {status} in {pod}.",
+                argv=call.argv[0],
+                status=done.exit_code,
+                pod=done.pod,
+            )
+        )
         if call.tool.place in ("nb", "sb"):
             leader = session.leader(call.tool.place)
             if not leader.certain:

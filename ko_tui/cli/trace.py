@@ -13,8 +13,8 @@ from msgspec.structs import replace
 from ko_tui.backend.tracing.request import SETTINGS, VIEWS
 from ko_tui.cli.options import AT, CONTINUE_IN, Options, note_ping, opened
 from ko_tui.errors import ClusterError, KoError, UsageError
+from ko_tui.i18n import tr
 from ko_tui.text import visible
-from ko_tui.texts import Phrase, tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.connection import Connection
@@ -83,17 +83,26 @@ def run(args: argparse.Namespace) -> int:
     option = "all" if args.all else "".join(views[-1:])
     if views and (args.json or args.compare):
         raise UsageError(
-            Phrase("--json has its own format.") if args.json else Phrase("--compare has its own format."),
-            Phrase("Omit --{views}.", views=option),
+            tr("--json has its own format.") if args.json else tr("--compare has its own format."),
+            tr("Omit --{views}.", views=option),
         )
     if views == ("detailed",):
         args.raw, views = True, ()
     if views and (offline or args.engine in ("local", "both") or args.snapshot or args.demo):
-        raise UsageError.of("trace_views_here", views=option)
+        raise UsageError(
+            tr("--{views} needs ovn-trace, and this packet is traced by ko-tui.", views=option),
+            tr("--raw prints the trace in its detailed form."),
+        )
     if args.ovs and offline:
-        raise UsageError.of("trace_ovs_offline")
+        raise UsageError(
+            tr("--ovs needs the live Open vSwitch of the nodes."),
+            tr("Name its source and destination instead."),
+        )
     if args.continue_in and offline:
-        raise UsageError.of("trace_continue_offline")
+        raise UsageError(
+            tr("--continue-in does not work with --microflow and --batch."),
+            tr("Name its source and destination instead."),
+        )
     if offline:
         from ko_tui.cli.trace_offline import run_offline
 
@@ -199,7 +208,10 @@ def request_of(args: argparse.Namespace) -> TraceRequest:
     from ko_tui.backend.tracing.request import GRAMMAR, parse_line, parse_words, with_settings
 
     if not args.words:
-        raise UsageError.of("trace_no_ends", grammar=GRAMMAR)
+        raise UsageError(
+            tr("Missing source and destination. Usage: {grammar}", grammar=GRAMMAR),
+            tr("For example: default/client 10.96.0.10 udp 53."),
+        )
     namespace = args.namespace
     words = args.words
     request = (
@@ -219,7 +231,7 @@ def show(args: argparse.Namespace, session: Session, result: TraceResult) -> int
     explained = result.whole
     if result.plan.request.views:
         if not result.printed:
-            raise ClusterError(explained.notes[-1], "--raw prints the trace in its detailed form.")
+            raise ClusterError(explained.notes[-1], tr("--raw prints the trace in its detailed form."))
         _print_raw(result, [part.printed for part in result.parts])
     elif args.raw or args.format == "ovn-trace":
         _print_raw(result, [part.explained.trace.text for part in result.parts])

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, TextIO
 
 from ko_tui.cli.options import opened, warn_of_file
 from ko_tui.errors import KoError, UsageError, reason_of
+from ko_tui.i18n import tr
 from ko_tui.ovn.output.trace_model import Trace, Verdict
 from ko_tui.text import json_text, shallow
 
@@ -75,7 +76,7 @@ def _one(simulator: Simulator, args: argparse.Namespace, options: Options, north
         by_port = simulator.run(None, args.microflow, options)
         made = made if by_port.failed else by_port
     if made.failed:
-        raise UsageError(made.text.strip(), "Write the packet as ovn-trace(8) takes it.")
+        raise UsageError(made.text.strip(), tr("Write the packet as ovn-trace(8) takes it."))
 
     from ko_tui.backend.tracing.local import Replay, correction_notes, equal_priority_notes, why_not_json
     from ko_tui.cli.output import layout_width, print_result
@@ -143,17 +144,17 @@ def _request(line: str) -> tuple[str | None, str, Options]:
     try:
         asked = shallow(json.loads(line))
     except (ValueError, RecursionError) as error:
-        raise UsageError("not JSON: {error}", error=reason_of(error)) from None
+        raise UsageError(tr("not JSON: {error}", error=reason_of(error))) from None
     if not isinstance(asked, dict) or not isinstance(asked.get("microflow"), str):
-        raise UsageError('a request is an object with a string "microflow"')
+        raise UsageError(tr('a request is an object with a string "microflow"'))
     ct = asked.get("ct") or ()
     if isinstance(ct, str):
         ct = (ct,)
     if not isinstance(ct, list | tuple) or not all(isinstance(state, str) for state in ct):
-        raise UsageError('"ct" is a list of states, such as ["new", "est,rpl"]')
+        raise UsageError(tr('"ct" is a list of states, such as ["new", "est,rpl"]'))
     datapath, backend = asked.get("datapath") or None, asked.get("lb_dst") or ""
     if not isinstance(datapath, str | None) or not isinstance(backend, str):
-        raise UsageError('"datapath" and "lb_dst" are strings')
+        raise UsageError(tr('"datapath" and "lb_dst" are strings'))
     return datapath, asked["microflow"], Options(tuple(ct), backend, _select_id(asked.get("select_id")))
 
 
@@ -163,7 +164,7 @@ def _select_id(value: Any) -> int:
     if isinstance(value, str) and value.isdecimal():
         value = int(value)
     if isinstance(value, bool) or not isinstance(value, int) or not 0 <= value <= 0xFFFF:
-        raise UsageError("select_id is a number from 0 to 65535")
+        raise UsageError(tr("select_id is a number from 0 to 65535"))
     return value
 
 
@@ -176,7 +177,9 @@ def _lines(path: str) -> Iterator[TextIO]:
         with Path(path).open(encoding="utf-8", errors="replace") as stream:
             yield stream
     except OSError as error:
-        raise UsageError("{path} cannot be read: {strerror}.", path=path, strerror=error.strerror) from None
+        raise UsageError(
+            tr("{path} cannot be read: {strerror}.", path=path, strerror=error.strerror)
+        ) from None
 
 
 def _status(trace: Trace) -> int:

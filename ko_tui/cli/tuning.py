@@ -9,8 +9,8 @@ from ko_tui.cli.messages import confirm, note
 from ko_tui.cli.options import opened, refuse_read_only, refuse_saved, refuse_strict
 from ko_tui.cli.output import print_report
 from ko_tui.errors import UsageError
+from ko_tui.i18n import tr
 from ko_tui.text import visible
-from ko_tui.texts import Phrase
 
 SUMMARY = """Check the performance settings of each node. The kernel modules of Kube-OVN 1.10 to 1.12 (install-fastpath
 and others) are offered only on those releases; commands that need Docker are printed, not run."""
@@ -25,7 +25,7 @@ OPTIONS = {
 
 def run(args: argparse.Namespace) -> int:
     if args.action != "check":
-        what = Phrase("tuning {action} changes files on every node", action=args.action)
+        what = tr("tuning {action} changes files on every node", action=args.action)
         refuse_read_only(args, what)
         refuse_saved(args, f"tuning {args.action}")
     refuse_strict(args, "tuning check runs ethtool on each node")
@@ -37,7 +37,10 @@ def run(args: argparse.Namespace) -> int:
             print("Run these on a machine with Docker and the nodes' kernel headers:")
             for line in plan:
                 print(f"  {visible(line)}")
-            raise UsageError.of("tuning_privileged")
+            raise UsageError(
+                tr("ko-tui does not start privileged containers. No changes were made."),
+                tr("These commands do the same as kubectl ko."),
+            )
         confirm("; ".join(plan), target=args.action, given=args.yes)
         failed = remove_module(session, args.action, on_text=lambda text: print(visible(text)))
         for problem in failed:

@@ -13,7 +13,7 @@ from ko_tui.cli.cleanup import offer
 from ko_tui.cli.messages import confirm, counter, note, note_left, progress
 from ko_tui.cli.options import opened
 from ko_tui.errors import UsageError
-from ko_tui.texts import Phrase
+from ko_tui.i18n import N_, tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.connection import Connection
@@ -75,7 +75,7 @@ def run(args: argparse.Namespace) -> int:
             if not commands:
                 manifests = read_manifests(text, args.file, session.default_namespace)
                 change = applying(session, copy, manifests, delete=args.delete)
-            compared = counter(Phrase("{done:,} of {count:,} pairs compared"))
+            compared = counter(tr("{done:,} of {count:,} pairs compared"))
             result = try_change(session, copy, change, compared, check)
         except Refused as error:
             if not args.json:
@@ -105,11 +105,18 @@ def copy_for(session: Session, args: argparse.Namespace) -> OvnCopy:
 
     if not args.pod:
         return OvnCopy(session)
-    need_write(session, "--pod makes a pod in the cluster")
+    need_write(session, N_("--pod makes a pod in the cluster"))
     offer(session)
     image = ovn_image(session)
-    effect = "Creates 1 pod in {namespace} from the image {image}. It is removed at the end."
-    confirm(Phrase(effect, namespace=session.namespace, image=image), target="what-if", given=args.yes)
+    confirm(
+        tr(
+            "Creates 1 pod in {namespace} from the image {image}. It is removed at the end.",
+            namespace=session.namespace,
+            image=image,
+        ),
+        target="what-if",
+        given=args.yes,
+    )
     return PodCopy(session, image=image, on_text=note)
 
 
@@ -118,5 +125,8 @@ def _commands(file: str, words: Sequence[str]) -> Sequence[str]:
     if file and not words:
         return ()
     if file or len(words) < 2 or words[0] not in ("nbctl", "ovn-nbctl"):
-        raise UsageError.of("what_if_no_change")
+        raise UsageError(
+            tr("Name one change: a file, or commands of ovn-nbctl behind --."),
+            tr("For example: ko-tui what-if policy.yaml, or ko-tui what-if -- nbctl pg-del np1.prod"),
+        )
     return words[1:]

@@ -14,6 +14,7 @@ from typing import Literal, get_args
 from msgspec import Struct
 
 from ko_tui.errors import UsageError
+from ko_tui.i18n import tr
 from ko_tui.regex import regex
 
 
@@ -188,7 +189,9 @@ def multicast_mac(address: str) -> str:
 def parse_mac(text: str) -> str:
     """Return a MAC address in lower case. Raises UsageError when it is none."""
     if not MAC.fullmatch(text):
-        raise UsageError.of("packet_mac_address", text=text)
+        raise UsageError(
+            tr("{text!r} is not a MAC address.", text=text), tr("Write it as 00:00:00:1b:3e:8b.")
+        )
     return ":".join(part.zfill(2) for part in text.lower().split(":"))
 
 
@@ -201,10 +204,13 @@ def parse_tcp_flags(text: str) -> int:
         value = 0
         for word in filter(None, re.split(r"[,+| ]+", text)):
             if word not in TCP_FLAGS:
-                raise UsageError.of("packet_tcp_flag", word=word, tcp_flags=", ".join(TCP_FLAGS)) from None
+                raise UsageError(
+                    tr("{word!r} is not a TCP flag.", word=word),
+                    tr("Use {tcp_flags} or a number.", tcp_flags=", ".join(TCP_FLAGS)),
+                ) from None
             value |= 1 << TCP_FLAGS.index(word)
     if not 0 <= value <= 0xFFF:
-        raise UsageError.of("packet_tcp_flags", text=text)
+        raise UsageError(tr("TCP flags {text!r} do not fit in 12 bits.", text=text))
     return value
 
 
@@ -213,14 +219,17 @@ def parse_ct(text: str) -> str:
     states = [s for s in re.split(r"[,+| ]+", text.strip().lower()) if s]
     unknown = [s for s in states if s not in CT_STATES]
     if unknown or not states:
-        raise UsageError.of("packet_conntrack_state", text=text, ct_states=", ".join(sorted(CT_STATES)))
+        raise UsageError(
+            tr("{text!r} is not a conntrack state.", text=text),
+            tr("Use a comma-separated choice of {ct_states}.", ct_states=", ".join(sorted(CT_STATES))),
+        )
     return ",".join(states)
 
 
 def _quoted(name: str) -> str:
     """Return a port name for use within double quotes. Raises UsageError when it has a quote or control character."""
     if any(c in '"\\' or ord(c) < 32 or ord(c) == 127 for c in name):
-        raise UsageError.of("packet_port_name", name=name)
+        raise UsageError(tr("The port name {name!r} cannot be used in a packet description.", name=name))
     return name
 
 

@@ -7,10 +7,11 @@ from collections.abc import Sequence
 from itertools import groupby, zip_longest
 from typing import TYPE_CHECKING
 
+from ko_tui.catalog import text_for
+from ko_tui.i18n import N_, join, plural, tr
 from ko_tui.render.lines import BLANK, Line, Tone, text_lines
 from ko_tui.render.what_if import comparison_lines
 from ko_tui.text import one_line, utc_time
-from ko_tui.texts import Phrase, join, plural, tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.history import Past
@@ -48,7 +49,9 @@ def detail_lines(change: Change, now: float) -> list[Line]:
 
 def effect_lines(effect: Comparison | None) -> list[Line]:
     """Return which connections a change broke or allowed."""
-    return comparison_lines(effect) if effect else text_lines("Effect on connections: unknown.", tone="warn")
+    return (
+        comparison_lines(effect) if effect else text_lines(N_("Effect on connections: unknown."), tone="warn")
+    )
 
 
 def shortened(command: str) -> str:
@@ -69,40 +72,49 @@ def changes_lines(
     return [*lines, BLANK, *text_lines(*notes(found, past, now), tone="dim")]
 
 
-def notes(found: Changes, past: Past, now: float) -> list[Phrase]:
+def notes(found: Changes, past: Past, now: float) -> list[str]:
     """Return what is not listed, and where the history is from."""
     added = plural(found.pods_added, "{count:,} pod created", "{count:,} pods created")
-    pods = Phrase("{added}, {removed:,} deleted.", added=added, removed=found.pods_removed)
+    pods = tr("{added}, {removed:,} deleted.", added=added, removed=found.pods_removed)
     texts = [pods] if found.pods_added or found.pods_removed else []
-    texts += [Phrase("MAC addresses learned: {count:,}.", count=found.learned)] * bool(found.learned)
-    texts += [Phrase("Updates of counters and states: {count:,}.", count=found.quiet)] * bool(found.quiet)
-    texts += [Phrase("Ports that changed node are not listed: try --all.")] * found.without_moves
+    texts += [tr("MAC addresses learned: {count:,}.", count=found.learned)] * bool(found.learned)
+    texts += [tr("Updates of counters and states: {count:,}.", count=found.quiet)] * bool(found.quiet)
+    texts += [tr("Ports that changed node are not listed: try --all.")] * found.without_moves
     return texts + origin(past, now)
 
 
-def origin(past: Past, now: float) -> list[Phrase]:
+def origin(past: Past, now: float) -> list[str]:
     """Return how far the history goes back, and whether its times are to be trusted."""
-    text = "History since {time}, from the log of {pod}." if past.pod else "History since {time}."
-    texts = [Phrase(text, time=moment_text(past.history.since, now), pod=past.pod)]
-    text = "No history from {begin} to {end}: what changed then has the time {end}."
+    text = N_("History since {time}, from the log of {pod}.") if past.pod else N_("History since {time}.")
+    texts = [tr(text, time=moment_text(past.history.since, now), pod=past.pod)]
+    text = N_("No history from {begin} to {end}: what changed then has the time {end}.")
     gaps = [gap for gap in past.history.gaps if gap[1] > past.history.since]
-    texts += [Phrase(text, begin=moment_text(begin, now), end=moment_text(end, now)) for begin, end in gaps]
+    texts += [tr(text, begin=moment_text(begin, now), end=moment_text(end, now)) for begin, end in gaps]
     if past.unverified:
-        texts.append(Phrase("The history could not be compared with the database: it may be incomplete."))
+        texts.append(tr("The history could not be compared with the database: it may be incomplete."))
     return texts + clock_notes(past)
 
 
-def clock_notes(past: Past) -> list[Phrase]:
+def clock_notes(past: Past) -> list[str]:
     """Return by how much the times of a history may be wrong; nothing where its clocks agree."""
-    text = "The clocks of the database servers differ or were set: times may be wrong by {seconds:.0f} s."
     seconds = past.history.clock_error or abs(past.skew)
-    return [Phrase(text, seconds=seconds)] if seconds else []
+    return (
+        [
+            tr(
+                "The clocks of the database servers differ or were set: times may be wrong by "
+                "{seconds:.0f} s.",
+                seconds=seconds,
+            )
+        ]
+        if seconds
+        else []
+    )
 
 
 def turn_lines(turn: Turn, now: float) -> list[Line]:
     """Return the verdict on a connection from a time on, and the change that led to it."""
     when = moment_text(turn.time, now)
-    brief = Phrase.of("changes.brief", time=when, seconds=turn.brief, text=turn.text)
+    brief = tr("At {time}, for {seconds:.1f} s: {text}", time=when, seconds=turn.brief, text=turn.text)
     lines = text_lines(brief if turn.brief else turn.text, tone=TONES[turn.works], indent="  ")
     lines += [[("  ", ""), *change_line(change, now)] for change in turn.causes]
     if turn.comment and not turn.causes:
@@ -117,13 +129,18 @@ def fate_lines(found: Fate, now: float) -> list[Line]:
     for works, lasting in groupby((turn for turn in found.turns if not turn.brief), lambda turn: turn.works):
         *_, first = lasting
         form = "until" if lines else "before" if first.time == found.past.history.since else "since"
-        text = Phrase.of(f"changes.turn.{TONES[works]}.{form}", time=moment_text(until or first.time, now))
+        text = text_for(f"changes.turn.{TONES[works]}.{form}", time=moment_text(until or first.time, now))
         lines += text_lines(text, tone="" if lines else "strong")
         count, until = rest.index(first) + 1, first.time
         lines += [line for turn in rest[:count] for line in turn_lines(turn, now)]
         del rest[:count]
     if len(found.turns) == 1:
-        lines += text_lines(Phrase.of("changes.alike"))
+        lines += text_lines(
+            tr(
+                "OVN has treated this connection alike all the time. A node, the physical network or the "
+                "pod itself may have changed: that is not in OVN's databases."
+            )
+        )
     return [*lines, BLANK, *text_lines(*origin(found.past, now), tone="dim")]
 
 

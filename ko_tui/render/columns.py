@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Generic, NamedTuple, TypeVar
 
 from rich.cells import cell_len
 
+from ko_tui.i18n import N_, tr
 from ko_tui.render.lines import Tone
-from ko_tui.texts import tr
 
 if TYPE_CHECKING:
     from ko_tui.render.highlight import Language
@@ -47,7 +47,7 @@ class Column(Generic[T]):
 
 def node_column(text: Callable[[T], str], rank: int) -> Column[T]:
     """Return the column with the name of each row's node."""
-    return Column("NODE", text, "dim", 14, 40, rank=rank, middle=True, is_host=True)
+    return Column(N_("NODE"), text, "dim", 14, 40, rank=rank, middle=True, is_host=True)
 
 
 class TableLayout(NamedTuple):

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
+from ko_tui.i18n import plural, tr
 from ko_tui.render.lines import BLANK, Line, Piece, Tone, glyphs, named, text_lines, with_unknown
 from ko_tui.text import json_text, one_line, visible
-from ko_tui.texts import Phrase, plural, tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.tracing.baseline import Baseline
@@ -16,15 +16,15 @@ if TYPE_CHECKING:
 NAMED = 6  # sources that are named in a group
 
 
-def summary(results: Sequence[ConnectivityResult]) -> Phrase:
+def summary(results: Sequence[ConnectivityResult]) -> str:
     """``12 of 12 paths as expected``, and how many tests could not be checked."""
     count = sum(result.paths for result in results)
     well = count - sum(result.failed for result in results)
-    text = Phrase("{well:,} of {count:,} paths as expected", well=well, count=count)
+    text = tr("{well:,} of {count:,} paths as expected", well=well, count=count)
     text = with_unknown(text, sum(len(result.unknown) for result in results), count)
     if failed := sum(result.problem is not None for result in results):
         left = plural(failed, "{count} test not checked", "{count} tests not checked")
-        return Phrase("{text}, {left}", text=text, left=left)
+        return tr("{text}, {left}", text=text, left=left)
     return text
 
 
@@ -42,27 +42,27 @@ def tone_of(results: Sequence[ConnectivityResult]) -> Tone:
     return "bad" if False in states else "warn" if None in states else "good"
 
 
-def path_groups(result: ConnectivityResult) -> list[tuple[list[str], list[str], Phrase]]:
+def path_groups(result: ConnectivityResult) -> list[tuple[list[str], list[str], str]]:
     """Return sources, destinations and what is wrong between them, for all paths of a test that are not as expected."""
-    sources: dict[tuple[str, Phrase], list[str]] = {}
+    sources: dict[tuple[str, str], list[str]] = {}
     for path in (*result.broken, *result.unknown):
         sources.setdefault((path.destination, path_reason(path)), []).append(path.reached.source.short_key)
-    destinations: dict[tuple[Phrase, tuple[str, ...]], list[str]] = {}
+    destinations: dict[tuple[str, tuple[str, ...]], list[str]] = {}
     for (destination, sentence), names in sources.items():
         destinations.setdefault((sentence, tuple(names)), []).append(destination)
     return [(list(names), to, sentence) for (sentence, names), to in destinations.items()]
 
 
-def path_reason(path: CheckedPath) -> Phrase:
+def path_reason(path: CheckedPath) -> str:
     """Return what is wrong with a path, and why."""
     if path.reached.reached is None:
-        return Phrase("unknown. {why}", why=path.why)
+        return tr("unknown. {why}", why=path.why)
     if not path.allowed:
-        return Phrase("must not connect, but can. {why}", why=path.why)
+        return tr("must not connect, but can. {why}", why=path.why)
     if path.reached.partly and path.reached.missed:
         missed = ", ".join(path.reached.missed)
-        return Phrase("must connect, but not to {missed}. {why}", missed=missed, why=path.why)
-    return Phrase("must connect, but cannot. {why}", why=path.why)
+        return tr("must connect, but not to {missed}. {why}", missed=missed, why=path.why)
+    return tr("must connect, but cannot. {why}", why=path.why)
 
 
 def told(result: ConnectivityResult) -> list[str]:
@@ -82,9 +82,7 @@ def connectivity_lines(results: Sequence[ConnectivityResult], *, everything: boo
     """Return the result of all tests, then each that is broken or unknown; with ``everything`` also what passed."""
     lines: list[Line] = [[(tr("{text}.", text=summary(results)), tone_of(results))]]
     if left := sum(result.left for result in results):
-        lines += text_lines(
-            Phrase("Paths that leave OVN, and are not tested beyond it: {count:,}.", count=left)
-        )
+        lines += text_lines(tr("Paths that leave OVN, and are not tested beyond it: {count:,}.", count=left))
     for result in sorted(results, key=lambda result: (False, None, True).index(result.passed)):
         if result.passed and not everything:
             continue
@@ -148,21 +146,21 @@ def junit_xml(results: Sequence[ConnectivityResult], name: str, seconds: float) 
 # -- The file of tests --
 
 HEADER = (
-    Phrase("Who must connect to what, and who must not. To check it: ko-tui check {file}"),
-    Phrase("This is the current state, faults included: correct it as needed."),
-    Phrase(""),
-    Phrase("to      svc/NAMESPACE/NAME:PORT, NAMESPACE/NAME tcp PORT, node//NAME, or an address"),
-    Phrase(
+    tr("Who must connect to what, and who must not. To check it: ko-tui check {file}"),
+    tr("This is the current state, faults included: correct it as needed."),
+    tr(""),
+    tr("to      svc/NAMESPACE/NAME:PORT, NAMESPACE/NAME tcp PORT, node//NAME, or an address"),
+    tr(
         "allow   who must connect: NAMESPACE/NAME of a pod or Deployment, NAMESPACE/LABEL=VALUE, NAMESPACE/*, *"
     ),
-    Phrase("deny    who must not connect; the most exact entry counts, so * means all others"),
-    Phrase("skip    whose result does not matter"),
+    tr("deny    who must not connect; the most exact entry counts, so * means all others"),
+    tr("skip    whose result does not matter"),
 )
 
 
 def tests_text(baseline: Baseline, file: str) -> str:
     """Return the text of a new file of tests, with comments."""
-    lines = [f"# {tr(Phrase(line.template, file=file))}".rstrip() for line in HEADER]
+    lines = [f"# {tr(line, file=file)}".rstrip() for line in HEADER]
     for test, reasons in zip(baseline.tests, baseline.reasons, strict=True):
         lines += ["", *(f"# {named(texts, NAMED)}: {one_line(tr(why))}" for why, texts in reasons.items())]
         lines += ["[[test]]", f"name = {json_text(tr(test.name))}"]

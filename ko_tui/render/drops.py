@@ -7,6 +7,8 @@ from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
 
+from ko_tui.catalog import has_text, text_for
+from ko_tui.i18n import N_, plural, tr
 from ko_tui.ovn.explain.objects import object_behind
 from ko_tui.render.flow import logical_flow_lines
 from ko_tui.render.highlight import code_line
@@ -25,7 +27,6 @@ from ko_tui.render.lines import (
     warnings,
 )
 from ko_tui.text import one_line, visible
-from ko_tui.texts import Phrase, known, plural, tr
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -34,7 +35,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.dropped_packets import DroppedPacket
     from ko_tui.backend.drops import Drop, DropDetails, Drops
 
-HEADINGS = ("RATE", "TOTAL", "NODE", "WHERE", "RULE", "OBJECT", "AGE")
+HEADINGS = ("RATE", N_("TOTAL"), "NODE", N_("WHERE"), "RULE", N_("OBJECT"), "AGE")
 PODS, NODES = 8, 3  # that are named
 NUMBERS = 2  # columns that are aligned at the right
 
@@ -87,7 +88,7 @@ def drop_lines(drop: Drop, details: DropDetails | None, rows: Iterable[Drop] = (
         counters.append([(tr(" last packet {seconds} s before this count", seconds=drop.idle), "dim")])
     if len(alike := [row for row in rows if _rule(row) == _rule(drop)]) > 1:
         count, nodes = sum(row.packets for row in alike), named(sorted({row.node for row in alike}), NODES)
-        total = Phrase("Total of this rule: {count:,} on {nodes}", count=count, nodes=nodes)
+        total = tr("Total of this rule: {count:,} on {nodes}", count=count, nodes=nodes)
         counters += text_lines(total, indent=" ")
     addresses = details.addresses if details is not None and drop.reason == "port_security" else ()
     match, table = visible(drop.flow.match), drop.flow.table
@@ -95,7 +96,7 @@ def drop_lines(drop: Drop, details: DropDetails | None, rows: Iterable[Drop] = (
     return [
         *text_lines(drop.rule, tone="strong"),
         *([[(one_line(drop.object), "accent")]] if drop.object else ()),
-        *text_lines(Phrase.of(meaning) if known(meaning) else ""),
+        *text_lines(text_for(meaning) if has_text(meaning) else ""),
         *section(tr("Counters"), counters),
         *section(tr("Allowed addresses"), ([(one_line(f" {address}"), "")] for address in addresses)),
         *_rule_lines(details),
@@ -121,7 +122,7 @@ def top_rule(rows: Iterable[Drop]) -> str:
     if len(rules) < 2:
         return ""
     top = max(rules, key=lambda alike: sum(row.packets for row in alike))
-    return Phrase("Most drops: {rule} ({count:,})", rule=_rule(top[0]), count=sum(row.packets for row in top))
+    return tr("Most drops: {rule} ({count:,})", rule=_rule(top[0]), count=sum(row.packets for row in top))
 
 
 def _rule_lines(details: DropDetails | None) -> list[Line]:
@@ -168,8 +169,8 @@ def drops_lines(drops: Drops, *, everything: bool = False, new_only: bool = Fals
         tones = map(drop_tone, shown)
         lines += [BLANK, *table_lines(list(map(tr, HEADINGS)), map(cells, shown), right=NUMBERS, tones=tones)]
     if hidden := len(rows) - len(shown):
-        one = "{count} routine drop is not listed (--all): copies of multicast packets and the like"
-        many = "{count} routine drops are not listed (--all): copies of multicast packets and the like"
+        one = N_("{count} routine drop is not listed (--all): copies of multicast packets and the like")
+        many = N_("{count} routine drops are not listed (--all): copies of multicast packets and the like")
         words = plural(hidden, one, many)
         lines += [BLANK, [(tr(words), "dim")]]
     return lines
@@ -185,8 +186,8 @@ def summary_line(drops: Drops) -> Line:
         words = plural(packets, "{count:,} packet dropped in total", "{count:,} packets dropped in total")
     else:
         packets = sum(drop.new or 0 for drop in counted)
-        one = "{count:,} packet dropped in {seconds:.0f} s"
-        many = "{count:,} packets dropped in {seconds:.0f} s"
+        one = N_("{count:,} packet dropped in {seconds:.0f} s")
+        many = N_("{count:,} packets dropped in {seconds:.0f} s")
         words = plural(packets, one, many, seconds=drops.seconds)
     nodes = tr("{count:,} of {all:,} nodes read", count=drops.nodes - len(drops.failed), all=drops.nodes)
     return [(tr(words), "strong" if packets else "good"), (f"  {nodes}", "warn" if drops.failed else "dim")]
@@ -194,7 +195,7 @@ def summary_line(drops: Drops) -> Line:
 
 # -- Dropped packets, a line each --
 
-PACKET_HEADINGS = ("TIME", "FROM", "TO", "PROTO", "NODE", "DROPPED BY")
+PACKET_HEADINGS = ("TIME", "FROM", "TO", N_("PROTO"), "NODE", N_("DROPPED BY"))
 MOST_WIDTH = 48  # of a column of names
 
 

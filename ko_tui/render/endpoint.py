@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
+from ko_tui.catalog import text_for
+from ko_tui.i18n import N_, join, tr
 from ko_tui.render.lines import BLANK, Line, Piece, Tone, glyphs, padded, table_lines, text_lines, warnings
 from ko_tui.text import one_line
-from ko_tui.texts import Phrase, join, tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.endpoints import Endpoint
@@ -17,12 +18,12 @@ if TYPE_CHECKING:
 
 
 _TITLES = {
-    "pod": Phrase("Pod"),
-    "attachment": Phrase("Attachment NIC"),
-    "vm": Phrase("KubeVirt VM"),
-    "node": Phrase("Node"),
-    "service": Phrase("Service"),
-    "address": Phrase("Address"),
+    "pod": tr("Pod"),
+    "attachment": tr("Attachment NIC"),
+    "vm": tr("KubeVirt VM"),
+    "node": tr("Node"),
+    "service": tr("Service"),
+    "address": tr("Address"),
 }
 
 
@@ -75,9 +76,9 @@ def endpoint_lines(endpoint: Endpoint, state: Check | None = None) -> list[Line]
         "addresses": ", ".join(endpoint.ips),
         "external": ", ".join(endpoint.outside),
         "MAC": endpoint.mac,
-        "logical port": endpoint.lsp,
+        N_("logical port"): endpoint.lsp,
         "switch": endpoint.switch,
-        "VPC (router)": endpoint.vpc,
+        N_("VPC (router)"): endpoint.vpc,
         "gateway": ", ".join(endpoint.gateway.split(",")),
         "subnet": ", ".join(endpoint.cidr.split(",")),
         "VLAN": endpoint.vlan,
@@ -122,13 +123,13 @@ def related_lines(related: Sequence[RelatedObject], none: str) -> list[Line]:
 
 def owner_words(owner: Owner) -> str:
     """Return where an object is, and where packets for its addresses go."""
-    behind = Phrase("{key} ({inner})", key=owner.key, inner=owner.inner) if owner.key else owner.inner
+    behind = tr("{key} ({inner})", key=owner.key, inner=owner.inner) if owner.key else owner.inner
     facts = (
-        (Phrase("for {behind}", behind=behind), owner.inner),
-        (Phrase("subnet {name}", name=owner.subnet), owner.subnet),
-        (Phrase("VPC {name}", name=owner.vpc), owner.vpc),
-        (Phrase("node {name}", name=owner.node), owner.node != owner.thing.name and owner.node),
-        (Phrase("MAC {mac}", mac=owner.mac), owner.mac),
+        (tr("for {behind}", behind=behind), owner.inner),
+        (tr("subnet {name}", name=owner.subnet), owner.subnet),
+        (tr("VPC {name}", name=owner.vpc), owner.vpc),
+        (tr("node {name}", name=owner.node), owner.node != owner.thing.name and owner.node),
+        (tr("MAC {mac}", mac=owner.mac), owner.mac),
     )
     return join(", ", (words for words, value in facts if value))
 
@@ -142,15 +143,15 @@ def whose_lines(found: Whose) -> list[Line]:
         lines += text_lines(owner_words(owner), owner.selects, *owner.rules, tone="dim", indent="  ")
     if lines:
         return lines
-    lines = text_lines(Phrase.of(f"owners.state.{found.state}", text=found.text), tone="strong")
+    lines = text_lines(text_for(f"owners.state.{found.state}", text=found.text), tone="strong")
     for place in found.places:
         lines += text_lines(
-            Phrase.of(f"owners.place.{place.state}", subnet=place.subnet, vpc=place.vpc), indent="  "
+            text_for(f"owners.place.{place.state}", subnet=place.subnet, vpc=place.vpc), indent="  "
         )
     for way in found.exits:
         case = "by_node" if way.by_node else "by_hop" if way.hop else "no_route"
         lines += text_lines(
-            Phrase.of(f"owners.exit.{case}", vpc=way.vpc, hop=way.hop, prefix=way.prefix), indent="  "
+            text_for(f"owners.exit.{case}", vpc=way.vpc, hop=way.hop, prefix=way.prefix), indent="  "
         )
     return lines
 
@@ -160,14 +161,16 @@ def annotation_lines(notes: Sequence[tuple[str, str]]) -> list[Line]:
     lines: list[Line] = [
         [(f"{one_line(key):<16} ", "dim"), (one_line(tr(words)), "")] for key, words in notes
     ]
-    return lines or text_lines(Phrase("No other Kube-OVN annotations."), tone="dim")
+    return lines or text_lines(tr("No other Kube-OVN annotations."), tone="dim")
 
 
 def interface_lines(rows: Sequence[Mapping[str, Any]], node: str) -> list[Line]:
     """The interface on the node: what says whether packets can pass, then its counters."""
     if not rows:
-        nowhere = "No interface on {node} has this port: packets cannot reach it."
-        return text_lines(Phrase(nowhere, node=one_line(node)), tone="bad")
+        return text_lines(
+            tr("No interface on {node} has this port: packets cannot reach it.", node=one_line(node)),
+            tone="bad",
+        )
     return [line for row in rows for line in _interface(row)]
 
 
@@ -186,7 +189,7 @@ def _interface(row: Mapping[str, Any]) -> Iterator[Line]:
     if error:
         yield [(f"  {one_line(error)}", "bad")]
     counters = row.get("statistics") or {}
-    for way, title in (("rx", Phrase("sent")), ("tx", Phrase("received"))):
+    for way, title in (("rx", tr("sent")), ("tx", tr("received"))):
         packets, octets = counters.get(f"{way}_packets"), counters.get(f"{way}_bytes") or 0
         dropped, errors = counters.get(f"{way}_dropped", 0), counters.get(f"{way}_errors", 0)
         words = f", {tr('{count:,} dropped', count=dropped)}" if dropped else ""

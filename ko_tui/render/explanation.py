@@ -8,7 +8,9 @@ from typing import Any
 import msgspec
 from msgspec import Struct
 
+from ko_tui.catalog import find_text, text_for
 from ko_tui.errors import UsageError
+from ko_tui.i18n import encode_phrase, tr
 from ko_tui.ovn.explain.model import ExplainedTrace, ObjectRef
 from ko_tui.ovn.explain.objects import Names, object_behind, words_in
 from ko_tui.ovn.explain.openflow import (
@@ -29,7 +31,6 @@ from ko_tui.ovn.packet import flow_words, read_flow
 from ko_tui.ovn.versions import KNOWN, OvnVersion
 from ko_tui.render.lines import BLANK, Line, glyphs, plain, points, text_lines, warnings
 from ko_tui.text import visible
-from ko_tui.texts import encode_phrase, say, text_of
 
 
 class Known(Struct, frozen=True):
@@ -66,7 +67,7 @@ def explain_dump(section: Section, known: Known) -> Explanation | None:
     else:
         flows = list(explain_other_bridge(dumped))
         key = "openflow.other_bridge" if bridge else "openflow.no_integration_bridge"
-        headline = [(visible(say(key, bridge=bridge)), "strong")]
+        headline = [(visible(text_for(key, bridge=bridge)), "strong")]
 
     def lines(_everything: bool) -> Iterator[Line]:
         if headline:
@@ -100,7 +101,7 @@ def explain_switch_trace(section: Section, known: Known) -> Explanation | None:
     packet = next((block.flow for block in trace.blocks if block.flow), "")
     last = trace.last if trace.drop_reason == "drop" else None
     routing = last and not last.priority and "lr_in_ip_routing" in openflow_table(last.table, version).stages
-    hint = text_of(f"openflow.next.{'routing' if routing else trace.drop_reason}") if bad else None
+    hint = find_text(f"openflow.next.{'routing' if routing else trace.drop_reason}") if bad else None
 
     def json() -> dict[str, Any]:
         return {
@@ -136,7 +137,7 @@ def explain_switch_trace(section: Section, known: Known) -> Explanation | None:
                 yield from _flow_lines(flow)
                 for line in rule.lines if everything else ():
                     yield [(f"      {visible(line)}", "dim")]
-            yield [(say("openflow.datapath"), "head")]
+            yield [(text_for("openflow.datapath"), "head")]
             yield from points(action_words(block.datapath_actions), "   ")
         yield BLANK
         yield _release_line(version)
@@ -147,19 +148,19 @@ def explain_switch_trace(section: Section, known: Known) -> Explanation | None:
 def switch_headline(trace: OfTrace) -> str:
     """One sentence: what the switch does with the packet, and why it drops it."""
     if trace.drop_reason == "no_option":
-        return say("openflow.no_option")
+        return text_for("openflow.no_option")
     if trace.drop_reason:
         reason = switch_reason(trace)
-        return say("openflow.dropped_why", reason=reason)
+        return tr("Dropped by Open vSwitch: {reason}.", reason=reason)
     key = "no_end" if trace.verdict is OfVerdict.UNKNOWN else str(trace.verdict)
-    sentence = say(f"openflow.{key}", ports=", ".join(trace.outputs))
+    sentence = text_for(f"openflow.{key}", ports=", ".join(trace.outputs))
     return f"{sentence}: {trace.problem}" if trace.problem else sentence
 
 
 def switch_reason(trace: OfTrace) -> str:
     """Why the switch drops the packet, as part of a sentence."""
     table = trace.last.table if trace.last is not None else 0
-    return say(
+    return text_for(
         f"openflow.why.{trace.drop_reason}", table=table, address=trace.tunnel_to, message=trace.problem
     )
 
@@ -188,8 +189,8 @@ def explain_datapath(section: Section, known: Known) -> Explanation | None:
 
     def lines(_everything: bool) -> Iterator[Line]:
         for flow, actions in flows:
-            seen = say("openflow.matches", count=f"{flow.packets:,}")
-            used = f"; {say('openflow.never')}" if flow.used is None else ""
+            seen = text_for("openflow.matches", count=f"{flow.packets:,}")
+            used = f"; {text_for('openflow.never')}" if flow.used is None else ""
             yield [(visible(flow.match), "strong")]
             yield [(f"   {seen}{used}", "dim")]
             yield from points(actions, "   ")
@@ -200,25 +201,35 @@ def explain_datapath(section: Section, known: Known) -> Explanation | None:
 def _release_line(version: OvnVersion | None) -> Line:
     """Which release's tables it was explained by."""
     if version is None:
-        return [(say("ui.unknown_release", versions=", ".join(KNOWN)), "warn")]
-    return [(say("ui.output_of", version=version), "dim")]
+        return [
+            (
+                tr(
+                    "Unknown OVN release: its tables are not named. --ovn-version names one of {versions}.",
+                    versions=", ".join(KNOWN),
+                ),
+                "warn",
+            )
+        ]
+    return [
+        (tr("Explained by the tables of OVN {version}; --ovn-version names another.", version=version), "dim")
+    ]
 
 
 def _meaning_lines(flow: ExplainedOpenFlow) -> Iterator[Line]:
     """Match and actions in words, and how many packets matched."""
-    does = say("join.list").join(flow.does)
+    does = text_for("join.list").join(flow.does)
     for label, text in (("ui.if", flow.matches), ("ui.then", does)) if flow.matches else ():
-        yield [(f"   {say(label)} ", "dim"), (visible(text), "")]
+        yield [(f"   {text_for(label)} ", "dim"), (visible(text), "")]
     if flow.packets is not None:
-        yield [(f"   {say('openflow.matches', count=f'{flow.packets:,}')}", "dim")]
+        yield [(f"   {text_for('openflow.matches', count=f'{flow.packets:,}')}", "dim")]
 
 
 def _flow_lines(flow: ExplainedOpenFlow) -> list[Line]:
     """What the table of an OpenFlow flow is for, and the flow's own text."""
-    made_from = f"  {say('openflow.cookie', cookie=flow.cookie)}" if flow.cookie else ""
+    made_from = f"  {text_for('openflow.cookie', cookie=flow.cookie)}" if flow.cookie else ""
     return [
         [
-            (say("openflow.table", table=flow.table.number), "strong"),
+            (text_for("openflow.table", table=flow.table.number), "strong"),
             (f"  {visible(flow.table.title)}", "" if flow.table.known else "warn"),
             (made_from, "dim"),
         ],
@@ -295,7 +306,9 @@ def explain_outputs(text: str, known: Known, command: str = "") -> list[tuple[st
         if explanation := KINDS[kind](section, known) if kind else None:
             explained.append((kind, section, explanation if kind == "trace" else _named(explanation, known)))
         elif line := NOISE.sub("", section.text).strip().partition("\n")[0][:60]:
-            unread = Explanation(list, lambda _: (), left_out=say("ui.unread", line=line), is_empty=True)
+            unread = Explanation(
+                list, lambda _: (), left_out=tr("Not explained: {line!r} ...", line=line), is_empty=True
+            )
             explained.append(("", section, unread))
     return explained if any(kind for kind, _, _ in explained) else []
 
@@ -339,14 +352,18 @@ def _flows(section: Section, known: Known) -> Explanation | None:
     try:
         flows = list(explain_lines(section.text, version=known.version))
     except NotWhole as error:
-        raise UsageError.of("explain_cut_output", error=error) from error
+        raise UsageError(
+            tr("{error}.", error=error), tr("Give the whole output of ovn-sbctl --format=json.")
+        ) from error
     left_out = sum("), action=(" in line for line in section.text.splitlines()) - len(flows)
     if not flows and left_out <= 0:
         return None
     return Explanation(
         lambda: [flow_json(flow) for flow in flows],
         lambda everything: (line for flow in flows for line in flow_lines(flow, everything=everything)),
-        left_out=say("ui.left_out", count=left_out) if left_out > 0 else "",
+        left_out=tr("Skipped: {count} lines that are not complete flows.", count=left_out)
+        if left_out > 0
+        else "",
         is_empty=not flows,
     )
 
@@ -394,7 +411,14 @@ def several_lines(explained: Sequence[Explained], text: str, everything: bool = 
     if len(explained) < 2:
         yield from (line for _, _, only in explained for line in only.lines(everything))
         return
-    head = text_lines(say("several.diff") if diff_sides(text) else "")
+    head = text_lines(
+        tr(
+            "This is a diff of two traces, without the tables that both have. For whole traces: "
+            "ko-tui explain A --compare B"
+        )
+        if diff_sides(text)
+        else ""
+    )
     head += text_lines(*disagreements(explained), tone="bad", indent=f"{glyphs().warn} ")
     titles = [visible(_title(*one)) for one in explained]
     has_trace = any(explanation.trace for _, _, explanation in explained)
@@ -451,14 +475,28 @@ def disagreements(explained: Sequence[Explained]) -> list[str]:
 
 def _disagreement(logical: ExplainedTrace, switch: OfTrace) -> list[str]:
     if logical.verdict in _PASSES and switch.verdict is OfVerdict.DROPPED:
-        return [say("several.switch_drops", reason=switch_reason(switch))]
+        return [
+            tr(
+                "OVN delivers the packet, but Open vSwitch on the sender's node drops it: {reason}.",
+                reason=switch_reason(switch),
+            )
+        ]
     if logical.verdict is not Verdict.DROPPED or switch.verdict not in (OfVerdict.OUTPUT, OfVerdict.TUNNEL):
         return []
     # The egress pipeline runs on the receiver's node: behind a tunnel, or behind the bridge of an underlay.
     bridges = {rule.bridge for block in switch.blocks for rule in block.rules}
     there = any(one.stage is not None and "_out_" in one.stage.name for one in logical.outcomes)
     has_left = switch.verdict is OfVerdict.TUNNEL or len(bridges) > 1
-    return [] if there and has_left else [say("several.switch_passes")]
+    return (
+        []
+        if there and has_left
+        else [
+            tr(
+                "OVN drops the packet, but Open vSwitch on the sender's node sends it on: its flows are "
+                "out of date, or the connection is known there."
+            )
+        ]
+    )
 
 
 def _same_packet(a: str, b: str) -> bool:
@@ -470,6 +508,6 @@ def _same_packet(a: str, b: str) -> bool:
 
 def _title(kind: str, section: Section, explanation: Explanation) -> str:
     """What printed the output, and its packet or the command."""
-    name = plain(explanation.headline) if kind == "state" else say(f"several.{kind}")
+    name = plain(explanation.headline) if kind == "state" else text_for(f"several.{kind}")
     packet = flow_words(explanation.packet)
     return f"{name}: {packet}" if packet else section.command or name

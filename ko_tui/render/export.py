@@ -7,6 +7,7 @@ import time
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
+from ko_tui.i18n import join, tr
 from ko_tui.render.lines import BLANK, Line, plain
 from ko_tui.render.openflow import datapath_lines
 from ko_tui.render.path import picture
@@ -20,7 +21,6 @@ from ko_tui.render.trace import (
     way_back_words,
 )
 from ko_tui.text import json_text, visible
-from ko_tui.texts import Phrase, join, tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.source import SourceInfo
@@ -55,9 +55,9 @@ def origin_words(result: TraceResult, cluster: str, taken_at: float) -> str:
     when = time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(taken_at))
     release = result.explained.version
     parts = (
-        Phrase("Traced {when}", when=when),
-        Phrase("cluster {cluster}", cluster=cluster),
-        Phrase("by {engine}", engine=result.engine),
+        tr("Traced {when}", when=when),
+        tr("cluster {cluster}", cluster=cluster),
+        tr("by {engine}", engine=result.engine),
         f"OVN {release}" if release else "",
     )
     return visible(tr(join(", ", filter(None, parts))))

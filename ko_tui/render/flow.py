@@ -6,11 +6,12 @@ import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
+from ko_tui.catalog import text_for
+from ko_tui.i18n import tr
 from ko_tui.regex import regex
 from ko_tui.render.highlight import code_line, highlight
 from ko_tui.render.lines import BLANK, Line, Piece, Tone, glyphs, section, text_lines, warnings
 from ko_tui.text import one_line, visible
-from ko_tui.texts import Phrase, say, tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.tracing.local import Replay
@@ -34,19 +35,19 @@ _LABELLED = regex(
 
 def logical_flow_lines(flow: ExplainedFlow, match: str, owner: ObjectRef | None = None) -> list[Line]:
     """A logical flow: when it matches, what it does, whose it is, what its table is for."""
-    priority = say("pane.priority", priority=flow.priority) if flow.priority is not None else ""
-    unknown = "" if flow.known else f"{glyphs().unknown} {say('pane.unknown_flow')}"
+    priority = tr("priority {priority}", priority=flow.priority) if flow.priority is not None else ""
+    unknown = "" if flow.known else f"{glyphs().unknown} {tr('Unknown stage.')}"
     return [
         [(visible(flow.title), "head")],
         [(one_line("  ".join(filter(None, (flow.stage, priority, flow.uuid)))), "dim")],
         *text_lines(flow.use),
-        *section(say("pane.when"), [*sentence_lines([flow.match], source=False), code_line(match, "match")]),
+        *section(tr("When"), [*sentence_lines([flow.match], source=False), code_line(match, "match")]),
         BLANK,
-        [(say("pane.then_head"), "head")],
+        [(tr("Then"), "head")],
         *sentence_lines(flow.actions),
-        *section(say("pane.registers_in"), map(_register, flow.registers)),
+        *section(tr("Registers in it"), map(_register, flow.registers)),
         *behind_lines([owner] if owner is not None else flow.objects),
-        *section(say("pane.table_for"), purpose_lines(flow.purpose)),
+        *section(tr("About this table"), purpose_lines(flow.purpose)),
         *text_lines(unknown, tone="warn"),
     ]
 
@@ -61,7 +62,7 @@ def flow_lines(flow: ExplainedFlow, everything: bool = False) -> list[Line]:
     if everything:
         return [BLANK, *logical_flow_lines(flow, flow.match.source)]
     where = " ".join(part for part in (flow.datapath, flow.pipeline) if part)
-    priority = say("pane.priority", priority=flow.priority) if flow.priority is not None else ""
+    priority = tr("priority {priority}", priority=flow.priority) if flow.priority is not None else ""
     lines: list[Line] = [
         [
             (f"{'' if flow.table is None else flow.table:>2} ", "dim"),
@@ -117,9 +118,9 @@ def openflow_lines(
         "" if per_second is None else tr("  {per_second:.1f}/s since the last refresh", per_second=per_second)
     )
     counted = (
-        Phrase("no counters")
+        tr("no counters")
         if flow.packets is None
-        else Phrase("{packets:,} packets, {bytes:,} bytes", packets=flow.packets, bytes=flow.bytes or 0)
+        else tr("{packets:,} packets, {bytes:,} bytes", packets=flow.packets, bytes=flow.bytes or 0)
     )
     age = "" if flow.duration is None else tr("  in {duration:,.0f} s", duration=flow.duration)
     lines += section(tr("Counters"), [[(f" {tr(counted)}{age}{rate}", "")]])
@@ -162,10 +163,10 @@ def state_lines(state: ExplainedState) -> list[Line]:
 def rule_lines(rule: ExplainedStage | ExplainedFlow) -> list[Line]:
     """When a flow matches, what it does, and what Kube-OVN uses it for."""
     actions = [action for action in rule.actions if action.source != "next;" or len(rule.actions) == 1]
-    lines = clause_lines([rule.match] if rule.match is not None else [], f"     {say('ui.if')} ")
-    lines += clause_lines(actions, f"     {say('ui.then')} ")
+    lines = clause_lines([rule.match] if rule.match is not None else [], f"     {text_for('ui.if')} ")
+    lines += clause_lines(actions, f"     {text_for('ui.then')} ")
     if rule.use:
-        lines.append([(f"     {say('ui.use')} ", "dim"), (visible(rule.use), "good")])
+        lines.append([(f"     {tr('used for')} ", "dim"), (visible(rule.use), "good")])
     return lines
 
 
@@ -209,9 +210,9 @@ def sentence_lines(sentences: Sequence[Sentence], depth: int = 0, *, source: boo
 
 def behind_lines(things: Iterable[ObjectRef]) -> list[Line]:
     """The objects behind a flow, each with what it is made from."""
-    made_from = say("pane.made_from")
+    made_from = tr("made from")
     rows = (line for thing in things for line in object_lines(thing, made_from=made_from))
-    return section(say("pane.behind"), rows)
+    return section(tr("Created by"), rows)
 
 
 def object_lines(thing: ObjectRef, depth: int = 0, *, made_from: str = "made from") -> list[Line]:
@@ -245,7 +246,18 @@ def why_not_lines(replay: Replay) -> list[Line]:
         lines += [*_head(drop.step.visited.name), *_near_misses(drop.nearest, replay)]
     if lines:
         return lines
-    return [[(say("head.changed" if replay.dropped and replay.by_flow else "head.nothing"), "")]]
+    return [
+        [
+            (
+                tr(
+                    "The cluster has changed since the trace: this packet is no longer dropped."
+                    if replay.dropped and replay.by_flow
+                    else "No flow drops this packet."
+                ),
+                "",
+            )
+        ]
+    ]
 
 
 def stage_why_not_lines(replay: Replay, stage: str) -> list[Line]:
@@ -266,7 +278,10 @@ def stage_why_not_lines(replay: Replay, stage: str) -> list[Line]:
             return [*lines, *_head(end.decided.visited.name), *_near_misses(drop.nearest, replay)]
     step = next((s for s in replay.simulation.steps if s.visited.name == stage), None)
     if step is None:
-        return [*lines, [(say("miss.not_passed"), "warn")]]
+        return [
+            *lines,
+            [(tr("The simulated packet does not pass this stage; choose one that it passes."), "warn")],
+        ]
     nearest = near_misses(replay.simulator, step, limit=12)
     return [*lines, *_head(stage), *_near_misses(nearest, replay)]
 
@@ -277,18 +292,18 @@ def _sentence(sentence: str, *more: str) -> list[Line]:
 
 
 def _head(stage: str) -> list[Line]:
-    return [[(say("miss.head", stage=stage), "head")], BLANK]
+    return [[(tr("Other flows of {stage}, closest first", stage=stage), "head")], BLANK]
 
 
 def _near_misses(misses: Sequence[NearMiss], replay: Replay) -> list[Line]:
     lines = [line for miss in misses for line in near_miss_lines(miss, replay.names(miss.flow))]
-    return lines or [[(say("miss.none"), "dim")]]
+    return lines or [[(tr("No similar flow in this stage."), "dim")]]
 
 
 def near_miss_lines(miss: NearMiss, name: str) -> list[Line]:
     """One flow: its priority, the object behind it (``name``), its match, and which clauses hold."""
     g, flow = glyphs(), miss.flow
-    priority = say("miss.priority", priority=flow.priority)
+    priority = tr("priority {priority}", priority=flow.priority)
     lines: list[Line] = [
         [(priority, "warn"), (f"  {flow.uuid[:8]}  ", "dim"), (visible(name), "accent")],
         code_line(one_line(flow.match), "match"),
@@ -312,4 +327,4 @@ def archive_lines(found: Sequence[tuple[str, ExplainedState]]) -> Iterator[Line]
     for name, state in found:
         yield [(f"=== {visible(name)}", "head")]
         yield from state_lines(state)
-    yield from () if found else text_lines(say("logs.calm"))
+    yield from () if found else text_lines(text_for("logs.calm"))

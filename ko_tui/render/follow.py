@@ -10,16 +10,16 @@ from rich.cells import cell_len
 from ko_tui.backend.cluster.endpoints import within
 from ko_tui.backend.follow.segments import arrived_count
 from ko_tui.backend.tracing.request import is_address
+from ko_tui.i18n import tr
 from ko_tui.render.lines import BLANK, Line, Piece, glyphs, padded, spaced, text_lines, warnings
 from ko_tui.text import one_line, visible
-from ko_tui.texts import Phrase, tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.follow.model import Followed, Loss, Place
 
 NEARLY_ALL = 0.9  # a capture may miss one of ten packets
-_NONE = Phrase("No packets from {source} to {target} in {seconds:.0f} s.")
-_NAMES = {"tunnel": Phrase("tunnel"), "outside": Phrase("physical network")}
+_NONE = tr("No packets from {source} to {target} in {seconds:.0f} s.")
+_NAMES = {"tunnel": tr("tunnel"), "outside": tr("physical network")}
 
 
 def follow_lines(ways: Sequence[Followed]) -> list[Line]:
@@ -32,7 +32,7 @@ def follow_lines(ways: Sequence[Followed]) -> list[Line]:
         lines += warnings(tr("{node} was not watched: {why}", node=node, why=why) for node, why in failed)
     probed = next((way for way in ways if way.probed and not (way.loss and way.loss.count)), None)
     if probed is not None:
-        text = Phrase(
+        text = tr(
             "The probe started at the interface of {source}: its ARP, MAC, routes and firewall were not tested.",
             source=place_name(probed.places[0]),
         )
@@ -43,7 +43,7 @@ def follow_lines(ways: Sequence[Followed]) -> list[Line]:
 def count_lines(ways: Sequence[Followed]) -> list[Line]:
     """The places of each way with what was counted so far."""
     source, target = _ends(ways[0])
-    text = Phrase("Counting the packets from {source} to {target}.", source=source, target=target)
+    text = tr("Counting the packets from {source} to {target}.", source=source, target=target)
     lines = text_lines(text, indent=" ")
     for way in ways:
         lines += [BLANK, *place_lines(way)]
@@ -85,24 +85,25 @@ def _arrival_lines(way: Followed) -> list[Line]:
     return lines
 
 
-def _not_seen(way: Followed) -> tuple[Phrase, Phrase]:
+def _not_seen(way: Followed) -> tuple[str, str]:
     """Return why no packets were seen to arrive, or that they were refused, and the next step."""
     source, target = _ends(way)
     ends: dict[str, object] = {"source": source, "target": target, "seconds": way.seconds}
     if not way.watched:
-        return Phrase("No node on the path could be watched."), Phrase("")
+        return tr("No node on the path could be watched."), tr("")
     if way.refusal:
-        refused = Phrase("{target} receives the packets and refuses the connection.", target=target)
-        return refused, Phrase("Check that a program listens on that port, not only on localhost: ss -lntu")
+        refused = tr("{target} receives the packets and refuses the connection.", target=target)
+        return refused, tr("Check that a program listens on that port, not only on localhost: ss -lntu")
     if way.itself:
-        itself = Phrase("{source} is an endpoint of {target}, and all its packets went to itself.", **ends)
-        return itself, Phrase("")
+        itself = tr("{source} is an endpoint of {target}, and all its packets went to itself.", **ends)
+        return itself, tr("")
     if way.crowded:
-        crowded = Phrase("Too many packets pass to follow those from {source} to {target}.", **ends)
+        crowded = tr("Too many packets pass to follow those from {source} to {target}.", **ends)
         if way.probed:
-            return crowded, Phrase("Try again when there is less traffic.")
-        instead = "Send probe packets instead: ko-tui --allow-write follow --probe {line}"
-        return crowded, Phrase(instead, line=way.line)
+            return crowded, tr("Try again when there is less traffic.")
+        return crowded, tr(
+            "Send probe packets instead: ko-tui --allow-write follow --probe {line}", line=way.line
+        )
     plan, first = way.result.plan, way.places[0]
     # Those to a NAT gateway enter at its pod, those to a NodePort at the node, which may keep the client's address.
     asked, own = plan.request.source, plan.source
@@ -111,14 +112,17 @@ def _not_seen(way: Followed) -> tuple[Phrase, Phrase]:
     if first.kind == "outside" or by_gateway or by_node:
         node = first.node if by_node else first.name or first.node
         ends |= {"source": asked, "target": plan.request.destination, "node": node}
-        none = Phrase("No packets from {source} to {target} arrived at {node} in {seconds:.0f} s.", **ends)
-        before = (
-            "If some were sent, see the network before {node}: its routes, and its ARP entry for the address."
+        none = tr("No packets from {source} to {target} arrived at {node} in {seconds:.0f} s.", **ends)
+        return none, tr(
+            "If some were sent, see the network before {node}: its routes, and its ARP entry for the "
+            "address.",
+            node=node,
         )
-        return none, Phrase(before, node=node)
-    none = Phrase(_NONE, **ends)
-    start = "Start the connection, or send probe packets: ko-tui --allow-write follow --probe {line}"
-    return none, Phrase(start, line=way.line)
+    none = tr(_NONE, **ends)
+    return none, tr(
+        "Start the connection, or send probe packets: ko-tui --allow-write follow --probe {line}",
+        line=way.line,
+    )
 
 
 def _loss_lines(way: Followed, loss: Loss) -> list[Line]:
@@ -132,13 +136,13 @@ def _loss_lines(way: Followed, loss: Loss) -> list[Line]:
         "seconds": way.seconds,
     }
     if not loss.count:
-        lost = Phrase(_NONE, **ends) if way.requests and not way.sent else Phrase("")
+        lost = tr(_NONE, **ends) if way.requests and not way.sent else tr("")
     elif not loss.sent:
-        lost = Phrase("{source} gets no reply from {target}.", **ends)
+        lost = tr("{source} gets no reply from {target}.", **ends)
     elif loss.answer:
-        lost = Phrase("{lost} of {count} replies from {target} to {source} are lost.", **ends)
+        lost = tr("{lost} of {count} replies from {target} to {source} are lost.", **ends)
     else:
-        lost = Phrase("{lost} of {count} packets from {source} to {target} are lost.", **ends)
+        lost = tr("{lost} of {count} packets from {source} to {target} are lost.", **ends)
     sign = f" {g.bad} "
     lines = text_lines(lost, tone="bad", indent=sign)
     lines += text_lines(loss.why, tone="strong" if lines else "bad", indent="   " if lines else sign)

@@ -10,10 +10,10 @@ from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
 
+from ko_tui.i18n import tr
 from ko_tui.render.lines import BLANK, Line, Piece, Tone, cut, named, padded, plain, warnings
 from ko_tui.render.report import reach_groups, reach_reason, reach_state
 from ko_tui.text import visible
-from ko_tui.texts import Phrase, tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.tracing.grid import Cell, Column, Grouping
@@ -23,10 +23,10 @@ CELL_WIDTH = (4, 18)
 NAMED = 3  # Services that are named with a reason
 RESULT_WIDTH = 9
 HEADINGS: dict[str, str] = {
-    "namespace": Phrase("NAMESPACE"),
-    "subnet": Phrase("SUBNET"),
-    "node": Phrase("NODE"),
-    "pod": Phrase("POD"),
+    "namespace": tr("NAMESPACE"),
+    "subnet": tr("SUBNET"),
+    "node": tr("NODE"),
+    "pod": tr("POD"),
 }
 _STYLE = """body{background:#14171d;color:#d6dae2;font:14px/1.45 system-ui,sans-serif;margin:2em}
 table{border-collapse:collapse}td,th{padding:.3em .8em;border:1px solid #3a4352;text-align:left}

@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
 
+from ko_tui.i18n import N_, plural, tr
 from ko_tui.render.lines import BLANK, Line, Piece, Tone, cut, glyphs, padded, section, wrapped
 from ko_tui.text import one_line, visible
-from ko_tui.texts import Phrase, plural, tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.health.model import Health, Lag, Leader, NorthdHealth, Timeline
@@ -21,14 +21,14 @@ if TYPE_CHECKING:
 
 
 COLUMNS = (
-    ("LAG", "members: log entries not committed or applied yet"),
-    ("", "nodes: configuration changes (nb_cfg) not applied yet"),
-    ("DISC", "lost connections to other members"),
-    ("TERM", "Raft term: the number of the last election"),
-    ("CONTROLLER", "ovn-controller's connection to the southbound database"),
-    ("FLOWS", "OpenFlow flows in the node's br-int"),
+    ("LAG", N_("members: log entries not committed or applied yet")),
+    ("", N_("nodes: configuration changes (nb_cfg) not applied yet")),
+    ("DISC", N_("lost connections to other members")),
+    ("TERM", N_("Raft term: the number of the last election")),
+    (N_("CONTROLLER"), N_("ovn-controller's connection to the southbound database")),
+    (N_("FLOWS"), N_("OpenFlow flows in the node's br-int")),
 )
-_SEVERITIES = {"critical": "CRITICAL", "warning": "WARNING", "unknown": "UNKNOWN", "info": "INFO"}
+_SEVERITIES = {"critical": N_("CRITICAL"), "warning": N_("WARNING"), "unknown": N_("UNKNOWN"), "info": "INFO"}
 
 
 def _severity(finding: Check) -> str:
@@ -38,9 +38,9 @@ def _severity(finding: Check) -> str:
 def finding_parts(finding: Check) -> list[tuple[str, str]]:
     """Return the label and the text of each part that a finding has."""
     parts = (
-        (Phrase("details"), finding.evidence),
-        (Phrase("effect"), finding.effect),
-        (Phrase("next"), finding.next_step),
+        (tr("details"), finding.evidence),
+        (tr("effect"), finding.effect),
+        (tr("next"), finding.next_step),
     )
     return [(label, one_line(tr(text))) for label, text in parts if text]
 
@@ -78,7 +78,9 @@ def agreement(health: Health, width: int) -> list[Line]:
         return []
     room = sum(size for _, size in AGREEMENT)
     name = max(12, min(max(map(len, pods)) + 1, width - 2 * room - 1))
-    head = heads(("MEMBERS", name), ("NB LEADER", 11), *AGREEMENT[1:], ("SB LEADER", 11), *AGREEMENT[1:])
+    head = heads(
+        (N_("MEMBERS"), name), (N_("NB LEADER"), 11), *AGREEMENT[1:], (N_("SB LEADER"), 11), *AGREEMENT[1:]
+    )
     lines: list[Line] = []
     for pod, of in sorted(pods.items()):
         pieces: list[Piece] = [(_name(pod, name), "")]
@@ -124,9 +126,9 @@ NORTHD = 8
 Column = tuple[str, int]
 """Its heading and width."""
 MEMBER: tuple[Column, ...] = (
-    ("ROLE", 11), ("TERM", 5), ("LAG", 5), ("DISC", 5), ("LEADER", 8), ("ELECTED", 11), ("STORAGE", 9),
+    ("ROLE", 11), ("TERM", 5), ("LAG", 5), ("DISC", 5), (N_("LEADER"), 8), (N_("ELECTED"), 11), (N_("STORAGE"), 9),
 )  # fmt: skip
-AGREEMENT: tuple[Column, ...] = (("LEADER", 11), ("ELECTED", 11), ("STORAGE", 8))
+AGREEMENT: tuple[Column, ...] = ((N_("LEADER"), 11), (N_("ELECTED"), 11), (N_("STORAGE"), 8))
 _TONES: dict[str, Tone] = {"critical": "bad", "warning": "warn", "info": "accent"}
 _ROLES: dict[str, Tone] = {"leader": "good", "follower": "", "candidate": "warn"}
 
@@ -205,7 +207,9 @@ def _members(health: Health, width: int) -> list[Line]:
     columns = MEMBER if width >= WIDE else MEMBER[:2] if width < NARROW else MEMBER[:4]
     room = sum(size for _, size in columns)
     name = min(max(map(len, names)) + 1, max(16, width - 2 * room - NORTHD - 1))
-    head = heads(("DATABASES", name), ("NB ROLE", 11), *columns[1:], ("SB ROLE", 11), *columns[1:])
+    head = heads(
+        (N_("DATABASES"), name), (N_("NB ROLE"), 11), *columns[1:], (N_("SB ROLE"), 11), *columns[1:]
+    )
     lines: list[Line] = []
     leaders: dict[str, set[str]] = {"nb": set(), "sb": set()}  # whom the members of a database name
     for kind, members in health.members.items():
@@ -258,9 +262,9 @@ def _member(member: Member | None, columns: Sequence[Column], agreed: bool) -> l
         "TERM": (str(status.term), "dim"),
         "LAG": (str(lag), "warn" if lag > 100 else ""),
         "DISC": (str(status.disconnections), "dim"),
-        "LEADER": (one_line(status.leader_nick) or tr("none"), "" if agreed else "bad"),
-        "ELECTED": (since(status.election_won_ms) if status.is_leader else "", "dim"),
-        "STORAGE": (
+        N_("LEADER"): (one_line(status.leader_nick) or tr("none"), "" if agreed else "bad"),
+        N_("ELECTED"): (since(status.election_won_ms) if status.is_leader else "", "dim"),
+        N_("STORAGE"): (
             cut(one_line(member.storage), columns[-1][1] - 1),
             "dim" if member.storage == "ok" else "warn",
         ),
@@ -288,25 +292,25 @@ def _summary(health: Health, width: int) -> Line:
         if leads != 1 and clustered:
             note = plural(leads, ", {count} leader", ", {count} leaders", none=", no leader")
         if not leads and is_led(health, database):
-            note = Phrase(" reachable") if clustered or not alive else ""  # the leader is among the others
+            note = tr(" reachable") if clustered or not alive else ""  # the leader is among the others
         add(database.upper(), f"{alive}/{len(members)}" + note, well)
     if health.northd:
         active = sum(one.state == "active" for one in health.northd)
         paused = sum(one.state == "paused" for one in health.northd)
         add(
             "northd",
-            Phrase("not queried")
+            tr("not queried")
             if not active and any(one.unreached for one in health.northd) and is_led(health, "sb")
-            else Phrase("{active} active", active=active)
-            + (Phrase(", {paused} paused", paused=paused) if paused else ""),
+            else tr("{active} active", active=active)
+            + (tr(", {paused} paused", paused=paused) if paused else ""),
             active == 1 and not paused,
         )
     if health.components:
         full = sum(not one.short for one in health.components)
-        add(Phrase("components"), f"{full}/{len(health.components)}", full == len(health.components))
+        add(tr("components"), f"{full}/{len(health.components)}", full == len(health.components))
     if health.chassis:
         well_nodes = sum(c.well for c in health.chassis)
-        add(Phrase("nodes"), f"{well_nodes}/{len(health.chassis)}", well_nodes == len(health.chassis))
+        add(tr("nodes"), f"{well_nodes}/{len(health.chassis)}", well_nodes == len(health.chassis))
     return pieces
 
 
@@ -315,7 +319,7 @@ def _sign(well: bool) -> Piece:
 
 
 def _components(health: Health) -> list[Line]:
-    columns = (("COMPONENTS", 22), ("READY", 9), ("RESTARTS", 10), ("VERSION", 0))
+    columns = ((N_("COMPONENTS"), 22), (N_("READY"), 9), (N_("RESTARTS"), 10), (N_("VERSION"), 0))
     lines: list[Line] = [
         [
             _sign(not one.short),
@@ -329,12 +333,12 @@ def _components(health: Health) -> list[Line]:
         ]
         for one in health.components
     ]
-    return section(f" {heads(('COMPONENTS', 24), *columns[1:])}", lines)
+    return section(f" {heads((N_('COMPONENTS'), 24), *columns[1:])}", lines)
 
 
 def _chassis(health: Health, width: int) -> list[Line]:
     name = min(max((len(c.node) for c in health.chassis), default=0) + 2, 32)
-    columns = (("NODES", name), ("TUNNEL", 17), ("LAG", 6), ("CONTROLLER", 13))
+    columns = ((N_("NODES"), name), (N_("TUNNEL"), 17), ("LAG", 6), (N_("CONTROLLER"), 13))
     lines: list[Line] = []
     for one in health.chassis:
         state = one.controller_state or ("" if one.well else "?")
@@ -350,14 +354,14 @@ def _chassis(health: Health, width: int) -> list[Line]:
         lines.append([_sign(one.well), *cells, (flows, "dim"), (f"  {history}", "accent")])
         if one.problem:
             lines += [[(f"     {row}", "warn")] for row in _wrapped(tr(one.problem), max(20, width - 7))]
-    titles = heads(("NODES", name + 2), *columns[1:])
+    titles = heads((N_("NODES"), name + 2), *columns[1:])
     return section(f" {titles}{' ' * (9 - cell_len(tr('FLOWS')))}{tr('FLOWS')}", lines)
 
 
 def _leases(health: Health) -> list[Line]:
     lines: list[Line] = []
     for one in health.leases:
-        age = Phrase("age unknown") if one.age is None else Phrase("renewed {age:.0f} s ago", age=one.age)
+        age = tr("age unknown") if one.age is None else tr("renewed {age:.0f} s ago", age=one.age)
         late = one.age is not None and one.age > one.duration * 2
         holder: Piece = (f"{one_line(one.holder)}  ", "dim")
         lines.append([(f" {one_line(one.name):<24}", ""), holder, (tr(age), "bad" if late else "dim")])
@@ -371,10 +375,10 @@ def _leases(health: Health) -> list[Line]:
 def counts(health: Health) -> Iterator[tuple[str, str, str, Sequence[float]]]:
     """Yield what is counted: its name, its label, its number as text, and its values at the last queries."""
     for words, name, value in (
-        (Phrase("logical flows"), "logical_flows", health.logical_flows),
-        (Phrase("MAC bindings"), "mac_bindings", health.mac_bindings),
-        (Phrase("disconnections"), "disconnections", None),
-        (Phrase("findings"), "findings", None),
+        (tr("logical flows"), "logical_flows", health.logical_flows),
+        (tr("MAC bindings"), "mac_bindings", health.mac_bindings),
+        (tr("disconnections"), "disconnections", None),
+        (tr("findings"), "findings", None),
     ):
         known = health.series.get(name, ())
         if value is None and len(known) > 1:
@@ -444,8 +448,8 @@ def _since(leaders: Sequence[Leader], began: float, now: float) -> str:
     name, at = short_name(last.pod), _clock(last.since, now)
     if not elections:
         return tr("{name} since {time}", name=name, time=at)
-    one = "{name} since {time}, {count} election"
-    many = "{name} since {time}, {count} elections"
+    one = N_("{name} since {time}, {count} election")
+    many = N_("{name} since {time}, {count} elections")
     return tr(plural(elections, one, many, name=name, time=at))
 
 

@@ -11,9 +11,9 @@ from typing import Literal, NamedTuple
 
 from rich.cells import cell_len, chop_cells, set_cell_size
 
+from ko_tui.i18n import tr
 from ko_tui.regex import regex
 from ko_tui.text import one_line, visible
-from ko_tui.texts import Phrase, tr
 
 Tone = Literal[
     "", "dim", "name", "good", "bad", "warn", "accent", "head", "strong", "match", "code", "change", "marked"
@@ -22,11 +22,11 @@ Piece = tuple[str, Tone]
 Line = Sequence[Piece]
 
 
-def with_unknown(text: Phrase, unknown: int, count: int) -> Phrase:
+def with_unknown(text: str, unknown: int, count: int) -> str:
     """Return a result such as ``3 of 9 can connect`` with what is not known of the ``count``: ``, 2 unknown``."""
     if unknown and unknown == count:
-        return Phrase("unknown for all {count:,}", count=count)
-    return Phrase("{text}, {unknown:,} unknown", text=text, unknown=unknown) if unknown else text
+        return tr("unknown for all {count:,}", count=count)
+    return tr("{text}, {unknown:,} unknown", text=text, unknown=unknown) if unknown else text
 
 
 def plain(line: Line) -> str:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.match import Context, show
 from ko_tui.ovn.explain.model import ObjectRef
@@ -27,26 +28,25 @@ from ko_tui.ovn.language.match import (
 )
 from ko_tui.ovn.packet import TRANSPORTS
 from ko_tui.regex import regex
-from ko_tui.texts import Phrase, say, tr
 
 _DIRECTIONS = {
-    **dict.fromkeys(("inport", "eth.src", "ip4.src", "ip6.src", "arp.spa"), Phrase("from {peer}")),
-    **dict.fromkeys(("outport", "eth.dst", "ip4.dst", "ip6.dst"), Phrase("to {peer}")),
-    **dict.fromkeys(("arp.tpa", "nd.target"), Phrase("for {peer}")),
+    **dict.fromkeys(("inport", "eth.src", "ip4.src", "ip6.src", "arp.spa"), tr("from {peer}")),
+    **dict.fromkeys(("outport", "eth.dst", "ip4.dst", "ip6.dst"), tr("to {peer}")),
+    **dict.fromkeys(("arp.tpa", "nd.target"), tr("for {peer}")),
 }
-_PORT_DIRECTIONS = {"inport": Phrase("in by {port}"), "outport": Phrase("out by {port}")}  # of no pod or node
+_PORT_DIRECTIONS = {"inport": tr("in by {port}"), "outport": tr("out by {port}")}  # of no pod or node
 _WHOLE_TERMS = {
-    'outport == "none"': Phrase("unknown destination"),
-    "arp.op == 1": Phrase("ARP request"),
-    "arp.op == 2": Phrase("ARP reply"),
+    'outport == "none"': tr("unknown destination"),
+    "arp.op == 1": tr("ARP request"),
+    "arp.op == 2": tr("ARP reply"),
     "ip.proto == 112": "VRRP",
 }
 _SHORT_NAMES = {
     "ip": "IP", "nd": "ND", "nd_ns": "NS", "nd_na": "NA", "nd_rs": "RS", "nd_ra": "RA", "mldv1": "MLDv1",
-    "mldv2": "MLDv2", "eth.mcast": Phrase("multicast"), "ct.new": Phrase("new"), "ct.est": Phrase("established"),
-    "ct.rel": Phrase("related"), "ct.trk": Phrase("tracked"),
-    "ct.rpl": Phrase("reply"), "ct_mark.blocked": Phrase("blocked"),
-    "ct_label.blocked": Phrase("blocked"),
+    "mldv2": "MLDv2", "eth.mcast": tr("multicast"), "ct.new": tr("new"), "ct.est": tr("established"),
+    "ct.rel": tr("related"), "ct.trk": tr("tracked"),
+    "ct.rpl": tr("reply"), "ct_mark.blocked": tr("blocked"),
+    "ct_label.blocked": tr("blocked"),
 }  # fmt: skip
 _IMPLIED_BY = {
     "ip": ("ip.", "ip4", "ip6", "tcp", "udp", "sctp", "icmp", "ct"),
@@ -154,7 +154,7 @@ def _bit_words(name: str, is_set: bool, context: Context) -> str:
         return meaning.yes if is_set else meaning.no
     if is_set:
         return title
-    return tr("not {condition}", condition=title) if name in _SHORT_NAMES else say("answer.no", text=title)
+    return tr("not {condition}", condition=title) if name in _SHORT_NAMES else tr("{text}: no", text=title)
 
 
 def _range_words(term: Range, context: Context) -> str:

@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from rich.cells import cell_len
 
+from ko_tui.i18n import plural, tr
 from ko_tui.render.lines import BLANK, LEAST, Line, Piece, cut, fold, glyphs, padded
 from ko_tui.text import visible
-from ko_tui.texts import Phrase, plural, tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.network_map import Entry
@@ -121,10 +121,10 @@ def _for_entries(entry: Entry, test: Callable[[str], object] | None) -> Callable
 
 def _title(entry: Entry) -> str:
     titles = {
-        "vpc": Phrase("VPC {name}", name=entry.name),
-        "gateway": Phrase("gateway {name}", name=entry.name),
-        "peering": Phrase("peering {name}", name=entry.name),
-        "provider": Phrase("physical network {name}", name=entry.name),
+        "vpc": tr("VPC {name}", name=entry.name),
+        "gateway": tr("gateway {name}", name=entry.name),
+        "peering": tr("peering {name}", name=entry.name),
+        "provider": tr("physical network {name}", name=entry.name),
     }
     return visible(tr(titles.get(entry.kind, entry.name)))
 

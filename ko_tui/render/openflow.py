@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
+from ko_tui.i18n import tr
 from ko_tui.render.highlight import code_line, highlight
 from ko_tui.render.lines import BLANK, Line, Tone, glyphs, points, section, spaced, text_lines, warnings
 from ko_tui.text import one_line, visible
-from ko_tui.texts import Phrase, tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.tracing.model import DatapathTrace, NodePass, Step
@@ -16,14 +16,14 @@ if TYPE_CHECKING:
 
 
 _FITS: dict[str, tuple[str, Tone]] = {
-    "same": (Phrase("The logical trace matches the same flow."), "good"),
+    "same": (tr("The logical trace matches the same flow."), "good"),
     "quiet": (
-        Phrase("This flow only continues to the next table; ovn-trace does not print such flows."),
+        tr("This flow only continues to the next table; ovn-trace does not print such flows."),
         "dim",
     ),
-    "other-flow": (Phrase("The logical trace is in the same stage, but matches another flow."), "warn"),
-    "follows": (Phrase("Not the flow that the logical trace matches."), "warn"),
-    "parts": (Phrase("Paths diverge here."), "bad"),
+    "other-flow": (tr("The logical trace is in the same stage, but matches another flow."), "warn"),
+    "follows": (tr("Not the flow that the logical trace matches."), "warn"),
+    "parts": (tr("Paths diverge here."), "bad"),
 }
 
 
@@ -102,7 +102,7 @@ def step_lines(trace: DatapathTrace, part: NodePass, step: Step, count: Count | 
         if trace.findings and (step.fit == "parts" or step.at == trace.findings[0].at >= 0):
             lines += section(tr("Next steps"), [[(visible(tr(trace.findings[0].next_step)), "")]])
     if count is not None:
-        grown = "" if count.grown is None else Phrase(", {grown:,} since the last refresh", grown=count.grown)
+        grown = "" if count.grown is None else tr(", {grown:,} since the last refresh", grown=count.grown)
         counted = tr(" {packets:,} packets{grown}", packets=count.packets, grown=grown)
         lines += section(tr("Counters"), [[(counted, "")]])
     if rule.no_match:
@@ -114,8 +114,18 @@ def step_lines(trace: DatapathTrace, part: NodePass, step: Step, count: Count | 
         title = tr("Created from logical flow")
         lines += section(title, [code_line(step.match, "match")], (f"  {step.uuid}", "dim"))
     elif step.uuid:
-        own = "No logical flow has cookie {uuid}: ovn-controller created this flow itself."
-        lines += [BLANK, [(tr(own, uuid=step.uuid), "dim")]]
+        lines += [
+            BLANK,
+            [
+                (
+                    tr(
+                        "No logical flow has cookie {uuid}: ovn-controller created this flow itself.",
+                        uuid=step.uuid,
+                    ),
+                    "dim",
+                )
+            ],
+        ]
     return lines + section(tr("Then"), _rule_lines(step))
 
 

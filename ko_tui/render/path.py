@@ -7,16 +7,16 @@ from typing import TYPE_CHECKING
 
 from rich.cells import cell_len, set_cell_size
 
+from ko_tui.i18n import tr
 from ko_tui.render.lines import Line, Piece, Tone, cut, glyphs
 from ko_tui.text import one_line
-from ko_tui.texts import Phrase, tr
 
 if TYPE_CHECKING:
     from ko_tui.ovn.explain.model import Hop
 
 
 _ENDS: dict[str, Tone] = {"drop": "bad", "reply": "good", "controller": "warn"}
-_WORDS = {"drop": Phrase("DROPPED"), "reply": Phrase("answered"), "controller": Phrase("to controller")}
+_WORDS = {"drop": tr("DROPPED"), "reply": tr("answered"), "controller": tr("to controller")}
 LEAST = 8  # characters of a name that must stay readable in a box
 
 

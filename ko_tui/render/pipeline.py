@@ -8,6 +8,8 @@ from msgspec import Struct
 from rich.cells import cell_len
 
 from ko_tui.backend.pipeline import FlowOwners, Pipelines, RuleTable
+from ko_tui.catalog import text_for
+from ko_tui.i18n import plural, tr
 from ko_tui.ovn.explain.catalogue import meaning_of, purpose_text
 from ko_tui.ovn.explain.flow import explain_flow
 from ko_tui.ovn.explain.match import Context
@@ -23,26 +25,25 @@ from ko_tui.render.highlight import code_line
 from ko_tui.render.lines import Line, Piece, Tone, cut, fold, glyphs, padded, section, text_lines
 from ko_tui.render.match_summary import match_summary, object_label, port_label
 from ko_tui.text import one_line
-from ko_tui.texts import Phrase, plural, say, tr
 
 VERBS: dict[EffectKind, tuple[str, Tone]] = {
-    "drop": (Phrase("DROP"), "bad"),
-    "reject": (Phrase("REJECT"), "bad"),
-    "allow": (Phrase("allow"), "good"),
-    "balance": (Phrase("balance"), "change"),
+    "drop": (tr("DROP"), "bad"),
+    "reject": (tr("REJECT"), "bad"),
+    "allow": (tr("allow"), "good"),
+    "balance": (tr("balance"), "change"),
     "dnat": ("DNAT", "change"),
     "snat": ("SNAT", "change"),
-    "rewrite": (Phrase("rewrite"), "change"),
-    "route": (Phrase("route"), ""),
-    "output": (Phrase("output"), ""),
-    "reply": (Phrase("reply"), ""),
-    "track": (Phrase("track"), ""),
-    "commit": (Phrase("commit"), ""),
-    "check": (Phrase("check"), "dim"),
-    "set": (Phrase("set"), "dim"),
-    "next": (Phrase("next"), "dim"),
+    "rewrite": (tr("rewrite"), "change"),
+    "route": (tr("route"), ""),
+    "output": (tr("output"), ""),
+    "reply": (tr("reply"), ""),
+    "track": (tr("track"), ""),
+    "commit": (tr("commit"), ""),
+    "check": (tr("check"), "dim"),
+    "set": (tr("set"), "dim"),
+    "next": (tr("next"), "dim"),
     "call": ("", ""),
-    "unknown": (Phrase("unknown"), "warn"),
+    "unknown": (tr("unknown"), "warn"),
 }
 WHOLE_PURPOSE_FROM = 100  # cells
 LEAST_TARGET = 8  # cells; a shorter piece of a target is left out
@@ -240,11 +241,11 @@ def table_details(stage: str, width: int) -> list[Line]:
     """Return the explanation of a table in rows of at most ``width`` cells: all of it if they are wide."""
     meaning = meaning_of("stages", stage)
     if meaning is None:
-        parts = purpose_lines(say("stage.unknown_purpose"))
+        parts = purpose_lines(tr("Unknown table: its flow is shown as it is."))
     elif width >= WHOLE_PURPOSE_FROM:
         parts = purpose_lines(purpose_text(meaning))
     else:
-        parts = [[(meaning.summary, "")], *purpose_lines(say("label.kube_ovn", text=meaning.kube_ovn))]
+        parts = [[(meaning.summary, "")], *purpose_lines(text_for("label.kube_ovn", text=meaning.kube_ovn))]
     lines = [[(text.lstrip(" "), tone) for text, tone in part] for part in parts]
     return [row for line in lines for row in fold(line, width, hanging=0)]
 
@@ -315,7 +316,7 @@ def _explained(flow: Flow, pipelines: Pipelines) -> ExplainedFlow:
 
 def _table_summary(stage: str) -> str:
     meaning = meaning_of("stages", stage)
-    return meaning.summary if meaning else say("stage.unknown_purpose")
+    return meaning.summary if meaning else tr("Unknown table: its flow is shown as it is.")
 
 
 def _labelled(label: str, pieces: Sequence[Piece], width: int) -> list[Line]:

@@ -4,18 +4,18 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import Weight
 from ko_tui.ovn.explain.rail import make_rail
 from ko_tui.render.lines import Line, text_lines
 from ko_tui.render.rail import rail_lines
 from ko_tui.render.trace import verdict_words, way_back_words
-from ko_tui.texts import Phrase
 
 if TYPE_CHECKING:
     from ko_tui.backend.tracing.model import TraceResult
 
-NO_PREVIEW = Phrase("No preview: the flows are not loaded. Press Enter to trace.")
-FLOWS_ALONE = Phrase("By the flows alone. Enter also checks nodes, other endpoints and the reply.")
+NO_PREVIEW = tr("No preview: the flows are not loaded. Press Enter to trace.")
+FLOWS_ALONE = tr("By the flows alone. Enter also checks nodes, other endpoints and the reply.")
 
 
 def preview_lines(result: TraceResult | None, width: int, *, flows_alone: bool) -> list[Line]:

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
 
+from ko_tui.i18n import plural, tr
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.dataflow import values_first
 from ko_tui.ovn.explain.labels import port_label
@@ -16,7 +17,6 @@ from ko_tui.ovn.explain.symbolic_packet import RunningPacket
 from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.render.lines import Line, Piece, Tone, cut, glyphs, in_use, padded, plain
 from ko_tui.text import one_line
-from ko_tui.texts import plural, tr
 
 if TYPE_CHECKING:
     from ko_tui.ovn.explain.model import ExplainedStage

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
+from ko_tui.i18n import N_, tr
 from ko_tui.ovn.packet import split_port
 from ko_tui.render.health import finding_lines
 from ko_tui.render.lines import (
@@ -22,7 +23,6 @@ from ko_tui.render.lines import (
     with_unknown,
 )
 from ko_tui.text import visible
-from ko_tui.texts import Phrase, tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.pods import Database
@@ -52,7 +52,11 @@ def report_lines(
         places[replace(check, object="")].append(check.object)
     lines: list[Line] = []
     if hidden := len(checks) - len(shown):
-        how = "{hidden} more passed (v: show them)" if keys else "{hidden} more passed (--all lists them)"
+        how = (
+            N_("{hidden} more passed (v: show them)")
+            if keys
+            else N_("{hidden} more passed (--all lists them)")
+        )
         lines.append([(f" {glyphs().ok} {tr(how, hidden=hidden)}", "good")])
     for check, objects in places.items():
         texts = [tr(" on {place}", place=place) if place else "" for place in objects]
@@ -130,7 +134,7 @@ def _member_cells(member: Member, roomy: bool) -> tuple[str, ...]:
 
     status = member.status
     other: str = "removed" if member.problem == REMOVED else "unknown" if member.unreached else status.kind
-    other = "no reply" if other == "silent" else other
+    other = N_("no reply") if other == "silent" else other
     return (
         member.node if roomy else member.node[:18],
         member.pod if roomy else f"…{member.pod[-5:]}",
@@ -170,9 +174,9 @@ def reach_reason(one: Reach) -> str:
 def reach_summary(found: Sequence[Reach], *, brief: bool = False) -> str:
     """Return how many can connect, and for how many that is unknown; ``brief`` tells it only when it is all of them."""
     count, unknown = sum(one.reached is True for one in found), sum(one.reached is None for one in found)
-    words = Phrase("{count:,} of {count2:,} can connect", count=count, count2=len(found))
+    words = tr("{count:,} of {count2:,} can connect", count=count, count2=len(found))
     if not brief and (partly := sum(one.partly for one in found)):
-        words = Phrase("{text}, {count:,} partly", text=words, count=partly)
+        words = tr("{text}, {count:,} partly", text=words, count=partly)
     return words if brief and unknown < len(found) else with_unknown(words, unknown, len(found))
 
 

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from itertools import chain, repeat
 from typing import TYPE_CHECKING, NamedTuple
 
+from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.dataflow import OUTPORT, find_setter, values_first
 from ko_tui.ovn.explain.labels import port_label
@@ -14,7 +15,6 @@ from ko_tui.render.highlight import highlight
 from ko_tui.render.lines import Line, Piece, fold, glyphs, in_use, padded, with_ellipsis
 from ko_tui.render.packet import changed_fields
 from ko_tui.text import one_line
-from ko_tui.texts import say, tr
 
 if TYPE_CHECKING:
     from ko_tui.ovn.explain.model import ExplainedStage, RegisterValue
@@ -56,7 +56,7 @@ class _Columns(NamedTuple):
 def stage_title(stage: ExplainedStage) -> str:
     """Return ``ls_out_acl · table 4 · priority 3000``."""
     flow = stage.stage
-    priority = say("pane.priority", priority=flow.priority) if flow.priority is not None else ""
+    priority = tr("priority {priority}", priority=flow.priority) if flow.priority is not None else ""
     parts = (flow.name, tr("table {table}", table=flow.table), priority)
     return f" {glyphs().dot} ".join(filter(None, parts))
 
@@ -128,7 +128,10 @@ def _main_entries(
     stage = stages[index]
     meaning = meaning_of("stages", stage.stage.name)
     entries = (
-        _Entry(tr("Table"), [[(meaning.summary if meaning else say("pane.unknown_stage"), "")]]),
+        _Entry(
+            tr("Table"),
+            [[(meaning.summary if meaning else tr("Unknown stage: its flow is shown as it is."), "")]],
+        ),
         _Entry(tr("Match"), [_match(stage)]),
         _Entry(tr("Reads"), read_items(stages, index, selected, brief=brief)),
         _Entry(
@@ -141,7 +144,7 @@ def _main_entries(
 
 def _match(stage: ExplainedStage) -> Line:
     if stage.stage.no_match:
-        return [(say("pane.no_flow"), "bad")]
+        return [(tr("No flow of this table matched"), "bad")]
     if stage.stage.match == "1":
         return [(tr("any packet"), "")]
     return highlight(one_line(stage.stage.match), "match")

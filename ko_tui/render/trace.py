@@ -10,7 +10,9 @@ from typing import TYPE_CHECKING
 from msgspec import Struct
 from msgspec.structs import replace
 
+from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
+from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.comparison import compare, rows
 from ko_tui.ovn.explain.model import EndpointRemark, Remark
 from ko_tui.ovn.explain.rail import make_rail
@@ -39,7 +41,6 @@ from ko_tui.render.path import picture
 from ko_tui.render.rail import verbose_rail_lines
 from ko_tui.render.stage_card import read_items
 from ko_tui.text import one_line, visible
-from ko_tui.texts import Phrase, say, tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.tracing.model import TracePlan, TraceResult, WayBack
@@ -57,7 +58,7 @@ STATE_CELLS = 72
 def path_lines(trace: ExplainedTrace, width: int, *, verbose: bool) -> list[Line]:
     """Return the path of the packet for ``width`` cells: as a chain of names, or ``verbose`` as its whole rail."""
     if verbose:
-        return section(say("ui.stages"), verbose_rail_lines(make_rail(trace), width))
+        return section(tr("Stages"), verbose_rail_lines(make_rail(trace), width))
     ending = trace.resumed or trace
     return picture(_untold(replace(ending, headline=trace.headline)), width, boxes=False, nodes=ending.nodes)
 
@@ -67,15 +68,15 @@ def trace_lines(trace: ExplainedTrace, width: int, *, everything: bool = False) 
 
     In brief, stages that only go on to the next one are counted.
     """
-    lines = list(section(say("ui.way"), picture(_untold(trace), width, nodes=trace.nodes)))
+    lines = list(section(tr("Path"), picture(_untold(trace), width, nodes=trace.nodes)))
     if trace.stages:
-        lines += [BLANK, [(say("ui.stages"), "head")]]
+        lines += [BLANK, [(tr("Stages"), "head")]]
     quiet = 0
     for title, number in sections(trace):
         stage = trace.stages[number]
         hidden = stage.quiet and not everything
         if quiet and (title or not hidden):
-            lines.append([(f"     {say('ui.quiet', count=quiet)}", "dim")])
+            lines.append([(f"     {tr('{count} more table(s) without effect', count=quiet)}", "dim")])
             quiet = 0
         if title:
             lines += [BLANK, [(f"=== {title}", "accent")]] if everything else [[(title, "accent")]]
@@ -84,7 +85,7 @@ def trace_lines(trace: ExplainedTrace, width: int, *, everything: bool = False) 
         else:
             lines += [BLANK, *stage_lines(trace, number)] if everything else brief_lines(stage)
     if quiet:
-        lines.append([(f"     {say('ui.quiet', count=quiet)}", "dim")])
+        lines.append([(f"     {tr('{count} more table(s) without effect', count=quiet)}", "dim")])
     return lines
 
 
@@ -116,12 +117,12 @@ def _note(note: str, explained: ExplainedTrace) -> list[Line]:
 def flow_age(explained: ExplainedTrace) -> str:
     """Return since when the deciding flow exists; "" when that is not known."""
     text = (
-        "This flow exists since before {time}."
+        N_("This flow exists since before {time}.")
         if explained.decided_earlier
-        else "This flow exists since {time}."
+        else N_("This flow exists since {time}.")
     )
     known = explained.decided and explained.decided_since
-    return Phrase(text, time=moment_text(explained.decided_since, time.time())) if known else ""
+    return tr(text, time=moment_text(explained.decided_since, time.time())) if known else ""
 
 
 def way_in_lines(result: TraceResult) -> list[Line]:
@@ -142,7 +143,7 @@ def command_lines(result: TraceResult, *, next_steps: bool = True, commands: boo
     return [
         line
         for title, told in (("ui.commands", commands_of(result) if commands else []), ("ui.next", steps))
-        for line in section(say(title), ([(f"  {visible(command)}", "")] for command in told))
+        for line in section(text_for(title), ([(f"  {visible(command)}", "")] for command in told))
     ]
 
 
@@ -198,7 +199,7 @@ def brief_lines(stage: ExplainedStage) -> list[Line]:
             (f"  {visible(stage.title)}", "strong" if stage.known else "warn"),
         ],
         *rule_lines(stage),
-        *([(f"     {say(label)} ", "dim"), (visible(text), tone)] for label, text, tone in notes),
+        *([(f"     {text_for(label)} ", "dim"), (visible(text), tone)] for label, text, tone in notes),
     ]
 
 
@@ -210,28 +211,35 @@ def stage_lines(trace: ExplainedTrace, number: int) -> list[Line]:
     stage = trace.stages[number]
     flow = stage.stage
     pipeline = stage.pipeline or "pipeline"
-    place = say("pane.place", table=flow.table, pipeline=pipeline, datapath=datapath_words(stage))
-    priority = say("pane.priority", priority=flow.priority) if flow.priority is not None else ""
+    place = tr(
+        "table {table}, {pipeline} of {datapath}",
+        table=flow.table,
+        pipeline=pipeline,
+        datapath=datapath_words(stage),
+    )
+    priority = tr("priority {priority}", priority=flow.priority) if flow.priority is not None else ""
     facts = "  ".join(filter(None, (priority, flow.uuid, flow.source)))
     when = [] if stage.match is None else clause_lines([stage.match], " ")
     when += [code_line(flow.match, "match")] if flow.match else []
     if flow.no_match:
-        when = text_lines(say("pane.so_dropped"))
+        when = text_lines(tr("so the packet is dropped."))
     return [
         [(visible(stage.title) or one_line(flow.name), "head")],
         [(one_line(flow.name), "name"), (f"  {one_line(place)}", "dim")],
         *_ending(trace, stage),
-        *spaced(text_lines("" if stage.known else say("pane.unknown_stage"), tone="warn")),
-        *section(say("pane.table_for"), purpose_lines(stage.purpose) if stage.purpose else []),
-        *section(say("pane.no_flow" if flow.no_match else "pane.when"), when),
+        *spaced(
+            text_lines("" if stage.known else tr("Unknown stage: its flow is shown as it is."), tone="warn")
+        ),
+        *section(tr("About this table"), purpose_lines(stage.purpose) if stage.purpose else []),
+        *section(tr("No flow of this table matched" if flow.no_match else "When"), when),
         *section(tr("Reads"), ([(" ", ""), *item] for item in read_items(trace.stages, number))),
-        *section(say("pane.then_head"), sentence_lines(stage.actions)),
-        *section(say("pane.set_here"), _registers(stage)),
-        *section(say("pane.packet_after"), state_lines(trace.stages, number, STATE_CELLS)),
+        *section(tr("Then"), sentence_lines(stage.actions)),
+        *section(tr("Set here"), _registers(stage)),
+        *section(tr("The packet after this stage"), state_lines(trace.stages, number, STATE_CELLS)),
         *behind_lines(stage.objects),
-        *section(say("pane.assumed"), points(stage.assumptions)),
+        *section(tr("Assumed by the trace"), points(stage.assumptions)),
         BLANK,
-        [(say("pane.the_flow"), "head"), (f"  {one_line(facts)}", "dim")],
+        [(tr("The flow"), "head"), (f"  {one_line(facts)}", "dim")],
         *text_lines(stage.use),
     ]
 
@@ -246,9 +254,9 @@ def _ending(trace: ExplainedTrace, stage: ExplainedStage) -> Iterator[Line]:
     for outcome in trace.outcomes:
         if outcome.stage is stage.stage:
             sign, tone = signs.get(str(outcome.verdict), (g.unknown, "warn"))
-            where = say("pane.ended_to", port=one_line(outcome.port)) if outcome.port else ""
-            how = say("pane.ended_implicit") if outcome.reason == "implicit" else ""
-            yield [(f"{sign} {say(f'pane.ended.{outcome.verdict}')}{where}{how}", tone)]
+            where = tr(" to {port}", port=one_line(outcome.port)) if outcome.port else ""
+            how = tr(" because no flow matched") if outcome.reason == "implicit" else ""
+            yield [(f"{sign} {text_for(f'pane.ended.{outcome.verdict}')}{where}{how}", tone)]
 
 
 def _registers(stage: ExplainedStage) -> Iterator[Line]:
@@ -344,7 +352,7 @@ def verdict_sentences(explained: ExplainedTrace) -> tuple[str, str]:
     stage = outcome.decided if outcome is not None else None
     by_ends = explained.headline == explained.reason  # sender and receiver decide, not the flow
     if explained.why and not explained.cause and not by_ends and outcome is not None and stage is not None:
-        where = say("headline.dropped_at", datapath=outcome.datapath, stage=stage.name)
+        where = tr("Dropped on {datapath} in {stage}.", datapath=outcome.datapath, stage=stage.name)
         return visible(where), visible(explained.why)
     return headline, ""
 
@@ -353,8 +361,8 @@ def way_back_words(found: WayBack) -> Piece:
     """What became of the answer."""
     g = glyphs()
     if found.why:
-        return (f"{g.bad} {visible(say('way_back.lost_reply', reason=found.why))}", "bad")
-    return (f"{g.ok} {say('way_back.found')}", "good")
+        return (f"{g.bad} {visible(tr('Reply is lost: {reason}', reason=found.why))}", "bad")
+    return (f"{g.ok} {tr('Return path OK.')}", "good")
 
 
 BEFORE = "before"
@@ -387,7 +395,7 @@ def renewed_words(before: TraceResult, after: TraceResult) -> tuple[str, Tone]:
     """Return whether a packet that was traced again still goes the same way, and the tone to say it in."""
     parts = compare(before.whole, after.whole).parts
     if parts is None:
-        return "Traced again: same path.", "good"
+        return N_("Traced again: same path."), "good"
     stage = one_line(parts.stage.stage.name)
     return f"Traced again: it goes another way now, in {stage}. :compare {BEFORE} shows both.", "warn"
 
@@ -428,9 +436,9 @@ def packet_lines(plan: TracePlan) -> list[Line]:
 
 
 _ENGINES = {
-    "ovn-trace": Phrase("ovn-trace, in the leader pod"),
-    "local": Phrase("ko-tui, on a copy of the SB database"),
-    "both": Phrase("ovn-trace and ko-tui, compared"),
+    "ovn-trace": tr("ovn-trace, in the leader pod"),
+    "local": tr("ko-tui, on a copy of the SB database"),
+    "both": tr("ovn-trace and ko-tui, compared"),
 }
 
 
@@ -439,7 +447,7 @@ def engine_lines(engine: Engine, proposal: Proposal | None, key: str, *, chosen:
     line: list[Piece] = [(padded(tr("traced by"), 12), "dim"), (f"{tr(_ENGINES[engine])}  ", "strong")]
     if key:
         line += [(key, "head"), (tr(" changes it"), "dim")]
-    why = Phrase("Chosen by you.") if chosen else proposal.why if proposal is not None else ""
+    why = tr("Chosen by you.") if chosen else proposal.why if proposal is not None else ""
     return [line, *text_lines(why, tone="dim", indent=" " * 12)]
 
 

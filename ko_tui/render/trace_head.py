@@ -7,13 +7,14 @@ from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
 
+from ko_tui.catalog import text_for
+from ko_tui.i18n import plural, tr
 from ko_tui.ovn.explain.model import EndpointRemark, Remark
 from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.render.lines import Line, Piece, fold, glyphs, plain, text_lines, warnings
 from ko_tui.render.openflow import summary_lines
 from ko_tui.render.trace import flow_age, verdict_words, way_back_words, way_in_lines, with_keys
 from ko_tui.text import one_line, visible
-from ko_tui.texts import plural, say, tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.tracing.model import ServiceEndpoint, TraceResult
@@ -77,9 +78,9 @@ def _advice(result: TraceResult, keys: Mapping[str, str]) -> str:
     thing = result.whole.cause_object
     if thing is not None and "trace.object" in keys:
         is_row = "_" in thing.kind  # a northbound row has no name of its own
-        name = say(_ROWS.get(thing.kind, "row.other")) if is_row else f"{thing.kind} {thing.path}"
+        name = text_for(_ROWS.get(thing.kind, "row.other")) if is_row else f"{thing.kind} {thing.path}"
         key = "cause.open_or_fix" if not is_row and "trace.fix" in keys else "cause.open"
-        return say(key, press=keys["trace.object"], name=name, fix=keys.get("trace.fix", ""))
+        return text_for(key, press=keys["trace.object"], name=name, fix=keys.get("trace.fix", ""))
     is_named = result.plan.destination.kind not in ("address", "node")
     if not explained.next_steps or (is_named and explained.verdict is Verdict.DELIVERED):
         return ""

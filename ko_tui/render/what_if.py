@@ -8,9 +8,10 @@ from collections.abc import Callable, Hashable, Iterable, Sequence
 from difflib import unified_diff
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from ko_tui.catalog import text_for
+from ko_tui.i18n import join, plural, tr
 from ko_tui.render.lines import BLANK, Line, Tone, glyphs, text_lines
 from ko_tui.text import visible
-from ko_tui.texts import Phrase, join, plural, tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.endpoints import Endpoint
@@ -39,7 +40,9 @@ def comparison_lines(result: Comparison, *, everyone: bool = False) -> list[Line
     notes = [*text_lines(*result.selected), *text_lines(*result.notes, tone="warn")]
     entries = _entries(result)
     refused = text_lines(
-        *result.refused, *[Phrase.of("what_if.others_applied")] * bool(result.refused), tone="bad"
+        *result.refused,
+        *[tr("The other objects of the file take effect:")] * bool(result.refused),
+        tone="bad",
     )
     if not entries:
         return [*refused, [(tr("No connection changes."), "good")], *notes]
@@ -79,11 +82,11 @@ def comparison_lines(result: Comparison, *, everyone: bool = False) -> list[Line
     return lines
 
 
-def _words(entry: _Entry, called: bool, count: int) -> Phrase:
+def _words(entry: _Entry, called: bool, count: int) -> str:
     if entry.kind == "moved":
         if any(end.kind == "service" for end in entry.destinations):
-            return Phrase("is balanced to {endpoints}", endpoints=entry.way)
-        return Phrase("is reached by next hop {hop}" if called else "sends to next hop {hop}", hop=entry.way)
+            return tr("is balanced to {endpoints}", endpoints=entry.way)
+        return tr("is reached by next hop {hop}" if called else "sends to next hop {hop}", hop=entry.way)
     if called:
         if entry.kind == "lost":
             return plural(count, "loses {count:,} caller", "loses {count:,} callers")
@@ -144,23 +147,21 @@ def _names(ends: Iterable[Endpoint], most: int) -> str:
     return f"{', '.join(shown)} {tr(more)}".rstrip()
 
 
-def traffic_text(ranges: Sequence[Ports], source: Endpoint, destination: Endpoint) -> Phrase:
+def traffic_text(ranges: Sequence[Ports], source: Endpoint, destination: Endpoint) -> str:
     """Return ``TCP 80, UDP 53``, ``all traffic except TCP 80``, and the IP version where the other differs."""
     families = {r.family for r in ranges}
     texts = {family: _of_family([r for r in ranges if r.family == family]) for family in sorted(families)}
     shared = {family for family in (4, 6) if source.ip(family) and destination.ip(family)}
     if len(set(texts.values())) == 1 and families == shared:
         return next(iter(texts.values()))
-    return join(
-        "; ", [Phrase("{traffic} over IPv{family}", family=f, traffic=text) for f, text in texts.items()]
-    )
+    return join("; ", [tr("{traffic} over IPv{family}", family=f, traffic=text) for f, text in texts.items()])
 
 
-def _of_family(ranges: Sequence[Ports]) -> Phrase:
+def _of_family(ranges: Sequence[Ports]) -> str:
     named = [_range(str(r.protocol), r.low, r.high) for r in ranges]
     others = []
     if {r.protocol for r in ranges} == {"tcp"} and all(r.low == r.high for r in ranges):
-        return Phrase("{ports}", ports=", ".join(named))
+        return tr("{ports}", ports=", ".join(named))
     for protocol in ("tcp", "udp"):
         after = 1
         for r in sorted(ranges):
@@ -173,10 +174,10 @@ def _of_family(ranges: Sequence[Ports]) -> Phrase:
     if not any(r.protocol == "icmp" for r in ranges):
         others.append("ICMP")
     if not others:
-        return Phrase("all traffic")
+        return tr("all traffic")
     if len(others) < len(named) or (len(others) == 1 and len(named) > 1):
-        return Phrase("all traffic except {ports}", ports=", ".join(others))
-    return Phrase("{ports}", ports=", ".join(named))
+        return tr("all traffic except {ports}", ports=", ".join(others))
+    return tr("{ports}", ports=", ".join(named))
 
 
 def _range(protocol: str, low: int, high: int) -> str:
@@ -198,57 +199,57 @@ def repair_lines(
 
     packet = shlex.quote(request.line())
     if found.reached:
-        real = Phrase.of("what_if.repair.real", command=aimed(f"ko-tui follow {packet}"))
+        real = text_for("what_if.repair.real", command=aimed(f"ko-tui follow {packet}"))
         return [
-            [(f"{glyphs().ok} {tr(Phrase.of('what_if.repair.works'))}", "good")],
+            [(f"{glyphs().ok} {tr(text_for('what_if.repair.works'))}", "good")],
             *text_lines(real, tone="dim"),
         ]
     sign = glyphs().unknown if found.reached is None else glyphs().bad
     lines = text_lines(f"{sign} {tr(found.why)}", tone="warn" if found.reached is None else "bad")
     if not repairs:
-        trace = Phrase.of("what_if.repair.trace", command=aimed(f"ko-tui trace {packet}"))
-        return [*lines, *text_lines(Phrase.of("what_if.repair.none"), *found.next_steps, trace)]
+        trace = text_for("what_if.repair.trace", command=aimed(f"ko-tui trace {packet}"))
+        return [*lines, *text_lines(text_for("what_if.repair.none"), *found.next_steps, trace)]
     for number, repair in enumerate(repairs, 1):
         first, names = repair.edits[0], ", ".join(map(str, repair.edits))
         verb = "remove" if first.remove else "change" if first.thing.spec else "create"
         lines += [
             BLANK,
-            *text_lines(Phrase.of(f"what_if.repair.{verb}", number=number, names=names), tone="head"),
+            *text_lines(text_for(f"what_if.repair.{verb}", number=number, names=names), tone="head"),
         ]
         lines += _side_effect_lines(repair, only=len(repairs) > 1 and not repairs[1].exact)
         for edit in repair.edits:
             if owner := owner_of(edit.thing):
-                source = Phrase(
+                source = tr(
                     "{name} is managed by {owner}: change its source.", name=edit.thing.key, owner=owner
                 )
                 lines += text_lines(source, tone="warn")
             if edit.remove:
-                by_hand = Phrase("No Kubernetes object has it. To remove it: {command}", command=edit.command)
+                by_hand = tr("No Kubernetes object has it. To remove it: {command}", command=edit.command)
                 lines += [BLANK, *text_lines(by_hand)]
             else:
                 lines += [BLANK, *_diff_lines(*edit.texts()), *_patch_lines(edit.command)]
     number = next((n for n, repair in enumerate(repairs, 1) if not any(e.command for e in repair.edits)), 0)
     command = aimed(f"ko-tui fix {packet} --manifest {number} > repair.yaml")
-    more = Phrase("The cluster was not changed. To save a repair for review: {command}", command=command)
-    return [*lines, BLANK, *text_lines(more if number else Phrase.of("what_if.repair.unchanged"), tone="dim")]
+    more = tr("The cluster was not changed. To save a repair for review: {command}", command=command)
+    return [*lines, BLANK, *text_lines(more if number else text_for("what_if.repair.unchanged"), tone="dim")]
 
 
 def _side_effect_lines(repair: Repair, *, only: bool) -> list[Line]:
     """Return what else a repair does. ``only`` is whether all other repairs have side effects."""
     notes = text_lines(*repair.result.notes, tone="warn")
     if repair.exact:
-        clean = Phrase.of("what_if.repair.only" if only else "what_if.repair.clean")
+        clean = text_for("what_if.repair.only" if only else "what_if.repair.clean")
         return [*text_lines(clean, tone="good"), *notes]
-    lines = text_lines(*[Phrase.of("what_if.repair.breaks")] * repair.breaks, tone="bad")
+    lines = text_lines(*[text_for("what_if.repair.breaks")] * repair.breaks, tone="bad")
     if repair.opened or (repair.selects and not repair.others):
-        lines += text_lines(Phrase.of("what_if.repair.wide"), tone="warn")
-    overrides = (Phrase.of("what_if.repair.overrides", name=name) for name in repair.overrides)
+        lines += text_lines(text_for("what_if.repair.wide"), tone="warn")
+    overrides = (text_for("what_if.repair.overrides", name=name) for name in repair.overrides)
     lines += text_lines(*repair.selects, *overrides, tone="warn")
     return [*lines, *(comparison_lines(repair.result) if repair.others else notes)]
 
 
 def _patch_lines(command: str) -> list[Line]:
-    return text_lines(Phrase.of("what_if.repair.patch", command=command)) if command else []
+    return text_lines(text_for("what_if.repair.patch", command=command)) if command else []
 
 
 def _diff_lines(before: str, after: str) -> list[Line]:

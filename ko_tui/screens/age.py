@@ -7,8 +7,8 @@ from itertools import takewhile
 from typing import TYPE_CHECKING, Any
 
 from ko_tui.clock import from_recorded, now
+from ko_tui.i18n import tr
 from ko_tui.render.lines import Piece, glyphs
-from ko_tui.texts import tr
 
 if TYPE_CHECKING:
     from textual.screen import Screen

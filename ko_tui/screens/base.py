@@ -20,13 +20,13 @@ from textual.widget import Widget
 from ko_tui.clock import now
 from ko_tui.commands import BY_MODE, EVERYWHERE, Command, bindings, by_colon
 from ko_tui.errors import KoError, PolicyRefusal, UsageError
+from ko_tui.i18n import N_, plural, tr
 from ko_tui.render.lines import FRAME, Line, Piece, Tone, cut, glyphs
 from ko_tui.screens.age import age_piece, as_of, is_old
 from ko_tui.screens.idle_keys import idle_key_reason
 from ko_tui.screens.links import datapath_of
 from ko_tui.screens.questions import AskingScreen, may_retry
 from ko_tui.screens.registry import commands_here, help_lines, make_screen
-from ko_tui.texts import Phrase, plural, tr
 from ko_tui.widgets.bars import Banner, CrumbBar, KeyBar, ModeBar, age_words
 from ko_tui.widgets.line_table import LineTable
 from ko_tui.widgets.line_view import LineView, TextView
@@ -53,8 +53,8 @@ SILENT_S = (
 )
 FILTER_SHOWN = 24  # cells of a filter that are shown where one is
 FREE_KEYS = frozenset("12345678q") | {"colon", "slash", "question_mark", "escape", "ctrl+p"}  # need no rows
-ALLOW_WRITE = Phrase("Start ko-tui with --allow-write. Changes ask for confirmation first.")
-_SAVED = {False: Phrase("snapshot"), True: Phrase("past")}
+ALLOW_WRITE = tr("Start ko-tui with --allow-write. Changes ask for confirmation first.")
+_SAVED = {False: tr("snapshot"), True: tr("past")}
 ACTING = frozenset({"go", "command_line", "save", "copy"})
 
 
@@ -124,7 +124,7 @@ class BaseScreen(AskingScreen):
     def hints(self) -> Sequence[tuple[str, str]]:
         """Return keys that the focused widget handles itself, with their effect; first in the key bar."""
         if isinstance(self.focused, SidePane):
-            return (("j k", Phrase("scroll")), ("tab", Phrase("back to the list")))
+            return (("j k", tr("scroll")), ("tab", tr("back to the list")))
         return (("enter", self.enter),) if self.enter else ()
 
     def typing_hints(self) -> Sequence[tuple[str, str]]:
@@ -139,11 +139,11 @@ class BaseScreen(AskingScreen):
         """Return what is shown at the right of the title line, before the facts of the connection."""
         words, view = self.count_words, self.list_view() if self.is_mounted else None
         if isinstance(view, LineTable) and view.narrowed and words[:1].isdigit() and " of " not in words:
-            words = Phrase("{count:,} of {words}", count=len(view.kept), words=words)
+            words = tr("{count:,} of {words}", count=len(view.kept), words=words)
             if view.closest and view.behind:
-                words = Phrase("{name}: {text}", name=view.behind, text=words)
+                words = tr("{name}: {text}", name=view.behind, text=words)
             elif view.closest:
-                words = Phrase("none matches; {words} closest", words=words)
+                words = tr("none matches; {words} closest", words=words)
         return [(words, "")] if words else []
 
     def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> Any:
@@ -230,7 +230,7 @@ class BaseScreen(AskingScreen):
 
     def open_line(self) -> None:
         """Open what the current line stands for."""
-        self.answer_key(Phrase("This line cannot be opened."))
+        self.answer_key(tr("This line cannot be opened."))
 
     def raw_text(self) -> tuple[str, str]:
         """Return what the tools printed, and the language it is in (see render.highlight)."""
@@ -363,7 +363,7 @@ class BaseScreen(AskingScreen):
         if error is not None:
             when = ""
             if self._retry is not None:
-                left = Phrase("Retrying in {left} s (r: retry now).", left=self._retry_left)
+                left = tr("Retrying in {left} s (r: retry now).", left=self._retry_left)
                 when = f"  {tr(left if self._retry_left > 0 else 'Retrying now.')}"
             reason = "" if self.reason_told else f"  {tr(error.what)} {tr(error.next_step)}"
             return [(warn, "bad"), (tr(error.title), "bad"), (when, "warn"), (reason, "")]
@@ -455,7 +455,7 @@ class BaseScreen(AskingScreen):
         elif len(self.app.screen_stack) > 1:
             await self.app.pop_screen()
         else:
-            self.answer_key(Phrase("This is the first screen. Press q to quit."))
+            self.answer_key(tr("This is the first screen. Press q to quit."))
 
     def action_leave(self) -> None:
         if not self.ko.settings.ask_before_quit:
@@ -467,7 +467,9 @@ class BaseScreen(AskingScreen):
             if answer:
                 self.app.exit(0)
 
-        self.app.push_screen(Choice("Quit ko-tui?", "Enter or q: quit. Esc: cancel.", also="q"), decided)
+        self.app.push_screen(
+            Choice(N_("Quit ko-tui?"), N_("Enter or q: quit. Esc: cancel."), also="q"), decided
+        )
 
     def action_stop(self) -> None:
         """Cancel what is running here (ctrl+c)."""
@@ -476,11 +478,11 @@ class BaseScreen(AskingScreen):
         ]
         ending = [q.label for q in self.questions.values() if q.stopping]
         if ending:
-            words = Phrase("Stopping {ending} and cleaning up…", ending=", ".join(ending))
+            words = tr("Stopping {ending} and cleaning up…", ending=", ".join(ending))
         elif stopped:
-            words = Phrase("Stopped: {stopped}.", stopped=", ".join(stopped))
+            words = tr("Stopped: {stopped}.", stopped=", ".join(stopped))
         else:
-            words = Phrase("No running task. Press q to quit.")
+            words = tr("No running task. Press q to quit.")
         self.tell(words, "warn")
 
     # -- the command line -----------------------------------------------------------------------------------
@@ -539,12 +541,12 @@ class BaseScreen(AskingScreen):
         if text:
             self.tell(self.ko.copy(text), "good")
         else:
-            self.tell(Phrase("No text to copy."), "warn")
+            self.tell(tr("No text to copy."), "warn")
 
     def action_save(self) -> None:
         """Have the path of the new file confirmed or changed on the command line."""
         if not self.save_text():
-            self.tell(Phrase("No text to save."), "warn")
+            self.tell(tr("No text to save."), "warn")
             return
         from ko_tui.files import short_path
 
@@ -557,13 +559,13 @@ class BaseScreen(AskingScreen):
 
         path = Path(words).expanduser().absolute()
         if os.path.exists(path):  # noqa: PTH110  # False for a name that is too long: writing it tells that
-            self.tell(Phrase("File exists. Choose another with :save FILE: {path}", path=path), "bad")
+            self.tell(tr("File exists. Choose another with :save FILE: {path}", path=path), "bad")
             return
         try:
             write_file(path, self.file_text(path).encode("utf-8", "replace"))
         except OSError as error:
             self.tell(
-                Phrase(
+                tr(
                     "Cannot write ({strerror}). Choose another with :save FILE: {path}",
                     strerror=error.strerror,
                     path=path,
@@ -572,12 +574,12 @@ class BaseScreen(AskingScreen):
             )
         else:
             self.ko.save_folder = path.parent
-            self.tell(Phrase("Saved to {path}", path=path), "good")
+            self.tell(tr("Saved to {path}", path=path), "good")
 
     def action_exact(self) -> None:
         commands = self.exact_commands()
         if not commands:
-            self.tell(Phrase("No command was run for this view."), "warn")
+            self.tell(tr("No command was run for this view."), "warn")
             return
         if self.session is not None:
             commands = [self.session.options.aimed(line) for line in commands]
@@ -588,7 +590,7 @@ class BaseScreen(AskingScreen):
         if text:
             self.show_text("raw", text, language)
         else:
-            self.tell(Phrase("No raw output for this view."), "warn")
+            self.tell(tr("No raw output for this view."), "warn")
 
     def action_object(self) -> None:
         """Show the object behind the current line."""
@@ -605,14 +607,14 @@ class BaseScreen(AskingScreen):
 
         def arrived(answer: tuple[str, str] | None) -> None:
             if answer is None:
-                self.tell("No object behind this line.", "warn")
+                self.tell(tr("No object behind this line."), "warn")
             else:
                 self.show_text(*answer)
 
         if found is None:
             arrived(None)
         else:
-            self.ask("object-yaml", question, arrived, label="finding the object", opens=True)
+            self.ask("object-yaml", question, arrived, label=tr("finding the object"), opens=True)
 
     def open_trace(self, request: TraceRequest) -> None:
         """Trace a packet and show the result."""
@@ -620,7 +622,7 @@ class BaseScreen(AskingScreen):
             "trace",
             lambda session, cancel: session.trace(session.plan(request), cancel=cancel),
             lambda result: self.app.push_screen(make_screen("trace result", result)),
-            label="tracing",
+            label=tr("tracing"),
             opens=True,
         )
 
@@ -631,10 +633,10 @@ class BaseScreen(AskingScreen):
             if datapath:
                 self.begin_visit("pipeline", f"{datapath} {stage} /{uuid}")
             else:
-                self.tell("The datapath of this flow is not known.", "warn")
+                self.tell(tr("The datapath of this flow is not known."), "warn")
 
         find = lambda session, _cancel: datapath_of(session, match, stage)  # noqa: E731
-        self.ask("jump", find, arrived, label="looking for its datapath", opens=True)
+        self.ask("jump", find, arrived, label=tr("looking for its datapath"), opens=True)
 
     def node_here(self) -> str:
         """Return the node of the current line; "" when there is none."""
@@ -649,7 +651,7 @@ class BaseScreen(AskingScreen):
         if node := self.node_here():
             self.app.push_screen(make_screen("logs", self.mode, node, self.port_here()))
         else:
-            self.tell(Phrase("No node on this line."), "warn")
+            self.tell(tr("No node on this line."), "warn")
 
     def action_refresh(self) -> None:
         if self.session is not None:
@@ -683,9 +685,7 @@ class BaseScreen(AskingScreen):
         try:
             self.explain_text(Path(words).expanduser().read_text("utf-8", "replace"))
         except OSError as error:
-            self.tell(
-                Phrase("Cannot read {name}: {problem}", name=words, problem=error.strerror or ""), "bad"
-            )
+            self.tell(tr("Cannot read {name}: {problem}", name=words, problem=error.strerror or ""), "bad")
 
     def explain_text(self, text: str) -> None:
         """Show what OVN, Open vSwitch or a node printed in words, with the names of this cluster."""
@@ -702,9 +702,9 @@ class BaseScreen(AskingScreen):
             if answer[0]:
                 self.app.push_screen(make_screen("explanation", self.mode, text, *answer))
             else:
-                self.tell("This text cannot be explained.", "warn")
+                self.tell(tr("This text cannot be explained."), "warn")
 
-        self.ask("explain", question, explained, label="explaining", opens=True)
+        self.ask("explain", question, explained, label=tr("explaining"), opens=True)
 
     def action_pick_namespace(self) -> None:
         self.action_command_line("ns ")
@@ -720,10 +720,10 @@ class BaseScreen(AskingScreen):
 
     def take_pick_theme(self, words: str) -> None:
         if words and self.ko.choose_theme(words):
-            self.tell(Phrase("Theme: {words}.", words=words), "good")
+            self.tell(tr("Theme: {words}.", words=words), "good")
         else:
             names = ", ".join(["ansi", *sorted(self.app.available_themes)])
-            self.tell(Phrase("Unknown theme: {words}. Themes: {names}", words=words, names=names), "warn")
+            self.tell(tr("Unknown theme: {words}. Themes: {names}", words=words, names=names), "warn")
 
     def action_at(self) -> None:
         """Show the present again; ask for a time when that is shown."""
@@ -740,11 +740,11 @@ class BaseScreen(AskingScreen):
 
             return session_at(self.ko.session_holder.present or session, words, cancel=cancel)
 
-        self.ask("at", question, self.ko.change_time, label="reading the log of the databases")
+        self.ask("at", question, self.ko.change_time, label=tr("reading the log of the databases"))
 
     def action_pick_context(self) -> None:
         if self.ko.reopen is None:
-            self.tell(Phrase("Usage: :ctx NAME"), "warn")
+            self.tell(tr("Usage: :ctx NAME"), "warn")
         else:  # their names are offered there
             self.action_command_line("ctx ")
 
@@ -760,9 +760,7 @@ class BaseScreen(AskingScreen):
                 self.ko.change_context(words)
             else:
                 self.tell(
-                    Phrase(
-                        "Unknown context: {words}. Contexts: {names}", words=words, names=", ".join(names)
-                    ),
+                    tr("Unknown context: {words}. Contexts: {names}", words=words, names=", ".join(names)),
                     "warn",
                 )
 
@@ -777,9 +775,7 @@ class BaseScreen(AskingScreen):
     def action_toggle_mouse(self) -> None:
         ours = self.ko.toggle_mouse()
         self.tell(
-            Phrase("Mouse support on.")
-            if ours
-            else Phrase("Mouse support off: select text with the terminal."),
+            tr("Mouse support on.") if ours else tr("Mouse support off: select text with the terminal."),
             "good",
         )
 
@@ -822,7 +818,7 @@ class BaseScreen(AskingScreen):
             if answer:
                 then()
             else:
-                self.tell("No changes were made.")
+                self.tell(tr("No changes were made."))
 
         self.app.push_screen(TypedConfirmation(lines, target), decided)
 
@@ -833,10 +829,10 @@ class BaseScreen(AskingScreen):
         self._trouble = error
         # The banner has one line; where nothing is shown yet is room for all of it.
         said = (
-            Phrase("{title}.", title=error.title),
+            tr("{title}.", title=error.title),
             error.what,
             error.next_step,
-            "" if self.ko.session_holder.earlier else Phrase("Press r to retry."),
+            "" if self.ko.session_holder.earlier else tr("Press r to retry."),
         )
         self.reason_told = False
         self.show_reason([tr(part) for part in said if part])
@@ -965,7 +961,7 @@ class BaseScreen(AskingScreen):
         prompt = self.query_one(PromptLine)
         prompt.understood(prompt.problem, found)
         self.tell(
-            Phrase("{found}; n next, N previous", found=found) if hits else Phrase("{found}.", found=found),
+            tr("{found}; n next, N previous", found=found) if hits else tr("{found}.", found=found),
             "" if hits else "warn",
         )
 

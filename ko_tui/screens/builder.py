@@ -14,6 +14,7 @@ from ko_tui.backend.tracing.lookup import AllowedPorts, allowed_ports, first_por
 from ko_tui.backend.tracing.request import is_address
 from ko_tui.commands import Command
 from ko_tui.errors import KoError
+from ko_tui.i18n import N_, tr
 from ko_tui.render.lines import BLANK, Line
 from ko_tui.render.preview import preview_lines
 from ko_tui.render.trace import engine_lines, plan_lines, problem_lines, trace_command, waiting_lines
@@ -33,7 +34,6 @@ from ko_tui.screens.trace_form import (
     values_of,
 )
 from ko_tui.screens.trace_preview import Preview, Previewer
-from ko_tui.texts import Phrase, tr
 from ko_tui.widgets.bars import KeyBar
 from ko_tui.widgets.form import ChoiceList, Field, FieldInput, fitting_words
 from ko_tui.widgets.panel import Panel
@@ -48,7 +48,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.tracing.request import Engine, TraceRequest
 
 
-START = Phrase("Type a name, or press Enter first to type an address. The verdict appears here.")
+START = tr("Type a name, or press Enter first to type an address. The verdict appears here.")
 
 
 class FormScreen(BaseScreen):
@@ -119,28 +119,45 @@ class BuilderScreen(FormScreen):
     """The form, and beside or below it the packet that its fields make."""
 
     mode = "trace"
-    crumb = Phrase("new trace")
-    doing = Phrase("listing pods")
+    crumb = tr("new trace")
+    doing = tr("listing pods")
     AUTO_FOCUS = ""  # while a trace runs no field has the keys
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("builder.run", "enter", "Trace the packet, or accept the selected match", "trace", action="run_trace"),
         Command(
-            "builder.more", "alt+a", "Show or hide all packet fields", "all fields", action="more", priority=True
+            "builder.run",
+            "enter",
+            N_("Trace the packet, or accept the selected match"),
+            N_("trace"),
+            action="run_trace",
         ),
-        Command("builder.field", "i", "Edit fields", "fields", action="fields"),
-        Command("builder.swap", "f10", "Swap From and To", "swap ends", action="swap"),
         Command(
-            "builder.engine", "alt+e", "Trace with the next engine: auto, ovn-trace, local, both", "engine",
-            action="engine", colon=("engine",), usage="auto|ovn-trace|local|both", priority=True,
+            "builder.more",
+            "alt+a",
+            N_("Show or hide all packet fields"),
+            N_("all fields"),
+            action="more",
+            priority=True,
         ),
-        Command("builder.clear", "f12", "Clear form", action="clear", colon=("clear",)),
-    )  # fmt: skip
+        Command("builder.field", "i", N_("Edit fields"), N_("fields"), action="fields"),
+        Command("builder.swap", "f10", N_("Swap From and To"), N_("swap ends"), action="swap"),
+        Command(
+            "builder.engine",
+            "alt+e",
+            N_("Trace with the next engine: auto, ovn-trace, local, both"),
+            N_("engine"),
+            action="engine",
+            colon=("engine",),
+            usage="auto|ovn-trace|local|both",
+            priority=True,
+        ),
+        Command("builder.clear", "f12", N_("Clear form"), action="clear", colon=("clear",)),
+    )
 
     def __init__(self, edited: TraceRequest | None = None) -> None:
         """With ``edited`` the form lies over the trace of that request, and Esc returns there."""
         super().__init__()
         self.edited = edited
-        self.crumb = self.crumb if edited is None else Phrase("edit trace")
+        self.crumb = self.crumb if edited is None else tr("edit trace")
         self.previewer = Previewer(self, self._show_preview, self._show_packet)
         self.proposal: Proposal | None = None  # the engine that suits the cluster, once its size is known
         self._left: FieldInput | None = None  # where the cursor was when the trace began
@@ -162,9 +179,9 @@ class BuilderScreen(FormScreen):
         choices.header_rows = 0  # its panel has the title
         with Container(classes="panes"):
             with Vertical(id="form"):
-                yield Panel(*grids, title=Phrase("Packet"), id="fields-panel")
+                yield Panel(*grids, title=tr("Packet"), id="fields-panel")
                 yield Panel(choices, id="choices-panel")
-            yield Panel(SidePane(id="packet"), title=Phrase("Preview"), id="preview-panel")
+            yield Panel(SidePane(id="packet"), title=tr("Preview"), id="preview-panel")
 
     def on_mount(self) -> None:
         super().on_mount()
@@ -181,21 +198,21 @@ class BuilderScreen(FormScreen):
     def hints(self) -> Sequence[tuple[str, str]]:
         focused = self.focused
         if isinstance(focused, ChoiceList):
-            return (("enter", Phrase("trace it again") if self.choices.marked else Phrase("trace")),)
+            return (("enter", tr("trace it again") if self.choices.marked else tr("trace")),)
         if not isinstance(focused, FieldInput):
             return ()
-        enter = Phrase("trace")
+        enter = tr("trace")
         if self.choices.marked:
-            enter = Phrase("take the match")
+            enter = tr("take the match")
         elif self._focused_field() == "source" and not (focused.resting and focused.value):
-            enter = Phrase("edit") if focused.resting else Phrase("accept")
-        return (("enter", enter), ("tab", Phrase("next field")), ("esc", Phrase("back")))
+            enter = tr("edit") if focused.resting else tr("accept")
+        return (("enter", enter), ("tab", tr("next field")), ("esc", tr("back")))
 
     # -- asking -----------------------------------------------------------------------------------------------
 
     def arrived(self, answer: tuple[Inventory, Matcher]) -> None:
         ends = answer[0].endpoints
-        self.had(Phrase("{count:,} items", count=len(ends)), answer[0].taken_at)
+        self.had(tr("{count:,} items", count=len(ends)), answer[0].taken_at)
         if self._from_first and not self.field("source").value:
             self.field("source").value = next((e.key for e in ends if not e.traceable), "")
         self._from_first = False
@@ -306,7 +323,7 @@ class BuilderScreen(FormScreen):
         self.previewer.stop()
         self.set_class(all(self._is_known(name) for name in ENDS), "-complete")
         if "->" in self.field("source").value:
-            self._show_packet(waiting_lines("A complete trace command: press Enter to run it."))
+            self._show_packet(waiting_lines(N_("A complete trace command: press Enter to run it.")))
             return
         # The field that is being edited comes first.
         problem = field_problem(self._focused_field(), self.values()) or self._unknown_end()
@@ -352,7 +369,7 @@ class BuilderScreen(FormScreen):
         except FieldError as error:
             self._show_packet(problem_lines(error))
             self.field(error.field).input.focus()
-            self.tell(Phrase("{problem} {advice}", problem=error.what, advice=error.next_step), "warn")
+            self.tell(tr("{problem} {advice}", problem=error.what, advice=error.next_step), "warn")
             self._incomplete = True
             return
         except KoError as error:
@@ -378,7 +395,7 @@ class BuilderScreen(FormScreen):
             self.show_failure(error)
 
         self.ask("trace", lambda session, cancel: session.trace(plan or session.plan(request), cancel=cancel),
-                 arrived, label="tracing", failed=failed, opens=True)  # fmt: skip
+                 arrived, label=tr("tracing"), failed=failed, opens=True)  # fmt: skip
         # What is typed from now on is meant for the result, not for a field of what is being traced.
         if isinstance(self.focused, FieldInput):
             self._left = self.focused
@@ -473,14 +490,14 @@ class BuilderScreen(FormScreen):
         names = BY_NAME["engine"].choices
         if words not in names:
             self.tell(
-                Phrase("Unknown engine: {words}. Engines: {names}", words=words, names=", ".join(names)),
+                tr("Unknown engine: {words}. Engines: {names}", words=words, names=", ".join(names)),
                 "warn",
             )
             return
         self.field("engine").value = words
         self._changed()
-        auto = Phrase(": {auto_engine}", auto_engine=self.auto_engine()) if words == "auto" else ""
-        self.tell(Phrase("Engine: {words}{auto}.", words=words, auto=auto))
+        auto = tr(": {auto_engine}", auto_engine=self.auto_engine()) if words == "auto" else ""
+        self.tell(tr("Engine: {words}{auto}.", words=words, auto=auto))
 
     # -- From and To ------------------------------------------------------------------------------------------
 
@@ -551,7 +568,7 @@ class BuilderScreen(FormScreen):
         elif isinstance(self.focused, ChoiceList):
             return
         else:
-            self.choices.offer("recent traces", recent)
+            self.choices.offer(N_("recent traces"), recent)
         title = tr(self.choices.title)
         self.query_one("#choices-panel", Panel).set_titles(title[:1].upper() + title[1:])
         self.set_class(not self.choices.items, "-no-choices")

@@ -13,6 +13,7 @@ from textual.widgets import Input
 
 from ko_tui.commands import Command
 from ko_tui.errors import KoError, UsageError
+from ko_tui.i18n import N_, plural, tr
 from ko_tui.regex import regex
 from ko_tui.render.lines import Line, folded, plain
 from ko_tui.screens.base import BaseScreen
@@ -20,7 +21,6 @@ from ko_tui.screens.builder import FormScreen
 from ko_tui.screens.command_words import read_words
 from ko_tui.screens.questions import BackgroundTask
 from ko_tui.screens.trace_form import Matcher
-from ko_tui.texts import Phrase, plural, tr
 from ko_tui.widgets.form import ChoiceList, Field, FieldInput, fitting_words
 from ko_tui.widgets.line_view import LineView, TextView
 from ko_tui.widgets.panel import ListPanel, Panel
@@ -42,14 +42,14 @@ _LINE = regex(
 _BAD = regex(r"\bRST\b|unreachable|time exceeded|too big|cut short")
 NOTE = "# "  # begins a line that is no packet
 FIELDS = (
-    ("endpoint", "At", "pods, VMs or nodes, separated by commas", ""),
-    ("filter", "Filter", "optional, such as: tcp port 80 and host 10.16.0.5", ""),
-    ("count", "Count", "0: no limit", ""),
+    ("endpoint", "At", N_("pods, VMs or nodes, separated by commas"), ""),
+    ("filter", "Filter", N_("optional, such as: tcp port 80 and host 10.16.0.5"), ""),
+    ("count", "Count", N_("0: no limit"), ""),
     ("seconds", "Seconds", "60", "60"),
-    ("file", "pcap file", "none", ""),
+    ("file", N_("pcap file"), "none", ""),
 )
-WAITING = Phrase("Press Enter to start. Only packet headers are captured.")
-NOT_LIVE = Phrase("A capture needs a live cluster, and this is a snapshot.")
+WAITING = tr("Press Enter to start. Only packet headers are captured.")
+NOT_LIVE = tr("A capture needs a live cluster, and this is a snapshot.")
 
 
 class CaptureScreen(FormScreen):
@@ -57,10 +57,12 @@ class CaptureScreen(FormScreen):
 
     mode = "capture"
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("capture.start", "a", "Start the capture", "start", action="start"),
-        Command("capture.trace", "t", "Trace the packet under the cursor", "trace it", action="trace"),
-        Command("capture.fields", "i", "Edit fields", "fields", action="fields"),
-        Command("capture.filter", "slash", "Find in captured packets", "/find", action="filter"),
+        Command("capture.start", "a", N_("Start the capture"), N_("start"), action="start"),
+        Command(
+            "capture.trace", "t", N_("Trace the packet under the cursor"), N_("trace it"), action="trace"
+        ),
+        Command("capture.fields", "i", N_("Edit fields"), N_("fields"), action="fields"),
+        Command("capture.filter", "slash", N_("Find in captured packets"), N_("/find"), action="filter"),
     )
 
     def __init__(self) -> None:
@@ -73,12 +75,12 @@ class CaptureScreen(FormScreen):
         self._capture: BackgroundTask | None = None  # once stopped, it still reports what became of its file
 
     def body(self) -> Iterable[Widget]:
-        with Panel(title=Phrase("Capture"), id="capture-form"):
+        with Panel(title=tr("Capture"), id="capture-form"):
             with Grid(id="capture-fields"):
                 for name, label, hint, value in FIELDS:
                     yield Field(name, label, hint=hint, value=value)
             yield ChoiceList(id="choices")
-        yield ListPanel(TextView(tr(self._advice()), coloured, id="packets"), title=Phrase("Packets"))
+        yield ListPanel(TextView(tr(self._advice()), coloured, id="packets"), title=tr("Packets"))
 
     @property
     def saved(self) -> bool:
@@ -106,10 +108,10 @@ class CaptureScreen(FormScreen):
     def hints(self) -> Sequence[tuple[str, str]]:
         if isinstance(self.focused, FieldInput):
             return (
-                ("enter", Phrase("take the match") if self.choices.marked else Phrase("start")),
-                ("tab", Phrase("next field")),
+                ("enter", tr("take the match") if self.choices.marked else tr("start")),
+                ("tab", tr("next field")),
             )
-        return (("enter", Phrase("the packet")),) if self._packets else ()
+        return (("enter", tr("the packet")),) if self._packets else ()
 
     def open_line(self) -> None:
         if self.focused is self.view:
@@ -180,13 +182,13 @@ class CaptureScreen(FormScreen):
         values = {f.field_name: f.value for f in self.query(Field)}
         names = [n.strip() for n in values["endpoint"].split(",") if n.strip()]
         if not names:
-            self.tell("Enter a pod, VM or node first.", "warn")
+            self.tell(tr("Enter a pod, VM or node first."), "warn")
             self.action_fields()
             return
         try:
             count, seconds = int(values["count"] or 0), int(values["seconds"] or 60)
         except ValueError:
-            self.show_failure(UsageError.of("capture_count_seconds"))
+            self.show_failure(UsageError(tr("Count and seconds must be numbers.")))
             return
         self.seen = 0
         self._packets.clear()
@@ -203,7 +205,7 @@ class CaptureScreen(FormScreen):
             from ko_tui.files import check_free
 
             if values["file"]:
-                check_free(Path(values["file"]), advice="Choose another name.")
+                check_free(Path(values["file"]), advice=N_("Choose another name."))
             namespace = session.default_namespace
             endpoints = tuple(find_endpoint(session, name, namespace) for name in names)
             request = CaptureRequest(
@@ -220,7 +222,7 @@ class CaptureScreen(FormScreen):
                 on_command=commands.append,
             )
 
-        self.ask("capture", question, self._ended, label="capturing", failed=self._failed)
+        self.ask("capture", question, self._ended, label=tr("capturing"), failed=self._failed)
         self._capture = self.questions["capture"]
         self._timer.resume()
 
@@ -258,11 +260,11 @@ class CaptureScreen(FormScreen):
         if full:
             file = self.field("file").value
             rest = (
-                Phrase("the rest is in {file}", file=file)
+                tr("the rest is in {file}", file=file)
                 if file
                 else "what follows is counted; a pcap file would keep it"
             )
-            self._note(Phrase("Only {kept:,} lines are shown: {rest}.", kept=KEPT, rest=rest))
+            self._note(tr("Only {kept:,} lines are shown: {rest}.", kept=KEPT, rest=rest))
         self.count_words = plural(self.seen, "{count:,} packet", "{count:,} packets")
         self.show_place()
 
@@ -274,9 +276,9 @@ class CaptureScreen(FormScreen):
         file = self.field("file").value
         content = "what came before" if problems else "it"
         words = (
-            Phrase("Capture finished. {content} saved in {file}.", content=content, file=file)
+            tr("Capture finished. {content} saved in {file}.", content=content, file=file)
             if file
-            else Phrase("Capture finished.")
+            else tr("Capture finished.")
         )
         self.tell(words, "warn" if problems else "good")
 
@@ -285,7 +287,7 @@ class CaptureScreen(FormScreen):
         self._show_arrived(over=True)
         self.had(plural(self.seen, "{count:,} packet", "{count:,} packets"))
         for text in (
-            Phrase("{heading}: {problem}", heading=error.title, problem=error.what),
+            tr("{heading}: {problem}", heading=error.title, problem=error.what),
             error.next_step,
         ):
             if text:
@@ -293,7 +295,7 @@ class CaptureScreen(FormScreen):
         front = self.app.screen
         if self.seen or front is not self:
             (front if isinstance(front, BaseScreen) else self).tell(
-                Phrase("Capture: {heading}.", heading=error.title), "bad"
+                tr("Capture: {heading}.", heading=error.title), "bad"
             )
         else:
             self.show_failure(error)
@@ -309,18 +311,20 @@ class CaptureScreen(FormScreen):
     def action_packet(self) -> None:
         seen = self._packets.get(self.view.cursor)
         if seen is None:
-            self.tell("Select a packet first, or press a to start a capture.", "warn")
+            self.tell(tr("Select a packet first, or press a to start a capture."), "warn")
             return
         from ko_tui.backend.pcap import details
         from ko_tui.screens.text import TextScreen
 
-        self.app.push_screen(TextScreen("capture", "packet", "\n".join(map(tr, details(seen).split("\n")))))
+        self.app.push_screen(
+            TextScreen("capture", tr("packet"), "\n".join(map(tr, details(seen).split("\n"))))
+        )
 
     async def action_trace(self) -> None:
         """Trace a packet like the current one, from the endpoint that has its source address."""
         seen = self._packets.get(self.view.cursor)
         if seen is None:
-            self.tell("Select a packet first, or press a to start a capture.", "warn")
+            self.tell(tr("Select a packet first, or press a to start a capture."), "warn")
             return
         from ko_tui.backend.pcap import traced_as
         from ko_tui.ovn.packet import split_port
@@ -329,10 +333,10 @@ class CaptureScreen(FormScreen):
         sender = next((e for e in self.matcher.endpoints if address in e.ips and not e.traceable), None)
         if sender is None:
             self.tell(
-                Phrase("The source {address} does not belong to a pod, VM or node.", address=address), "warn"
+                tr("The source {address} does not belong to a pod, VM or node.", address=address), "warn"
             )
         elif not (line := traced_as(seen, sender.key)):
-            self.tell(Phrase("{protocol} packets cannot be traced.", protocol=seen.decoded.protocol), "warn")
+            self.tell(tr("{protocol} packets cannot be traced.", protocol=seen.decoded.protocol), "warn")
         else:
             await self.visit("trace", line)
 

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 from textual.widget import Widget
 
 from ko_tui.commands import Command, object_command
+from ko_tui.i18n import N_, join, plural, tr
 from ko_tui.render import changes as render
 from ko_tui.render.lines import Line, plain, text_lines
 from ko_tui.render.trace import trace_lines
@@ -16,7 +17,6 @@ from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.command_words import read_words
 from ko_tui.screens.table import DetailsScreen, filter_command
 from ko_tui.text import json_text
-from ko_tui.texts import Phrase, join, plural, tr
 from ko_tui.widgets.line_table import Column, LineTable
 from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.side_pane import SidePane
@@ -31,14 +31,16 @@ if TYPE_CHECKING:
     from ko_tui.ovn.explain.changes import Change, Changes
     from ko_tui.screens.links import Found
 
-NEWEST_FIRST = Phrase("Changes, the newest first")
+NEWEST_FIRST = tr("Changes, the newest first")
 
 
 class TimeLine(LineTable[Any]):
     """Rows with a ``time``, the newest first: left and right move in time."""
 
     def __init__(self, *columns: Column[Any]) -> None:
-        time: Column[Any] = Column("TIME", lambda row: render.moment_text(row.time, 0.0)[5:], "dim", 14, 14)
+        time: Column[Any] = Column(
+            N_("TIME"), lambda row: render.moment_text(row.time, 0.0)[5:], "dim", 14, 14
+        )
         super().__init__(
             [time, *columns], identity=lambda row: (row.time, columns[0].text(row)), id="changes"
         )
@@ -51,14 +53,25 @@ class ChangesScreen(DetailsScreen["Change"]):
     """A line for each object that changed; with ``about`` only what concerns that pod or Service."""
 
     mode, enter = "changes", "effect"
-    topic, doing = "changes", Phrase("reading the log of the northbound database")
+    topic, doing = "changes", tr("reading the log of the northbound database")
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("changes.details", "d", "Show which connections this change broke or allowed", action="details"),
-        Command("changes.unfold", "v", "Show or hide pods that were created and deleted", "pods", action="pods"),
+        Command(
+            "changes.details",
+            "d",
+            N_("Show which connections this change broke or allowed"),
+            action="details",
+        ),
+        Command(
+            "changes.unfold",
+            "v",
+            N_("Show or hide pods that were created and deleted"),
+            N_("pods"),
+            action="pods",
+        ),
         object_command("changes"),
-        Command("changes.pane", "tab", "Switch between list and details", action="other_pane"),
+        Command("changes.pane", "tab", N_("Switch between list and details"), action="other_pane"),
         filter_command("changes"),
-    )  # fmt: skip
+    )
 
     def __init__(self, about: str = "") -> None:
         super().__init__()
@@ -72,13 +85,15 @@ class ChangesScreen(DetailsScreen["Change"]):
 
     def body(self) -> Iterable[Widget]:
         columns: list[Column[Change]] = [
-            Column("OBJECT", lambda c: f"{c.thing.kind} {c.thing.path}".strip(), "name", 12, 44, middle=True),
-            Column("CHANGE", lambda c: tr(join("; ", c.parts)), "", 20, 120, is_answer=True),
-            Column("BY", lambda c: "; ".join(c.by).replace("ovn-nbctl ", ""), "dim", 8, 40, rank=6),
+            Column(
+                N_("OBJECT"), lambda c: f"{c.thing.kind} {c.thing.path}".strip(), "name", 12, 44, middle=True
+            ),
+            Column(N_("CHANGE"), lambda c: tr(join("; ", c.parts)), "", 20, 120, is_answer=True),
+            Column(N_("BY"), lambda c: "; ".join(c.by).replace("ovn-nbctl ", ""), "dim", 8, 40, rank=6),
         ]
         yield from self.panes(
             TimeLine(*columns),
-            SidePane(id="details", title=Phrase("Effect")),
+            SidePane(id="details", title=tr("Effect")),
             NEWEST_FIRST,
         )
 
@@ -126,18 +141,14 @@ class ChangesScreen(DetailsScreen["Change"]):
     def arrived(self, answer: tuple[Changes, Past, float]) -> None:
         self.found = answer
         found, past, now = answer
-        self.table.empty = "No changes."
+        self.table.empty = N_("No changes.")
         if self.about and self.mode == "changes":
-            self.table.empty = Phrase(
-                "No change concerns {name}. To name a time, use --since.", name=self.about
-            )
+            self.table.empty = tr("No change concerns {name}. To name a time, use --since.", name=self.about)
         self.table.show(found.listed)
         count = plural(len(found.listed), "{count:,} change", "{count:,} changes", none="no changes")
         self.pane.display = self.pane.display or bool(self.about and found.listed)
-        self.had(
-            Phrase("{count} since {time}", count=count, time=render.moment_text(past.history.since, now))
-        )
-        self.query_one(ListPanel).set_titles(NEWEST_FIRST, Phrase(":at TIME shows the cluster as it was"))
+        self.had(tr("{count} since {time}", count=count, time=render.moment_text(past.history.since, now)))
+        self.query_one(ListPanel).set_titles(NEWEST_FIRST, tr(":at TIME shows the cluster as it was"))
         self.show_details()
         self.guide("changes")
         if doubts := render.origin(past, now)[1:]:
@@ -149,7 +160,7 @@ class ChangesScreen(DetailsScreen["Change"]):
             self.pane.show_titled(())
             return
         key = (change.first, change.number)
-        more = self._effects.get(key) or text_lines("Comparing connections.", tone="dim")
+        more = self._effects.get(key) or text_lines(N_("Comparing connections."), tone="dim")
         self.pane.show_titled(render.detail_lines(change, self.found[2]) + more, stay=True)
 
         def question(session: Session, cancel: Cancel) -> Comparison | None:
@@ -162,7 +173,7 @@ class ChangesScreen(DetailsScreen["Change"]):
             self.show_details()
 
         if key not in self._effects:
-            self.ask("effect", question, arrived, label="comparing connections")
+            self.ask("effect", question, arrived, label=tr("comparing connections"))
 
     def action_pods(self) -> None:
         self.everything = not self.everything
@@ -181,10 +192,12 @@ class ChangesScreen(DetailsScreen["Change"]):
 class HistoryScreen(DetailsScreen["Turn"]):
     """A line for each verdict that a connection had, and the trace of that time in the pane."""
 
-    mode, crumb = "trace", Phrase("History")
-    topic, doing = "history", Phrase("reading the logs of the databases")
+    mode, crumb = "trace", tr("History")
+    topic, doing = "history", tr("reading the logs of the databases")
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("history.pane", "tab", "Switch between list and details", "trace", action="other_pane"),
+        Command(
+            "history.pane", "tab", N_("Switch between list and details"), N_("trace"), action="other_pane"
+        ),
     )
 
     def __init__(self, request: TraceRequest) -> None:
@@ -193,16 +206,16 @@ class HistoryScreen(DetailsScreen["Turn"]):
 
     def body(self) -> Iterable[Widget]:
         verdict: Column[Turn] = Column(
-            "VERDICT", lambda t: tr(t.text), lambda t: render.TONES[t.works], 20, 120, is_answer=True
+            N_("VERDICT"), lambda t: tr(t.text), lambda t: render.TONES[t.works], 20, 120, is_answer=True
         )
         yield from self.panes(
             TimeLine(verdict),
-            SidePane(id="details", title=Phrase("Trace at that time")),
-            Phrase("Verdicts, the newest first"),
+            SidePane(id="details", title=tr("Trace at that time")),
+            tr("Verdicts, the newest first"),
         )
 
     def hints(self) -> Sequence[tuple[str, str]]:
-        return super().hints() or (("left", Phrase("earlier")), ("right", Phrase("later")))
+        return super().hints() or (("left", tr("earlier")), ("right", tr("later")))
 
     def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> tuple[Fate, float]:
         from ko_tui.backend.history import present

@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING, Any, Protocol
 from ko_tui.backend.tracing.request import check_request, parse_words
 from ko_tui.commands import KINDS_BY_NAME, Command
 from ko_tui.errors import UsageError
+from ko_tui.i18n import tr
 from ko_tui.screens.command_words import OPTIONS, GivenWords, read_words, trace_line
 from ko_tui.screens.completion import PRINTED, place_of, printed
 from ko_tui.screens.registry import every_command, make_screen
-from ko_tui.texts import Phrase
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -59,7 +59,7 @@ def run_command(screen: CommandHost, node: DOMNode, command: Command, name: str,
     elif name in PRINTED:
         _show_printed(screen, name, f"{name} {words}")
     else:
-        raise UsageError(Phrase(":{command} takes no arguments: {words}", command=name, words=words))
+        raise UsageError(tr(":{command} takes no arguments: {words}", command=name, words=words))
 
 
 def run_word(screen: CommandHost, name: str, text: str) -> None:
@@ -75,9 +75,9 @@ def run_word(screen: CommandHost, name: str, text: str) -> None:
         screen.ko.commands_typed.add(text)
         _show_printed(screen, name, text)
     elif elsewhere:
-        screen.tell(Phrase(":{name} works on this view: {place}", name=name, place=elsewhere), "bad")
+        screen.tell(tr(":{name} works on this view: {place}", name=name, place=elsewhere), "bad")
     else:
-        screen.tell(Phrase("Unknown command: {name}. Press ? for help.", name=name), "bad")
+        screen.tell(tr("Unknown command: {name}. Press ? for help.", name=name), "bad")
 
 
 def _show_printed(screen: CommandHost, name: str, text: str) -> None:
@@ -120,7 +120,7 @@ def open_reach(screen: CommandHost, given: GivenWords) -> None:
         return
     if option := min(given.options.keys() & {"--to", "--by"}, default=""):
         raise UsageError(
-            Phrase("{option} is for the table of all Services. Omit the destination.", option=option)
+            tr("{option} is for the table of all Services. Omit the destination.", option=option)
         )
     default = screen.session.default_namespace if screen.session is not None else "default"
     request = parse_words(["everybody", *given.rest.split()], namespace=given.value("-n") or default)

@@ -8,8 +8,8 @@ from typing import NamedTuple
 
 from ko_tui.backend.tracing.request import SETTINGS, is_address
 from ko_tui.errors import UsageError
+from ko_tui.i18n import tr
 from ko_tui.regex import regex
-from ko_tui.texts import Phrase
 
 
 class ScreenOption(NamedTuple):
@@ -62,17 +62,17 @@ OPTIONS: Mapping[str, Sequence[ScreenOption]] = {
 NBCTL = ("nbctl", "ovn-nbctl")
 # What does the same on the screen, for an option that is refused.
 _INSTEAD: Mapping[str, str] = {
-    "--at": Phrase("Run :at TIME first."),
-    "--context": Phrase("Run :ctx NAME first."),
-    "--once": Phrase("Press U in Drops to pause."),
-    "--packets": Phrase("Press m in Drops."),
-    "--why-not": Phrase("Press w on the result."),
-    "--reply": Phrase("Press b on the result."),
-    "--compare": Phrase("Press = on the result."),
-    "--raw": Phrase("Press R on the result."),
-    "--csv": Phrase("Press s to save the view."),
-    "--html": Phrase("Press s to save the view."),
-    "--help": Phrase("Press ? for help."),
+    "--at": tr("Run :at TIME first."),
+    "--context": tr("Run :ctx NAME first."),
+    "--once": tr("Press U in Drops to pause."),
+    "--packets": tr("Press m in Drops."),
+    "--why-not": tr("Press w on the result."),
+    "--reply": tr("Press b on the result."),
+    "--compare": tr("Press = on the result."),
+    "--raw": tr("Press R on the result."),
+    "--csv": tr("Press s to save the view."),
+    "--html": tr("Press s to save the view."),
+    "--help": tr("Press ? for help."),
 }
 _DATE_AND_TIME = r"\d{4}-\d\d-\d\d \d\d?:\d\d\S*"  # one word, also without quotes
 _WORD = regex(rf"""{_DATE_AND_TIME}|(?:'[^']*'|"[^"]*"|\S)+""")
@@ -134,11 +134,11 @@ def _find_option(mode: str, given: str, command: str) -> ScreenOption:
     for option in honoured:
         if given in option.names:
             return option
-    advice = Phrase("It takes no options on the screen.")
+    advice = tr("It takes no options on the screen.")
     if honoured:
-        advice = Phrase("Options: {names}", names=" ".join(option.names[0] for option in honoured))
+        advice = tr("Options: {names}", names=" ".join(option.names[0] for option in honoured))
     raise UsageError(
-        Phrase(":{command} does not take {option}.", command=command, option=given),
+        tr(":{command} does not take {option}.", command=command, option=given),
         _INSTEAD.get(given, advice),
     )
 
@@ -148,16 +148,16 @@ def _read_value(option: ScreenOption, word: str, following: Iterator[str]) -> st
     name, sign, value = word.partition("=")
     if not option.takes_value:
         if sign:
-            raise UsageError(Phrase("{option} takes no value.", option=name))
+            raise UsageError(tr("{option} takes no value.", option=name))
         return ""
     value = value if sign else next(following, "")
     if not value or _OPTION.fullmatch(value):
-        raise UsageError(Phrase("{option} needs a value.", option=name))
+        raise UsageError(tr("{option} needs a value.", option=name))
     value = _unquoted(value)
     if option.choices and value not in option.choices:
         raise UsageError(
-            Phrase("Unknown value of {option}: {value}.", option=name, value=value),
-            Phrase("Values: {names}", names=", ".join(option.choices)),
+            tr("Unknown value of {option}: {value}.", option=name, value=value),
+            tr("Values: {names}", names=", ".join(option.choices)),
         )
     return value
 

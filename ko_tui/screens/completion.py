@@ -12,8 +12,10 @@ from typing import TYPE_CHECKING
 
 from ko_tui.backend.cluster.tools import TOOLS
 from ko_tui.backend.tracing.lookup import service_ports
+from ko_tui.catalog import read_texts
 from ko_tui.commands import Command, by_colon
 from ko_tui.files import own_program
+from ko_tui.i18n import N_, current_language, tr
 from ko_tui.ovn.packet import TRANSPORTS
 from ko_tui.regex import regex
 from ko_tui.render.highlight import Language
@@ -21,8 +23,6 @@ from ko_tui.render.lines import Line
 from ko_tui.screens.command_words import option_names, split_words
 from ko_tui.screens.registry import commands_here
 from ko_tui.screens.trace_form import BY_NAME, NAMED_PORTS
-from ko_tui.texts import Phrase, tr
-from ko_tui.texts import spoken as spoken_language
 from ko_tui.widgets.prompt import Completer, PromptLine
 
 if TYPE_CHECKING:
@@ -85,7 +85,7 @@ def completer(screen: AskingScreen, file_forms: Sequence[str] = ()) -> Completer
                 )
                 for c in sorted(commands, key=lambda c: c.colon[0])
                 if any(word.startswith(name) for word in c.colon)
-            ] + [(f"{word} ", tr(PRINTED.get(word, "as with kubectl ko"))) for word in spoken_names]
+            ] + [(f"{word} ", tr(PRINTED.get(word, N_("as with kubectl ko")))) for word in spoken_names]
         command = by_colon(name, commands)
         if command is None:
             return spoken(screen, text)
@@ -156,9 +156,8 @@ def arguments(screen: AskingScreen, command: Command, words: str) -> list[tuple[
 
 def stage_names() -> list[str]:
     """Return the stages of every release, for a datapath that was not opened yet."""
-    from ko_tui.texts import read
 
-    return list(read("en", "ovn/stages"))
+    return list(read_texts("ovn/stages"))
 
 
 def fitting(names: Sequence[str], typed: str) -> list[str]:
@@ -204,7 +203,7 @@ def completions(text: str, names: Names) -> list[Candidate]:
         found = [(word, what) for word, what in _next(words, names) if _fits(word, last)]
         lines = [(" ".join([*words, word]), what) for word, what in found]
         if not before and _fits(WATCH, last):
-            lines.append((WATCH, "repeat a command and mark changes"))
+            lines.append((WATCH, N_("repeat a command and mark changes")))
     return [(f"{WATCH} {line}" if watched else line, what) for line, what in lines]
 
 
@@ -250,8 +249,8 @@ def _next(words: list[str], names: Names) -> list[Candidate]:
             "appctl": allowed.APPCTL.get(daemon, ()),
         }
         known = sorted(allowed.CTL[tool.program] if database else others[tool.word])
-        options = [("--columns=", "only these columns; before list or find")] if database else []
-        first = [("-t", "another daemon")] if tool.word == "appctl" else []
+        options = [("--columns=", N_("only these columns; before list or find"))] if database else []
+        first = [("-t", N_("another daemon"))] if tool.word == "appctl" else []
         return [*first, *((name, "command") for name in known), *options]
     if database and command in ("list", "find", "get"):
         if not arguments:
@@ -264,7 +263,7 @@ def _next(words: list[str], names: Names) -> list[Candidate]:
     if not arguments and (takes_bridge or (tool.word == "appctl" and daemon == "ovs-vswitchd")):
         return [(name, "bridge") for name in names.get(f"bridge {node}", (BRIDGE,))]
     if not arguments and database and tool.word != "vsctl" and _DATAPATH.search(command):
-        return [(name, "switch or router") for name in names.get("datapath", ())]
+        return [(name, N_("switch or router")) for name in names.get("datapath", ())]
     return []
 
 
@@ -314,16 +313,16 @@ _OPERATIONS = ("diagnose", "env-check", "reload", "perf", "tuning", "log", "clea
 _ALL = frozenset({"diagnose all", "tuning check", "logs all"})  # what an operation does by itself
 _DATABASES = ("nb", "sb")
 PRINTED: dict[str, str] = {
-    "why": Phrase("Show why a pod has no network: POD"),
-    "whois": Phrase("Show who has an address or a name: ADDRESS"),
-    "fix": Phrase("Show which objects to change so that it connects: SOURCE DESTINATION"),
-    "when": Phrase("Show since when it works or not, and by which change: SOURCE DESTINATION"),
-    "follow": Phrase("Show where real packets are lost: SOURCE DESTINATION"),
-    "ovn-trace": Phrase("as with kubectl ko"),
-    "acl-sample": Phrase("Show which policy a sample is from: SAMPLE"),
-    "rbac": Phrase("Show the permissions that ko-tui needs"),
-    "preflight": Phrase("Check what your user may do"),
-    "config": Phrase("Show the configuration"),
+    "why": tr("Show why a pod has no network: POD"),
+    "whois": tr("Show who has an address or a name: ADDRESS"),
+    "fix": tr("Show which objects to change so that it connects: SOURCE DESTINATION"),
+    "when": tr("Show since when it works or not, and by which change: SOURCE DESTINATION"),
+    "follow": tr("Show where real packets are lost: SOURCE DESTINATION"),
+    "ovn-trace": tr("as with kubectl ko"),
+    "acl-sample": tr("Show which policy a sample is from: SAMPLE"),
+    "rbac": tr("Show the permissions that ko-tui needs"),
+    "preflight": tr("Check what your user may do"),
+    "config": tr("Show the configuration"),
 }
 WORDS = (*_DATABASES, *TOOLS, *_OPERATIONS, *PRINTED)
 
@@ -334,7 +333,7 @@ def printed(line: str, session: Session, cancel: Cancel) -> list[Line]:
     options += ["--read-only-strict"] if session.options.mode == "strict" else []
     # argparse takes --allow for --allow-write
     words = [word for word in split_words(line) if not word.startswith("--allo")]
-    command = [*own_program(), f"--lang={spoken_language()}", *options, *words]
+    command = [*own_program(), f"--lang={current_language()}", *options, *words]
     process = Popen(command, stdin=DEVNULL, stdout=PIPE, stderr=STDOUT, encoding="utf-8")
     cancel.on_cancel(process.terminate)
     lines: list[Line] = [[(text, "")] for text in process.communicate()[0].splitlines()]

@@ -17,13 +17,13 @@ from textual.widget import Widget
 from ko_tui.commands import PLACES, Command, bindings
 from ko_tui.errors import KoError, UsageError
 from ko_tui.history import History
+from ko_tui.i18n import N_, plural, tr
 from ko_tui.regex import regex
 from ko_tui.render.highlight import colour_for
 from ko_tui.render.lines import Line, Piece, glyphs
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.completion import BRIDGE, SPOKEN, WATCH, completions, language_of, learn, node_of
 from ko_tui.text import visible
-from ko_tui.texts import Phrase, plural, tr
 from ko_tui.widgets.line_view import TextView
 from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.prompt import PromptLine
@@ -115,17 +115,17 @@ SIGN = "> "
 WATCH_SECONDS = 5.0
 SHELL = frozenset({"|", ">", ">>", "<", "&", "&&", "||", ";"})
 WELCOME = (
-    Phrase("Type a tool and its arguments; Tab completes, Up goes back in history."),
+    tr("Type a tool and its arguments; Tab completes, Up goes back in history."),
     "",
-    Phrase("  nbctl show                        NB database, on the leader"),
-    Phrase("  sbctl list Chassis                SB database, on the leader"),
-    Phrase("  vsctl NODE show                   Open vSwitch of a node"),
-    Phrase("  ofctl NODE dump-flows br-int      OpenFlow flows of a node"),
-    Phrase("  dpctl NODE dump-conntrack         conntrack entries of a node"),
-    Phrase("  appctl NODE ofproto/trace br-int  daemons of a node"),
-    Phrase("  watch COMMAND                     repeat a command and mark changes"),
+    tr("  nbctl show                        NB database, on the leader"),
+    tr("  sbctl list Chassis                SB database, on the leader"),
+    tr("  vsctl NODE show                   Open vSwitch of a node"),
+    tr("  ofctl NODE dump-flows br-int      OpenFlow flows of a node"),
+    tr("  dpctl NODE dump-conntrack         conntrack entries of a node"),
+    tr("  appctl NODE ofproto/trace br-int  daemons of a node"),
+    tr("  watch COMMAND                     repeat a command and mark changes"),
     "",
-    Phrase("Changes need --allow-write. Press i to type, Esc to scroll the output."),
+    tr("Changes need --allow-write. Press i to type, Esc to scroll the output."),
 )
 
 
@@ -146,11 +146,23 @@ class ConsoleScreen(OpenLineScreen):
 
     mode = "console"
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("console.type", "i", "Type a command", "type", action="type"),
-        Command("console.again", "a", "Run the last command again", "again", action="again"),
-        Command("console.explain", "d", "Explain the output, or show it as printed", "explain", action="explain"),
-        Command("console.filter", "slash", "Find in the output; n next, N previous", "/find", action="filter"),
-    )  # fmt: skip
+        Command("console.type", "i", N_("Type a command"), N_("type"), action="type"),
+        Command("console.again", "a", N_("Run the last command again"), N_("again"), action="again"),
+        Command(
+            "console.explain",
+            "d",
+            N_("Explain the output, or show it as printed"),
+            N_("explain"),
+            action="explain",
+        ),
+        Command(
+            "console.filter",
+            "slash",
+            N_("Find in the output; n next, N previous"),
+            N_("/find"),
+            action="filter",
+        ),
+    )
     BINDINGS = [
         *bindings(commands),
         Binding("pageup", "page(-1)", show=False),  # while a command is being typed
@@ -169,9 +181,7 @@ class ConsoleScreen(OpenLineScreen):
         self._changes = ""
 
     def body(self) -> Iterable[Widget]:
-        yield ListPanel(
-            TextView("\n".join(map(tr, WELCOME)), prose=True, id="output"), title=Phrase("Output")
-        )
+        yield ListPanel(TextView("\n".join(map(tr, WELCOME)), prose=True, id="output"), title=tr("Output"))
 
     @property
     def typed(self) -> History:
@@ -199,7 +209,7 @@ class ConsoleScreen(OpenLineScreen):
         return (self.last,)
 
     def facts(self) -> list[Piece]:
-        watching: list[Piece] = [(Phrase("watching"), "warn")] if self._watch is not None else []
+        watching: list[Piece] = [(tr("watching"), "warn")] if self._watch is not None else []
         return [*watching, *super().facts()]
 
     # -- typing ---------------------------------------------------------------------------------------------------
@@ -250,7 +260,7 @@ class ConsoleScreen(OpenLineScreen):
         if self.last:
             self.start(self.last)
         else:
-            self.answer_key(Phrase("No command was run yet. Press i to type one."))
+            self.answer_key(tr("No command was run yet. Press i to type one."))
 
     # -- explaining -----------------------------------------------------------------------------------------------
 
@@ -261,7 +271,7 @@ class ConsoleScreen(OpenLineScreen):
             self.view.show_texts(printed)
             return
         if self.run is None or self._watch is not None or "tool" in self.questions:
-            self.tell("Run a command first, then press d to explain its output.")
+            self.tell(tr("Run a command first, then press d to explain its output."))
             return
         printed, command, width = self.view.texts, " ".join(self.run.argv), self.view.size.width
 
@@ -272,15 +282,15 @@ class ConsoleScreen(OpenLineScreen):
             text = "\n".join(printed)
             return explained_lines(text, Known(*known_of(session, text), width), command)
 
-        self.ask("explain", question, partial(self._explained, printed), label="explaining")
+        self.ask("explain", question, partial(self._explained, printed), label=tr("explaining"))
 
     def _explained(self, printed: list[str], lines: list[Line]) -> None:
         if not lines:
-            self.tell("This output cannot be explained.")
+            self.tell(tr("This output cannot be explained."))
             return
         self._printed = printed
         self.view.show_lines(lines, fold=True)
-        self.tell("Explained. Press d to see the output itself.")
+        self.tell(tr("Explained. Press d to see the output itself."))
 
     # -- running --------------------------------------------------------------------------------------------------
 
@@ -303,10 +313,15 @@ class ConsoleScreen(OpenLineScreen):
         try:
             words = shlex.split(line)
         except ValueError as error:
-            self._refused(UsageError.of("console_line_split", error=error))
+            self._refused(UsageError(tr("The line cannot be split into words: {error}.", error=error)))
             return
         if sign := next((w for w in words if w in SHELL), ""):
-            self._refused(UsageError.of("console_shell_work", sign=sign))
+            self._refused(
+                UsageError(
+                    tr("This is not a shell: {sign} does not work here.", sign=sign),
+                    tr("Press / to search the output, s to save it to a file."),
+                )
+            )
             return
         self._repeat = [] if again else None
         self._started = True
@@ -324,7 +339,7 @@ class ConsoleScreen(OpenLineScreen):
 
             call = prepare(words, session.options.mode)
             if call.decision.writes and watching:
-                raise UsageError.of("console_only_read")
+                raise UsageError(tr("Only read-only commands can be repeated."))
             if call.decision.writes and not confirmed:
                 return call
 
@@ -337,7 +352,7 @@ class ConsoleScreen(OpenLineScreen):
             "tool",
             question,
             partial(self._answered, line),
-            label="" if again else "running",
+            label="" if again else tr("running"),
             failed=self._refused,
             progress=self._more if self._repeat is None else self._repeat.append,
         )
@@ -362,7 +377,7 @@ class ConsoleScreen(OpenLineScreen):
     def _confirm(self, line: str, call: ToolCall) -> None:
         """Run a command that changes something, once its target was typed."""
         target = call.node or call.tool.word
-        where = Phrase("on node {node}", node=call.node) if call.node else Phrase("on the database leader")
+        where = tr("on node {node}", node=call.node) if call.node else tr("on the database leader")
         lines: list[Line] = [
             [(tr("This will change the cluster, {where}:", where=where), "warn")],
             [("", "")],
@@ -379,7 +394,7 @@ class ConsoleScreen(OpenLineScreen):
             self._show_watched(lines)
         else:
             self.view.show_texts(lines)
-        code = "" if run.exit_code == 0 else Phrase(", exit status {status}", status=run.exit_code)
+        code = "" if run.exit_code == 0 else tr(", exit status {status}", status=run.exit_code)
         self.had(plural(len(lines), "{count:,} line", "{count:,} lines") + code)
         changes = "  " + self._changes if self._watch is not None and self._changes else ""
         self.tell_pieces(
@@ -406,8 +421,8 @@ class ConsoleScreen(OpenLineScreen):
         else:
             marked, changed, gone = differences(self._before, lines)
             self.view.show_lines(marked, stay=True)
-            self._changes = Phrase("{changed:,} changed", changed=changed) if changed or gone else ""
-            self._changes += Phrase(", {gone:,} gone", gone=gone) if gone else ""
+            self._changes = tr("{changed:,} changed", changed=changed) if changed or gone else ""
+            self._changes += tr(", {gone:,} gone", gone=gone) if gone else ""
         self._before = lines
 
     def _refused(self, error: KoError) -> None:
@@ -436,7 +451,7 @@ class ConsoleScreen(OpenLineScreen):
             self._stop_watch()
             self.cancel_question("tool")  # else its answer would take the place of what was marked
             self.show_place()
-            self.tell("Stopped watching.")
+            self.tell(tr("Stopped watching."))
             return
         await super().action_back()
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from ko_tui.i18n import tr
 from ko_tui.screens.base import BaseScreen
-from ko_tui.texts import Phrase
 
 if TYPE_CHECKING:
     from ko_tui.backend.session import Session
@@ -52,16 +52,16 @@ class CountingScreen(BaseScreen):
             nodes = ", ".join(counted.nodes)
             seconds = counted.seconds
             if seconds is None:
-                words = Phrase("Counted on {nodes}. Press # again for the delta.", nodes=nodes)
+                words = tr("Counted on {nodes}. Press # again for the delta.", nodes=nodes)
             elif counted.grown:
-                words = Phrase("Delta over {seconds:.0f} s on {nodes}: see +.", seconds=seconds, nodes=nodes)
+                words = tr("Delta over {seconds:.0f} s on {nodes}: see +.", seconds=seconds, nodes=nodes)
             else:
-                words = Phrase(
+                words = tr(
                     "No packets in {seconds:.0f} s (counters update about once a second).", seconds=seconds
                 )
             self.tell(words, "good" if counted.grown else "")
 
-        self.ask("counts", question, arrived, label="counting packets")
+        self.ask("counts", question, arrived, label=tr("counting packets"))
 
     def show_counts(self) -> None:
         """Show what was counted last; None removes it."""

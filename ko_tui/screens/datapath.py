@@ -11,11 +11,11 @@ from textual.widget import Widget
 from textual.widgets import Static
 
 from ko_tui.commands import Command, object_command
+from ko_tui.i18n import N_, tr
 from ko_tui.render.lines import Line, plain
 from ko_tui.render.openflow import datapath_lines, pass_lines, step_lines, summary_lines
 from ko_tui.screens.counting import CountingScreen
 from ko_tui.screens.links import behind_flow
-from ko_tui.texts import Phrase, tr
 from ko_tui.widgets.panel import Panel
 from ko_tui.widgets.side_pane import SidePane, Words
 from ko_tui.widgets.step_list import StepList
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.tracing.model import DatapathTrace, TraceResult
     from ko_tui.screens.links import Found
 
-NO_LOOKUP = Phrase("Select a table first.")
+NO_LOOKUP = tr("Select a table first.")
 
 
 class DatapathScreen(CountingScreen):
@@ -32,14 +32,18 @@ class DatapathScreen(CountingScreen):
 
     enter = "explain"
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("datapath.counts", "number_sign", "Show packet counters (again: delta)", "counts"),
-        Command("datapath.logical", "P", "Open its logical flow", "flow"),
+        Command("datapath.counts", "number_sign", N_("Show packet counters (again: delta)"), N_("counts")),
+        Command("datapath.logical", "P", N_("Open its logical flow"), N_("flow")),
         object_command("datapath"),
-        Command("datapath.flow", "F", "This flow among the node's flows, in OpenFlow", "on the node"),
-        Command("datapath.again", "a", "Refresh from the nodes", action="again"),
-        Command("datapath.pane", "tab", "Switch between list and explanation", action="other_pane"),
+        Command("datapath.flow", "F", N_("This flow among the node's flows, in OpenFlow"), N_("on the node")),
+        Command("datapath.again", "a", N_("Refresh from the nodes"), action="again"),
+        Command("datapath.pane", "tab", N_("Switch between list and explanation"), action="other_pane"),
         Command(
-            "datapath.filter", "slash", "Find in the tables; n next, N previous", "/find", action="filter"
+            "datapath.filter",
+            "slash",
+            N_("Find in the tables; n next, N previous"),
+            N_("/find"),
+            action="filter",
         ),
     )
 
@@ -56,8 +60,8 @@ class DatapathScreen(CountingScreen):
         steps = StepList(id="stages", open_quiet=self.ko.settings.show_quiet_stages)
         yield Static(id="verdict", markup=False)
         with Container(classes="panes"):
-            yield Panel(steps, title=Phrase("OpenFlow tables"), id="steps-panel")
-            yield Panel(SidePane(id="explanation"), title=Phrase("Selected table"), id="explanation-panel")
+            yield Panel(steps, title=tr("OpenFlow tables"), id="steps-panel")
+            yield Panel(SidePane(id="explanation"), title=tr("Selected table"), id="explanation-panel")
 
     @property
     def steps(self) -> StepList:
@@ -82,9 +86,9 @@ class DatapathScreen(CountingScreen):
         lookups = sum(len(part.steps) for part in trace.passes)
         nodes = len({part.node for part in trace.passes})
         self.had(
-            Phrase("{lookups} tables on {nodes} nodes", lookups=lookups, nodes=nodes)
+            tr("{lookups} tables on {nodes} nodes", lookups=lookups, nodes=nodes)
             if nodes > 1
-            else Phrase("{lookups} tables on {nodes} node", lookups=lookups, nodes=nodes)
+            else tr("{lookups} tables on {nodes} node", lookups=lookups, nodes=nodes)
         )
         self.show_details()
 
@@ -139,16 +143,16 @@ class DatapathScreen(CountingScreen):
             self.result = replace(result, datapath=trace)
             self.counted = self.steps.counts = None
             self._show()
-            self.tell("Refreshed.", "good")
+            self.tell(tr("Refreshed."), "good")
 
         self.ask("datapath", lambda session, cancel: session.datapath(result, cancel=cancel), renewed,
-                 label="tracing on the nodes")  # fmt: skip
+                 label=tr("tracing on the nodes"))  # fmt: skip
 
     def action_logical(self) -> None:
         here = self.steps.current
         step = here[1] if here is not None else None
         if step is None or not step.logical:
-            self.tell("No logical flow for this one." if step is not None else NO_LOOKUP, "warn")
+            self.tell(tr("No logical flow for this one.") if step is not None else NO_LOOKUP, "warn")
             return
         self.visit_logical(step.rule.match, step.stage, step.uuid)
 

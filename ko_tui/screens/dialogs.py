@@ -12,9 +12,9 @@ from textual.binding import Binding
 from textual.screen import ModalScreen
 from textual.widgets import Input, Static
 
+from ko_tui.i18n import tr
 from ko_tui.render.lines import Line, glyphs
 from ko_tui.text import visible
-from ko_tui.texts import Phrase, tr
 from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.panel import Panel
 from ko_tui.widgets.side_pane import Words, content
@@ -42,7 +42,7 @@ class Window(Modal[bool]):
         self.lines = [[(visible(text), tone) for text, tone in line] for line in lines]
 
     def compose(self) -> ComposeResult:
-        with Panel(title=Phrase("Confirm"), classes="window"):
+        with Panel(title=tr("Confirm"), classes="window"):
             yield Static(Words(self.lines), markup=False)
             yield from self.more()
 
@@ -153,12 +153,11 @@ class ColumnChoice(Modal[Columns | None]):
         self.titles, self.shown = titles, shown
 
     def compose(self) -> ComposeResult:
-        with Panel(title=Phrase("Columns"), classes="window"):
+        with Panel(title=tr("Columns"), classes="window"):
             yield ColumnList(self.titles, self.shown)
-            words = Phrase("Space: show/hide. J, K: move. s: sort. a: automatic.")
             lines: list[Line] = [
                 [("", "")],
-                [(tr(words), "dim")],
+                [(tr("Space: show/hide. J, K: move. s: sort. a: automatic."), "dim")],
                 [(tr("Enter: accept. Esc: cancel."), "dim")],
             ]
             yield Static(content(lines), markup=False)

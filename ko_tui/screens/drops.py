@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, ClassVar
 from textual.widget import Widget
 
 from ko_tui.commands import Command, logs_command, object_command
+from ko_tui.i18n import N_, plural, tr
 from ko_tui.ovn.explain.objects import object_behind
 from ko_tui.render.columns import node_column
 from ko_tui.render.drops import (
@@ -26,7 +27,6 @@ from ko_tui.screens.command_words import read_words
 from ko_tui.screens.links import behind_flow
 from ko_tui.screens.table import DetailsScreen, Row, filter_command
 from ko_tui.text import json_text
-from ko_tui.texts import Phrase, plural, tr
 from ko_tui.widgets.line_table import Column, LineTable, haystack_of
 from ko_tui.widgets.side_pane import SidePane
 
@@ -91,19 +91,29 @@ class RuleScreen(DetailsScreen[Row]):
 class DropsScreen(RuleScreen["Drop"]):
     """A line for each rule that drops packets on a node."""
 
-    topic, doing = "drops", Phrase("reading the counters of all nodes")
+    topic, doing = "drops", tr("reading the counters of all nodes")
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("drops.details", "d", "Toggle details of the selected drop", action="details"),
-        Command("drops.trace", "t", "Trace a packet that the rule drops", "trace it", action="trace_it"),
-        Command("drops.unfold", "v", "Show or hide routine drops (multicast and the like)", "all", action="all"),
-        Command("drops.packets", "m", "List each dropped packet as it comes", "packets", action="packets"),
-        Command("drops.pause", "U", "Pause or resume automatic refresh", "pause", action="pause"),
-        Command("drops.logical", "P", "Open its logical flow", "flow", action="logical"),
+        Command("drops.details", "d", N_("Toggle details of the selected drop"), action="details"),
+        Command(
+            "drops.trace", "t", N_("Trace a packet that the rule drops"), N_("trace it"), action="trace_it"
+        ),
+        Command(
+            "drops.unfold",
+            "v",
+            N_("Show or hide routine drops (multicast and the like)"),
+            N_("all"),
+            action="all",
+        ),
+        Command(
+            "drops.packets", "m", N_("List each dropped packet as it comes"), N_("packets"), action="packets"
+        ),
+        Command("drops.pause", "U", N_("Pause or resume automatic refresh"), N_("pause"), action="pause"),
+        Command("drops.logical", "P", N_("Open its logical flow"), N_("flow"), action="logical"),
         object_command("drops"),
         logs_command("drops"),
-        Command("drops.pane", "tab", "Switch between list and details", action="other_pane"),
+        Command("drops.pane", "tab", N_("Switch between list and details"), action="other_pane"),
         filter_command("drops"),
-    )  # fmt: skip
+    )
 
     def __init__(self) -> None:
         super().__init__(lambda drop, details: drop_lines(drop, details, self.table.rows))
@@ -113,22 +123,22 @@ class DropsScreen(RuleScreen["Drop"]):
 
     def body(self) -> Iterable[Widget]:
         columns: list[Column[Drop]] = [
-            Column("RATE", rate_text, "strong", 6, 10, right=True, key=lambda d: -(d.per_second or 0)),
-            Column("LAST MINUTE", self._trend, "accent", 11, 12, rank=5),
-            Column("TOTAL", lambda d: f"{d.packets:,}", "", 6, 13, right=True, key=lambda d: -d.packets),
+            Column(N_("RATE"), rate_text, "strong", 6, 10, right=True, key=lambda d: -(d.per_second or 0)),
+            Column(N_("LAST MINUTE"), self._trend, "accent", 11, 12, rank=5),
+            Column(N_("TOTAL"), lambda d: f"{d.packets:,}", "", 6, 13, right=True, key=lambda d: -d.packets),
             node_column(lambda d: d.node, rank=2),
-            Column("WHERE", lambda d: d.where, "", 10, 48, rank=3, middle=True),
-            Column("RULE", lambda d: tr(d.rule), drop_tone, 24, 90, is_answer=True),
-            Column("OBJECT", lambda d: d.object, "name", 18, 44, middle=True),
-            Column("AGE", since_text, "dim", 5, 6, rank=4, right=True, key=lambda d: d.seconds),
+            Column(N_("WHERE"), lambda d: d.where, "", 10, 48, rank=3, middle=True),
+            Column(N_("RULE"), lambda d: tr(d.rule), drop_tone, 24, 90, is_answer=True),
+            Column(N_("OBJECT"), lambda d: d.object, "name", 18, 44, middle=True),
+            Column(N_("AGE"), since_text, "dim", 5, 6, rank=4, right=True, key=lambda d: d.seconds),
         ]
         table = LineTable(
-            columns, identity=lambda d: d.key, empty="Reading the drop counters of all nodes.", id="drops"
+            columns, identity=lambda d: d.key, empty=N_("Reading the drop counters of all nodes."), id="drops"
         )
         yield from self.panes(
             table,
-            SidePane(id="details", title=Phrase("Rule")),
-            Phrase("Dropped packets, by rule and node"),
+            SidePane(id="details", title=tr("Rule")),
+            tr("Dropped packets, by rule and node"),
         )
 
     def arrive(self, words: str) -> None:
@@ -154,9 +164,9 @@ class DropsScreen(RuleScreen["Drop"]):
         self._show()
         if answer.failed:
             nodes = ", ".join(answer.failed)
-            self.tell(Phrase("Not read: {nodes}. Press R for the reasons.", nodes=nodes), "warn")
+            self.tell(tr("Not read: {nodes}. Press R for the reasons.", nodes=nodes), "warn")
         elif answer.unnamed:
-            self.tell(Phrase("Without rules and objects: {why}", why=answer.unnamed), "warn")
+            self.tell(tr("Without rules and objects: {why}", why=answer.unnamed), "warn")
         elif is_first and (top := top_rule(self.table.rows)):
             self.tell(top)
 
@@ -190,7 +200,7 @@ class DropsScreen(RuleScreen["Drop"]):
         hidden = len(self.drops.rows) - len(rows)
         count = plural(len(rows), "{count} counter", "{count} counters by node", none="no drops")
         if hidden:
-            count = Phrase("{count}, {hidden} routine ones hidden", count=count, hidden=hidden)
+            count = tr("{count}, {hidden} routine ones hidden", count=count, hidden=hidden)
         self.had(count, self.drops.taken_at)
         self.show_details()
 
@@ -198,7 +208,7 @@ class DropsScreen(RuleScreen["Drop"]):
         self.everything = not self.everything
         self._show()
         if self.drops is not None and not any(drop.routine for drop in self.drops.rows):
-            self.answer_key(Phrase("There are no routine drops."))
+            self.answer_key(tr("There are no routine drops."))
 
     # -- one drop ---------------------------------------------------------------------------------------------
 
@@ -220,17 +230,19 @@ class DropsScreen(RuleScreen["Drop"]):
             if words:
                 self.begin_visit("trace", words)
             else:
-                self.tell("This rule is not for a single pod or address. Press 3 to enter a packet.", "warn")
+                self.tell(
+                    tr("This rule is not for a single pod or address. Press 3 to enter a packet."), "warn"
+                )
 
-        self.ask("packet", question, arrived, label="resolving the packet", opens=True)
+        self.ask("packet", question, arrived, label=tr("resolving the packet"), opens=True)
 
     def action_packets(self) -> None:
         """Ask before OVN's configuration is changed for it."""
         if self.session is not None and not self.session.live:
-            self.tell("Listing each packet needs a live cluster, and this is a snapshot.", "warn")
+            self.tell(tr("Listing each packet needs a live cluster, and this is a snapshot."), "warn")
             return
         if not self.may_write(
-            Phrase("Listing each packet changes the configuration of OVN, and ko-tui is read-only.")
+            tr("Listing each packet changes the configuration of OVN, and ko-tui is read-only.")
         ):
             return
         known, node = self.drops.nodes if self.drops is not None else 0, self.node_here()
@@ -244,7 +256,7 @@ class DropsScreen(RuleScreen["Drop"]):
             lines: list[Line] = [[(tr(line), "warn")] for line in plan.effect.split("\n")]
             self.confirm(lines, plan.target, lambda: self.app.push_screen(PacketsScreen(plan)))
 
-        self.ask("plan", question, arrived, label="checking drop sampling", opens=True)
+        self.ask("plan", question, arrived, label=tr("checking drop sampling"), opens=True)
 
     def action_logical(self) -> None:
         drop = self.selected_row()
@@ -253,7 +265,7 @@ class DropsScreen(RuleScreen["Drop"]):
         if drop.logical:
             self.visit_logical(drop.flow.match, drop.stage, drop.flow.cookie)
         else:
-            self.tell("No logical flow: ovn-controller created this flow itself.", "warn")
+            self.tell(tr("No logical flow: ovn-controller created this flow itself."), "warn")
 
     def object_of(self, row: Drop) -> Found:
         cookie, owner = row.flow.cookie, row.owner
@@ -273,13 +285,13 @@ class DropsScreen(RuleScreen["Drop"]):
 class PacketsScreen(RuleScreen["DroppedPacket"]):
     """Dropped packets as they come, the newest first. OVN is configured as before once the screen is left."""
 
-    crumb = Phrase("packets")
+    crumb = tr("packets")
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("packets.details", "d", "Toggle details of the selected packet", action="details"),
-        Command("packets.trace", "t", "Trace this packet", "trace it", action="trace_it"),
-        Command("packets.logical", "P", "Open its logical flow", "flow", action="logical"),
+        Command("packets.details", "d", N_("Toggle details of the selected packet"), action="details"),
+        Command("packets.trace", "t", N_("Trace this packet"), N_("trace it"), action="trace_it"),
+        Command("packets.logical", "P", N_("Open its logical flow"), N_("flow"), action="logical"),
         object_command("packets"),
-        Command("packets.pane", "tab", "Switch between list and details", action="other_pane"),
+        Command("packets.pane", "tab", N_("Switch between list and details"), action="other_pane"),
         filter_command("packets"),
     )  # fmt: skip
 
@@ -304,11 +316,11 @@ class PacketsScreen(RuleScreen["DroppedPacket"]):
                 zip(PACKET_HEADINGS, PACKET_CELLS, tones, widths, strict=True)
             )
         ]
-        table = LineTable(columns, empty="Waiting for dropped packets.", id="packets")
+        table = LineTable(columns, empty=N_("Waiting for dropped packets."), id="packets")
         yield from self.panes(
             table,
-            SidePane(id="details", title=Phrase("Rule")),
-            Phrase("Dropped packets, the newest first"),
+            SidePane(id="details", title=tr("Rule")),
+            tr("Dropped packets, the newest first"),
         )
 
     def rule_of(self, row: DroppedPacket) -> tuple[str, ObjectRef | None]:
@@ -336,7 +348,7 @@ class PacketsScreen(RuleScreen["DroppedPacket"]):
                 on_text=self._texts.append,
             )
 
-        self.ask("packets", question, self._ended, label="receiving", lingers=True)
+        self.ask("packets", question, self._ended, label=tr("receiving"), lingers=True)
         self.set_interval(TICK, self._show_arrived)
 
     def _show_arrived(self) -> None:
@@ -355,10 +367,10 @@ class PacketsScreen(RuleScreen["DroppedPacket"]):
             self.show_details()
         self._told = self._lost
         if self._count > KEPT >= self._count - len(new):
-            self.tell(Phrase("Only the newest {kept:,} packets are listed.", kept=KEPT), "warn")
+            self.tell(tr("Only the newest {kept:,} packets are listed.", kept=KEPT), "warn")
         count = plural(self._count, "{count:,} packet", "{count:,} packets")
         if self._lost:
-            count = Phrase("{packets}, {lost:,} lost", packets=count, lost=self._lost)
+            count = tr("{packets}, {lost:,} lost", packets=count, lost=self._lost)
         self.had(count)
 
     def _ended(self, watched: Watched) -> None:
@@ -367,10 +379,10 @@ class PacketsScreen(RuleScreen["DroppedPacket"]):
         if watched.left:
             left = "; ".join(watched.left)
             self.tell(
-                Phrase("left in the cluster: {name}; remove it with the operation cleanup", name=left), "bad"
+                tr("left in the cluster: {name}; remove it with the operation cleanup", name=left), "bad"
             )
         else:
-            self.tell("Stopped. OVN is configured as before.", "good")
+            self.tell(tr("Stopped. OVN is configured as before."), "good")
 
     def action_trace_it(self) -> None:
         packet = self.selected_row()
@@ -384,7 +396,7 @@ class PacketsScreen(RuleScreen["DroppedPacket"]):
         if packet.stage.startswith("l"):
             self.visit_logical(f"metadata={packet.datapath:#x}", packet.stage, packet.cookie)
         else:
-            self.tell("No logical flow: ovn-controller created this flow itself.", "warn")
+            self.tell(tr("No logical flow: ovn-controller created this flow itself."), "warn")
 
     def object_of(self, row: DroppedPacket) -> Found:
         return row.owner

@@ -5,17 +5,17 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from ko_tui.commands import Command
+from ko_tui.i18n import N_, tr
 from ko_tui.screens.table import DetailsScreen
-from ko_tui.texts import Phrase
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.endpoints import Endpoint
 
 FLOW_COMMANDS = (
-    Command("pods.logical", "P", "Show its logical flows", "flows"),
-    Command("pods.openflow", "F", "Show its OpenFlow flows on its node", action="openflow"),
+    Command("pods.logical", "P", N_("Show its logical flows"), N_("flows")),
+    Command("pods.openflow", "F", N_("Show its OpenFlow flows on its node"), action="openflow"),
 )
-NO_PORT = Phrase("{name} has no OVN port, so it has no flows. Press w to see why.")
+NO_PORT = tr("{name} has no OVN port, so it has no flows. Press w to see why.")
 
 
 class EndpointListScreen(DetailsScreen["Endpoint"]):
@@ -24,7 +24,7 @@ class EndpointListScreen(DetailsScreen["Endpoint"]):
     def _current_endpoint(self) -> Endpoint | None:
         endpoint = self.table.current
         if endpoint is None:
-            self.tell("No row selected.", "warn")
+            self.tell(tr("No row selected."), "warn")
         return endpoint
 
     def _with_flows(self) -> Endpoint | None:
@@ -33,13 +33,11 @@ class EndpointListScreen(DetailsScreen["Endpoint"]):
         if endpoint is None or endpoint.kind == "service":
             return endpoint
         if endpoint.host_network:
-            self.tell(
-                Phrase("{name} uses the host network. Select its node instead.", name=endpoint.key), "warn"
-            )
+            self.tell(tr("{name} uses the host network. Select its node instead.", name=endpoint.key), "warn")
             return None
         nic = next((nic for nic in (endpoint, *endpoint.attached) if nic.lsp), None)
         if nic is None:
-            self.tell(Phrase(NO_PORT, name=endpoint.key), "warn")
+            self.tell(tr(NO_PORT, name=endpoint.key), "warn")
         return nic
 
     async def action_logical(self) -> None:
@@ -53,5 +51,5 @@ class EndpointListScreen(DetailsScreen["Endpoint"]):
             await self.visit("openflow", f"{endpoint.node} {endpoint.key}")
         elif endpoint is not None:
             self.tell(
-                Phrase("{name} is not on a node. Press P for its logical flows.", name=endpoint.key), "warn"
+                tr("{name} is not on a node. Press P for its logical flows.", name=endpoint.key), "warn"
             )

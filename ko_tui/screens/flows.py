@@ -20,6 +20,7 @@ from ko_tui.backend.pipeline import (
     find_subjects,
 )
 from ko_tui.commands import Command, object_command
+from ko_tui.i18n import N_, plural, tr
 from ko_tui.ovn.explain.objects import object_behind
 from ko_tui.ovn.explain.rules import holds_acls
 from ko_tui.render.lines import Piece, named
@@ -30,7 +31,6 @@ from ko_tui.screens.flow_filter import field_filter, flow_test, matching_tables
 from ko_tui.screens.links import datapath_object
 from ko_tui.screens.pipeline import sbctl_command
 from ko_tui.screens.questions import SETTLED
-from ko_tui.texts import Phrase, plural
 from ko_tui.widgets.bars import KeyBar
 from ko_tui.widgets.prompt import PromptLine
 from ko_tui.widgets.rule_browser import RuleBrowser
@@ -44,8 +44,8 @@ if TYPE_CHECKING:
     from ko_tui.screens.links import Found
     from ko_tui.widgets.line_view import LineView
 
-NO_FLOW = Phrase("Select a flow first.")
-NO_FLOWS = Phrase("This switch or router has no flows.")
+NO_FLOW = tr("Select a flow first.")
+NO_FLOWS = tr("This switch or router has no flows.")
 NODE_SIGN = "node: "
 MOST_OWNERS = 500  # flows of a table whose objects are looked up unasked
 MOST_WORDED = 2000  # flows of a datapath up to which the filter also finds the words of their rows
@@ -65,7 +65,7 @@ class FilteredFlowsScreen(BaseScreen):
     def __init__(self, datapath: Datapath, stage: str = "", text: str = "") -> None:
         super().__init__()
         self.datapath = datapath
-        self.doing = Phrase("fetching the flows of {name}", name=datapath.name)
+        self.doing = tr("fetching the flows of {name}", name=datapath.name)
         self.browser = RuleBrowser()
         self.in_rules = bool(stage or text)  # the rules have the keys, not the tables
         self.shown: Sequence[RuleTable] = ()
@@ -95,11 +95,11 @@ class FilteredFlowsScreen(BaseScreen):
         if not self._text:
             return [(plural(total, "{count:,} flow", "{count:,} flows"), "")]
         shown = sum(table.count for table in self.shown)
-        return [(Phrase("{shown:,} of {total:,} flows", shown=shown, total=total), "")]
+        return [(tr("{shown:,} of {total:,} flows", shown=shown, total=total), "")]
 
     def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> Loaded:
         def progress(size: int) -> None:
-            self.heard(cancel, Phrase("{size:.1f} MB so far", size=size / 1000000.0), latest=True)
+            self.heard(cancel, tr("{size:.1f} MB so far", size=size / 1000000.0), latest=True)
 
         answer = session.flows(self.datapath.name, refresh=fresh, cancel=cancel, on_progress=progress)
         stages = answer.value.stages(self.datapath.uuid) or answer.value.stages(self.datapath.name)
@@ -120,7 +120,7 @@ class FilteredFlowsScreen(BaseScreen):
             self.set_focus(self.browser.tables)
         self._subjects.clear()
         self.filter_changed(self._text)
-        missing = Phrase("Table {name!r} not found. Choose one from the list.", name=unknown)
+        missing = tr("Table {name!r} not found. Choose one from the list.", name=unknown)
         self.tell(missing if unknown else "", "warn")
 
     def show_reason(self, said: Sequence[str]) -> None:
@@ -174,7 +174,7 @@ class FilteredFlowsScreen(BaseScreen):
             stage = self._stage
         else:
             stage = _policy_stage(tables) if self._text else ""
-        empty = Phrase("No match for {text!r}. Esc clears the filter.", text=self._text)
+        empty = tr("No match for {text!r}. Esc clears the filter.", text=self._text)
         self.browser.show(tables, self._others(), stage=stage, empty=empty if self._text else NO_FLOWS)
         self.show_place()
         self.show_details()
@@ -218,15 +218,15 @@ class FlowsScreen(FilteredFlowsScreen):
     """Rules in the order in which OVN looks at them: the highest priority that matches decides."""
 
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("flows.pane", "tab", "Switch between tables and rules", "pane", action="other_pane"),
+        Command("flows.pane", "tab", N_("Switch between tables and rules"), N_("pane"), action="other_pane"),
         Command(
-            "flows.filter", "slash", "Filter: port=80, a pod, ip4.dst=10.96.0.10, or any text", "/filter",
+            "flows.filter", "slash", N_("Filter: port=80, a pod, ip4.dst=10.96.0.10, or any text"), N_("/filter"),
             action="filter",
         ),
         object_command("flows"),
-        Command("flows.openflow", "F", "Show its OpenFlow flows on a node", "OpenFlow", action="on_node"),
-        Command("flows.details", "d", "Explain the selected rule in full", action="details"),
-        Command("stages.flows", "A", "Show all flows: clear the filter", "all flows", action="all_flows"),
+        Command("flows.openflow", "F", N_("Show its OpenFlow flows on a node"), N_("OpenFlow"), action="on_node"),
+        Command("flows.details", "d", N_("Explain the selected rule in full"), action="details"),
+        Command("stages.flows", "A", N_("Show all flows: clear the filter"), N_("all flows"), action="all_flows"),
     )  # fmt: skip
 
     def __init__(self, datapath: Datapath, stage: str = "", text: str = "") -> None:
@@ -235,7 +235,7 @@ class FlowsScreen(FilteredFlowsScreen):
         self._looked_up: set[str] = set()  # UUIDs of flows whose objects were requested
 
     def hints(self) -> Sequence[tuple[str, str]]:
-        return (("enter", Phrase("explain") if self.in_rules else Phrase("open")),)
+        return (("enter", tr("explain") if self.in_rules else tr("open")),)
 
     def arrived(self, answer: Loaded) -> None:
         self._looked_up = set(answer[1].rows)
@@ -291,7 +291,7 @@ class FlowsScreen(FilteredFlowsScreen):
         if self.filter_text():
             self.filter_changed("")
         else:
-            self.tell(Phrase("All flows are shown. Press / to filter them."))
+            self.tell(tr("All flows are shown. Press / to filter them."))
 
     async def action_back(self) -> None:
         if self._entered and not (self.filter_text() and self.filtered_here):
@@ -331,7 +331,7 @@ class FlowsScreen(FilteredFlowsScreen):
             return
         if nodes and node not in nodes:
             self.tell(
-                Phrase("Unknown node: {node}. Nodes: {nodes}", node=node, nodes=", ".join(nodes[:5])), "warn"
+                tr("Unknown node: {node}. Nodes: {nodes}", node=node, nodes=", ".join(nodes[:5])), "warn"
             )
             return
         cookies = " or ".join(f"cookie=0x{flow.uuid}" for flow in self._flows())

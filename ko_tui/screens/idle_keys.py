@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from ko_tui.commands import PLACES
-from ko_tui.texts import Phrase
+from ko_tui.i18n import tr
 
 if TYPE_CHECKING:
     from textual.events import Key
@@ -19,11 +19,9 @@ def idle_key_reason(screen: Screen[Any], event: Key, *, dashboard: bool) -> str:
         return ""
     actions = {binding.action for binding in screen._bindings.key_to_bindings.get(event.key, ())}
     if "pause" in actions:
-        return Phrase("Pause needs a live cluster: a snapshot does not change.")
+        return tr("Pause needs a live cluster: a snapshot does not change.")
     if actions and dashboard:
-        return Phrase("{key} is turned off on the dashboard. Start ko-tui without --dashboard.", key=key)
+        return tr("{key} is turned off on the dashboard. Start ko-tui without --dashboard.", key=key)
     if key.isdigit():
-        return Phrase(
-            "No tab {key}. The tabs are 1 to {last}.", key=key, last=max(place.key for place in PLACES)
-        )
-    return Phrase("{key} has no effect on this screen. Press ? for its keys.", key=key)
+        return tr("No tab {key}. The tabs are 1 to {last}.", key=key, last=max(place.key for place in PLACES))
+    return tr("{key} has no effect on this screen. Press ? for its keys.", key=key)

@@ -10,12 +10,12 @@ from textual import events
 from textual.widget import Widget
 
 from ko_tui.commands import Command, object_command
+from ko_tui.i18n import N_, plural, tr
 from ko_tui.render.lines import Line
 from ko_tui.render.network_map import Row, entry_key, map_rows, wrapped_rows
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.table import filter_command
 from ko_tui.text import json_text
-from ko_tui.texts import Phrase, plural, tr
 from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.search import Filter, read_filter
@@ -35,7 +35,7 @@ class MapView(LineView):
 
     def __init__(self, *, id: str | None = None) -> None:
         super().__init__(id=id)
-        self.empty = "Reading VPCs and subnets."
+        self.empty = N_("Reading VPCs and subnets.")
         self.entries: Sequence[Entry] = ()
         self.closed: set[str] = set()
         self._rows: list[Row] = []
@@ -109,13 +109,13 @@ class MapScreen(BaseScreen):
 
     mode = "map"
     enter = "open"
-    topic, doing = "map", Phrase("reading VPCs and subnets")
+    topic, doing = "map", tr("reading VPCs and subnets")
     file_forms = (".txt", ".json")
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("map.trace", "t", "Trace a packet from here", "trace from", action="trace_from"),
-        Command("map.pods", "M", "Show the pods of this subnet or VPC", "pods", action="pods"),
-        Command("map.fold", "v", "Close or open this VPC", "fold", action="fold"),
-        Command("map.fold-all", "V", "Close or open all VPCs", action="fold_all"),
+        Command("map.trace", "t", N_("Trace a packet from here"), N_("trace from"), action="trace_from"),
+        Command("map.pods", "M", N_("Show the pods of this subnet or VPC"), N_("pods"), action="pods"),
+        Command("map.fold", "v", N_("Close or open this VPC"), N_("fold"), action="fold"),
+        Command("map.fold-all", "V", N_("Close or open all VPCs"), action="fold_all"),
         object_command("map"),
         filter_command("map"),
     )
@@ -125,7 +125,7 @@ class MapScreen(BaseScreen):
         self.entries: list[Entry] = []
 
     def body(self) -> Iterable[Widget]:
-        yield ListPanel(MapView(id="map"), title=Phrase("VPCs, subnets and physical networks"))
+        yield ListPanel(MapView(id="map"), title=tr("VPCs, subnets and physical networks"))
 
     @property
     def map(self) -> MapView:
@@ -161,14 +161,14 @@ class MapScreen(BaseScreen):
         if entry is not None and entry.sender:
             self.begin_visit("trace", f"from {entry.sender}")
         else:
-            self.tell("No running pod here. Choose a subnet with ports.", "warn")
+            self.tell(tr("No running pod here. Choose a subnet with ports."), "warn")
 
     def action_pods(self) -> None:
         entry = self.map.current
         if entry is not None and entry.kind in ("subnet", "vpc"):
             self.begin_visit("pods", f"/{entry.name}")
         else:
-            self.tell("Choose a subnet or VPC.", "warn")
+            self.tell(tr("Choose a subnet or VPC."), "warn")
 
     def action_fold(self) -> None:
         self.map.toggle()

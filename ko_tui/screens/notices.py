@@ -6,7 +6,7 @@ import time
 from typing import TYPE_CHECKING, Literal
 
 from ko_tui.files import any_journal
-from ko_tui.texts import Phrase, tr
+from ko_tui.i18n import tr
 
 if TYPE_CHECKING:
     from textual.app import App
@@ -19,14 +19,14 @@ STARTED = int(time.time())
 FIRST = "default/server"  # whose packets the first fault stops: there the demo begins
 SECOND = "trace default/web-0 svc/kube-system/kube-dns udp 53"  # the command line offers it on Up
 _WORDS: dict[Step, str] = {
-    "pods": Phrase("Fault 1 of 4: default/server cannot connect to prod/api:80. Press t."),
-    "builder": Phrase("Fault 1 of 4: trace default/server to prod/api, port 80, TCP."),
-    "status": Phrase("Fault 4 of 4: svc/default/empty worked yesterday. Press 6 to see what changed."),
-    "changes": Phrase("Enter shows the effect. Try next: :map, :what-if. Your own cluster: ko-tui"),
+    "pods": tr("Fault 1 of 4: default/server cannot connect to prod/api:80. Press t."),
+    "builder": tr("Fault 1 of 4: trace default/server to prod/api, port 80, TCP."),
+    "status": tr("Fault 4 of 4: svc/default/empty worked yesterday. Press 6 to see what changed."),
+    "changes": tr("Enter shows the effect. Try next: :map, :what-if. Your own cluster: ko-tui"),
 }
 _AFTER = {
-    "prod/api": Phrase("Fault 2 of 4: default/web-0 cannot resolve names. To trace: press : Up Enter"),
-    "svc/kube-system/kube-dns": Phrase("Fault 3 of 4: vpc2/tenant-b has no network. Press 1 for Status."),
+    "prod/api": tr("Fault 2 of 4: default/web-0 cannot resolve names. To trace: press : Up Enter"),
+    "svc/kube-system/kube-dns": tr("Fault 3 of 4: vpc2/tenant-b has no network. Press 1 for Status."),
 }
 
 
@@ -66,16 +66,16 @@ def tell(app: App[int]) -> None:
         app.notify(visible(tr(words)), title=tr(title), severity=severity, timeout=SECONDS, markup=False)
 
     for restore in stopped():
-        words = Phrase(
+        words = tr(
             "The restore of {context}, started {time}, was interrupted at {following!r}. To resume or "
             "undo it: operations restore nb and restore undo (need --allow-write). Details: Status.",
             context=restore.context,
             time=restore.events[0].time,
             following=restore.following,
         )
-        notify(Phrase("Interrupted restore"), words, "error")
+        notify(tr("Interrupted restore"), words, "error")
     for journal in read_all()[0]:
-        words = Phrase(
+        words = tr(
             "{operation} (started {started}) was killed and left {count} objects in {context}, "
             "namespace {namespace}. To remove them: operation cleanup (needs --allow-write).",
             operation=journal.operation,
@@ -84,4 +84,4 @@ def tell(app: App[int]) -> None:
             context=journal.context,
             namespace=journal.namespace,
         )
-        notify(Phrase("Leftover objects"), words, "warning")
+        notify(tr("Leftover objects"), words, "warning")

@@ -13,11 +13,11 @@ from textual.widget import Widget
 
 from ko_tui.commands import Command, logs_command, object_command
 from ko_tui.errors import KoError
+from ko_tui.i18n import N_, tr
 from ko_tui.regex import regex
 from ko_tui.render.flow import openflow_lines
 from ko_tui.screens.links import behind_flow, object_of_endpoint
 from ko_tui.screens.table import DetailsScreen, TableScreen, filter_command
-from ko_tui.texts import Phrase
 from ko_tui.widgets.line_table import Column, LineTable
 from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.side_pane import SidePane
@@ -167,10 +167,14 @@ class OpenFlowScreen(TableScreen["Endpoint"]):
 
     mode = "openflow"
     enter = "open"
-    topic, doing = "nodes", Phrase("listing nodes")
+    topic, doing = "nodes", tr("listing nodes")
     commands: ClassVar[tuple[Command, ...]] = (
         Command(
-            "nodes.logical", "P", "Show switches, routers and their flows", "flow", action="go('pipeline')"
+            "nodes.logical",
+            "P",
+            N_("Show switches, routers and their flows"),
+            N_("flow"),
+            action="go('pipeline')",
         ),
         logs_command("nodes"),
         object_command("nodes"),
@@ -179,13 +183,15 @@ class OpenFlowScreen(TableScreen["Endpoint"]):
 
     def body(self) -> Iterable[Widget]:
         columns: list[Column[Endpoint]] = [
-            Column("NODE", lambda e: e.name, "", 20, 50, middle=True, is_host=True),
-            Column("ADDRESSES", lambda e: ", ".join(e.ips), "name", 15, 70),
-            Column("STATE", lambda e: e.phase, lambda e: "dim" if e.ready else "bad", 7, 10),
+            Column(N_("NODE"), lambda e: e.name, "", 20, 50, middle=True, is_host=True),
+            Column(N_("ADDRESSES"), lambda e: ", ".join(e.ips), "name", 15, 70),
+            Column(N_("STATE"), lambda e: e.phase, lambda e: "dim" if e.ready else "bad", 7, 10),
         ]
-        hint = Phrase("Open a node to search its flows; ")
-        table = LineTable(columns, identity=lambda e: e.name, empty="Waiting for the nodes.", otherwise=hint)
-        yield ListPanel(table, title=Phrase("Nodes with OpenFlow flows"))
+        hint = tr("Open a node to search its flows; ")
+        table = LineTable(
+            columns, identity=lambda e: e.name, empty=N_("Waiting for the nodes."), otherwise=hint
+        )
+        yield ListPanel(table, title=tr("Nodes with OpenFlow flows"))
 
     def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> Inventory:
         return session.inventory(refresh=fresh, cancel=cancel)
@@ -194,7 +200,7 @@ class OpenFlowScreen(TableScreen["Endpoint"]):
         nodes = [e for e in answer.endpoints if e.kind == "node"]
         self.table.show(nodes)
         self.ko.known["node"] = [n.name for n in nodes]
-        self.had(Phrase("{count} nodes", count=len(nodes)), answer.taken_at)
+        self.had(tr("{count} nodes", count=len(nodes)), answer.taken_at)
 
     def exact_commands(self) -> list[str]:
         return ["kubectl get nodes -o wide"]
@@ -218,14 +224,14 @@ class NodeFlowsScreen(DetailsScreen["Rate"]):
     enter = "decode"
     topic = "dump"
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("openflow.details", "d", "Toggle: decode the selected flow", action="details"),
-        Command("openflow.hot", "H", "Sort by rate or by table", "top flows", action="hot"),
-        Command("openflow.logical", "P", "Open its logical flow", "flow", action="logical"),
+        Command("openflow.details", "d", N_("Toggle: decode the selected flow"), action="details"),
+        Command("openflow.hot", "H", N_("Sort by rate or by table"), N_("top flows"), action="hot"),
+        Command("openflow.logical", "P", N_("Open its logical flow"), N_("flow"), action="logical"),
         object_command("openflow"),
         logs_command("openflow"),
-        Command("openflow.pane", "tab", "Switch between list and details", action="other_pane"),
+        Command("openflow.pane", "tab", N_("Switch between list and details"), action="other_pane"),
         Command(
-            "openflow.words", "slash", "Filter: port=80, a pod, table=12, n_packets>0, or any text", "/filter",
+            "openflow.words", "slash", N_("Filter: port=80, a pod, table=12, n_packets>0, or any text"), N_("/filter"),
             action="filter",
         ),
     )  # fmt: skip
@@ -233,7 +239,7 @@ class NodeFlowsScreen(DetailsScreen["Rate"]):
     def __init__(self, node: str = "", text: str = "") -> None:
         super().__init__()
         self.node = node
-        self.doing = Phrase("dumping the flows of {node}", node=node)
+        self.doing = tr("dumping the flows of {node}", node=node)
         self._text = text  # the filter to begin with
         self.dump: NodeFlows | None = None
         self.rates: Sequence[Rate] = ()
@@ -243,23 +249,26 @@ class NodeFlowsScreen(DetailsScreen["Rate"]):
 
     def body(self) -> Iterable[Widget]:
         columns: list[Column[Rate]] = [
-            Column("TABLE", lambda r: str(r.flow.table), "dim", 5, 5, right=True, key=lambda r: r.flow.table or 0),
-            Column("STAGE", self._stage, "name", 14, 26, middle=True),
-            Column("PRIO", lambda r: str(r.flow.priority), "dim", 5, 5, right=True, key=lambda r: -r.flow.priority),
-            Column("PACKETS", lambda r: "" if r.flow.packets is None else f"{r.flow.packets:,}", "", 8, 12,
+            Column(N_("TABLE"), lambda r: str(r.flow.table), "dim", 5, 5, right=True, key=lambda r: r.flow.table or 0),
+            Column(N_("STAGE"), self._stage, "name", 14, 26, middle=True),
+            Column(N_("PRIO"), lambda r: str(r.flow.priority), "dim", 5, 5, right=True, key=lambda r: -r.flow.priority),
+            Column(N_("PACKETS"), lambda r: "" if r.flow.packets is None else f"{r.flow.packets:,}", "", 8, 12,
                    right=True, key=lambda r: -(r.flow.packets or 0)),
             Column("/s", lambda r: "" if not r.per_second else f"{r.per_second:.1f}", "strong", 5, 9,
                    right=True, rank=1, key=lambda r: -(r.per_second or 0)),
-            Column("MATCH", lambda r: r.flow.match if r.flow.known else r.flow.raw, "", 18, 160,
+            Column(N_("MATCH"), lambda r: r.flow.match if r.flow.known else r.flow.raw, "", 18, 160,
                    language="openflow", is_answer=True),
-            Column("ACTIONS", lambda r: r.flow.actions, "", 14, 120, language="openflow"),
+            Column(N_("ACTIONS"), lambda r: r.flow.actions, "", 14, 120, language="openflow"),
         ]  # fmt: skip
         table = LineTable(
-            columns, identity=lambda r: r.flow.key, empty="Waiting for the flows of this node.", id="openflow"
+            columns,
+            identity=lambda r: r.flow.key,
+            empty=N_("Waiting for the flows of this node."),
+            id="openflow",
         )
         table.typed = self._text
         yield from self.panes(
-            table, SidePane(id="details", title=Phrase("Details")), Phrase("OpenFlow flows of br-int")
+            table, SidePane(id="details", title=tr("Details")), tr("OpenFlow flows of br-int")
         )
 
     def _stage(self, rate: Rate) -> str:
@@ -296,13 +305,13 @@ class NodeFlowsScreen(DetailsScreen["Rate"]):
         self._show()
         self.had(self._count(), self.dump.taken_at)
         if self.dump.unnamed:
-            self.tell(Phrase("Stage names are missing: {unnamed}", unnamed=self.dump.unnamed), "warn")
+            self.tell(tr("Stage names are missing: {unnamed}", unnamed=self.dump.unnamed), "warn")
         elif any(r.per_second for r in self.rates):
-            self.tell("Rates since last refresh" + ("." if self.hot else "; H: sort by rate."))
+            self.tell(N_("Rates since last refresh") + ("." if self.hot else N_("; H: sort by rate.")))
         elif any(r.per_second is not None for r in self.rates):
-            self.tell("No packets matched since last refresh.")
+            self.tell(tr("No packets matched since last refresh."))
         elif not self.table.typed:
-            self.tell("Press r again to show rates.")
+            self.tell(tr("Press r again to show rates."))
         self.open_pane()
 
     def _show(self) -> None:
@@ -315,7 +324,7 @@ class NodeFlowsScreen(DetailsScreen["Rate"]):
         if self.hot:
             rows = sorted(rows, key=lambda r: (-(r.per_second or 0.0), -(r.flow.packets or 0)))
         if self.rates:
-            self.table.empty = Phrase("No match for {text!r}. Esc clears the filter.", text=self.table.typed)
+            self.table.empty = tr("No match for {text!r}. Esc clears the filter.", text=self.table.typed)
         self.table.show(rows)
 
     def _pods_of(self, rate: Rate) -> str:
@@ -329,9 +338,9 @@ class NodeFlowsScreen(DetailsScreen["Rate"]):
     def _count(self) -> str:
         shown, total = len(self.table.rows), len(self.rates)
         return (
-            Phrase("{total:,} flows", total=total)
+            tr("{total:,} flows", total=total)
             if shown == total
-            else Phrase("{shown:,} of {total:,} flows", shown=shown, total=total)
+            else tr("{shown:,} of {total:,} flows", shown=shown, total=total)
         )
 
     def filter_changed(self, text: str) -> None:
@@ -438,16 +447,20 @@ class NodeFlowsScreen(DetailsScreen["Rate"]):
                 self.show_details()
                 then(*logical)
             elif row:
-                words = Phrase("No logical flow: ovn-controller created this flow from {row}.", row=row)
+                words = tr("No logical flow: ovn-controller created this flow from {row}.", row=row)
                 self.tell(words, "warn")
             else:
-                self.tell("No logical flow: ovn-controller created this flow itself.", "warn")
+                self.tell(tr("No logical flow: ovn-controller created this flow itself."), "warn")
 
         if cookie in dump.by_cookie:
             then(*dump.by_cookie[cookie])
         elif cookie.strip("0"):
             self.ask(
-                "logical", question, arrived, label="asking for its logical flow", failed=self.show_trouble
+                "logical",
+                question,
+                arrived,
+                label=tr("asking for its logical flow"),
+                failed=self.show_trouble,
             )
         else:
             arrived((None, ""))

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Literal
 from msgspec import Struct
 
 from ko_tui.errors import UsageError
-from ko_tui.texts import Phrase, join
+from ko_tui.i18n import N_, join, tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.health.diagnose import Scope
@@ -76,7 +76,7 @@ def _logs(run: Run) -> Report | str:
     from ko_tui.files import check_free
 
     path = Path(run.argument).expanduser()
-    check_free(path, advice="Choose another name.")
+    check_free(path, advice=N_("Choose another name."))
     archive = collect(run.session, "all", path, on_text=run.words, cancel=run.cancel)
     failed = "".join(f"Missing: {words}\n" for words in archive.failed)
     # The result comes last, where the eye is.
@@ -88,7 +88,7 @@ def _snapshot(run: Run) -> Report | str:
     from ko_tui.files import check_free
 
     path = Path(run.argument).expanduser()
-    check_free(path, advice="Choose another name.")
+    check_free(path, advice=N_("Choose another name."))
     manifest = save_snapshot(
         run.session, path, on_progress=lambda what, done, total: run.words(f"{done}/{total} {what}")
     )
@@ -122,7 +122,7 @@ def _kick(database: Literal["nb", "sb"], session: Session, argument: str) -> Pro
     plan = plan_kick(session, database, argument)
 
     def change(run: Run) -> Report | str:
-        run.words(Phrase("Removing server {nick} ({address})...", nick=plan.nick, address=plan.address))
+        run.words(tr("Removing server {nick} ({address})...", nick=plan.nick, address=plan.address))
         members = kick(run.session, plan)
         lines = [outcome(plan, members)]
         for m in members:
@@ -152,8 +152,7 @@ def _restore(session: Session, argument: str, *, undo: bool = False) -> Proposal
 def _left(names: Iterable[str]) -> list[str]:
     """Return a line for each object that could not be removed."""
     return [
-        Phrase("left in the cluster: {name}; remove it with the operation cleanup", name=name)
-        for name in names
+        tr("left in the cluster: {name}; remove it with the operation cleanup", name=name) for name in names
     ]
 
 
@@ -168,7 +167,7 @@ def _perf(session: Session, argument: str, *, kill_leaders: bool = False) -> Pro
 
     def change(run: Run) -> Report | str:
         def row(section: PerfSection, measured: PerfRow) -> None:
-            run.words(Phrase("  {value}", value=", ".join(cells(section, measured))))
+            run.words(tr("  {value}", value=", ".join(cells(section, measured))))
 
         result = run_perf(run.session, plan, on_text=run.words, on_row=row, cancel=run.cancel)
         return join("\n", [*map(plain, result_lines(result)), *_left(result.left)])
@@ -198,23 +197,23 @@ def _cleanup(session: Session, _argument: str) -> Proposal:
     idle = [leftover for leftover in leftovers if not leftover.busy]
     if not idle:
         raise UsageError(
-            "; ".join(map(str, leftovers)) or "No leftovers in the cluster.",
-            "To also remove objects that another machine may be using: ko-tui cleanup --busy"
+            "; ".join(map(str, leftovers)) or tr("No leftovers in the cluster."),
+            tr("To also remove objects that another machine may be using: ko-tui cleanup --busy")
             if leftovers
             else "",
-            title="Nothing to remove",
+            title=tr("Nothing to remove"),
         )
     objects = [str(thing) for leftover in idle for thing in leftover.things]
 
     def change(run: Run) -> Report | str:
         left = remove(run.session, idle, on_text=run.words)
         if not left and not objects:
-            return Phrase("The settings are restored.")
-        return join("\n", _left(left)) or Phrase("{count} objects removed.", count=len(objects))
+            return tr("The settings are restored.")
+        return join("\n", _left(left)) or tr("{count} objects removed.", count=len(objects))
 
-    effects = [Phrase("Deletes {names}.", names=", ".join(objects))] if objects else []
+    effects = [tr("Deletes {names}.", names=", ".join(objects))] if objects else []
     effects += [
-        Phrase("Restores {names}.", names=settings_text(leftover.settings))
+        tr("Restores {names}.", names=settings_text(leftover.settings))
         for leftover in idle
         if leftover.settings
     ]
@@ -222,54 +221,54 @@ def _cleanup(session: Session, _argument: str) -> Proposal:
 
 
 OPERATIONS: tuple[Operation, ...] = (
-    Operation("diagnose", "Check the health of Kube-OVN", partial(_diagnose, "all")),
-    Operation("diagnose node", "Check one node", partial(_diagnose, "node"), "node", "a node"),
+    Operation("diagnose", N_("Check the health of Kube-OVN"), partial(_diagnose, "all")),
+    Operation("diagnose node", N_("Check one node"), partial(_diagnose, "node"), "node", N_("a node")),
     Operation(
-        "diagnose subnet", "Check subnet configuration", partial(_diagnose, "subnet"), "subnet", "a subnet"
+        "diagnose subnet", N_("Check subnet configuration"), partial(_diagnose, "subnet"), "subnet", N_("a subnet")
     ),
     Operation(
-        "diagnose IPPorts", "Test connectivity from nodes", partial(_diagnose, "IPPorts"), "targets",
+        "diagnose IPPorts", N_("Test connectivity from nodes"), partial(_diagnose, "IPPorts"), "targets",
         "tcp-10.96.0.1-443,udp-10.96.0.10-53",
     ),
-    Operation("probe", "diagnose with a test NodePort Service", propose=_probe),
+    Operation("probe", N_("diagnose with a test NodePort Service"), propose=_probe),
     Operation(
-        "probe node", "diagnose node with a test NodePort Service", None, "node", "a node",
+        "probe node", N_("diagnose node with a test NodePort Service"), None, "node", N_("a node"),
         partial(_probe, scope="node"),
     ),
     Operation(
-        "probe subnet", "diagnose subnet with test server pods", None, "subnet",
-        "a subnet", partial(_probe, scope="subnet"),
+        "probe subnet", N_("diagnose subnet with test server pods"), None, "subnet",
+        N_("a subnet"), partial(_probe, scope="subnet"),
     ),
-    Operation("env-check", "Find node settings that cause problems", _env_check),
-    Operation("tuning", "Check performance settings of all nodes", partial(_env_check, tuning=True)),
-    Operation("logs", "Collect the logs of all nodes", _logs, "file", "ko-logs.tar.gz"),
-    Operation("snapshot", "Save the whole cluster to a file", _snapshot, "file", "cluster.kosnap"),
+    Operation("env-check", N_("Find node settings that cause problems"), _env_check),
+    Operation("tuning", N_("Check performance settings of all nodes"), partial(_env_check, tuning=True)),
+    Operation("logs", N_("Collect the logs of all nodes"), _logs, "file", "ko-logs.tar.gz"),
+    Operation("snapshot", N_("Save the whole cluster to a file"), _snapshot, "file", "cluster.kosnap"),
     Operation(
-        "backup nb", "Back up NB database (verified)", partial(_backup, "nb"), "file", "empty: default name"
-    ),
-    Operation(
-        "backup sb", "Back up SB database (verified)", partial(_backup, "sb"), "file", "empty: default name"
+        "backup nb", N_("Back up NB database (verified)"), partial(_backup, "nb"), "file", N_("empty: default name")
     ),
     Operation(
-        "kick nb", "Remove a dead NB database member", None, "member", "server ID (4 digits)",
+        "backup sb", N_("Back up SB database (verified)"), partial(_backup, "sb"), "file", N_("empty: default name")
+    ),
+    Operation(
+        "kick nb", N_("Remove a dead NB database member"), None, "member", N_("server ID (4 digits)"),
         partial(_kick, "nb"),
     ),
     Operation(
-        "kick sb", "Remove a dead SB database member", None, "member", "server ID (4 digits)",
+        "kick sb", N_("Remove a dead SB database member"), None, "member", N_("server ID (4 digits)"),
         partial(_kick, "sb"),
     ),
     Operation(
-        "restore nb", "Restore the NB database",
-        None, "file", "empty: from the most recent member", _restore,
+        "restore nb", N_("Restore the NB database"),
+        None, "file", N_("empty: from the most recent member"), _restore,
     ),
-    Operation("restore undo", "Undo an interrupted restore", propose=partial(_restore, undo=True)),
+    Operation("restore undo", N_("Undo an interrupted restore"), propose=partial(_restore, undo=True)),
     Operation(
-        "perf", "Measure latency and throughput of nodes", None, "image",
-        "empty: the image of kubectl ko", _perf,
+        "perf", N_("Measure latency and throughput of nodes"), None, "image",
+        N_("empty: the image of kubectl ko"), _perf,
     ),
     Operation(
-        "perf leaders", "DELETE leader pods, measure recovery", propose=partial(_perf, kill_leaders=True)
+        "perf leaders", N_("DELETE leader pods, measure recovery"), propose=partial(_perf, kill_leaders=True)
     ),
-    Operation("cleanup", "Remove leftovers of interrupted runs", propose=_cleanup),
-    Operation("reload", "Restart Kube-OVN components in order", propose=_reload),
+    Operation("cleanup", N_("Remove leftovers of interrupted runs"), propose=_cleanup),
+    Operation("reload", N_("Restart Kube-OVN components in order"), propose=_reload),
 )  # fmt: skip

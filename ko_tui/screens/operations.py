@@ -12,13 +12,13 @@ from textual.widget import Widget
 
 from ko_tui.commands import Command
 from ko_tui.errors import KoError
+from ko_tui.i18n import N_, tr
 from ko_tui.render.lines import Line, glyphs
 from ko_tui.render.report import report_lines
 from ko_tui.screens.completion import learn
 from ko_tui.screens.operation_list import OPERATIONS, Operation, Proposal, Run, Runner
 from ko_tui.screens.table import TableScreen
 from ko_tui.text import visible
-from ko_tui.texts import Phrase, tr
 from ko_tui.widgets.line_table import Column, LineTable
 from ko_tui.widgets.line_view import LineView, TextView
 from ko_tui.widgets.panel import ListPanel
@@ -36,10 +36,22 @@ class OperationsScreen(TableScreen["Operation"]):
     mode = "operations"
     enter = "start"
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("operations.passed", "v", "Show or hide passed checks", "show passed", action="well"),
-        Command("operations.pane", "tab", "Switch between list and results", "results", action="other_pane"),
-        Command("operations.filter", "slash", "Filter the list, or find in the results", "/find", action="filter"),
-    )  # fmt: skip
+        Command("operations.passed", "v", N_("Show or hide passed checks"), N_("show passed"), action="well"),
+        Command(
+            "operations.pane",
+            "tab",
+            N_("Switch between list and results"),
+            N_("results"),
+            action="other_pane",
+        ),
+        Command(
+            "operations.filter",
+            "slash",
+            N_("Filter the list, or find in the results"),
+            N_("/find"),
+            action="filter",
+        ),
+    )
 
     def __init__(self) -> None:
         super().__init__()
@@ -56,9 +68,9 @@ class OperationsScreen(TableScreen["Operation"]):
         with Container(classes="panes"):
             table = LineTable[Operation](
                 [
-                    Column("OPERATION", lambda o: o.name, "name", 17, 20),
+                    Column(N_("OPERATION"), lambda o: o.name, "name", 17, 20),
                     Column("", lambda o: glyphs().warn if o.propose else " ", "warn", 2, 2),
-                    Column("WHAT IT DOES", lambda o: tr(o.summary), "", 30, 70, is_answer=True),
+                    Column(N_("WHAT IT DOES"), lambda o: tr(o.summary), "", 30, 70, is_answer=True),
                 ],
                 identity=lambda o: o.name,
                 id="operations",
@@ -69,13 +81,13 @@ class OperationsScreen(TableScreen["Operation"]):
                 prose=True,
                 id="results",
             )
-            yield ListPanel(results, title=Phrase("Results"), id="results-panel")
+            yield ListPanel(results, title=tr("Results"), id="results-panel")
 
     def on_mount(self) -> None:
         super().on_mount()
         self.table.show(OPERATIONS)
         legend = tr("{sign} changes the cluster", sign=glyphs().warn)
-        self.query_one("#operations-panel", ListPanel).set_titles(Phrase("Checks and repairs"), legend)
+        self.query_one("#operations-panel", ListPanel).set_titles(tr("Checks and repairs"), legend)
 
     def crumbs(self) -> Sequence[str]:
         return (f"{self.chosen.name} {self.argument}".strip() if self.chosen is not None else "",)
@@ -118,15 +130,13 @@ class OperationsScreen(TableScreen["Operation"]):
     def _start(self, operation: Operation, argument: str = "") -> None:
         running = self.questions.get("operation")
         if running is not None and running.lingers:
-            self.tell(
-                Phrase("{label} is still running. Press ctrl+c to stop it.", label=running.label), "warn"
-            )
+            self.tell(tr("{label} is still running. Press ctrl+c to stop it.", label=running.label), "warn")
             return
         shown = self.table.shown()
         if operation in shown:  # named behind a colon, it is not under the cursor yet
             with self.table.prevent(LineView.Moved):  # what is told next stays
                 self.table.cursor = shown.index(operation)
-        refusal = Phrase("{name} changes the cluster, and ko-tui is read-only.", name=operation.name)
+        refusal = tr("{name} changes the cluster, and ko-tui is read-only.", name=operation.name)
         if operation.propose and not self.may_write(refusal):
             return
         self._asked = operation
@@ -175,7 +185,7 @@ class OperationsScreen(TableScreen["Operation"]):
                 "operation",
                 lambda session, _cancel: propose(session, argument),
                 partial(self._confirm, operation, argument),
-                label=Phrase("checking {name}", name=operation.name),
+                label=tr("checking {name}", name=operation.name),
             )
 
     def _confirm(self, operation: Operation, argument: str, proposal: Proposal) -> None:
@@ -229,9 +239,9 @@ class OperationsScreen(TableScreen["Operation"]):
             self.words.insert(0, tr("{name}: {text}", name=tr(outcome.title), text=tr(outcome.summary)))
         self._draw()
         if self._stopped:
-            self.tell("Stopped.", "warn")
-        words = Phrase("stopped") if self._stopped else Phrase("done")
-        self.had(Phrase("{count} checks", count=len(self.checks)) if self.checks else words)
+            self.tell(tr("Stopped."), "warn")
+        words = tr("stopped") if self._stopped else tr("done")
+        self.had(tr("{count} checks", count=len(self.checks)) if self.checks else words)
 
     def _failed(self, error: KoError) -> None:
         from ko_tui.backend.source import ExecCancelled
@@ -239,7 +249,7 @@ class OperationsScreen(TableScreen["Operation"]):
         if isinstance(error, ExecCancelled):
             self.words.append(f"Stopped: {error.what}")
             self._draw()
-            self.tell("Stopped.", "warn")
+            self.tell(tr("Stopped."), "warn")
             self.had("stopped")
             return
         self.words.append(str(error))
@@ -265,7 +275,7 @@ class OperationsScreen(TableScreen["Operation"]):
         if self.checks:
             self._draw()
         else:
-            self.answer_key(Phrase("No checks yet. Select an operation and press Enter."))
+            self.answer_key(tr("No checks yet. Select an operation and press Enter."))
 
     def action_other_pane(self) -> None:
         (self.table if self.focused is self.view else self.view).focus()

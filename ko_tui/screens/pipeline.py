@@ -11,11 +11,11 @@ from textual.widget import Widget
 from textual.widgets import Static
 
 from ko_tui.commands import Command, object_command
+from ko_tui.i18n import N_, tr
 from ko_tui.screens.links import datapath_object
 from ko_tui.screens.questions import SETTLED
 from ko_tui.screens.registry import make_screen
 from ko_tui.screens.table import TableScreen, filter_command
-from ko_tui.texts import Phrase, tr
 from ko_tui.widgets.line_table import Column, LineTable
 from ko_tui.widgets.panel import Panel
 from ko_tui.widgets.side_pane import Words
@@ -31,8 +31,8 @@ if TYPE_CHECKING:
 
 FLOWS_AGE = 240.0  # seconds for which all flows count as at hand; the session keeps them a little longer
 KINDS = {
-    "switch": Phrase("A Subnet: applies policies and Services, then delivers by MAC."),
-    "router": Phrase("A VPC: routes between subnets, and applies NAT."),
+    "switch": tr("A Subnet: applies policies and Services, then delivers by MAC."),
+    "router": tr("A VPC: routes between subnets, and applies NAT."),
 }
 
 
@@ -41,11 +41,17 @@ class PipelineScreen(TableScreen["Datapath"]):
 
     mode = "pipeline"
     enter = "open"
-    topic, doing = "datapaths", Phrase("listing switches and routers")
+    topic, doing = "datapaths", tr("listing switches and routers")
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("pipeline.openflow", "F", "Show the flows of the nodes", "OpenFlow", action="go('openflow')"),
+        Command(
+            "pipeline.openflow",
+            "F",
+            N_("Show the flows of the nodes"),
+            N_("OpenFlow"),
+            action="go('openflow')",
+        ),
         object_command("pipeline"),
-        filter_command("pipeline", Phrase("Filter: a name, or a pod, address or text in the flows")),
+        filter_command("pipeline", tr("Filter: a name, or a pod, address or text in the flows")),
     )
 
     def __init__(self) -> None:
@@ -57,12 +63,14 @@ class PipelineScreen(TableScreen["Datapath"]):
     def body(self) -> Iterable[Widget]:
         table = LineTable["Datapath"](
             [
-                Column("KIND", lambda d: d.kind, "accent", 6, 6),
-                Column("NAME", lambda d: d.name, "", 20, 60, middle=True),
-                Column("OBJECT", lambda d: d.kubernetes, "name", 12, 50, rank=2),
-                Column("FLOWS", self._count, "", 7, 20, right=True, key=lambda d: self.counts.get(d.uuid, 0)),
+                Column(N_("KIND"), lambda d: d.kind, "accent", 6, 6),
+                Column(N_("NAME"), lambda d: d.name, "", 20, 60, middle=True),
+                Column(N_("OBJECT"), lambda d: d.kubernetes, "name", 12, 50, rank=2),
                 Column(
-                    "TUNNEL KEY",
+                    N_("FLOWS"), self._count, "", 7, 20, right=True, key=lambda d: self.counts.get(d.uuid, 0)
+                ),
+                Column(
+                    N_("TUNNEL KEY"),
                     lambda d: str(d.tunnel_key),
                     "dim",
                     10,
@@ -73,13 +81,13 @@ class PipelineScreen(TableScreen["Datapath"]):
                 ),
             ],
             identity=lambda d: d.uuid,
-            empty="Waiting for the switches and routers.",
+            empty=N_("Waiting for the switches and routers."),
             otherwise="Enter looks for it in all flows; ",
             id="datapaths",
         )
-        yield Panel(table, title=Phrase("Switches and routers"), id="datapaths-panel")
+        yield Panel(table, title=tr("Switches and routers"), id="datapaths-panel")
         legend = Words([[(f"{kind}  ", "accent"), (tr(words), "")] for kind, words in KINDS.items()])
-        yield Panel(Static(legend), title=Phrase("Kinds"), id="kinds-panel")
+        yield Panel(Static(legend), title=tr("Kinds"), id="kinds-panel")
 
     def _count(self, datapath: Datapath) -> str:
         count = self.counts.get(datapath.uuid)
@@ -96,7 +104,7 @@ class PipelineScreen(TableScreen["Datapath"]):
 
         self.table.show(answer.value)
         self.ko.known["datapath"] = [d.name for d in answer.value]
-        self.had(Phrase("{count} datapaths", count=len(answer.value)), answer.taken_at)
+        self.had(tr("{count} datapaths", count=len(answer.value)), answer.taken_at)
         # Counting is slower than listing: names first.
         self.ask(
             "counts",
@@ -111,7 +119,7 @@ class PipelineScreen(TableScreen["Datapath"]):
     def _counted(self, answer: Answer[dict[str, int]]) -> None:
         self.counts = answer.value
         self.table.show(self.table.rows)
-        self.count_words = Phrase(
+        self.count_words = tr(
             "{count} datapaths, {counts:,} flows",
             count=len(self.table.rows),
             counts=sum(self.counts.values()),
@@ -135,7 +143,7 @@ class PipelineScreen(TableScreen["Datapath"]):
         if self.table.current is not None:
             super().open_line()
         elif text := self.filter_text():
-            self._search(text, label="searching all flows")
+            self._search(text, label=N_("searching all flows"))
 
     def _search(self, text: str, *, label: str = "", pause: float = 0) -> None:
         datapaths = self.table.rows
@@ -149,7 +157,7 @@ class PipelineScreen(TableScreen["Datapath"]):
 
     def _show_matching(self, text: str, counts: dict[str, int]) -> None:
         if not counts:
-            self.tell(Phrase("No flow matches {text!r}.", text=text), "warn")
+            self.tell(tr("No flow matches {text!r}.", text=text), "warn")
             return
         self.table.set_filter("")
         self.table.typed = text
@@ -188,16 +196,16 @@ class PipelineScreen(TableScreen["Datapath"]):
         elif text.strip():
             self.filter_changed(text.strip())
             if self.table.current is None:
-                self._search(text.strip(), label="searching all flows")
+                self._search(text.strip(), label=N_("searching all flows"))
 
     def _show_similar(self, name: str) -> None:
         """Show the datapaths whose names contain an unknown ``name``; all when there is none."""
         self.filter_changed("")
         if any(name in datapath.name for datapath in self.table.rows):
             self.filter_changed(name)
-            self.tell(Phrase("Switch or router {name!r} not found. Similar names:", name=name), "warn")
+            self.tell(tr("Switch or router {name!r} not found. Similar names:", name=name), "warn")
         else:
-            self.tell(Phrase("Switch or router {name!r} not found. All names:", name=name), "warn")
+            self.tell(tr("Switch or router {name!r} not found. All names:", name=name), "warn")
 
 
 def _has_all_flows(session: Session) -> bool:

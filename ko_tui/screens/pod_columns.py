@@ -6,17 +6,17 @@ import ipaddress
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
+from ko_tui.i18n import N_, plural, tr
 from ko_tui.render.columns import Column, node_column
 from ko_tui.render.endpoint import state_piece, state_rank
 from ko_tui.render.lines import Tone, glyphs
 from ko_tui.screens.pod_filter import KIND_CELLS
-from ko_tui.texts import Phrase, plural
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.endpoints import Endpoint
     from ko_tui.backend.operations.model import Check
 
-TITLE = Phrase("Pods, nodes and Services")
+TITLE = tr("Pods, nodes and Services")
 _WELL = frozenset({"Running", "Ready", "Succeeded", "Completed", ""})
 
 
@@ -67,11 +67,11 @@ def problem_count(states: Mapping[str, Check]) -> str:
 def usual_columns(states: Mapping[str, Check]) -> list[Column[Endpoint]]:
     """Return the columns; ``states`` are those of the networks, by the keys of the endpoints."""
     return [
-        Column("KIND", lambda e: KIND_CELLS.get(e.kind, e.kind), "dim", 4, 4, rank=2),
-        Column("NAMESPACE", lambda e: e.namespace, "dim", 11, 24),
-        Column("NAME", lambda e: e.short_name, _name_tone, 23, 52, middle=True, shown=_name),
+        Column(N_("KIND"), lambda e: KIND_CELLS.get(e.kind, e.kind), "dim", 4, 4, rank=2),
+        Column(N_("NAMESPACE"), lambda e: e.namespace, "dim", 11, 24),
+        Column(N_("NAME"), lambda e: e.short_name, _name_tone, 23, 52, middle=True, shown=_name),
         Column(
-            "IP",
+            N_("IP"),
             lambda e: ", ".join((*e.ips, *e.outside)),
             "name",
             15,
@@ -80,7 +80,7 @@ def usual_columns(states: Mapping[str, Check]) -> list[Column[Endpoint]]:
             shown=lambda e: e.ips[0] if e.ips else "",
         ),
         Column(
-            "NETWORK",
+            N_("NETWORK"),
             lambda e: state_piece(states.get(e.key))[0],
             lambda e: state_piece(states.get(e.key))[1] or "dim",
             12,
@@ -90,22 +90,22 @@ def usual_columns(states: Mapping[str, Check]) -> list[Column[Endpoint]]:
             key=lambda e: state_rank(states.get(e.key)),
         ),
         node_column(lambda e: e.node, rank=3),
-        Column("STATE", _phase, _phase_tone, 9, 12, rank=1),
-        Column("SWITCH", lambda e: e.switch, "", 11, 24, rank=6),
-        Column("VPC", lambda e: e.vpc, "", 11, 20, rank=7),
-        Column("PORTS", lambda e: ", ".join(e.ports), "dim", 8, 40, rank=8),
+        Column(N_("STATE"), _phase, _phase_tone, 9, 12, rank=1),
+        Column(N_("SWITCH"), lambda e: e.switch, "", 11, 24, rank=6),
+        Column(N_("VPC"), lambda e: e.vpc, "", 11, 20, rank=7),
+        Column(N_("PORTS"), lambda e: ", ".join(e.ports), "dim", 8, 40, rank=8),
     ]
 
 
 def more_columns() -> list[Column[Endpoint]]:
     """Return the columns that are shown only when they are chosen."""
     return [
-        Column("MAC", lambda e: e.mac, "dim", 17, 17, is_id=True),
-        Column("LSP", lambda e: e.lsp, "dim", 12, 40, middle=True),
-        Column("CIDR", lambda e: e.cidr, "dim", 12, 40),
-        Column("GATEWAY", lambda e: e.gateway, "dim", 12, 40),
-        Column("VLAN", lambda e: e.vlan, "dim", 4, 6),
-        Column("RESTARTS", lambda e: str(e.restarts or ""), "warn", 8, 8, key=lambda e: e.restarts),
-        Column("WORKLOAD", lambda e: e.workload, "dim", 8, 40),
-        Column("UID", lambda e: e.uid, "dim", 8, 36, is_id=True),
+        Column(N_("MAC"), lambda e: e.mac, "dim", 17, 17, is_id=True),
+        Column(N_("LSP"), lambda e: e.lsp, "dim", 12, 40, middle=True),
+        Column(N_("CIDR"), lambda e: e.cidr, "dim", 12, 40),
+        Column(N_("GATEWAY"), lambda e: e.gateway, "dim", 12, 40),
+        Column(N_("VLAN"), lambda e: e.vlan, "dim", 4, 6),
+        Column(N_("RESTARTS"), lambda e: str(e.restarts or ""), "warn", 8, 8, key=lambda e: e.restarts),
+        Column(N_("WORKLOAD"), lambda e: e.workload, "dim", 8, 40),
+        Column(N_("UID"), lambda e: e.uid, "dim", 8, 36, is_id=True),
     ]

@@ -7,8 +7,8 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
+from ko_tui.i18n import tr
 from ko_tui.regex import regex
-from ko_tui.texts import Phrase
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.endpoints import Endpoint
@@ -16,12 +16,12 @@ if TYPE_CHECKING:
 
 # What the kinds of row are called in a filter (-k pod), and to a person.
 KINDS = {
-    "": Phrase("all kinds"),
-    "pod": Phrase("pods"),
-    "nic": Phrase("attachment NICs"),
-    "vm": Phrase("VMs"),
-    "node": Phrase("nodes"),
-    "svc": Phrase("Services"),
+    "": tr("all kinds"),
+    "pod": tr("pods"),
+    "nic": tr("attachment NICs"),
+    "vm": tr("VMs"),
+    "node": tr("nodes"),
+    "svc": tr("Services"),
 }
 KIND_CELLS = {
     "pod": "pod",

@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, ClassVar
 from textual.widget import Widget
 
 from ko_tui.commands import Command
+from ko_tui.i18n import N_, tr
 from ko_tui.render.endpoint import state_piece
 from ko_tui.screens.table import TableScreen, filter_command
-from ko_tui.texts import Phrase, tr
 from ko_tui.widgets.line_table import Column, LineTable
 from ko_tui.widgets.panel import ListPanel
 
@@ -29,7 +29,9 @@ class PodGroupsScreen(TableScreen["Group"]):
     mode = "pods"
     enter = "pods"
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("groups.by", "B", "Group by namespace, then return to the pods", "group by", action="by"),
+        Command(
+            "groups.by", "B", N_("Group by namespace, then return to the pods"), N_("group by"), action="by"
+        ),
         filter_command("groups"),
     )
 
@@ -42,14 +44,20 @@ class PodGroupsScreen(TableScreen["Group"]):
 
     def body(self) -> Iterable[Widget]:
         columns: list[Column[Group]] = [
-            Column("NAMESPACE", lambda g: g.namespace, "dim", 11, 24),
-            Column("WORKLOAD", lambda g: g.workload, "", 16, 52, middle=True),
-            Column("PODS", lambda g: str(g.pods), "", 5, 6, right=True, key=lambda g: g.pods),
+            Column(N_("NAMESPACE"), lambda g: g.namespace, "dim", 11, 24),
+            Column(N_("WORKLOAD"), lambda g: g.workload, "", 16, 52, middle=True),
+            Column(N_("PODS"), lambda g: str(g.pods), "", 5, 6, right=True, key=lambda g: g.pods),
             Column(
-                "PROBLEMS", lambda g: str(g.problems or ""), "", 9, 9, right=True, key=lambda g: g.problems
+                N_("PROBLEMS"),
+                lambda g: str(g.problems or ""),
+                "",
+                9,
+                9,
+                right=True,
+                key=lambda g: g.problems,
             ),
             Column(
-                "NETWORK",
+                N_("NETWORK"),
                 lambda g: state_piece(g.worst)[0],
                 lambda g: state_piece(g.worst)[1],
                 20,
@@ -58,9 +66,9 @@ class PodGroupsScreen(TableScreen["Group"]):
             ),
         ]
         table = LineTable(
-            columns, identity=lambda g: (g.namespace, g.workload), empty="Waiting for the cluster's pods."
+            columns, identity=lambda g: (g.namespace, g.workload), empty=N_("Waiting for the cluster's pods.")
         )
-        yield ListPanel(table, title=Phrase("Groups of pods, the worst first"))
+        yield ListPanel(table, title=tr("Groups of pods, the worst first"))
 
     def crumbs(self) -> Sequence[str]:
         return (tr("workloads" if self.by_workload else "namespaces"),)
@@ -75,7 +83,7 @@ class PodGroupsScreen(TableScreen["Group"]):
         groups = groups_of(self._states(), by_workload=self.by_workload)
         if groups != self.table.rows:
             self.table.show(groups)
-            self.had(Phrase("{count:,} items", count=len(groups)))
+            self.had(tr("{count:,} items", count=len(groups)))
 
     async def action_by(self) -> None:
         if self.by_workload:

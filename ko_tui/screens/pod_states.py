@@ -6,10 +6,10 @@ from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING
 
+from ko_tui.i18n import tr
 from ko_tui.render.lines import Piece
 from ko_tui.screens.age import age_piece, is_old
 from ko_tui.screens.questions import AskingScreen, beside_keys
-from ko_tui.texts import Phrase
 from ko_tui.widgets.bars import age_words
 
 if TYPE_CHECKING:
@@ -91,4 +91,4 @@ class StateReader:
 
     def facts(self) -> list[Piece]:
         """Return the age of old states, for the title line."""
-        return [age_piece(Phrase("checked {age}", age=self._age), old=True)] if self._age else []
+        return [age_piece(tr("checked {age}", age=self._age), old=True)] if self._age else []

@@ -18,6 +18,7 @@ from ko_tui.clock import now
 from ko_tui.commands import Command, logs_command, object_command
 from ko_tui.errors import KoError
 from ko_tui.history import History
+from ko_tui.i18n import N_, tr
 from ko_tui.regex import regex
 from ko_tui.render.endpoint import (
     annotation_lines,
@@ -38,7 +39,6 @@ from ko_tui.screens.pod_states import StateReader
 from ko_tui.screens.questions import SETTLED
 from ko_tui.screens.registry import make_screen
 from ko_tui.screens.table import filter_command
-from ko_tui.texts import Phrase, tr
 from ko_tui.widgets.bars import age_words
 from ko_tui.widgets.line_table import Column, LiveTable, haystack_of
 from ko_tui.widgets.panel import ListPanel
@@ -61,10 +61,10 @@ PARTS = {
     "detail-backends": "Backends",
     "detail-services": "Services",
     "detail-policies": "Policies",
-    "detail-interface": "Interface on the node",
+    "detail-interface": N_("Interface on the node"),
     "detail-annotations": "Annotations",
-    "detail-port": "Logical switch port (northbound)",
-    "detail-binding": "Port binding (southbound)",
+    "detail-port": N_("Logical switch port (northbound)"),
+    "detail-binding": N_("Port binding (southbound)"),
 }
 
 
@@ -94,11 +94,11 @@ def part_lines(part: str, endpoint: Endpoint, session: Session, _cancel: Cancel)
         return report_lines(checks, UNFOLDED, well=True, in_order=True)
     if part == "detail-backends":
         backends = policies.backends_of(session, endpoint)
-        return related_lines(backends, "No backends: connections are refused.")
+        return related_lines(backends, N_("No backends: connections are refused."))
     if part == "detail-services":
-        return related_lines(policies.services_of(session, endpoint), "No Service selects it.")
+        return related_lines(policies.services_of(session, endpoint), N_("No Service selects it."))
     if part == "detail-policies":
-        return related_lines(policies_of(session, endpoint), "No policy selects it.")
+        return related_lines(policies_of(session, endpoint), N_("No policy selects it."))
     if part == "detail-interface":
         return interface_lines(policies.interface_of(session, endpoint), endpoint.node)
     if part == "detail-annotations":
@@ -107,10 +107,10 @@ def part_lines(part: str, endpoint: Endpoint, session: Session, _cancel: Cancel)
         return annotation_lines(policies.annotation_words(manifest.annotations, endpoint.provider))
     if part == "detail-port":
         rows = session.rows("nb", "Logical_Switch_Port", where=(f'name="{endpoint.lsp}"',))
-        missing = Phrase("Not in the NB database: Kube-OVN has not created the port.")
+        missing = tr("Not in the NB database: Kube-OVN has not created the port.")
     else:
         rows = session.rows("sb", "Port_Binding", where=(f'logical_port="{endpoint.lsp}"',))
-        missing = Phrase("Not in the SB database: ovn-northd has not created the port.")
+        missing = tr("Not in the SB database: ovn-northd has not created the port.")
     if not rows.value:
         return [[(tr(missing), "bad")]]
     row, age = rows.value[0], age_words(rows.taken_at)
@@ -126,7 +126,7 @@ class EndpointDetails(SidePane):
     """The pane; ``base`` is the screen that it is on, which asks the cluster."""
 
     def __init__(self, base: BaseScreen) -> None:
-        super().__init__(id="details", title=Phrase("Details"))
+        super().__init__(id="details", title=tr("Details"))
         self._base = base
         self._endpoint: Endpoint | None = None
         self._state: Check | None = None  # of its network
@@ -195,6 +195,8 @@ class EndpointDetails(SidePane):
 
 class ConnectionLost(KoError):
     """Changes are not seen until the API server responds again."""
+
+    title = N_("Connection lost: data is stale")
 
 
 @dataclass
@@ -281,7 +283,7 @@ class InventoryUpdates:
         if news.what == "pods":
             self.live = False
         self.screen.tell(
-            Phrase(
+            tr(
                 "No live updates for {problem}: {unwatched}",
                 problem=news.what,
                 unwatched=self.unwatched[news.what],
@@ -372,32 +374,53 @@ class PodsScreen(EndpointListScreen):
 
     mode = "pods"
     enter = "details"
-    topic, doing = "inventory", Phrase("listing pods")
+    topic, doing = "inventory", tr("listing pods")
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("pods.trace-from", "t", "Trace from this endpoint", "trace from"),
-        Command("pods.trace-to", "T", "Trace to this endpoint", "trace to"),
-        Command("pods.who", "W", "Show which sources can connect", "reach"),
-        Command("pods.reaches", "Z", "Show which Services it can connect to", "reach from"),
-        Command("pods.why-not", "w", "Show each step to its network, and the first that is missing", "why"),
+        Command("pods.trace-from", "t", N_("Trace from this endpoint"), N_("trace from")),
+        Command("pods.trace-to", "T", N_("Trace to this endpoint"), N_("trace to")),
+        Command("pods.who", "W", N_("Show which sources can connect"), N_("reach")),
+        Command("pods.reaches", "Z", N_("Show which Services it can connect to"), N_("reach from")),
         Command(
-            "pods.problems", "exclamation_mark", "Sort by the state of the network, problems first", "problems"
+            "pods.why-not", "w", N_("Show each step to its network, and the first that is missing"), N_("why")
         ),
-        Command("pods.groups", "B", "Group by workload or namespace, with the worst state of the network", "groups"),
+        Command(
+            "pods.problems",
+            "exclamation_mark",
+            N_("Sort by the state of the network, problems first"),
+            N_("problems"),
+        ),
+        Command(
+            "pods.groups",
+            "B",
+            N_("Group by workload or namespace, with the worst state of the network"),
+            N_("groups"),
+        ),
         *FLOW_COMMANDS,
-        Command("pods.capture", "c", "Capture its packets", "capture"),
-        Command("pods.since", "J", "Show the changes that concern it", "history"),
+        Command("pods.capture", "c", N_("Capture its packets"), N_("capture")),
+        Command("pods.since", "J", N_("Show the changes that concern it"), N_("history")),
         logs_command("pods"),
         object_command("pods"),
-        Command("pods.details", "d", "Toggle details pane", action="details"),
-        filter_command("pods", Phrase("Filter: -n NAMESPACE, -l LABELS, then text (regex); ! inverts")),
-        Command("pods.pane", "tab", "Switch between list and details", action="other_pane"),
+        Command("pods.details", "d", N_("Toggle details pane"), action="details"),
+        filter_command("pods", tr("Filter: -n NAMESPACE, -l LABELS, then text (regex); ! inverts")),
+        Command("pods.pane", "tab", N_("Switch between list and details"), action="other_pane"),
         Command(
-            "pods.columns", "C", "Choose the columns, their order, and by which to sort", action="columns",
-            colon=("columns",), usage="[NAME,NAME... | auto]",
+            "pods.columns",
+            "C",
+            N_("Choose the columns, their order, and by which to sort"),
+            action="columns",
+            colon=("columns",),
+            usage="[NAME,NAME... | auto]",
         ),
-        Command("pods.sort-by", "", "Sort by a column", action="sort_by", colon=("sort",), usage="COLUMN [down]"),
-        Command("pods.kind", "K", "Only pods, NICs, VMs, nodes, Services, or all", action="kind"),
-    )  # fmt: skip
+        Command(
+            "pods.sort-by",
+            "",
+            N_("Sort by a column"),
+            action="sort_by",
+            colon=("sort",),
+            usage="COLUMN [down]",
+        ),
+        Command("pods.kind", "K", N_("Only pods, NICs, VMs, nodes, Services, or all"), action="kind"),
+    )
 
     def __init__(self) -> None:
         super().__init__()
@@ -418,7 +441,7 @@ class PodsScreen(EndpointListScreen):
             group=_group,
             natural=_natural,
             more=more_columns(),
-            empty="Waiting for the cluster's pods.",
+            empty=N_("Waiting for the cluster's pods."),
             id="endpoints",
         )
         return self.panes(table, EndpointDetails(self), TITLE)
@@ -458,11 +481,11 @@ class PodsScreen(EndpointListScreen):
         """Show a part of a long list: the number of its rows so far, or the rows while there are no others."""
         if isinstance(part, int):
             if self.inventory is None:
-                self.count_words = Phrase("{part:,} so far", part=part)
+                self.count_words = tr("{part:,} so far", part=part)
                 self.show_place()
             else:
                 self.told_of_list = True
-                self.tell(Phrase("{part:,} refreshed", part=part))
+                self.tell(tr("{part:,} refreshed", part=part))
         elif self.inventory is None and len(part) > self.table.count:
             self.table.show(part)
             self._show_state()
@@ -531,7 +554,7 @@ class PodsScreen(EndpointListScreen):
         super().show_place()
 
     def _count(self) -> str:
-        return Phrase("{count:,} items", count=self.table.count)
+        return tr("{count:,} items", count=self.table.count)
 
     # -- filter -----------------------------------------------------------------------------------------------
 
@@ -575,7 +598,7 @@ class PodsScreen(EndpointListScreen):
             self._labels = (selector, uids)
             self.filter_changed(self.filter_text())
 
-        self.ask("labels", question, arrived, label="selecting by labels",
+        self.ask("labels", question, arrived, label=tr("selecting by labels"),
                  failed=lambda error: self.tell(error.what, "warn"))  # fmt: skip
         return None
 
@@ -597,7 +620,7 @@ class PodsScreen(EndpointListScreen):
         problems = {key for key, state in self.states.items() if state.severity != "ok"}
         if problems and problems.isdisjoint(end.key for end in self.table.shown()):
             self.filter_changed("")
-        self.take_sort_by("NETWORK")
+        self.take_sort_by(N_("NETWORK"))
         self.table.move_to(0)
 
     def action_groups(self, by: str = "") -> None:
@@ -615,7 +638,7 @@ class PodsScreen(EndpointListScreen):
         current = kinds.index(wanted.kind) if wanted.kind in kinds else 0
         kind = kinds[(current + 1) % len(kinds)]
         self.filter_changed(str(replace(wanted, kind=kind)))
-        self.tell(Phrase("Shown: {kinds}.", kinds=KINDS[kind]))
+        self.tell(tr("Shown: {kinds}.", kinds=KINDS[kind]))
 
     # -- columns ----------------------------------------------------------------------------------------------
 
@@ -635,7 +658,7 @@ class PodsScreen(EndpointListScreen):
 
     def _tell_unknown(self, name: str, columns: Sequence[Column[Endpoint]]) -> None:
         titles = ", ".join(tr(column.title) for column in columns)
-        self.tell(Phrase("Unknown column: {name}. Columns: {titles}", name=name, titles=titles), "warn")
+        self.tell(tr("Unknown column: {name}. Columns: {titles}", name=name, titles=titles), "warn")
 
     def _keep_columns(self) -> None:
         titles = [column.title for column in self.table.columns] if self.table.chosen else ["auto"]
@@ -658,7 +681,7 @@ class PodsScreen(EndpointListScreen):
         self.app.push_screen(ColumnChoice([c.title for c in table.all_columns], shown), decided)
 
     def action_sort_by(self) -> None:
-        self.tell("Usage: :sort COLUMN [down]. Keys: S, I.", "warn")
+        self.tell(tr("Usage: :sort COLUMN [down]. Keys: S, I."), "warn")
 
     def take_sort_by(self, words: str) -> None:
         """Sort as ``:sort IP down`` says; ``:sort none`` restores the order in which the cluster lists the rows."""
@@ -706,7 +729,8 @@ class PodsScreen(EndpointListScreen):
             await self.visit("trace", "from")
         elif endpoint.kind == "service":
             self.tell(
-                "A Service cannot send packets. Choose one of its pods, or press T to trace to it.", "warn"
+                tr("A Service cannot send packets. Choose one of its pods, or press T to trace to it."),
+                "warn",
             )
         elif endpoint.traceable and not self._has_own_nic(endpoint):
             self.tell(endpoint.traceable, "warn")
@@ -741,7 +765,7 @@ class PodsScreen(EndpointListScreen):
             else:
                 self.action_command_line(f"reach {endpoint.key} tcp ")
 
-        self.ask("port", question, arrived, label="finding its port", opens=True)
+        self.ask("port", question, arrived, label=tr("finding its port"), opens=True)
 
     def action_reaches(self) -> None:
         endpoint = self.selected_row()
@@ -781,9 +805,9 @@ class PodsScreen(EndpointListScreen):
     def facts(self) -> list[Piece]:
         facts = super().facts()
         if self.inventory is not None and not self.inventory.complete:
-            facts.append((Phrase("incomplete"), "warn"))
+            facts.append((tr("incomplete"), "warn"))
         if self.updates.live:
-            facts.append((Phrase("live"), "good"))
+            facts.append((tr("live"), "good"))
         return [*facts, *self.state_reader.facts()]
 
 

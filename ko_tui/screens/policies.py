@@ -9,9 +9,9 @@ from textual.widget import Widget
 
 from ko_tui.backend.owners import POLICIES, Owner, read_index, selected_pods
 from ko_tui.commands import Command, object_command
+from ko_tui.i18n import N_, plural, tr
 from ko_tui.render.lines import Line, points, section, text_lines
 from ko_tui.screens.table import DetailsScreen, filter_command
-from ko_tui.texts import Phrase, plural, tr
 from ko_tui.widgets.line_table import Column, LineTable
 from ko_tui.widgets.side_pane import SidePane
 
@@ -26,27 +26,27 @@ class PoliciesScreen(DetailsScreen["Owner"]):
 
     mode = "netpol"
     enter = "details"
-    topic, doing = "policies", Phrase("listing policies")
-    heading = Phrase("Policies, with what they select and allow")
+    topic, doing = "policies", tr("listing policies")
+    heading = tr("Policies, with what they select and allow")
     kinds: ClassVar[tuple[str, ...]] = POLICIES[:-1]
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("policies.details", "d", "Toggle details pane", action="details"),
+        Command("policies.details", "d", N_("Toggle details pane"), action="details"),
         object_command("policies"),
         filter_command("policies"),
-        Command("policies.pane", "tab", "Switch between list and details", action="other_pane"),
+        Command("policies.pane", "tab", N_("Switch between list and details"), action="other_pane"),
     )
 
     def body(self) -> Iterable[Widget]:
         columns: list[Column[Owner]] = [
-            Column("KIND", lambda p: p.thing.kind, "dim", 13, 26, rank=1),
-            Column("NAME", lambda p: p.name, "name", 16, 50, middle=True),
-            Column("SELECTS", lambda p: p.selects, "", 20, 60),
-            Column("RULES", lambda p: "; ".join(p.rules), "", 30, 200, is_answer=True),
+            Column(N_("KIND"), lambda p: p.thing.kind, "dim", 13, 26, rank=1),
+            Column(N_("NAME"), lambda p: p.name, "name", 16, 50, middle=True),
+            Column(N_("SELECTS"), lambda p: p.selects, "", 20, 60),
+            Column(N_("RULES"), lambda p: "; ".join(p.rules), "", 30, 200, is_answer=True),
         ]
-        empty = Phrase("Waiting for the policies.")
+        empty = tr("Waiting for the policies.")
         yield from self.panes(
             LineTable(columns, identity=lambda p: p.name, empty=empty),
-            SidePane(id="policy", title=Phrase("Details")),
+            SidePane(id="policy", title=tr("Details")),
             self.heading,
         )
 
@@ -54,7 +54,7 @@ class PoliciesScreen(DetailsScreen["Owner"]):
         return [one for one in read_index(session, cancel=cancel).owners if one.thing.kind in self.kinds]
 
     def arrived(self, answer: list[Owner]) -> None:
-        self.table.empty = Phrase("The cluster has none.")
+        self.table.empty = tr("The cluster has none.")
         self.table.show(answer)
         self.had(plural(len(answer), "{count} item", "{count:,} items"))
         self.show_details()
@@ -86,5 +86,5 @@ class GroupsScreen(PoliciesScreen):
     """Security groups of Kube-OVN."""
 
     mode = "sg"
-    heading = Phrase("Security groups, with what they select and allow")
+    heading = tr("Security groups, with what they select and allow")
     kinds = POLICIES[-1:]

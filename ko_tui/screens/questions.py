@@ -22,6 +22,7 @@ from textual.screen import Screen
 from textual.widget import MountError
 
 from ko_tui.errors import KoError
+from ko_tui.i18n import N_, tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.session import Session
@@ -42,6 +43,8 @@ NO_WIDGET = (NoMatches, NoScreen, ScreenStackError, MountError)
 
 class Unexpected(KoError):
     """A defect of ko-tui itself."""
+
+    title = N_("Internal error")
 
 
 @dataclass
@@ -252,7 +255,10 @@ class AskingScreen(Screen[Any]):
             except KoError as error:
                 answer = Failed(topic, task.id, error)
             except Exception as error:
-                defect = Unexpected.of("questions_work", name=type(error).__name__, error=error)
+                defect = Unexpected(
+                    tr("{name}: {error}", name=type(error).__name__, error=error),
+                    tr("Please report it with the steps that led to it."),
+                )
                 defect.__cause__ = error
                 answer = Failed(topic, task.id, defect)
             try:

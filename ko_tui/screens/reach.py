@@ -11,6 +11,7 @@ from msgspec.structs import replace
 from textual.widget import Widget
 
 from ko_tui.commands import Command, object_command
+from ko_tui.i18n import N_, tr
 from ko_tui.render.columns import node_column
 from ko_tui.render.connectivity import path_reason, state, summary
 from ko_tui.render.lines import Piece
@@ -19,7 +20,6 @@ from ko_tui.screens.age import taken_below
 from ko_tui.screens.command_words import NO_WORDS, GivenWords
 from ko_tui.screens.links import object_of_endpoint
 from ko_tui.screens.table import TableScreen, filter_command
-from ko_tui.texts import Phrase, tr
 from ko_tui.widgets.line_table import Column, LineTable
 from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.search import read_filter
@@ -40,7 +40,7 @@ class ReachScreen(TableScreen["list[Reach]"]):
 
     mode = "reach"
     enter = "open"
-    topic, doing = "reach", Phrase("tracing from everywhere")
+    topic, doing = "reach", tr("tracing from everywhere")
     commands: ClassVar[tuple[Command, ...]] = (object_command("reach"), filter_command("reach"))
 
     def __init__(
@@ -62,14 +62,14 @@ class ReachScreen(TableScreen["list[Reach]"]):
 
     def body(self) -> Iterable[Widget]:
         columns: list[Column[list[Reach]]] = [
-            Column("RESULT", lambda r: reach_state(r[0])[0], lambda r: reach_state(r[0])[1], 9, 10),
-            Column("FROM", _names, "", 22, 50, middle=True, shown=_sources),
+            Column(N_("RESULT"), lambda r: reach_state(r[0])[0], lambda r: reach_state(r[0])[1], 9, 10),
+            Column(N_("FROM"), _names, "", 22, 50, middle=True, shown=_sources),
             node_column(lambda r: r[0].source.node if len(r) == 1 else "", rank=2),
-            Column("REASON", lambda r: reach_reason(r[0]), "", 36, 400, is_answer=True),
+            Column(N_("REASON"), lambda r: reach_reason(r[0]), "", 36, 400, is_answer=True),
         ]
-        empty = Phrase("The packet is traced from every pod, VM and node.")
+        empty = tr("The packet is traced from every pod, VM and node.")
         table = LineTable(columns, identity=lambda r: r[0].source.key, empty=empty)
-        yield ListPanel(table, title=Phrase("Sources, with the reason for each result"))
+        yield ListPanel(table, title=tr("Sources, with the reason for each result"))
 
     def crumbs(self) -> Sequence[str]:
         to = self.request.line().partition("-> ")[2]
@@ -87,7 +87,7 @@ class ReachScreen(TableScreen["list[Reach]"]):
         from ko_tui.backend.tracing.reach import reach
 
         def progress(done: int, count: int) -> None:
-            self.heard(cancel, Phrase("{done:,} of {count:,} traced", done=done, count=count), latest=True)
+            self.heard(cancel, tr("{done:,} of {count:,} traced", done=done, count=count), latest=True)
 
         is_source = selection(self.given.value("--from"))
         return reach(session, self.request, is_source=is_source, cancel=cancel, on_progress=progress)
@@ -175,23 +175,23 @@ class NetworkTestsScreen(TableScreen["TestedPath"]):
 
     mode = "status"
     enter = "trace"
-    topic, doing = "tests", Phrase("checking paths")
+    topic, doing = "tests", tr("checking paths")
     commands: ClassVar[tuple[Command, ...]] = (object_command("tests"), filter_command("tests"))
 
     def body(self) -> Iterable[Widget]:
         columns: list[Column[TestedPath]] = [
-            Column("RESULT", lambda row: row.state[0], lambda row: row.state[1], 8, 9),
-            Column("TEST", lambda row: tr(row.result.test.name), "", 16, 40, rank=2),
-            Column("FROM", lambda row: row.source, "", 12, 40, middle=True),
-            Column("TO", lambda row: row.destination, "", 14, 40, middle=True),
-            Column("REASON", lambda row: row.reason, "", 24, 400, is_answer=True),
+            Column(N_("RESULT"), lambda row: row.state[0], lambda row: row.state[1], 8, 9),
+            Column(N_("TEST"), lambda row: tr(row.result.test.name), "", 16, 40, rank=2),
+            Column(N_("FROM"), lambda row: row.source, "", 12, 40, middle=True),
+            Column(N_("TO"), lambda row: row.destination, "", 14, 40, middle=True),
+            Column(N_("REASON"), lambda row: row.reason, "", 24, 400, is_answer=True),
         ]
         table = LineTable(
             columns,
             identity=lambda row: (row.result.test.name, row.source, row.destination),
-            empty="Every path of the tests is simulated.",
+            empty=N_("Every path of the tests is simulated."),
         )
-        yield ListPanel(table, title=Phrase("Connectivity tests, failures first"))
+        yield ListPanel(table, title=tr("Connectivity tests, failures first"))
 
     def crumbs(self) -> Sequence[str]:
         return (tr("tests of {value}", value=self.ko.settings.network_tests),)

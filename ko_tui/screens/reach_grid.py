@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, ClassVar, cast
 from textual.widget import Widget
 
 from ko_tui.commands import Command
+from ko_tui.i18n import N_, tr
 from ko_tui.render.grid import (
     HEADINGS,
     cell_line,
@@ -25,7 +26,6 @@ from ko_tui.screens.questions import beside_keys
 from ko_tui.screens.reach import ReachScreen, request_of, selection
 from ko_tui.screens.table import BORDERS, filter_command
 from ko_tui.text import json_text
-from ko_tui.texts import Phrase, tr
 from ko_tui.widgets.cell_grid import CellGrid
 from ko_tui.widgets.line_view import TextView
 from ko_tui.widgets.panel import ListPanel
@@ -38,10 +38,10 @@ if TYPE_CHECKING:
     from ko_tui.screens.links import Found
 
 TITLES: dict[str, str] = {
-    "namespace": Phrase("Pods that can connect to each Service, by namespace"),
-    "subnet": Phrase("Pods that can connect to each Service, by subnet"),
-    "node": Phrase("Pods that can connect to each Service, by node"),
-    "pod": Phrase("Pods that can connect to each Service"),
+    "namespace": tr("Pods that can connect to each Service, by namespace"),
+    "subnet": tr("Pods that can connect to each Service, by subnet"),
+    "node": tr("Pods that can connect to each Service, by node"),
+    "pod": tr("Pods that can connect to each Service"),
 }
 
 
@@ -60,13 +60,15 @@ class GridScreen(BaseScreen):
     """
 
     mode = "reach"
-    enter = "who and why"
+    enter = N_("who and why")
     topic = "grid"
-    doing = Phrase("tracing to all Services")
+    doing = tr("tracing to all Services")
     file_forms = (".csv", ".html", ".json", ".txt")
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("grid.by", "B", "Group sources by namespace, subnet, node or pod", "group by", action="by"),
-        filter_command("grid", Phrase("Filter rows and columns (regex)")),
+        Command(
+            "grid.by", "B", N_("Group sources by namespace, subnet, node or pod"), N_("group by"), action="by"
+        ),
+        filter_command("grid", tr("Filter rows and columns (regex)")),
     )
 
     def __init__(self, words: str = "") -> None:
@@ -83,11 +85,9 @@ class GridScreen(BaseScreen):
         return (tr("reachable from {value}", value=self.sources.strip("^$")) if self.sources else self.words,)
 
     def body(self) -> Iterable[Widget]:
-        grid = CellGrid(empty="A packet to each Service is traced from every pod and VM.", id="grid")
+        grid = CellGrid(empty=N_("A packet to each Service is traced from every pod and VM."), id="grid")
         yield ListPanel(grid, title=TITLES[self.grouping], id="grid-panel")
-        yield ListPanel(
-            Reasons(), title=Phrase("Sources of the selected cell, with reasons"), id="reasons-panel"
-        )
+        yield ListPanel(Reasons(), title=tr("Sources of the selected cell, with reasons"), id="reasons-panel")
 
     @property
     def grid(self) -> CellGrid:
@@ -115,7 +115,7 @@ class GridScreen(BaseScreen):
 
     def arrived(self, answer: None) -> None:
         if not self._wanted:
-            self.grid.empty = Phrase("No Service matches.")
+            self.grid.empty = tr("No Service matches.")
         self._show()
 
     def progressed(self, part: GridColumn | list[Target]) -> None:
@@ -140,18 +140,18 @@ class GridScreen(BaseScreen):
             return [*line, (f"  {service.problem or why_words(service, self.grouping, name)}", "")]
 
         self._names = names
-        self.grid.corner = Phrase("SERVICE") if self._turned else HEADINGS[self.grouping]
+        self.grid.corner = tr("SERVICE") if self._turned else HEADINGS[self.grouping]
         self.grid.show(*((titles, names) if self._turned else (names, titles)), cell)
         rows = max(self._wanted if self._turned else len(names), 1)
         self.query_one("#grid-panel").styles.max_height = rows + self.grid.header_rows + BORDERS
-        count = Phrase("{done:,} of {count:,} Services", done=len(self.columns), count=self._wanted)
+        count = tr("{done:,} of {count:,} Services", done=len(self.columns), count=self._wanted)
         self.had(count, self.taken_at or None)  # another grouping is not a new result
         self.show_details()
 
     async def action_back(self) -> None:
         """Stop the work; when nothing is being traced, clear the filter or close the screen."""
         if self.cancel_question("grid"):
-            self.tell("Stopped. Press r to start again.", "warn")
+            self.tell(tr("Stopped. Press r to start again."), "warn")
         else:
             await super().action_back()
 
@@ -194,7 +194,7 @@ class GridScreen(BaseScreen):
         elif here is not None and found:
             self.open_trace(request_of(found[0], here[0].target.request))
         else:
-            self.answer_key(Phrase("This cell has no sources."))
+            self.answer_key(tr("This cell has no sources."))
 
     def object_here(self) -> Found:
         """Return the object that stops most packets of the cell."""

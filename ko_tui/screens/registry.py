@@ -13,8 +13,8 @@ from textual.dom import DOMNode
 from textual.screen import Screen
 
 from ko_tui.commands import BY_MODE, EVERYWHERE, Command
+from ko_tui.i18n import N_, tr
 from ko_tui.render.lines import FRAME, Line, plain
-from ko_tui.texts import Phrase, tr
 
 HELP_WIDTH = 124  # at most, so that the eye finds the id of a line
 _MODES: dict[str, tuple[str, str]] = {
@@ -47,7 +47,7 @@ _INNER: dict[str, tuple[str, str]] = {
     "packets": ("ko_tui.screens.drops", "PacketsScreen"),
     "text": ("ko_tui.screens.text", "TextScreen"),
     "follow": ("ko_tui.screens.text", "FollowScreen"),
-    "why not": ("ko_tui.screens.text", "WhyNotScreen"),
+    N_("why not"): ("ko_tui.screens.text", "WhyNotScreen"),
     "explanation": ("ko_tui.screens.text", "ExplanationScreen"),
     "commands": ("ko_tui.screens.text", "CommandsScreen"),
     "logs": ("ko_tui.screens.text", "NodeLogsScreen"),
@@ -136,18 +136,18 @@ def help_lines(screen: Screen[Any], mode: str) -> list[Line]:
     width = min(screen.size.width, HELP_WIDTH) - FRAME
     keys, groups = keys_of(screen), dict[str, list[Command]]()
     for _, command in commands_here(screen):
-        group = {"list": "Lists", "table": "Lists", "app": "All views", "go": "Views"}.get(
-            command.id.partition(".")[0], "This view"
+        group = {"list": "Lists", "table": "Lists", "app": N_("All views"), "go": "Views"}.get(
+            command.id.partition(".")[0], N_("This view")
         )
         groups.setdefault(group, []).append(command)
-    for group in (Phrase("This view"), Phrase("Lists"), Phrase("All views"), Phrase("Views")):
+    for group in (tr("This view"), tr("Lists"), tr("All views"), tr("Views")):
         if group in groups:
             lines.append([(tr(group), "head")])
             lines += [_row(command, keys.get(command.id, []), width) for command in groups[group]]
             lines.append([("", "")])
     about = (
-        "Keys can be changed by the id on the right, under [keys] in the configuration file",
-        "(ko-tui config --path says where it is).",
+        N_("Keys can be changed by the id on the right, under [keys] in the configuration file"),
+        N_("(ko-tui config --path says where it is)."),
     )
     lines += [[(tr(words), "dim")] for words in about]
     return lines

@@ -10,10 +10,10 @@ from textual.content import Content
 
 from ko_tui.backend.owners import POLICIES, Owner, Whose, whose
 from ko_tui.errors import KoError
+from ko_tui.i18n import tr
 from ko_tui.render.endpoint import owner_words, whose_lines
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.registry import palette_rows
-from ko_tui.texts import tr
 
 LEAST, MOST = 3, 30  # characters that are searched for, and objects that are offered
 

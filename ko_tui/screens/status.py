@@ -11,6 +11,7 @@ from textual.widget import Widget
 from ko_tui.clock import now
 from ko_tui.commands import Command, object_command
 from ko_tui.errors import KoError
+from ko_tui.i18n import N_, plural, tr
 from ko_tui.render.health import finding_page, finding_text, health_lines
 from ko_tui.render.lines import plain
 from ko_tui.screens.age import is_old
@@ -18,7 +19,6 @@ from ko_tui.screens.links import object_named_in
 from ko_tui.screens.questions import beside_keys
 from ko_tui.screens.status_board import CHECKING, Board
 from ko_tui.screens.status_tables import FIND, PAUSE, OverviewScreen, StatusTablesScreen
-from ko_tui.texts import Phrase, plural, tr
 from ko_tui.widgets.bars import age_words
 from ko_tui.widgets.line_view import LineView, TextView
 
@@ -40,12 +40,14 @@ class StatusScreen(OverviewScreen):
     VERTICAL_BREAKPOINTS = [(0, "-tiny"), (14, "-short"), (23, "-medium"), (32, "-roomy"), (44, "-tall")]
     enter = "open"
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("status.tables", "d", "Show the tables of databases, components and nodes", "tables"),
-        Command("status.pane", "tab", "Next tile or panel", "tiles", action="app.focus_next"),
+        Command("status.tables", "d", N_("Show the tables of databases, components and nodes"), N_("tables")),
+        Command("status.pane", "tab", N_("Next tile or panel"), N_("tiles"), action="app.focus_next"),
         PAUSE,
         object_command("status"),
-        Command("status.logs", "L", "Follow the logs of what the problem names", "logs", colon=("logs",)),
-        Command("status.next-finding", "u", "Next problem", action="next_finding"),
+        Command(
+            "status.logs", "L", N_("Follow the logs of what the problem names"), N_("logs"), colon=("logs",)
+        ),
+        Command("status.next-finding", "u", N_("Next problem"), action="next_finding"),
         FIND,
     )
 
@@ -157,17 +159,17 @@ class StatusScreen(OverviewScreen):
         elif entry.command and may_leave:
             self.run_line(entry.command)
         else:
-            self.show_text(Phrase("problem"), lines=finding_page(entry.check))
+            self.show_text(tr("problem"), lines=finding_page(entry.check))
 
     def action_tables(self, section: str = "summary") -> None:
         if self.health is not None:
             self.app.push_screen(StatusTablesScreen(self, section, self._take))
         else:
-            self.tell("Not recorded for this time." if self.overview else "No result yet.", "warn")
+            self.tell(tr("Not recorded for this time.") if self.overview else tr("No result yet."), "warn")
 
     def action_next_finding(self) -> None:
         if not self.board.select_next():
-            self.tell(*(("No problems found", "good") if self.health else ("No result yet.", "warn")))
+            self.tell(*((N_("No problems found"), "good") if self.health else (N_("No result yet."), "warn")))
 
     def object_here(self) -> Found:
         """Return what finds the object of the selected problem."""

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING
 from textual.app import ComposeResult
 from textual.containers import Horizontal, Vertical
 
+from ko_tui.i18n import tr
 from ko_tui.render.status.banner import Headline
-from ko_tui.texts import Phrase, tr
 from ko_tui.widgets.panel import Panel
 from ko_tui.widgets.status import ProblemList, StatusBanner, StatusPart, Summary
 
@@ -18,12 +18,12 @@ if TYPE_CHECKING:
     from ko_tui.render.status.problems import ListedProblem
 
 TILES = {
-    "databases": Phrase("Databases"),
-    "control": Phrase("Control plane"),
-    "nodes": Phrase("Nodes"),
-    "pods": Phrase("Pods"),
+    "databases": tr("Databases"),
+    "control": tr("Control plane"),
+    "nodes": tr("Nodes"),
+    "pods": tr("Pods"),
 }
-CHECKING = Phrase("Checking cluster health…")
+CHECKING = tr("Checking cluster health…")
 
 
 class Board(Vertical):
@@ -48,9 +48,9 @@ class Board(Vertical):
             for tile, title in zip(self.tiles, TILES.values(), strict=True):
                 yield Panel(tile, title=title)
         with Horizontal():
-            yield Panel(self.problems, title=Phrase("Problems"))
-            yield Panel(self.trends, title=Phrase("Trends"), id="trends-panel")
-        yield Panel(self.hour, title=Phrase("Last hour"), id="hour-panel")
+            yield Panel(self.problems, title=tr("Problems"))
+            yield Panel(self.trends, title=tr("Trends"), id="trends-panel")
+        yield Panel(self.hour, title=tr("Last hour"), id="hour-panel")
 
     def show(self, model: StatusModel) -> None:
         """Draw all parts."""

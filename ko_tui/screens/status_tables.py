@@ -11,10 +11,10 @@ from textual.widget import Widget
 from ko_tui.clock import now
 from ko_tui.commands import Command
 from ko_tui.errors import KoError
+from ko_tui.i18n import N_, tr
 from ko_tui.render.health import health_sections
 from ko_tui.screens.base import BaseScreen
 from ko_tui.text import json_text
-from ko_tui.texts import Phrase
 from ko_tui.widgets.line_view import TextView
 
 if TYPE_CHECKING:
@@ -24,8 +24,8 @@ if TYPE_CHECKING:
     from ko_tui.backend.source import Cancel
 
 LEAST_SECONDS = 5
-PAUSE = Command("status.pause", "U", "Pause or resume automatic refresh", "pause", action="pause")
-FIND = Command("status.filter", "slash", "Find; n: next, N: previous", "/find", action="filter")
+PAUSE = Command("status.pause", "U", N_("Pause or resume automatic refresh"), N_("pause"), action="pause")
+FIND = Command("status.filter", "slash", N_("Find; n: next, N: previous"), N_("/find"), action="filter")
 
 
 class OverviewScreen(BaseScreen):
@@ -33,7 +33,7 @@ class OverviewScreen(BaseScreen):
 
     mode = "status"
     topic = "health"
-    doing = Phrase("querying all members and nodes")
+    doing = tr("querying all members and nodes")
     overview: Overview | None = None
 
     @property
@@ -69,7 +69,7 @@ class OverviewScreen(BaseScreen):
 class StatusTablesScreen(OverviewScreen):
     """All that ``ko-tui status`` prints, opened at a section. It refreshes in place of the screen below."""
 
-    crumb = Phrase("tables")
+    crumb = tr("tables")
     passing = True
     commands: ClassVar[tuple[Command, ...]] = (PAUSE, FIND)
 

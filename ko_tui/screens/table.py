@@ -9,8 +9,8 @@ from textual.containers import Container
 from textual.widget import Widget
 
 from ko_tui.commands import Command
+from ko_tui.i18n import N_, tr
 from ko_tui.screens.base import BaseScreen
-from ko_tui.texts import Phrase
 from ko_tui.widgets.line_table import LineTable
 from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.side_pane import SidePane
@@ -22,9 +22,9 @@ Row = TypeVar("Row")
 BORDERS = 2  # lines of a panel that are not its content
 
 
-def filter_command(mode: str, summary: str = Phrase("Filter (regex); ! inverts")) -> Command:
+def filter_command(mode: str, summary: str = tr("Filter (regex); ! inverts")) -> Command:
     """Return the command that filters the table of a screen."""
-    return Command(f"{mode}.filter", "slash", summary, "/filter")
+    return Command(f"{mode}.filter", "slash", summary, N_("/filter"))
 
 
 class TableScreen(BaseScreen, Generic[Row]):
@@ -44,7 +44,7 @@ class TableScreen(BaseScreen, Generic[Row]):
     def selected_row(self) -> Row | None:
         """Return the row that a key acts on; tell when there is none."""
         if self.table.current is None:
-            self.tell("No row selected.", "warn")
+            self.tell(tr("No row selected."), "warn")
         return self.table.current
 
     def open_line(self) -> None:
@@ -109,7 +109,7 @@ class DetailsScreen(TableScreen[Row]):
 
     def open_line(self) -> None:
         if self.pane.display:
-            self.answer_key(Phrase("The details are open and follow the cursor. Press Tab to scroll them."))
+            self.answer_key(tr("The details are open and follow the cursor. Press Tab to scroll them."))
         elif self.selected_row() is not None:
             self.action_details()
 

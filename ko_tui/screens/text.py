@@ -9,13 +9,13 @@ from typing import TYPE_CHECKING, ClassVar
 from textual.widget import Widget
 
 from ko_tui.commands import Command, object_command
+from ko_tui.i18n import N_, plural, tr
 from ko_tui.regex import regex
 from ko_tui.render.follow import count_lines, follow_lines
 from ko_tui.render.highlight import colour_for
 from ko_tui.render.lines import FRAME, Line, Tone, glyphs, text_lines
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.links import behind_flow
-from ko_tui.texts import Phrase, plural, tr
 from ko_tui.widgets.line_view import TextView
 from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.side_pane import SidePane
@@ -31,12 +31,12 @@ if TYPE_CHECKING:
     from ko_tui.screens.links import Found
 
 
-FILTER = Command("text.filter", "slash", "Find; n: next, N: previous", "/find", action="filter")
+FILTER = Command("text.filter", "slash", N_("Find; n: next, N: previous"), N_("/find"), action="filter")
 TITLES: dict[str, str] = {
-    "help": Phrase("Keys and commands"),
-    "raw": Phrase("Raw output"),
-    "commands": Phrase("Commands for a shell"),
-    "logs": Phrase("Logs of the node"),
+    "help": tr("Keys and commands"),
+    "raw": tr("Raw output"),
+    "commands": tr("Commands for a shell"),
+    "logs": tr("Logs of the node"),
 }
 SEEN = 1000  # lines that are looked at for whether they fit
 
@@ -78,7 +78,7 @@ class TextScreen(BaseScreen):
         """Return how to see the rest of lines that are cut off at the right."""
         texts = (text for view in self.query(TextView) for text in view.texts[:SEEN])
         cut = any(len(text) > self.app.size.width - FRAME for text in texts)
-        return (("h l", Phrase("sideways")), ("y", Phrase("copy the line"))) if cut else ()
+        return (("h l", tr("sideways")), ("y", tr("copy the line"))) if cut else ()
 
     def load(self, *, fresh: bool = False) -> None:
         super().load(fresh=fresh)
@@ -90,7 +90,7 @@ class TextScreen(BaseScreen):
         if self.topic:
             super().action_refresh()
         else:
-            self.answer_key(Phrase("This text does not change. Press Esc, then r to refresh its screen."))
+            self.answer_key(tr("This text does not change. Press Esc, then r to refresh its screen."))
 
 
 _FLOW = regex(r"\S+ \d+  (?P<uuid>[0-9a-f]{8})\b")  # how the first line of a flow begins
@@ -121,7 +121,7 @@ class ExplanationScreen(TextScreen):
 
     commands: ClassVar[tuple[Command, ...]] = (
         object_command("explanation"),
-        Command("explanation.trace", "t", "Trace this packet", "trace it", action="trace_it"),
+        Command("explanation.trace", "t", N_("Trace this packet"), N_("trace it"), action="trace_it"),
         FILTER,
     )
 
@@ -147,7 +147,7 @@ class ExplanationScreen(TextScreen):
         if packet := _PACKET.search(" ".join([*self.view.texts[self.view.cursor :][:SEEN], *traced])):
             self.begin_visit("trace", f"{split_port(packet[2])[0]} {packet[3]} {packet[1]}")
         else:
-            self.tell("This text names no packet. Press 3 to enter one.", "warn")
+            self.tell(tr("This text names no packet. Press 3 to enter one."), "warn")
 
 
 class CommandsScreen(TextScreen):
@@ -163,7 +163,7 @@ class CommandsScreen(TextScreen):
         self.show_place()
 
     def hints(self) -> Sequence[tuple[str, str]]:
-        return (("y", Phrase("copy the command")), ("s", Phrase("save all")))
+        return (("y", tr("copy the command")), ("s", tr("save all")))
 
 
 FOLLOW_S = 2.0  # seconds between two looks at a log
@@ -176,10 +176,10 @@ class NodeLogsScreen(TextScreen):
     """The logs that tell of a node, or of a finding, followed; at first at the last line about the pod of ``port``."""
 
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("logs.details", "d", "Explain the messages", "explain"),
+        Command("logs.details", "d", N_("Explain the messages"), N_("explain")),
     )
     topic = "logs"
-    doing = Phrase("reading logs")
+    doing = tr("reading logs")
 
     def __init__(self, mode: str, node: str, port: str = "") -> None:
         super().__init__(mode, "logs", lines=[])
@@ -193,7 +193,7 @@ class NodeLogsScreen(TextScreen):
 
     def body(self) -> Iterable[Widget]:
         yield from super().body()
-        yield SidePane(id="meaning", title=Phrase("Explanation"))
+        yield SidePane(id="meaning", title=tr("Explanation"))
 
     def crumbs(self) -> Sequence[str]:
         return (tr("logs"), self.node.partition("\n")[0])
@@ -251,7 +251,7 @@ class FollowScreen(TextScreen):
     passing = False
 
     def __init__(self, result: TraceResult, *, probe: bool) -> None:
-        super().__init__("trace", "followed packets", lines=[])
+        super().__init__("trace", N_("followed packets"), lines=[])
         self._result, self._probe = result, probe
 
     def on_mount(self) -> None:
@@ -260,7 +260,7 @@ class FollowScreen(TextScreen):
 
     def action_refresh(self) -> None:
         if self._probe:  # nothing is sent that was not confirmed
-            self.tell(Phrase("To send packets again, go back and press X."))
+            self.tell(tr("To send packets again, go back and press X."))
         else:
             self._follow()
 
@@ -283,7 +283,7 @@ class FollowScreen(TextScreen):
             "follow",
             question,
             self._arrived,
-            label="following packets",
+            label=tr("following packets"),
             progress=self._progress,
             lingers=True,
         )

@@ -11,6 +11,7 @@ from textual.widgets import Static
 
 from ko_tui.backend.tracing.service import with_endpoint
 from ko_tui.commands import Command, logs_command, object_command
+from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.model import Weight
 from ko_tui.ovn.explain.rail import make_rail
 from ko_tui.render import export
@@ -20,7 +21,6 @@ from ko_tui.render.trace import renewed_words, stage_lines
 from ko_tui.screens.links import behind_flow, datapath_object
 from ko_tui.screens.registry import keys_of, make_screen
 from ko_tui.screens.trace_actions import TracedPacketScreen
-from ko_tui.texts import Phrase, tr
 from ko_tui.widgets.rail_view import RailView
 from ko_tui.widgets.trace_view import TraceView
 
@@ -39,36 +39,72 @@ class TraceScreen(TracedPacketScreen):
 
     file_forms = (".txt", ".md", ".json", ".html")
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("trace.why-not", "w", "Show why other flows did not match", "why not"),
-        Command("trace.fix", "full_stop", "Show which objects to change so that it connects", "fix", colon=("fix",)),
-        Command("trace.edit", "E", "Edit the packet and trace again", "edit"),
+        Command("trace.why-not", "w", N_("Show why other flows did not match"), N_("why not")),
+        Command(
+            "trace.fix",
+            "full_stop",
+            N_("Show which objects to change so that it connects"),
+            N_("fix"),
+            colon=("fix",),
+        ),
+        Command("trace.edit", "E", N_("Edit the packet and trace again"), N_("edit")),
         object_command("trace"),
         Command(
-            "trace.follow", "f", "Count the real packets at each point of the path", "follow", colon=("follow",)
+            "trace.follow",
+            "f",
+            N_("Count the real packets at each point of the path"),
+            N_("follow"),
+            colon=("follow",),
         ),
-        Command("trace.probe", "X", "Send a few packets and count them at each point", colon=("probe",)),
-        Command("trace.logical", "P", "Open its logical flow", "flow"),
+        Command("trace.probe", "X", N_("Send a few packets and count them at each point"), colon=("probe",)),
+        Command("trace.logical", "P", N_("Open its logical flow"), N_("flow")),
         Command(
-            "trace.openflow", "O", "Trace the packet through the nodes' OpenFlow", "OpenFlow", colon=("ofproto",)
+            "trace.openflow",
+            "O",
+            N_("Trace the packet through the nodes' OpenFlow"),
+            N_("OpenFlow"),
+            colon=("ofproto",),
         ),
         Command(
-            "trace.compare", "equals_sign", "Compare with another packet", "compare",
-            colon=("compare",), usage="SOURCE | PACKET", complete="trace",
+            "trace.compare",
+            "equals_sign",
+            N_("Compare with another packet"),
+            N_("compare"),
+            colon=("compare",),
+            usage="SOURCE | PACKET",
+            complete="trace",
         ),
-        Command("trace.reply", "b", "Trace the reply", "reply"),
-        Command("trace.since", "J", "Show since when it works or not, and by which change", "since", colon=("when",)),
-        Command("trace.again", "a", "Repeat the trace", action="again"),
-        Command("trace.counts", "number_sign", "Show packet counters (again: delta)", "counts"),
-        Command("trace.no-counts", "", "Hide counters", colon=("no-counts",)),
+        Command("trace.reply", "b", N_("Trace the reply"), N_("reply")),
+        Command(
+            "trace.since",
+            "J",
+            N_("Show since when it works or not, and by which change"),
+            N_("since"),
+            colon=("when",),
+        ),
+        Command("trace.again", "a", N_("Repeat the trace"), action="again"),
+        Command("trace.counts", "number_sign", N_("Show packet counters (again: delta)"), N_("counts")),
+        Command("trace.no-counts", "", N_("Hide counters"), colon=("no-counts",)),
         logs_command("trace"),
-        Command("trace.details", "d", "Hide or show the selected stage"),
-        Command("trace.filter", "slash", "Find in the stages; n next, N previous", "/find", action="filter"),
-        Command("trace.name", "", "Give this trace a name", action="name", colon=("name",), usage="NAME"),
+        Command("trace.details", "d", N_("Hide or show the selected stage")),
         Command(
-            "trace.export", "", "Save to FILE: .txt, .md, .json or .html", action="save", colon=("export",),
-            usage="FILE.html", complete="file",
+            "trace.filter",
+            "slash",
+            N_("Find in the stages; n next, N previous"),
+            N_("/find"),
+            action="filter",
         ),
-    )  # fmt: skip
+        Command("trace.name", "", N_("Give this trace a name"), action="name", colon=("name",), usage="NAME"),
+        Command(
+            "trace.export",
+            "",
+            N_("Save to FILE: .txt, .md, .json or .html"),
+            action="save",
+            colon=("export",),
+            usage="FILE.html",
+            complete="file",
+        ),
+    )
 
     def __init__(self, result: TraceResult, kind: str = "") -> None:
         super().__init__(result)
@@ -90,7 +126,7 @@ class TraceScreen(TracedPacketScreen):
     def hints(self) -> Sequence[tuple[str, str]]:
         keys = {name: shown[0] for name, shown in keys_of(self).items()}
         registers = f"{keys.get('stages.setter', '')} {keys.get('stages.reader', '')}"
-        return ((keys.get("stages.unfold", ""), Phrase("unfold")), (registers, Phrase("register")))
+        return ((keys.get("stages.unfold", ""), tr("unfold")), (registers, tr("register")))
 
     def crumbs(self) -> Sequence[str]:
         line = self.result.plan.request.line()
@@ -163,7 +199,7 @@ class TraceScreen(TracedPacketScreen):
         result = self.result
         choices = self.result.choices
         if not choices:
-            self.tell(Phrase("This trace has no other endpoints to choose from."))
+            self.tell(tr("This trace has no other endpoints to choose from."))
             return
         current = self._wanted_endpoint if "trace" in self.questions else result.shown_endpoint(choices)
         position = choices.index(current) + event.step if current in choices else 0
@@ -172,14 +208,14 @@ class TraceScreen(TracedPacketScreen):
         def question(session: Session, cancel: Cancel) -> TraceResult:
             return with_endpoint(session, result, wanted.address, cancel=cancel)
 
-        self.ask("trace", question, self._show, label="tracing")
+        self.ask("trace", question, self._show, label=tr("tracing"))
 
     def _stage_elsewhere(self) -> bool:
         """Return whether the current stage is in another cluster than this screen, and say so."""
         cluster = self.stages.current.cluster if self.stages.current is not None else ""
         if cluster:
             self.tell(
-                Phrase("This stage is in cluster {cluster}. Open that cluster with :ctx.", cluster=cluster),
+                tr("This stage is in cluster {cluster}. Open that cluster with :ctx.", cluster=cluster),
                 "warn",
             )
         return bool(cluster)
@@ -199,12 +235,12 @@ class TraceScreen(TracedPacketScreen):
             self._show(result)
             self.tell(*renewed_words(self.before, result))
 
-        self.ask("trace", question, renewed, label="tracing")
+        self.ask("trace", question, renewed, label=tr("tracing"))
 
     def action_why_not(self) -> None:
         """Show which flows of a stage came near."""
         if self.stages.current is None or self.stages.current.assumed:
-            self.tell(Phrase("Select a stage that the packet is known to reach."))
+            self.tell(tr("Select a stage that the packet is known to reach."))
             return
         result = self.result
         number = self.stages.current_number
@@ -220,15 +256,15 @@ class TraceScreen(TracedPacketScreen):
                 return stage_why_not_lines(replay, stage)
 
         def arrived(lines: list[Line]) -> None:
-            title = Phrase("why not: {stage}", stage=stage)
-            self.app.push_screen(make_screen("why not", self.mode, title, lines, found))
+            title = tr("why not: {stage}", stage=stage)
+            self.app.push_screen(make_screen(N_("why not"), self.mode, title, lines, found))
 
-        self.ask("why-not", question, arrived, label="comparing with every flow of the stage", opens=True)
+        self.ask("why-not", question, arrived, label=tr("comparing with every flow of the stage"), opens=True)
 
     async def action_logical(self) -> None:
         stage = self.stages.current
         if stage is None or not stage.stage.uuid:
-            self.tell("No flow matched here.", "warn")
+            self.tell(tr("No flow matched here."), "warn")
         elif not self._stage_elsewhere():
             await self.visit("pipeline", f"{stage.datapath} {stage.stage.name} /{stage.stage.uuid}")
 

@@ -11,6 +11,7 @@ from msgspec.structs import replace
 from textual.widgets import Static
 
 from ko_tui.clock import to_record
+from ko_tui.i18n import N_, tr
 from ko_tui.render import export
 from ko_tui.render.lines import Line
 from ko_tui.render.trace import BEFORE, commands_of, two_traces_lines
@@ -18,7 +19,6 @@ from ko_tui.render.trace_head import head_lines
 from ko_tui.screens.counting import CountingScreen
 from ko_tui.screens.registry import keys_of, make_screen
 from ko_tui.text import visible
-from ko_tui.texts import Phrase, tr
 from ko_tui.widgets.side_pane import Words
 
 if TYPE_CHECKING:
@@ -46,7 +46,7 @@ class TracedPacketScreen(CountingScreen):
         def arrived(found: WayBack | None) -> None:
             self.result = replace(self.result, way_back=found)
             if found is not None and found.why:
-                self.note_trace(result.plan.request, "reply lost")
+                self.note_trace(result.plan.request, N_("reply lost"))
             self.show_head()
 
         self.ask("way-back", lambda session, cancel: session.way_back(result, cancel=cancel), arrived)
@@ -88,9 +88,7 @@ class TracedPacketScreen(CountingScreen):
         """Return whether the packet was sent in another cluster than this screen's, and say so."""
         if cluster := self.result.cluster:
             self.tell(
-                Phrase(
-                    "This trace began in cluster {cluster}. Open that cluster with :ctx.", cluster=cluster
-                ),
+                tr("This trace began in cluster {cluster}. Open that cluster with :ctx.", cluster=cluster),
                 "warn",
             )
         return bool(cluster)
@@ -104,7 +102,7 @@ class TracedPacketScreen(CountingScreen):
             return
 
         self.ask("trace", lambda session, cancel: session.trace_reply(result, cancel=cancel), self._show_reply,
-                 label="tracing the reply", opens=True)  # fmt: skip
+                 label=tr("tracing the reply"), opens=True)  # fmt: skip
 
     def _show_reply(self, result: TraceResult) -> None:
         self.app.push_screen(make_screen("trace result", result, "reply"))
@@ -121,7 +119,7 @@ class TracedPacketScreen(CountingScreen):
             "fix",
             partial(fix, self.result.plan.request),
             lambda lines: self.show_text("Repairs", lines=lines),
-            label="computing flows",
+            label=tr("computing flows"),
             opens=True,
         )
 
@@ -145,7 +143,7 @@ class TracedPacketScreen(CountingScreen):
             then(traced)
 
         self.ask("datapath", lambda session, cancel: session.datapath(result, cancel=cancel), arrived,
-                 label="tracing on the nodes", opens=True)  # fmt: skip
+                 label=tr("tracing on the nodes"), opens=True)  # fmt: skip
 
     def action_follow(self) -> None:
         self._follow(probe=False)
@@ -157,8 +155,8 @@ class TracedPacketScreen(CountingScreen):
         if self._began_elsewhere():
             return
         if not self.may_write(
-            Phrase("A probe sends packets, and ko-tui is read-only."),
-            Phrase("Start ko-tui with --allow-write, or press f to count the packets of the pod itself."),
+            tr("A probe sends packets, and ko-tui is read-only."),
+            tr("Start ko-tui with --allow-write, or press f to count the packets of the pod itself."),
         ):
             return
         try:
@@ -199,7 +197,7 @@ class TracedPacketScreen(CountingScreen):
         result = self.result
         if words == BEFORE:
             if self.before is None:
-                self.tell("No earlier trace to compare with. Press a to repeat the trace.", "warn")
+                self.tell(tr("No earlier trace to compare with. Press a to repeat the trace."), "warn")
             else:
                 self._show_comparison(self.before, result)
             return
@@ -210,18 +208,18 @@ class TracedPacketScreen(CountingScreen):
             return session.trace(session.plan(parse_other(words, result.plan.request)), cancel=cancel)
 
         self.ask("trace", question, lambda other: self._show_comparison(result, other),
-                 label="tracing the other packet", opens=True)  # fmt: skip
+                 label=tr("tracing the other packet"), opens=True)  # fmt: skip
 
     def _show_comparison(self, a: TraceResult, b: TraceResult) -> None:
-        self.show_text("two packets", lines=two_traces_lines(a, b))
+        self.show_text(N_("two packets"), lines=two_traces_lines(a, b))
 
     def action_name(self) -> None:
-        self.tell("Usage: :name NAME", "warn")
+        self.tell(tr("Usage: :name NAME"), "warn")
 
     def take_name(self, words: str) -> None:
         request = self.result.plan.request
         self.note_trace(request, str(self.result.whole.verdict), name=words)
-        self.tell(Phrase("Saved as {words!r}; the trace form lists it first.", words=words), "good")
+        self.tell(tr("Saved as {words!r}; the trace form lists it first.", words=words), "good")
 
     def file_text(self, path: Path) -> str:
         info = self.session.info if self.session is not None else None

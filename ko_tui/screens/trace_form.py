@@ -17,8 +17,8 @@ from ko_tui.backend.tracing.request import (
 )
 from ko_tui.clock import from_recorded
 from ko_tui.errors import KoError, UsageError
+from ko_tui.i18n import N_, tr
 from ko_tui.ovn.packet import TRANSPORTS, Protocol
-from ko_tui.texts import Phrase, tr
 from ko_tui.widgets.bars import age_words
 from ko_tui.widgets.form import MOST, ChoiceItem, Field
 
@@ -47,10 +47,10 @@ class FieldSpec(Struct, frozen=True):
 
 
 FIELDS: tuple[FieldSpec, ...] = (
-    FieldSpec("source", "From", "a pod, VM or node", main=True),
-    FieldSpec("destination", "To", "a pod, Service, node or address", main=True),
-    FieldSpec("protocol", "Protocol", "", PROTOCOLS, "tcp", main=True),
-    FieldSpec("port", "Port", "e.g. 80, http", main=True),
+    FieldSpec("source", N_("From"), N_("a pod, VM or node"), main=True),
+    FieldSpec("destination", N_("To"), N_("a pod, Service, node or address"), main=True),
+    FieldSpec("protocol", N_("Protocol"), "", PROTOCOLS, "tcp", main=True),
+    FieldSpec("port", N_("Port"), N_("e.g. 80, http"), main=True),
     *(
         FieldSpec(
             s.name,
@@ -99,6 +99,8 @@ def recent_items(traces: History, cluster: str) -> list[ChoiceItem]:
 class FieldError(UsageError):
     """A field is empty or has a wrong value; ``field`` is its name."""
 
+    title = N_("Incomplete packet")
+
     def __init__(self, field: str, what: str, next_step: str = "", **values: object) -> None:
         super().__init__(what, next_step, title="", exit_code=None, **values)
         self.field = field
@@ -107,13 +109,13 @@ class FieldError(UsageError):
 def unknown_end(name: str, text: str, matches: Sequence[Endpoint]) -> FieldError:
     """Return the error for From or To that names no known endpoint; it says what fits."""
     if len(matches) == 1:
-        hint = Phrase("1 match: {key} (Enter or Tab: accept)", key=matches[0].key)
+        hint = tr("1 match: {key} (Enter or Tab: accept)", key=matches[0].key)
     elif matches:
-        hint = Phrase("{count:,} matches: ↑/↓ select, Enter accept", count=len(matches))
+        hint = tr("{count:,} matches: ↑/↓ select, Enter accept", count=len(matches))
     else:
-        hint = Phrase("Enter runs it anyway.")
-    what = "{label}: {text} is not a complete name." if matches else "{label}: {text} not found."
-    return FieldError(name, Phrase(what, label=BY_NAME[name].label, text=text), hint)
+        hint = tr("Enter runs it anyway.")
+    what = N_("{label}: {text} is not a complete name.") if matches else N_("{label}: {text} not found.")
+    return FieldError(name, tr(what, label=BY_NAME[name].label, text=text), hint)
 
 
 def request_of(
@@ -128,15 +130,15 @@ def request_of(
         return values.get(name, "").strip()
 
     if not text("source"):
-        raise FieldError("source", "From is required.", "Enter a pod, VM or node.")
+        raise FieldError("source", tr("From is required."), tr("Enter a pod, VM or node."))
     if not text("destination"):
-        raise FieldError("destination", "To is required.", "Enter a pod, Service, node or address.")
+        raise FieldError("destination", tr("To is required."), tr("Enter a pod, Service, node or address."))
     protocol = text("protocol") or "tcp"
     if protocol not in PROTOCOLS:
         raise FieldError(
             "protocol",
-            "{protocol!r} cannot be traced.",
-            "Choose from {protocols}.",
+            tr("{protocol!r} cannot be traced."),
+            tr("Choose from {protocols}."),
             protocol=protocol,
             protocols=", ".join(PROTOCOLS),
         )
@@ -146,8 +148,8 @@ def request_of(
         if not word:
             raise FieldError(
                 "port",
-                "{protocol} needs a port.",
-                "Type a number, or the Service port's name.",
+                tr("{protocol} needs a port."),
+                tr("Type a number, or the Service port's name."),
                 protocol=protocol,
             )
         if word.isdigit():
@@ -158,7 +160,10 @@ def request_of(
             port = NAMED_PORTS[word.lower()]
         else:
             raise FieldError(
-                "port", "{word!r} is not a port.", "Type a number, or a name such as http or dns.", word=word
+                "port",
+                tr("{word!r} is not a port."),
+                tr("Type a number, or a name such as http or dns."),
+                word=word,
             )
     request = TraceRequest(
         source=text("source"),

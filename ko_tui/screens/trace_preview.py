@@ -12,6 +12,7 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.policies import pods_behind
 from ko_tui.backend.cluster.unasked import unasked
 from ko_tui.backend.tracing.preview import adapt_plan, can_adapt, trace_by_flows
+from ko_tui.i18n import N_
 from ko_tui.render.trace import problem_lines, waiting_lines
 
 if TYPE_CHECKING:
@@ -77,7 +78,7 @@ class Previewer:
         else:
             wait()
             self._timer = self._screen.set_timer(
-                PAUSE, partial(self._ask, request, None, "resolving the packet")
+                PAUSE, partial(self._ask, request, None, N_("resolving the packet"))
             )
 
     def _ask(self, request: TraceRequest, last: Preview | None, label: str = "") -> None:

@@ -8,10 +8,10 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from ko_tui.errors import UsageError
+from ko_tui.i18n import N_, tr
 from ko_tui.render.lines import BLANK, Line
 from ko_tui.screens.command_words import NBCTL, read_words
 from ko_tui.screens.text import TextScreen
-from ko_tui.texts import Phrase, tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.session import Session
@@ -31,9 +31,11 @@ def what_if(words: str, session: Session, cancel: Cancel) -> list[Line]:
     try:
         first, *others = shlex.split(given.rest)
     except ValueError:
-        raise UsageError.of("what_if_name_file") from None
+        raise UsageError(
+            tr("Name a file, or commands of ovn-nbctl."), tr("For example: policy.yaml")
+        ) from None
     if first == "-":  # standard input is the keyboard
-        raise UsageError.of("what_if_name_file")
+        raise UsageError(tr("Name a file, or commands of ovn-nbctl."), tr("For example: policy.yaml"))
     copy = OvnCopy(session, cancel=cancel)
     change: Callable[[], Applied | None] = partial(copy.nbctl, others)
     if first not in NBCTL:
@@ -58,22 +60,22 @@ def _check(cancel: Cancel, _done: int, _all: int) -> None:
     from ko_tui.backend.source import ExecCancelled
 
     if cancel.cancelled:
-        raise ExecCancelled.of("what_if_comparison_cancelled")
+        raise ExecCancelled(tr("The comparison was cancelled."))
 
 
 class WhatIfScreen(TextScreen):
     """Which connections a change would break or allow; Enter asks for the change."""
 
     passing = False
-    heading = Phrase("Effects of a change")
-    enter = "try a change"
-    doing = Phrase("computing flows")
+    heading = tr("Effects of a change")
+    enter = N_("try a change")
+    doing = tr("computing flows")
 
     def __init__(self) -> None:
         examples = {
-            ":what-if policy.yaml": Phrase("NetworkPolicies, Subnets, Vpcs and more"),
-            ":what-if --delete policy.yaml": Phrase("the same objects, deleted"),
-            ":what-if nbctl acl-del ovn-default": Phrase("a command of ovn-nbctl"),
+            ":what-if policy.yaml": tr("NetworkPolicies, Subnets, Vpcs and more"),
+            ":what-if --delete policy.yaml": tr("the same objects, deleted"),
+            ":what-if nbctl acl-del ovn-default": tr("a command of ovn-nbctl"),
         }
         lines: list[Line] = [
             [(tr("Shows which connections a change would break or allow. Nothing is changed."), "")],

@@ -11,9 +11,9 @@ from textual.widgets import Static
 
 from ko_tui.clock import now
 from ko_tui.commands import BY_MODE, PLACES
+from ko_tui.i18n import tr
 from ko_tui.render.lines import Line, Piece, fold, glyphs, plain
 from ko_tui.text import one_line
-from ko_tui.texts import Phrase, tr
 from ko_tui.widgets.side_pane import content
 
 HELP = "app.help"
@@ -244,14 +244,14 @@ def age_words(taken_at: float, at: float | None = None) -> str:
         return ""
     seconds = (now() if at is None else at) - taken_at
     if seconds < -SKEW_S:  # another machine recorded it, and the clocks differ
-        return Phrase("age unknown")
+        return tr("age unknown")
     if seconds < 5:
-        return Phrase("now")
+        return tr("now")
     if seconds < 60:
-        return Phrase("{seconds} s ago", seconds=int(seconds // 5 * 5))
+        return tr("{seconds} s ago", seconds=int(seconds // 5 * 5))
     if seconds < 3600:
-        return Phrase("{minutes} min ago", minutes=int(seconds // 60))
+        return tr("{minutes} min ago", minutes=int(seconds // 60))
     hours = int(seconds // 3600)
     if hours < 48:
-        return Phrase("{hours} h ago", hours=hours)
-    return Phrase("{days} d ago", days=hours // 24)
+        return tr("{hours} h ago", hours=hours)
+    return tr("{days} d ago", days=hours // 24)

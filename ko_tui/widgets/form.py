@@ -17,14 +17,14 @@ from textual.message import Message
 from textual.widgets import Input, Static
 
 from ko_tui.commands import PLACES, Command
+from ko_tui.i18n import N_, plural, tr
 from ko_tui.render.lines import Line, Piece, Tone, padded
 from ko_tui.text import one_line
-from ko_tui.texts import plural, tr
 from ko_tui.widgets.line_view import LineView
 
 FIELD_KEYS: tuple[Command, ...] = (
-    Command("form.next", "tab,down", "Next field or match", action="step(1)"),
-    Command("form.previous", "shift+tab,up", "Previous field or match", action="step(-1)"),
+    Command("form.next", "tab,down", N_("Next field or match"), action="step(1)"),
+    Command("form.previous", "shift+tab,up", N_("Previous field or match"), action="step(-1)"),
 )
 LABEL = 12  # cells
 SCREEN_KEYS = frozenset({*(place.key for place in PLACES if place.key), "colon", "question_mark"})

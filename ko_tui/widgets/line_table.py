@@ -9,11 +9,11 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any, ClassVar, Generic, TypeVar
 
 from ko_tui.commands import Command, bindings
+from ko_tui.i18n import N_, tr
 from ko_tui.render.cells import CellWriter, share_rows
 from ko_tui.render.columns import Column
 from ko_tui.render.lines import Line, wrapped
 from ko_tui.text import one_line
-from ko_tui.texts import tr
 from ko_tui.widgets.line_view import MOVES
 from ko_tui.widgets.search import Filter, read_filter
 from ko_tui.widgets.wrapping_view import WrappingView
@@ -25,8 +25,8 @@ SAMPLE = 2000  # rows looked at for column widths
 
 
 SORTING: tuple[Command, ...] = (
-    Command("table.sort", "S", "Sort by the next column", action="sort"),
-    Command("table.reverse", "I", "Reverse sort order", action="reverse"),
+    Command("table.sort", "S", N_("Sort by the next column"), action="sort"),
+    Command("table.reverse", "I", N_("Reverse sort order"), action="reverse"),
 )
 
 

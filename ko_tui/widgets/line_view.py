@@ -24,24 +24,25 @@ from textual.strip import Strip
 from textual.widget import Widget
 
 from ko_tui.commands import Command, bindings
+from ko_tui.i18n import N_
 from ko_tui.render.lines import Line, fold, folded, in_use, plain
 from ko_tui.text import one_line
 from ko_tui.widgets.search import ALL, Filter, Finding, read_filter
 
 MOVES: tuple[Command, ...] = (
-    Command("list.down", "down,j", "Next line", action="step(1)"),
-    Command("list.up", "up,k", "Previous line", action="step(-1)"),
-    Command("list.page-down", "pagedown,ctrl+f,space", "Page down", action="page(1)"),
-    Command("list.page-up", "pageup", "Page up", action="page(-1)"),
-    Command("list.half-down", "ctrl+d", "Half page down", action="page(0.5)"),
-    Command("list.half-up", "ctrl+u", "Half page up", action="page(-0.5)"),
-    Command("list.top", "home,g", "First line", action="edge(-1)"),
-    Command("list.bottom", "end,G", "Last line", action="edge(1)"),
-    Command("list.left", "left,h", "Scroll left", action="shift(-8)"),
-    Command("list.right", "right,l", "Scroll right", action="shift(8)"),
-    Command("list.next", "n", "Next match", action="match(1)"),
-    Command("list.previous", "N", "Previous match", action="match(-1)"),
-    Command("list.choose", "enter", "Open the selected line", action="choose"),
+    Command("list.down", "down,j", N_("Next line"), action="step(1)"),
+    Command("list.up", "up,k", N_("Previous line"), action="step(-1)"),
+    Command("list.page-down", "pagedown,ctrl+f,space", N_("Page down"), action="page(1)"),
+    Command("list.page-up", "pageup", N_("Page up"), action="page(-1)"),
+    Command("list.half-down", "ctrl+d", N_("Half page down"), action="page(0.5)"),
+    Command("list.half-up", "ctrl+u", N_("Half page up"), action="page(-0.5)"),
+    Command("list.top", "home,g", N_("First line"), action="edge(-1)"),
+    Command("list.bottom", "end,G", N_("Last line"), action="edge(1)"),
+    Command("list.left", "left,h", N_("Scroll left"), action="shift(-8)"),
+    Command("list.right", "right,l", N_("Scroll right"), action="shift(8)"),
+    Command("list.next", "n", N_("Next match"), action="match(1)"),
+    Command("list.previous", "N", N_("Previous match"), action="match(-1)"),
+    Command("list.choose", "enter", N_("Open the selected line"), action="choose"),
 )
 VERDICTS = frozenset({"good", "bad", "warn", "change"})
 

@@ -6,9 +6,9 @@ from textual.containers import Vertical
 from textual.content import Content
 from textual.widget import Widget
 
+from ko_tui.i18n import tr
 from ko_tui.render.lines import in_use
 from ko_tui.text import one_line
-from ko_tui.texts import tr
 
 
 class Panel(Vertical):

@@ -11,7 +11,7 @@ from rich.segment import Segment
 from textual.strip import Strip
 from textual.widget import Widget
 
-from ko_tui.texts import tr
+from ko_tui.i18n import tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.session import Session

@@ -10,11 +10,11 @@ from textual import events
 from textual.message import Message
 
 from ko_tui.commands import Command, bindings
+from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.dataflow import find_next_reader, find_setter, values_first
 from ko_tui.ovn.explain.model import Weight
 from ko_tui.render.lines import Line, plain
 from ko_tui.render.rail import row_line, set_register_names
-from ko_tui.texts import Phrase
 from ko_tui.widgets.line_view import MOVES, LineView
 from ko_tui.widgets.step_list import count_pieces
 
@@ -25,17 +25,17 @@ if TYPE_CHECKING:
     from ko_tui.widgets.search import Filter
 
 STEPPING: tuple[Command, ...] = (
-    Command("stages.unfold", "z,v", "Unfold or fold the bookkeeping stages"),
-    Command("stages.setter", "less_than_sign", "Go to the stage that set the marked register"),
-    Command("stages.reader", "greater_than_sign", "Go to the next stage that reads the marked register"),
-    Command("stages.register", "x", "Mark the next register of this stage", action="next_register"),
+    Command("stages.unfold", "z,v", N_("Unfold or fold the bookkeeping stages")),
+    Command("stages.setter", "less_than_sign", N_("Go to the stage that set the marked register")),
+    Command("stages.reader", "greater_than_sign", N_("Go to the next stage that reads the marked register")),
+    Command("stages.register", "x", N_("Mark the next register of this stage"), action="next_register"),
     Command(
         "stages.left",
         "left,h",
-        "Show the previous endpoint of the Service",
+        N_("Show the previous endpoint of the Service"),
         action="endpoint(-1)",
     ),
-    Command("stages.right", "right,l", "Show the next endpoint of the Service", action="endpoint(1)"),
+    Command("stages.right", "right,l", N_("Show the next endpoint of the Service"), action="endpoint(1)"),
 )
 _SIDEWAYS = ("list.left", "list.right")
 _KEYS = (*STEPPING, *(move for move in MOVES if move.id not in _SIDEWAYS))
@@ -166,12 +166,12 @@ class RailView(LineView, inherit_bindings=False):
     def action_setter(self) -> None:
         name = self.register
         stage = find_setter(self.rail.stages, self.current_number, name) if name else None
-        self._follow(stage, Phrase("No earlier stage of this pipeline sets {register}.", register=name))
+        self._follow(stage, tr("No earlier stage of this pipeline sets {register}.", register=name))
 
     def action_reader(self) -> None:
         name = self.register
         stage = find_next_reader(self.rail.stages, self.current_number, name) if name else None
-        self._follow(stage, Phrase("No later stage of this pipeline reads {register}.", register=name))
+        self._follow(stage, tr("No later stage of this pipeline reads {register}.", register=name))
 
     def _register_names(self) -> list[str]:
         stage = self.current
@@ -182,7 +182,7 @@ class RailView(LineView, inherit_bindings=False):
         """Go to a stage and keep the marked register; without a stage, report the ``refusal``."""
         name = self.register
         if stage is None:
-            self.post_message(self.Refused(refusal if name else Phrase("This stage uses no register.")))
+            self.post_message(self.Refused(refusal if name else tr("This stage uses no register.")))
             return
         self._followed = (stage, name)
         self._revealed.add(stage)

@@ -10,9 +10,9 @@ from textual.containers import Horizontal, Vertical
 
 from ko_tui.backend.flows import Datapath
 from ko_tui.backend.pipeline import FlowOwners, Pipelines, RuleTable
+from ko_tui.i18n import plural, tr
 from ko_tui.render.lines import glyphs
 from ko_tui.render.pipeline import rule_details, rule_heading, rule_row, table_details, table_title
-from ko_tui.texts import Phrase, plural, tr
 from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.panel import Panel
 from ko_tui.widgets.rule_lists import DetailLines, PaneList, RuleList, TableList
@@ -28,7 +28,7 @@ class RuleBrowser(Vertical):
         self.tables = TableList(id="tables")
         self.rules = RuleList(lambda twins: rule_row(twins, self.pipelines, self.owners), id="rules")
         self.details = DetailLines(id="details")
-        self._tables_panel = Panel(self.tables, title=Phrase("Tables"), id="tables-panel")
+        self._tables_panel = Panel(self.tables, title=tr("Tables"), id="tables-panel")
         self._rules_panel = Panel(self.rules, id="rules-panel")
         self._details_panel = Panel(self.details, id="details-panel")
         self._empty = ""
@@ -60,15 +60,15 @@ class RuleBrowser(Vertical):
             if len(tables) < total
             else str(total)
         )
-        self._tables_panel.set_titles(Phrase("Tables"), count if total else "")
+        self._tables_panel.set_titles(tr("Tables"), count if total else "")
         self.show_rules()
 
     def show_rules(self) -> None:
         """Show the rules of the selected table."""
         table = self.table
         if table is None:
-            self.rules.show((), self._empty or Phrase("Press Enter to open it with the same filter."))
-            self._rules_panel.set_titles(Phrase("Rules"))
+            self.rules.show((), self._empty or tr("Press Enter to open it with the same filter."))
+            self._rules_panel.set_titles(tr("Rules"))
         else:
             self.rules.show(table.rules)
             counts = (
@@ -85,7 +85,7 @@ class RuleBrowser(Vertical):
             self._details_panel.set_titles("")
             self.details.show(lambda _width: ())
         elif twins is not None and not self.tables.has_focus:
-            self._details_panel.set_titles(rule_heading(twins), Phrase("enter: all"))
+            self._details_panel.set_titles(rule_heading(twins), tr("enter: all"))
             self.details.show(partial(rule_details, twins, self.pipelines, self.owners))
         else:
             place = tr("{pipeline} table {number}", pipeline=table.pipeline, number=table.number)

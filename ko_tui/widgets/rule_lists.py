@@ -13,13 +13,13 @@ from textual.widget import Widget
 
 from ko_tui.backend.flows import Datapath
 from ko_tui.backend.pipeline import RuleTable
+from ko_tui.i18n import tr
 from ko_tui.ovn.explain.rules import Twins
 from ko_tui.render.lines import Line, cut, with_ellipsis, wrapped
 from ko_tui.render.pipeline import RuleRow, rule_columns, table_row
-from ko_tui.texts import Phrase, tr
 from ko_tui.widgets.line_view import LineView
 
-HEADINGS = {"ingress": Phrase("INGRESS"), "egress": Phrase("EGRESS")}
+HEADINGS = {"ingress": tr("INGRESS"), "egress": tr("EGRESS")}
 SAMPLE = 60  # rules that decide the widths of the columns
 
 

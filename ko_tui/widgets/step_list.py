@@ -8,11 +8,11 @@ from typing import TYPE_CHECKING, Any, ClassVar, Generic, Literal, TypeVar
 from msgspec import Struct
 
 from ko_tui.commands import Command, bindings
+from ko_tui.i18n import N_, tr
 from ko_tui.render.health import sparkline
 from ko_tui.render.highlight import highlight
 from ko_tui.render.lines import Line, Piece, Tone, glyphs
 from ko_tui.text import one_line, visible
-from ko_tui.texts import tr
 from ko_tui.widgets.line_view import MOVES, LineView
 
 if TYPE_CHECKING:
@@ -129,7 +129,9 @@ class FoldingList(LineView, Generic[Key]):
 
 
 QUIET: tuple[Command, ...] = (
-    Command("steps.unfold", "z,v", "Expand or fold tables without effect", "all stages", action="unfold"),
+    Command(
+        "steps.unfold", "z,v", N_("Expand or fold tables without effect"), N_("all stages"), action="unfold"
+    ),
 )
 _STEP_TONES: dict[str, Tone] = {
     "same": "good", "other-flow": "warn", "follows": "dim", "parts": "bad", "quiet": "dim",

@@ -10,11 +10,11 @@ from textual.containers import Container, Vertical
 from textual.geometry import Size
 from textual.widget import Widget
 
+from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import Weight
 from ko_tui.render.lines import Line, glyphs
 from ko_tui.render.packet import packet_strip, register_strip, state_lines
 from ko_tui.render.stage_card import stage_card, stage_title
-from ko_tui.texts import Phrase, tr
 from ko_tui.widgets.panel import Panel
 from ko_tui.widgets.rail_view import RailView
 from ko_tui.widgets.side_pane import content
@@ -51,7 +51,7 @@ class TraceView(Container):
         self._state = SizedText(self._state_lines, id="state")
         self._path_panel = Panel(self.rail_view, id="path-panel")
         self._card_panel = Panel(self._card, id="card-panel")
-        self._state_panel = Panel(self._state, title=Phrase("Packet and registers"), id="state-panel")
+        self._state_panel = Panel(self._state, title=tr("Packet and registers"), id="state-panel")
         self._details = Vertical(self._card_panel, self._state_panel, id="stage-details")
 
     def compose(self) -> ComposeResult:

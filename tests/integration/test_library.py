@@ -47,4 +47,12 @@ def test_every_name_is_loaded_on_first_use_and_needs_no_other_part(tmp_path: Pat
         "h11",
     }
     others = {m for m in loaded if m.startswith("ko_tui.") and not m.startswith("ko_tui.ovn")}
-    assert others <= {"ko_tui.errors", "ko_tui.texts", "ko_tui.data_files", "ko_tui.regex"}
+    assert others <= {
+        "ko_tui.errors",
+        "ko_tui.i18n",
+        "ko_tui.catalog",
+        "ko_tui.util",
+        "ko_tui.util.templates",
+        "ko_tui.data_files",
+        "ko_tui.regex",
+    }

@@ -1,17 +1,14 @@
-"""The tests of ``tests/unit/test_translation.py`` that start a process or open a socket."""
+"""What the translations cost at the start."""
 
 from __future__ import annotations
 
 from tests.integration.test_imports import loaded_by
-from tests.unit.test_translation import english_again
-
-__all__ = ["english_again"]
 
 
 def test_english_reads_no_file() -> None:
-    assert "tomllib" not in loaded_by("from ko_tui.texts import tr; tr('Pods')")
+    assert not {"tomllib", "gettext"} & set(loaded_by("from ko_tui.i18n import tr; tr('Pods')"))
 
 
-def test_the_first_paint_reads_one_file() -> None:
-    code = "from ko_tui.texts import read, speak, tr; speak('zh'); tr('Pods'); tr('NAMESPACE')"
-    assert "ko_tui.texts" in loaded_by(f"{code}; assert read.cache_info().currsize == 1")
+def test_chinese_needs_no_babel() -> None:
+    code = "from ko_tui.i18n import set_language, tr; set_language('zh'); assert tr('Status') != 'Status'"
+    assert "babel" not in loaded_by(code)

@@ -8,10 +8,10 @@ from collections.abc import Iterator
 
 import pytest
 
+from ko_tui.i18n import set_language
 from ko_tui.ovn.ovsdb.file import DEMO, Database, load, load_database, loads
 from ko_tui.ovn.simulate import Options, Simulator
 from ko_tui.ovn.simulate.drop_reason import Drop, FlowNames, explain_drop, lost, near_misses, saved_rows
-from ko_tui.texts import speak
 from tests.differential.ovn import ScratchOvn
 
 pytestmark = pytest.mark.skipif(shutil.which("ovn-northd") is None, reason="OVN is not installed here")
@@ -176,7 +176,7 @@ ENGLISH = re.compile(
 @pytest.mark.parametrize("name", CASES)
 def test_in_chinese_it_is_chinese(name: str, databases: tuple[Database, Database]) -> None:
     microflow, ct, _ = CASES[name]
-    speak("zh")
+    set_language("zh")
     drop = dropped(databases[0], microflow, ct)
     assert re.search("[\u4e00-\u9fff]", drop.sentence) and drop.sentence.endswith("。")
     said = [drop.sentence, *(miss.sentence() for miss in drop.nearest)]

@@ -26,9 +26,9 @@ from ko_tui.app import KoTuiApp
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.commands import Place
 from ko_tui.config import Settings
+from ko_tui.i18n import set_language
 from ko_tui.render.lines import use_glyphs
 from ko_tui.screens.trace import TraceScreen
-from ko_tui.texts import speak
 from ko_tui.timing import Timing
 from ko_tui.widgets.bars import age_words
 from tests.screens.driving import _watch_commands  # noqa: F401 (a fixture for every test here)
@@ -65,7 +65,7 @@ def own_files(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     # What is shown is new, whatever the date is and however slow the machine: ages take room in the title.
     monkeypatch.setattr("ko_tui.screens.base.age_words", lambda taken_at: age_words(taken_at, taken_at))
     use_glyphs("unicode")  # as the program begins; one that ran before may have chosen others
-    speak("en")
+    set_language("en")
 
 
 def unfolded(text: str) -> str:

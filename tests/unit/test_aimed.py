@@ -5,7 +5,8 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.texts import Phrase, speak, tr
+from ko_tui.catalog import text_for
+from ko_tui.i18n import set_language, tr
 
 
 @pytest.mark.parametrize(
@@ -39,11 +40,11 @@ def test_commands_that_a_sentence_names() -> None:
 
 def test_a_phrase_stays_translatable() -> None:
     """Status shows its next steps in Chinese too."""
-    said = Phrase.of("operations.see_kubectl_describe_and_events_in", namespace="kube-system")
+    said = text_for("operations.see_kubectl_describe_and_events_in", namespace="kube-system")
     aimed = SessionOptions(context="prod").aimed_within(said)
     assert aimed == "See kubectl --context prod describe and the events in kube-system."
-    speak("zh")
+    set_language("zh")
     try:
         assert tr(aimed) == "见 kubectl --context prod describe 和 kube-system 中的事件。"
     finally:
-        speak("en")
+        set_language("en")

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from docs.ovn_for_humans import document
+from ko_tui.i18n import LANGUAGES, pick_language, translate
 from ko_tui.ovn.explain.catalogue import infer_version, meaning_of, releases, shared, stage_at
 from ko_tui.ovn.explain.match import show
 from ko_tui.ovn.explain.openflow import openflow_table
@@ -16,11 +17,9 @@ from ko_tui.ovn.explain.registers import find_register
 from ko_tui.ovn.language import symbols
 from ko_tui.ovn.language.actions import LATEST
 from ko_tui.ovn.versions import KNOWN, nearest
-from ko_tui.texts import LANGUAGES, pick_language, read, speak
+from tests.texts import translated_texts
 from tests.unit.explain_fixtures import FIXTURES, table_rows
 
-ENGLISH = Path(__file__).parents[2] / "ko_tui" / "texts" / "en"
-BLANK = re.compile(r"\{(\w+)\}")
 MACRO = re.compile(r"(?:x{0,2}reg\d+|flags)(?:\[[\d.]+\])?")
 
 
@@ -29,7 +28,7 @@ def test_every_stage_of_every_release_has_all_its_texts(lang):
     names = {row[4] for row in table_rows("stages.tsv")}
     assert len(names) > 90
     for name in names:
-        entry = read(lang, "ovn/stages").get(name)
+        entry = translated_texts(lang, "ovn/stages").get(name)
         assert entry, name
         assert set(entry) == {
             "title",
@@ -52,7 +51,9 @@ def test_every_symbol_of_every_release_has_a_text(lang):
     assert len(names) > 130
     for name in names:
         family = name.rstrip("0123456789")
-        entry = read(lang, "ovn/fields").get(family if family in ("reg", "xreg", "xxreg") else name)
+        entry = translated_texts(lang, "ovn/fields").get(
+            family if family in ("reg", "xreg", "xxreg") else name
+        )
         assert entry and entry["title"] and entry["meaning"], name
 
 
@@ -70,7 +71,7 @@ def test_every_action_of_every_release_has_a_text(lang):
     names = {"assignment", "exchange", *LATEST}
     assert len(names) > 70
     for name in names:
-        entry = read(lang, "ovn/actions").get(name)
+        entry = translated_texts(lang, "ovn/actions").get(name)
         assert entry and entry["title"] and entry["meaning"], name
 
 
@@ -95,40 +96,11 @@ def test_every_register_is_found_where_its_release_keeps_it(lang):
     assert checked > 500
 
 
-@pytest.mark.parametrize(
-    "section", ["explain", *(f"ovn/{path.stem}" for path in sorted(ENGLISH.glob("ovn/*.toml")))]
-)
-def test_no_translation_is_missing(section):
-    english, chinese = read("en", section), read("zh", section)
-    assert english
-    assert set(english) == set(chinese)
-    for key, entry in english.items():
-        if isinstance(entry, dict):
-            assert set(entry) == set(chinese[key]), key
-            texts = list(zip(entry.values(), (chinese[key][part] for part in entry), strict=True))
-        else:
-            texts = [(entry, chinese[key])]
-        for mine, theirs in texts:
-            assert sorted(BLANK.findall(mine)) == sorted(BLANK.findall(theirs)), key
-
-
 def test_chinese_texts_are_chinese():
     for section in ("stages", "registers", "fields", "actions"):
-        for key, entry in read("zh", f"ovn/{section}").items():
+        for key, entry in translated_texts("zh", f"ovn/{section}").items():
             joined = "".join(entry.values())
             assert re.search(r"[\u4e00-\u9fff]", joined), key
-
-
-def test_what_a_language_lacks_is_said_in_english(monkeypatch):
-    speak("zh")
-    lacking = {k: v for k, v in read("zh", "ovn/actions").items() if k != "drop"}
-    monkeypatch.setattr(
-        "ko_tui.ovn.explain.catalogue.read",
-        lambda lang, section: lacking if (lang, section) == ("zh", "ovn/actions") else read(lang, section),
-    )
-    text = meaning_of("actions", "drop")
-    assert text is not None and text.title == "drop"
-    assert meaning_of("actions", "no_such_action") is None
 
 
 @pytest.mark.parametrize(
@@ -219,3 +191,8 @@ def test_openflow_tables_are_named():
 def test_the_page_is_current():
     page = Path(__file__).parents[2] / "docs" / "ovn-for-humans.md"
     assert page.read_text(encoding="utf-8") == document()
+
+
+def test_a_text_without_a_translation_stays_english():
+    assert translate("A new text.", "zh", "ovn/actions.drop.title") == "A new text."
+    assert meaning_of("actions", "no_such_action") is None

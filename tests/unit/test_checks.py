@@ -11,22 +11,22 @@ from string import Formatter
 import pytest
 
 from ko_tui.backend.operations.model import Check, Report, Severity, declared, found
+from ko_tui.catalog import read_texts, texts_by_key
 from ko_tui.cli.output import print_report
 from ko_tui.render.lines import plain
 from ko_tui.render.report import report_lines
-from ko_tui.texts import read, texts_in
-from tests.shown_texts import ROOT, parsed, shown_texts
+from tests.texts import PACKAGE
 
-CHECKS = read("en", "checks")
+CHECKS = read_texts("checks")
 Assigned = dict[str, list[ast.expr]]
 
 
 def calls() -> Iterator[tuple[str, ast.Call, Assigned]]:
     """Yield the place and the call of each ``found``, with what its function assigns to names."""
-    for path in sorted(ROOT.rglob("*.py")):
+    for path in sorted(PACKAGE.rglob("*.py")):
         if "found(" not in path.read_text(encoding="utf-8"):
             continue
-        for function in ast.walk(parsed(path)):
+        for function in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
             if not isinstance(function, ast.FunctionDef):
                 continue
             assigned: Assigned = {}
@@ -64,7 +64,9 @@ def cases(key: str, argument: ast.expr, assigned: Assigned) -> set[str]:
 
 
 def test_every_call_names_a_check_and_gives_the_values_of_its_texts() -> None:
-    made = set(shown_texts().constants)
+    made = {
+        word for path in PACKAGE.rglob("*.py") for word in re.findall(r'"([\w.-]+)"', path.read_text("utf-8"))
+    }
     for place, call, assigned in calls():
         values = {keyword.arg for keyword in call.keywords}
         many = [{"", "many"} if "count" in values else {""}]
@@ -72,7 +74,7 @@ def test_every_call_names_a_check_and_gives_the_values_of_its_texts() -> None:
             made.add(key)
             for chosen in product(*many, *(cases(key, one, assigned) for one in call.args[1:])):
                 texts = declared(key, chosen)
-                parts = (texts_in("en", "checks")[text] for part, text in texts.items() if part != "severity")
+                parts = (texts_by_key("checks")[text] for part, text in texts.items() if part != "severity")
                 blanks = {name for text in parts for _, name, _, _ in Formatter().parse(text) if name}
                 assert blanks <= values, f"{place}: {key} {chosen} lacks {blanks - values}"
     assert CHECKS.keys() - made == {"component"}  # what its own checks have in common

@@ -12,12 +12,12 @@ from hypothesis import strategies as st
 
 from ko_tui.backend.tracing.model import DatapathTrace, NodePass
 from ko_tui.backend.tracing.ofproto import compare, name_steps, read_steps
+from ko_tui.i18n import set_language
 from ko_tui.ovn.explain.openflow import action_words
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.output.ofproto_trace import OfBlock, Tunnel, parse, read_tunnel, sent
 from ko_tui.ovn.output.ovn_trace import parse as parse_logical
 from ko_tui.ovn.packet import read_flow
-from ko_tui.texts import speak
 from tests.rendered import holds_lookups
 
 FIXTURES = Path(__file__).parent.parent / "fixtures" / "openflow"
@@ -189,7 +189,7 @@ def test_a_packet_leaves_its_tunnel() -> None:
 
 
 def test_what_the_datapath_does_in_chinese() -> None:
-    speak("zh")
+    set_language("zh")
     actions = "clone(set(ipv4(src=10.0.0.1,ttl=63)),ct(commit,zone=7,nat(dst=10.0.0.9))),recirc(0x3)"
     assert action_words(actions) == [
         "对一份副本：设置源地址 10.0.0.1、TTL 63",

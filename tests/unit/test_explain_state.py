@@ -8,9 +8,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from ko_tui.i18n import set_language
 from ko_tui.ovn.explain.state import KINDS, ExplainedState, explain_state
 from ko_tui.render.explanation import Known, explain_outputs
-from ko_tui.texts import speak
 
 STATES = Path(__file__).parent.parent / "fixtures" / "states"
 
@@ -281,7 +281,7 @@ def test_a_blocked_connection() -> None:
 
 
 def test_chinese_has_every_phrase() -> None:
-    speak("zh")
+    set_language("zh")
     for file in sorted(STATES.glob("*.txt")):
         state = explain_state(file.read_text())
         assert state is not None

@@ -10,19 +10,20 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from ko_tui.i18n import current_language
 from ko_tui.ovn.explain.model import ObjectRef, to_json
 from ko_tui.ovn.explain.objects import Names
 from ko_tui.ovn.explain.symbolic_packet import RunningPacket, packet_from_flow
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.output.ovn_trace import parse
-from ko_tui.texts import read, spoken
+from tests.texts import translated_texts
 from tests.unit.explain_fixtures import FIXTURES, VERSIONS, traces
 
 
 def explained(name, version="25.03.3", **options):
     if options:
         return explain_trace(parse(traces(version)[name]), **options)
-    return _explained(name, version, spoken())
+    return _explained(name, version, current_language())
 
 
 @cache
@@ -57,7 +58,7 @@ def test_every_recorded_trace_is_explained_without_a_gap(version, lang):
         if made.trace.outcomes:
             assert made.hops, name
         for outcome in made.trace.outcomes:
-            assert outcome.reason in read(lang, "ovn/outcomes"), (name, outcome.reason)
+            assert outcome.reason in translated_texts(lang, "ovn/outcomes"), (name, outcome.reason)
 
 
 @pytest.mark.parametrize("version", VERSIONS)

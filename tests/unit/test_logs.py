@@ -12,15 +12,16 @@ from ko_tui.backend.health.collect import collect
 from ko_tui.backend.health.components import present
 from ko_tui.backend.session import SessionOptions, open_session
 from ko_tui.backend.snapshot.source import SnapshotSource
+from ko_tui.catalog import read_texts
 from ko_tui.cli import main
 from ko_tui.data_files import load_toml
+from ko_tui.i18n import LANGUAGES, set_language
 from ko_tui.ovn.explain import catalogue
 from ko_tui.ovn.explain.logs import explain_log, messages
 from ko_tui.ovn.explain.state import explain_state
 from ko_tui.render.explanation import Known, explained_lines
 from ko_tui.render.lines import plain
 from ko_tui.text import utc_time
-from ko_tui.texts import LANGUAGES, read, speak
 
 CATALOGUE = load_toml(Path(catalogue.__file__).parent / "logs.toml")
 ENTRIES = {key: forms for entries in CATALOGUE.values() for key, forms in entries.items()}
@@ -88,7 +89,7 @@ def test_excerpts_of_forty_reports() -> None:
 
 
 def test_each_entry_has_its_texts_and_its_source() -> None:
-    texts = read("en", "logs")
+    texts = read_texts("logs")
     assert len(ENTRIES) >= 200
     assert {key for key, text in texts.items() if isinstance(text, dict) and "means" in text} == set(ENTRIES)
     assert all("next" in texts[key] for weight in ("bad", "warn") for key in CATALOGUE[weight])
@@ -99,7 +100,7 @@ def test_each_entry_has_its_texts_and_its_source() -> None:
 
 @pytest.mark.parametrize("language", LANGUAGES)
 def test_no_message_is_hidden_by_another_and_each_fills_its_texts(language: str) -> None:
-    speak(language)
+    set_language(language)
     try:
         for key, form in ((key, form) for key, forms in ENTRIES.items() for form in forms):
             modules, _, words = form.partition(": ")
@@ -109,7 +110,7 @@ def test_no_message_is_hidden_by_another_and_each_fills_its_texts(language: str)
             assert message.key == key, form
             assert "logs." not in " ".join(message.explained()).replace("logs. ", ""), form
     finally:
-        speak("en")
+        set_language("en")
 
 
 def test_values_of_different_lines_are_not_mixed() -> None:

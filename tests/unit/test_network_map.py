@@ -13,9 +13,9 @@ from ko_tui.backend.network_map import Entry, network_map
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.source import Resource
 from ko_tui.cli import main
+from ko_tui.i18n import set_language
 from ko_tui.render.lines import plain
 from ko_tui.render.network_map import entry_key, map_lines, map_rows
-from ko_tui.texts import speak
 from tests.changed_demo import NO_NODE, changed_demo
 
 
@@ -70,11 +70,11 @@ def test_the_whole_network_in_80_columns(demo: list[Entry]) -> None:
 
 
 def test_in_chinese(demo: list[Entry]) -> None:
-    speak("zh")
+    set_language("zh")
     try:
         shown = text(demo)
     finally:
-        speak("en")
+        set_language("en")
     assert "网关 ovn-external" in shown and "{" not in shown
 
 

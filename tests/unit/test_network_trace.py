@@ -10,8 +10,8 @@ from ko_tui.backend.session import SessionOptions, open_session
 from ko_tui.backend.tracing.request import parse_line
 from ko_tui.cli import main
 from ko_tui.cli.messages import confirm
+from ko_tui.i18n import set_language, tr
 from ko_tui.ovn.output.trace_model import Verdict
-from ko_tui.texts import Phrase, speak
 
 DATABASES = Path(__file__).parent.parent / "fixtures" / "southbound"
 PACKET = (
@@ -98,7 +98,7 @@ def test_there_is_no_way_in(packet: str, why: str, capsys: pytest.CaptureFixture
 
 
 def test_a_confirmation_with_values_is_translated(capsys: pytest.CaptureFixture[str]) -> None:
-    speak("zh")
-    confirm(Phrase("Sends a few packets as {source}.", source="default/a"), target="a", given="a")
-    speak("en")
+    set_language("zh")
+    confirm(tr("Sends a few packets as {source}.", source="default/a"), target="a", given="a")
+    set_language("en")
     assert "以 default/a 的身份发送几个报文。" in capsys.readouterr().err

@@ -14,7 +14,8 @@ import pytest
 from ko_tui.backend.snapshot.redaction import Redactor
 from ko_tui.backend.snapshot.source import Archive, demo_path, writing
 from ko_tui.cli import main
-from ko_tui.texts import Phrase, filled
+from ko_tui.i18n import tr
+from ko_tui.util.templates import fill
 
 HOSTILE = "-a'; touch x; $(touch y) `z` \"b\\\n&END"
 
@@ -51,8 +52,8 @@ def test_a_name_in_a_saved_cluster(tmp_path: Path, capsys: pytest.CaptureFixture
         ("See {name}: kubectl get pods", "a b", "See a b: kubectl get pods"),
         ("Run kubectl get pods. It shows {name}.", "a b", "Run kubectl get pods. It shows a b."),
         ("kubectl find 'ip=\"{name}\"'", "a'b", "kubectl find 'ip=\"a'\"'\"'b\"'"),
-        ("kubectl get {name}", Phrase("a b"), "kubectl get a b"),
+        ("kubectl get {name}", tr("a b"), "kubectl get a b"),
     ],
 )
 def test_what_is_quoted(template: str, value: str, shown: str) -> None:
-    assert Phrase(template, name=value) == filled(template, {"name": value}) == shown
+    assert tr(template, name=value) == fill(template, {"name": value}) == shown

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.render.trace import with_keys
-from ko_tui.texts import texts_in
+from tests.texts import translated_texts
 
 KEYS = {"trace.edit": "E", "trace.openflow": "O", "trace.reply": "b", "trace.why-not": "w"}
 
@@ -14,7 +14,7 @@ KEYS = {"trace.edit": "E", "trace.openflow": "O", "trace.reply": "b", "trace.why
 def test_no_note_of_a_trace_names_an_option_where_keys_are(lang: str) -> None:
     named = {
         key: with_keys(text, KEYS).replace("ko-tui --", "")  # a command is written in full
-        for key, text in texts_in(lang, "explain").items()
+        for key, text in translated_texts(lang, "explain").items()
         if key.startswith(("note.", "next.")) and "--" in text
     }
     assert len(named) >= 5 and not [key for key, text in named.items() if " --" in text or "(--" in text], (

@@ -7,26 +7,27 @@ import json
 import pickle
 
 from ko_tui.errors import UsageError
-from ko_tui.texts import Phrase, filled, join, plural
+from ko_tui.i18n import Phrase, join, plural, tr
+from ko_tui.util.templates import fill
 
 
 def test_a_phrase_is_its_english_sentence() -> None:
-    phrase = Phrase("{count:,} flows on {node!r}", count=2000, node="n1")
+    phrase = tr("{count:,} flows on {node!r}", count=2000, node="n1")
     assert phrase == "2,000 flows on 'n1'"
     assert json.dumps([phrase]) == "[\"2,000 flows on 'n1'\"]"
     assert phrase.template == "{count:,} flows on {node!r}"
 
 
 def test_without_values_braces_are_text() -> None:
-    assert Phrase("tcp.dst == {80, 443}") == "tcp.dst == {80, 443}"
+    assert tr("tcp.dst == {80, 443}") == "tcp.dst == {80, 443}"
 
 
 def test_values_are_not_read_as_templates() -> None:
-    assert Phrase("No node {node}.", node="{count}") == "No node {count}."
+    assert tr("No node {node}.", node="{count}") == "No node {count}."
 
 
 def test_copies_keep_the_template() -> None:
-    phrase = Phrase("No node {node}.", node="n{1}")
+    phrase = tr("No node {node}.", node="n{1}")
     for copied in (copy.deepcopy(phrase), pickle.loads(pickle.dumps(phrase))):
         assert (copied, copied.template, copied.values) == (phrase, phrase.template, phrase.values)
 
@@ -37,7 +38,7 @@ def test_one_and_several() -> None:
 
 
 def test_joined_texts_stay_phrases() -> None:
-    joined = join("; ", [Phrase("No node {node}.", node="n1"), "n2"])
+    joined = join("; ", [tr("No node {node}.", node="n1"), "n2"])
     assert joined == "No node n1.; n2"
     assert joined.template == "{part0}; {part1}"
 
@@ -49,6 +50,6 @@ def test_an_error_is_made_from_templates() -> None:
 
 
 def test_chinese_characters_stand_without_a_space() -> None:
-    assert filled("转到 {place} 页", {"place": "追踪"}) == "转到追踪页"
-    assert filled("转到 {place} 页", {"place": "Trace"}) == "转到 Trace 页"
-    assert filled("{count:,} 条", {"count": 2000}) == "2,000 条"
+    assert fill("转到 {place} 页", {"place": "追踪"}) == "转到追踪页"
+    assert fill("转到 {place} 页", {"place": "Trace"}) == "转到 Trace 页"
+    assert fill("{count:,} 条", {"count": 2000}) == "2,000 条"

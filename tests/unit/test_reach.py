@@ -17,11 +17,11 @@ from ko_tui.backend.tracing.reach import Reach, Reachability, reach
 from ko_tui.backend.tracing.request import parse_words
 from ko_tui.cli import main
 from ko_tui.errors import UsageError
+from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.output.nat_rules import NatRule
 from ko_tui.ovn.simulate import Simulator
 from ko_tui.ovn.simulate.alike import Likeness
-from ko_tui.texts import Phrase
 from tests.changed_demo import Change, changed_demo
 
 
@@ -175,7 +175,7 @@ def test_a_gateway_may_translate_only_some(demo: Session, monkeypatch: pytest.Mo
 def test_the_name_in_a_reason_is_the_source_s_own() -> None:
     one = Endpoint("pod", "a", "ns", ips=("10.0.0.1",), lsp="a.ns")
     other = Endpoint("pod", "b", "ns", ips=("10.0.0.10",), lsp="b.ns")
-    why = Phrase("Port {port} may not send from {address}.", port="a.ns", address="10.0.0.1")
+    why = tr("Port {port} may not send from {address}.", port="a.ns", address="10.0.0.1")
     known = Reach(one, False, why, thing=ObjectRef("Pod", "a", namespace="ns"))
     seen = tracing.as_seen_from(known, other)
     assert seen.why == "Port b.ns may not send from 10.0.0.10."

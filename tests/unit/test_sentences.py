@@ -6,12 +6,13 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from ko_tui.catalog import text_for
+from ko_tui.i18n import set_language
 from ko_tui.ovn.explain.actions import action_sentences
 from ko_tui.ovn.explain.flow import explain_flow, explain_lines
 from ko_tui.ovn.explain.match import Context, match_sentence
 from ko_tui.ovn.explain.model import ObjectRef, Sentence
 from ko_tui.ovn.explain.objects import Names
-from ko_tui.texts import say, speak
 from tests.unit.explain_fixtures import FIXTURES, lflow_lists
 
 MATCHES = [
@@ -212,7 +213,7 @@ def test_known_addresses_and_ports_are_named():
 
 
 def test_chinese_sentences():
-    speak("zh")
+    set_language("zh")
     context = Context("25.03", "ls_in_lb")
     assert match_sentence("ct.new && ip4.dst == 10.96.0.10 && udp.dst == 53", context).text == (
         "是新连接的第一个报文，并且目的为 10.96.0.10:53（UDP）"
@@ -230,12 +231,12 @@ def test_chinese_sentences():
     ],
 )
 def test_chinese_has_spaces_only_beside_latin_words(match, wanted):
-    speak("zh")
+    set_language("zh")
     assert match_sentence(match, Context("25.03", "lr_in_ip_routing")).text == wanted
 
 
 def test_what_a_blank_holds_keeps_its_own_spaces():
-    speak("zh")
+    set_language("zh")
     name = 'log(name="禁止 访问 （外网） ", verdict=drop);'
     said = action_sentences(name, Context("25.03", "ls_in_acl"))[0]
     assert said.text == "写 ACL 日志：名字禁止 访问 （外网） ，结论 drop，级别 info"
@@ -244,7 +245,7 @@ def test_what_a_blank_holds_keeps_its_own_spaces():
 @pytest.mark.parametrize("lang", ["en", "zh"])
 @pytest.mark.parametrize("version", ["22.03", "25.03"])
 def test_every_recorded_flow_is_said_whole(lang, version):
-    raw = say("raw", text="")
+    raw = text_for("raw", text="")
     count = 0
     for line in (FIXTURES / "language" / f"flows-{version}.tsv").read_text().splitlines():
         pipeline, _, match, actions = line.split("\t")

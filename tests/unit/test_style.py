@@ -3,14 +3,8 @@
 from __future__ import annotations
 
 import re
-import tomllib
-from collections.abc import Iterator
-from pathlib import Path
 
-import ko_tui
-from tests.shown_texts import shown_texts
-
-CATALOGUE = Path(ko_tui.__file__).parent / "texts" / "en"
+from tests.texts import english_templates
 
 # What is refused -> what to write instead.
 BANNED: dict[str, str] = {
@@ -45,22 +39,6 @@ BANNED: dict[str, str] = {
 EXCEPTIONS: frozenset[str] = frozenset()
 
 
-def english_texts() -> Iterator[tuple[str, str]]:
-    """Yield every shown text with its place: those of the code, and those of the catalogue."""
-    for text, place in shown_texts().texts.items():
-        yield place, text
-    for path in sorted(CATALOGUE.rglob("*.toml")):
-        yield from _strings(path.name, tomllib.loads(path.read_text(encoding="utf-8")))
-
-
-def _strings(place: str, value: object) -> Iterator[tuple[str, str]]:
-    if isinstance(value, str):
-        yield place, value
-    elif isinstance(value, dict):
-        for key, inner in value.items():
-            yield from _strings(f"{place}: {key}", inner)
-
-
 def faults(text: str) -> list[str]:
     """Return what is refused in a text, each with what to write instead."""
     return [
@@ -71,12 +49,10 @@ def faults(text: str) -> list[str]:
 
 
 def test_texts_are_plain_english() -> None:
-    texts = list(english_texts())
+    texts = english_templates()
     assert len(texts) > 3000
     found = [
-        f"{place}: {', '.join(wrong)}: {text}"
-        for place, text in texts
-        if text not in EXCEPTIONS and (wrong := faults(text))
+        f"{', '.join(wrong)}: {text}" for text in texts if text not in EXCEPTIONS and (wrong := faults(text))
     ]
     assert not found, f"{len(found)} texts:\n" + "\n".join(found)
 

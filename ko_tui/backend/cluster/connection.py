@@ -49,10 +49,10 @@ from ko_tui.backend.source import (
     SourceInfo,
 )
 from ko_tui.errors import ClusterError, KoError
+from ko_tui.i18n import N_, tr
 from ko_tui.ovn.output.cluster_status import STUCK, daemon_of, gave_up
 from ko_tui.ovn.ovsdb.rows import Row, parse_table
 from ko_tui.regex import regex
-from ko_tui.texts import Phrase
 
 if TYPE_CHECKING:
     from concurrent.futures import Future, ThreadPoolExecutor
@@ -74,6 +74,8 @@ _POD_GONE = (ApiUnavailable, ExecInterrupted, NoSuchContainer, NotFound)
 
 class ToolFailed(ClusterError):
     """An OVN or OVS tool ended with an error."""
+
+    title = N_("The command failed in the pod")
 
 
 class SouthboundFollower(Protocol):
@@ -180,8 +182,11 @@ class Connection:
         on_node = [p for p in ready if node_of(p) == node]
         if on_node:
             return ref(on_node[-1])
-        others = ", ".join(sorted(map(node_of, ready))) or Phrase.of("cluster.no_node")
-        raise NoSuchPart.of("connection_ovn_central", node=node, others=others)
+        others = ", ".join(sorted(map(node_of, ready))) or tr("no node")
+        raise NoSuchPart(
+            tr("No ovn-central pod is ready on node {node}.", node=node),
+            tr("ovn-northd runs on {others}.", others=others),
+        )
 
     def cni(self, node: str) -> PodRef:
         """Return the kube-ovn-cni container of a node. Raises NoSuchPart."""
@@ -332,7 +337,7 @@ class Connection:
     def saved_southbound(self) -> SavedDatabase:
         """Return the southbound database of a saved cluster. Raises NotInSnapshot."""
         if self.live:
-            raise NotInSnapshot.of("connection_live_cluster")
+            raise NotInSnapshot(tr("A live cluster has no saved database."))
         database: SavedDatabase = self.source.database("sb")  # type: ignore[attr-defined]  # only saved clusters have it
         return database
 
@@ -430,20 +435,25 @@ def check(run: CommandRun) -> CommandRun:
         return run
     if gave_up(run.stderr):
         tool = "ovs-ofctl" if run.tool == "sh" else run.tool  # the only script runs that one (DROPPING)
-        raise ToolFailed.of(
-            "connection_did_respond",
-            daemon=daemon_of(tool),
-            tool=tool,
-            pod=run.pod,
-            stuck=STUCK,
-            run=run.kubectl(),
+        raise ToolFailed(
+            tr(
+                "{daemon} did not respond to {tool} in {pod}: {stuck}.",
+                daemon=daemon_of(tool),
+                tool=tool,
+                pod=run.pod,
+                stuck=STUCK,
+            ),
+            tr("See ko-tui status and the log of that pod. To retry by hand: {run}", run=run.kubectl()),
+            title=tr("No response in time"),
         )
     lines = (run.stderr.strip() or run.stdout.strip()).splitlines()
-    raise ToolFailed.of(
-        "connection_ended_status",
-        tool=run.tool,
-        pod=run.pod,
-        status=run.exit_code,
-        lines=lines[-1] if lines else Phrase.of("cluster.no_message"),
-        run=run.kubectl(),
+    raise ToolFailed(
+        tr(
+            "{tool} in {pod} ended with status {status}: {lines}",
+            tool=run.tool,
+            pod=run.pod,
+            status=run.exit_code,
+            lines=lines[-1] if lines else tr("no message"),
+        ),
+        tr("Try it by hand: {run}", run=run.kubectl()),
     )

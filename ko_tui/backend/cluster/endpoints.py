@@ -21,9 +21,9 @@ from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import NODES, PODS, SERVICES, Cancel, Interrupted, Listing, Resource, Source
 from ko_tui.clock import now
 from ko_tui.errors import KoError
+from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.regex import regex
-from ko_tui.texts import Phrase
 
 if TYPE_CHECKING:
     from concurrent.futures import Executor
@@ -193,7 +193,7 @@ def pod_endpoints(pod: KubeObject) -> list[Endpoint]:
     phase = "Terminating" if pod.metadata.deletion_timestamp else str(pod.status.get("phase") or "Unknown")
     ended = ""
     if phase in ("Succeeded", "Failed", "Completed"):
-        ended = Phrase.of("cluster.pod_ended_and_port", phase=phase)
+        ended = tr("The pod has ended ({phase}), so its port was deleted.", phase=phase)
     host = bool(pod.spec.get("hostNetwork"))
     common = {
         # A thousand pods share a namespace, a node, a subnet: one text of each is enough.
@@ -210,8 +210,8 @@ def pod_endpoints(pod: KubeObject) -> list[Endpoint]:
     nics, ends = providers(notes), list[Endpoint]()
     if host or PRIMARY not in nics:
         ips = tuple(str(p.get("ip")) for p in pod.status.get("podIPs") or [] if p.get("ip"))
-        missing = Phrase.of("cluster.no_kube_ovn_annotations")
-        reason = ended or (Phrase.of("cluster.pending_no_address_yet") if phase == "Pending" else missing)
+        missing = tr("No Kube-OVN annotations: its network comes from another CNI.")
+        reason = ended or (tr("Pending, no address yet.") if phase == "Pending" else missing)
         traceable = "" if host else reason
         ends.append(Endpoint("pod", pod.name, ips=ips, host_network=host, traceable=traceable, **common))  # type: ignore[arg-type]
     for provider in nics:
@@ -232,7 +232,7 @@ def pod_endpoints(pod: KubeObject) -> list[Endpoint]:
             gateway=intern(get("gateway")),
             cidr=intern(get("cidr")),
             vlan=get("vlan_id"),
-            traceable=ended or ("" if ips and get("logical_switch") else Phrase.of("cluster.no_address_yet")),
+            traceable=ended or ("" if ips and get("logical_switch") else tr("No address yet.")),
             security_groups=tuple(intern(group) for group in addresses(get("security_groups"))),
             **common,  # type: ignore[arg-type]
         )
@@ -263,7 +263,7 @@ def node_endpoint(node: KubeObject) -> Endpoint:
         cidr=get("cidr"),
         ready=ready,
         uid=node.metadata.uid,
-        traceable="" if get("mac_address") else Phrase.of("cluster.kube_ovn_not_given"),
+        traceable="" if get("mac_address") else tr("Kube-OVN has not given this node a join port yet."),
     )
 
 
@@ -298,7 +298,7 @@ def service_endpoint(service: KubeObject) -> Endpoint:
         outside=tuple(filter(None, (*(one.get("ip") for one in ingress), *(spec.get("externalIPs") or ())))),
         uid=service.metadata.uid,
         ready=bool(ips),
-        traceable=Phrase.of("cluster.service_destination_not_source"),
+        traceable=tr("A Service is a destination, not a source."),
     )
 
 
@@ -308,7 +308,7 @@ def _reader(notes: Mapping[str, str], provider: str) -> Callable[[str], str]:
 
 
 NODE_PORT = "node-"
-NOT_HERE = Phrase.of("cluster.file_holds_no_kubernetes")
+NOT_HERE = tr("The file holds no Kubernetes objects; these are the ports in its Port_Bindings.")
 
 
 def bound_inventory(database: Database) -> Inventory:
@@ -363,7 +363,7 @@ def _endpoints(database: Database) -> Iterator[Endpoint]:
             provider=provider,
             gateway=",".join(network.partition("/")[0] for network in networks),
             cidr=",".join(str(ipaddress.ip_interface(network).network) for network in networks),
-            traceable="" if usable else Phrase.of("cluster.port_no_addresses_in_southbound"),
+            traceable="" if usable else tr("Its port has no addresses in the southbound database."),
         )
 
 
@@ -392,7 +392,7 @@ ROWS_OF: Mapping[Resource, Callable[[KubeObject], Iterable[Endpoint]]] = {
 
 def incomplete(inventory: Inventory) -> str:
     """Return which kinds of object could not be listed, and why."""
-    return Phrase.of("cluster.incomplete_list", problems="; ".join(inventory.problems))
+    return tr("Incomplete list: {problems}", problems="; ".join(inventory.problems))
 
 
 def object_of(endpoint: Endpoint) -> str:

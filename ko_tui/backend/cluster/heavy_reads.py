@@ -14,6 +14,7 @@ from ko_tui.backend.cluster.unasked import is_unasked
 from ko_tui.backend.source import ExecInterrupted, ExecTimeout, PodRef, program
 from ko_tui.clock import now
 from ko_tui.errors import ClusterError
+from ko_tui.i18n import tr
 from ko_tui.ovn.output.cluster_status import gave_up
 
 HEAVY_SECONDS = 3.0  # with Kube-OVN's election timer of 5 s, a shorter read cannot cause an election
@@ -52,7 +53,15 @@ def run_read(
     if options.get("writes"):
         return cluster.run(pod, argv, **options)
     if is_unasked() and timed_out(cluster, argv):
-        raise ReadPaused.of("read_paused", tool=program(argv), seconds=PAUSE_SECONDS)
+        raise ReadPaused(
+            tr(
+                "A read by {tool} timed out. It is paused for {seconds:g} s to protect the database.",
+                tool=program(argv),
+                seconds=PAUSE_SECONDS,
+            ),
+            tr("Check the load of ovn-central, then refresh."),
+            title=tr("Read paused"),
+        )
     key = ("timed out", argv)
     cluster.answers.forget(key)
     started = now()

@@ -18,6 +18,7 @@ from ko_tui.backend.cluster.endpoints import ROWS_OF, Endpoint, Inventory, objec
 from ko_tui.backend.source import Cancel, Resource, Source
 from ko_tui.clock import now
 from ko_tui.errors import ClusterError, KoError
+from ko_tui.i18n import tr
 
 BATCH_SECONDS = 0.5  # between two batches: the screen is not painted more often
 BURST_SECONDS = 0.03  # for which a batch waits for more changes
@@ -119,7 +120,7 @@ class Following:
                 version = self._follow(resource, version)
         except Exception as error:  # a thread's own error would only reach the terminal
             if not isinstance(error, KoError):
-                error = ClusterError.of("inventory_updates_watch", name=type(error).__name__, error=error)
+                error = ClusterError(tr("{name}: {error}", name=type(error).__name__, error=error))
             if not self._cancel.cancelled:
                 self._news.put(InventoryNews("unwatched", what=resource.plural, error=error))
         finally:

@@ -18,7 +18,7 @@ from ko_tui.backend.cluster.connection import Connection
 from ko_tui.backend.cluster.runner import TO_A_FILE, CommandRun, RunOptions
 from ko_tui.backend.source import Cancel, ExecCancelled, ExecFailed, PodRef
 from ko_tui.errors import KoError
-from ko_tui.texts import Phrase
+from ko_tui.i18n import tr
 
 RECONNECT_SECONDS = 90.0  # how long a lost API server is waited for
 RETRY_SECONDS = 1.0
@@ -79,9 +79,9 @@ def failure(run: CommandRun | None) -> str:
     """Return why a long command failed; "" when it ended in order, its time was up (124, 143) or it was cancelled."""
     if run is None or run.exit_code in (0, 124, 143):
         return ""
-    ended = Phrase.of("cluster.ended_with_status", program=run.tool, status=run.exit_code)
+    ended = tr("{program} ended with status {status}", program=run.tool, status=run.exit_code)
     lines = run.stderr.strip().splitlines()
-    return Phrase("{ended}: {message}", ended=ended, message=lines[-1]) if lines else ended
+    return tr("{ended}: {message}", ended=ended, message=lines[-1]) if lines else ended
 
 
 def _end_when_back(
@@ -95,12 +95,18 @@ def _end_when_back(
     """Try to end the command until that works, its own limit has passed, or the wait is cancelled."""
     if end_long(cluster, pod, command):
         return
-    on_lost(Phrase.of("cluster.connection_lost_what_runs"))
+    on_lost(tr("the connection is lost; the command there ends as soon as the API server responds again."))
     deadline = min(time.monotonic() + RECONNECT_SECONDS, started + command.seconds + KILL_SECONDS)
     while time.monotonic() < deadline and not cancel.wait(RETRY_SECONDS):
         if end_long(cluster, pod, command, cancel):
             return
-    on_lost(Phrase.of("cluster.api_server_still_away", seconds=command.seconds))
+    on_lost(
+        tr(
+            "the API server still does not respond; the command there ends after its own limit of "
+            "{seconds} s.",
+            seconds=command.seconds,
+        )
+    )
 
 
 def end_long(cluster: Connection, pod: PodRef, command: LongCommand, cancel: Cancel | None = None) -> bool:

@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Literal
 
 from msgspec import Struct
 
+from ko_tui.i18n import Phrase
 from ko_tui.regex import regex
-from ko_tui.texts import Phrase
 
 if TYPE_CHECKING:
     import argparse
@@ -53,7 +53,7 @@ class SessionOptions(Struct, frozen=True):
     def aimed_within(self, sentence: str) -> str:
         """Return a sentence with these options in every command that it names."""
         if isinstance(sentence, Phrase):
-            return sentence.finished(partial(_NAMED.sub, self._with_cluster))
+            return sentence.edited(partial(_NAMED.sub, self._with_cluster))
         return _NAMED.sub(self._with_cluster, sentence)
 
     def _with_cluster(self, program: re.Match[str]) -> str:

@@ -22,7 +22,7 @@ from ko_tui.backend.source import (
     is_inconclusive,
 )
 from ko_tui.errors import ClusterError, KoError, PolicyRefusal
-from ko_tui.texts import Phrase
+from ko_tui.i18n import N_, plural, tr
 
 if TYPE_CHECKING:
     from concurrent.futures import Executor
@@ -43,12 +43,14 @@ CONTAINERS = {
     "ovn-ic-server": "ovn-ic-server",
 }
 DEFAULT_NAMESPACE = "kube-system"
-NO_OVS = Phrase.of("cluster.no_open_vswitch_pod_ready")
+NO_OVS = tr("No Open vSwitch pod is ready on node")
 NAMED = 5  # nodes that an error names
 
 
 class NoSuchPart(ClusterError):
     """A part of Kube-OVN that is needed is not running."""
+
+    title = N_("A Kube-OVN component is not running")
 
 
 class SwitchNotReady(NoSuchPart):
@@ -89,12 +91,12 @@ def why_down(pod: KubeObject) -> str:
         if "running" in state:
             continue
         now = state.get("waiting") or state.get("terminated") or {}
-        words = str(now.get("reason") or Phrase.of("cluster.not_running"))
+        words = str(now.get("reason") or tr("not running"))
         if count := int(status.get("restartCount") or 0):
-            words += Phrase.of("cluster.restarts", count=count)
+            words += plural(count, " after {count} restart", " after {count} restarts")
         if ended:
-            words += Phrase.of(
-                "cluster.last_ended_with",
+            words += tr(
+                ", the last ended with {reason} ({status})",
                 reason=ended.get("reason") or "status",
                 status=ended.get("exitCode", "?"),
             )
@@ -126,8 +128,16 @@ def find_namespace(source: Source, *apps: str, given: str = "") -> tuple[str, Se
             namespace = max(pods, key=lambda pod: pod.labels["app"] == CENTRAL).namespace
             return namespace, [pod for pod in pods if pod.namespace == namespace]
     if given:
-        raise NoSuchPart.of("not_kube_ovn_namespace", namespace=given)
-    raise NoSuchPart.of("pods_labelled_app")
+        raise NoSuchPart(
+            tr("No pod of ovn-central or Open vSwitch found in namespace {namespace!r}.", namespace=given),
+            tr("Omit --kube-ovn-namespace and KUBE_OVN_NS to find Kube-OVN by its labels."),
+            title=tr("Kube-OVN was not found"),
+        )
+    raise NoSuchPart(
+        tr("No pod labelled app=ovn-central, app=ovs or app=ovs-dpdk exists in any namespace."),
+        tr("Check that this is the right cluster (--context)."),
+        title=tr("Kube-OVN not found in this cluster"),
+    )
 
 
 def list_app(source: Source, namespace: str | None, *apps: str) -> Sequence[KubeObject]:
@@ -145,27 +155,28 @@ def ovs_pod(pods: Sequence[KubeObject], node: str) -> KubeObject:
     if here:
         phases = ((p.name, p.status.get("phase", "unknown")) for p in here)
         states = ", ".join(
-            Phrase.of("cluster.is", name=name, note="not ready" if now == "Running" else now)
+            tr("{name} is {note}", name=name, note="not ready" if now == "Running" else now)
             for name, now in phases
         )
-        raise SwitchNotReady.of(
-            "pods_ovs_pod",
-            no_ovs=NO_OVS,
-            node=node,
-            states=states,
-            namespace=here[0].namespace,
-            name=here[0].name,
+        raise SwitchNotReady(
+            tr("{no_ovs} {node}: {states}.", no_ovs=NO_OVS, node=node, states=states),
+            tr(
+                "See kubectl get node {node} and kubectl describe pod -n {namespace} {name}.",
+                node=node,
+                namespace=here[0].namespace,
+                name=here[0].name,
+            ),
         )
     others = _similar_first(node, sorted({node_of(p) for p in pods} - {""}))
     raise NoSuchPart(
-        Phrase.of("cluster.no_open_vswitch_pod", node=node),
+        tr("No Open vSwitch pod (app=ovs or app=ovs-dpdk) runs on node {node}.", node=node),
         (
-            Phrase.of("cluster.nodes_one", others=", ".join(others[:NAMED]))
+            tr("Nodes that have one: {others} ...", others=", ".join(others[:NAMED]))
             if len(others) > NAMED
-            else Phrase.of("cluster.nodes_one_others", others=", ".join(others[:NAMED]))
+            else tr("Nodes that have one: {others}", others=", ".join(others[:NAMED]))
         )
         if others
-        else Phrase.of("cluster.see_daemonsets_ovs_ovn"),
+        else tr("See the DaemonSets ovs-ovn and ovs-ovn-dpdk."),
     )
 
 
@@ -219,7 +230,7 @@ def role_of(run: CommandRun) -> str:
     if role:
         return role[1]
     if "unknown cluster" in run.stderr:
-        return Phrase.of("cluster.unknown")
+        return tr("unknown")
     if "not a valid command" in run.stderr:
         return "standalone"
     return ""
@@ -245,14 +256,12 @@ def find_leader(database: Database, central: Sequence[KubeObject], run: Run, poo
     ready = [p for p in central if is_ready(p)]
     unready = [p for p in central if not is_ready(p) and _runs(p)]
     if not ready and not unready:
-        states = ", ".join(f"{p.name} {p.status.get('phase', '?')}" for p in central) or Phrase.of(
-            "cluster.none_exists"
-        )
+        states = ", ".join(f"{p.name} {p.status.get('phase', '?')}" for p in central) or tr("none exists")
         raise NoSuchPart(
-            Phrase.of("cluster.no_ovn_central_pod"),
-            Phrase.of("cluster.databases_unavailable_without_ovn")
+            tr("No ovn-central pod is ready ({states})."),
+            tr("The databases are unavailable without ovn-central. Check the events and logs of its pods.")
             if central
-            else Phrase.of("cluster.if_ovn_central_runs"),
+            else tr("If ovn-central runs in another cluster, name its context with --central-context."),
             states=states,
         )
     label = f"ovn-{database}-leader"
@@ -266,11 +275,9 @@ def find_leader(database: Database, central: Sequence[KubeObject], run: Run, poo
     if status and leads(status):
         is_leader = role_of(status) == "leader"
         how = (
-            Phrase.of("cluster.leader_label_and_raft")
-            if is_leader
-            else Phrase.of("cluster.standalone_database")
+            tr("is the leader (label and Raft status agree)") if is_leader else tr("is a standalone database")
         )
-        return Leader(ref(labelled[0]), True, Phrase("{name} {how}.", name=labelled[0].name, how=how))
+        return Leader(ref(labelled[0]), True, tr("{name} {how}.", name=labelled[0].name, how=how))
     others = [p for p in ready if not (status or hung) or p.name != labelled[0].name]
     statuses = _statuses(database, others, run, failed, pool)
     if (
@@ -286,9 +293,9 @@ def find_leader(database: Database, central: Sequence[KubeObject], run: Run, poo
         statuses += _statuses(database, unready, run, failed, pool)
     for pod, status in statuses:
         if leads(status):
-            state = "" if is_ready(pod) else Phrase.of("cluster.though_pod_not_ready")
-            reason = Phrase.of(
-                "cluster.reports_itself_leader",
+            state = "" if is_ready(pod) else tr(", though its pod is not ready")
+            reason = tr(
+                "{name} reports itself as leader{state}; {note}.",
                 name=pod.name,
                 state=state,
                 note=_label_note(label, central, labelled),
@@ -299,15 +306,13 @@ def find_leader(database: Database, central: Sequence[KubeObject], run: Run, poo
         pod, status = min(followers, key=lambda each: (role_of(each[1]) == "unknown", is_cut_off(each[1])))
         cut_off = is_cut_off(status)
         those = (
-            Phrase.of("cluster.server_of")
-            if len(statuses) == running
-            else Phrase.of("cluster.server_of_responded")
+            tr("server of {schema}") if len(statuses) == running else tr("server of {schema} that responded")
         )
-        reason = Phrase.of(
-            "cluster.no_reports_itself_leader",
-            those=Phrase(those, schema=SCHEMA[database]),
+        reason = tr(
+            "No {those} reports itself as leader. Data from {name} ({role}) may be stale.",
+            those=tr(those, schema=SCHEMA[database]),
             name=pod.name,
-            role=role_of(status) + (Phrase.of("cluster.cut_off_from_cluster") if cut_off else ""),
+            role=role_of(status) + (tr(", cut off from its cluster") if cut_off else ""),
         )
         return Leader(ref(pod), False, reason, cut_off)
     refused = [error for error in failed if isinstance(error, (Forbidden, NotAuthorised, PolicyRefusal))]
@@ -315,8 +320,8 @@ def find_leader(database: Database, central: Sequence[KubeObject], run: Run, poo
         raise refused[0]
     if failed and all(is_inconclusive(error) and not isinstance(error, NotInSnapshot) for error in failed):
         raise PodUnreached(
-            Phrase.of(
-                "cluster.could_not_queried_in_any",
+            tr(
+                "{schema} could not be queried in any of the {running} running ovn-central pods. {problem}",
                 running=running,
                 schema=SCHEMA[database],
                 problem=failed[0].what,
@@ -326,11 +331,29 @@ def find_leader(database: Database, central: Sequence[KubeObject], run: Run, poo
     down = [(pod, why) for pod in (*ready, *unready) if (why := why_down(pod))]
     if len(down) == running:
         pod, why = down[0]
-        raise NoSuchPart.of("pods_none_ovn", running=running, name=pod.name, why=why, namespace=pod.namespace)
-    because = (
-        Phrase(" ({heading}: {problem})", heading=failed[0].title, problem=failed[0].what) if failed else ""
+        raise NoSuchPart(
+            tr(
+                "None of the {running} ovn-central pods runs: {name} is in {why}.",
+                running=running,
+                name=pod.name,
+                why=why,
+            ),
+            tr(
+                "kubectl logs -n {namespace} {name} --previous may show why.",
+                namespace=pod.namespace,
+                name=pod.name,
+            ),
+        )
+    because = tr(" ({heading}: {problem})", heading=failed[0].title, problem=failed[0].what) if failed else ""
+    raise NoSuchPart(
+        tr(
+            "None of the {running} running ovn-central pods responded for {schema}{because}.",
+            running=running,
+            schema=SCHEMA[database],
+            because=because,
+        ),
+        tr("See ko-tui status for all members, and the ovn-central logs."),
     )
-    raise NoSuchPart.of("pods_none_running", running=running, schema=SCHEMA[database], because=because)
 
 
 def _time_left(statuses: Sequence[tuple[KubeObject, CommandRun]]) -> float | None:
@@ -394,9 +417,9 @@ def _status(database: Database, pod: KubeObject, run: Run, failed: list[KoError]
 def _label_note(label: str, central: Sequence[KubeObject], labelled: Sequence[KubeObject]) -> str:
     marked = [p.name for p in central if p.labels.get(label) == "true"]
     if not marked:
-        return Phrase.of("cluster.no_pod_carries_label", label=label)
+        return tr("no pod carries the label {label}", label=label)
     if len(marked) > 1:
-        return Phrase.of("cluster.label_on_pods", label=label, count=len(marked))
+        return tr("the label {label} is on {count} pods", label=label, count=len(marked))
     if not labelled:
-        return Phrase.of("cluster.label_on_not_ready", label=label, marked=marked[0])
-    return Phrase.of("cluster.label_on_stale", label=label, marked=marked[0])
+        return tr("the label {label} is on {marked}, which is not ready", label=label, marked=marked[0])
+    return tr("the label {label} on {marked} is stale", label=label, marked=marked[0])

@@ -30,13 +30,14 @@ from ko_tui.backend.source import (
     NotFound,
     Resource,
 )
+from ko_tui.catalog import has_text, text_for
 from ko_tui.errors import ClusterError, KoError
+from ko_tui.i18n import join, plural, tr
 from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.output.trace_model import Trace
 from ko_tui.ovn.ovsdb.rows import Row, parse_table
 from ko_tui.ovn.packet import split_port
 from ko_tui.regex import regex
-from ko_tui.texts import Phrase, join, known
 
 _SERVICE = "kubernetes.io/service-name"  # the label of an EndpointSlice
 _BACKENDS = regex(r"\bbackends=([^;)]+)")
@@ -96,16 +97,16 @@ def services_of(cluster: Connection, endpoint: Endpoint) -> list[RelatedObject]:
         selector = service.spec.get("selector") or {}
         selected = bool(selector) and selects({"matchLabels": selector}, pod.labels)
         states = [
-            f"{address} {'ready' if ready else Phrase.of('cluster.not_ready')}"
+            f"{address} {'ready' if ready else tr('not ready')}"
             for address, ready in backends(slices, service.name)
             if address in endpoint.ips
         ]
         if selected and states:
-            words = Phrase.of("cluster.selects_endpointslice", states=", ".join(states))
+            words = tr("selects it; its EndpointSlice has {states}", states=", ".join(states))
         elif selected:
-            words = Phrase.of("cluster.selects_but_no_endpointslice")
+            words = tr("selects it, but no EndpointSlice has its address")
         elif states:
-            words = Phrase.of("cluster.not_select_but_endpointslice", states=", ".join(states))
+            words = tr("does not select it, but its EndpointSlice has {states}", states=", ".join(states))
         else:
             continue
         services.append(RelatedObject("Service", service.key, words))
@@ -116,7 +117,7 @@ def backends_of(cluster: Connection, endpoint: Endpoint) -> list[RelatedObject]:
     """Return the backends of a Service: the addresses of its EndpointSlices. Raises ClusterError kinds."""
     slices = cluster.source.list(ENDPOINT_SLICES, namespace=endpoint.namespace).items
     own = (end for end in cluster.inventory().endpoints if end.namespace == endpoint.namespace)
-    pods, late = by_address(own), Phrase.of("cluster.not_ready_gets_no_new")
+    pods, late = by_address(own), tr("not ready: gets no new connections")
     return [
         RelatedObject(
             "Backend",
@@ -190,13 +191,13 @@ def refusals_of_subnet(cluster: Connection, name: str) -> str:
         return ""
     parts = []
     if spec.get("acls"):
-        parts.append(Phrase.of("cluster.acls_of_own", count=len(spec["acls"])))
+        parts.append(plural(len(spec["acls"]), "{count} ACL of its own", "{count} ACLs of its own"))
     if spec.get("private"):
         allowed = ", ".join(map(str, spec.get("allowSubnets") or []))
         parts.append(
-            Phrase.of("cluster.private_only_may_connect", allowed=allowed)
+            tr("private: only {allowed} may connect", allowed=allowed)
             if allowed
-            else Phrase.of("cluster.private_other_subnets_cannot")
+            else tr("private: other subnets cannot connect")
         )
     return join("; ", parts)
 
@@ -218,9 +219,9 @@ def annotation_words(notes: Mapping[str, str], provider: str) -> list[tuple[str,
             key = name.removeprefix(prefix)
             if key not in FACTS and value:
                 meaning = f"cluster.annotation.{key}"
-                words.append((key, Phrase.of(meaning, value=value) if known(meaning) else value))
-        elif known(meaning := f"cluster.annotation.{name}"):
-            words.append((name.partition("/")[2], Phrase.of(meaning, value=value)))
+                words.append((key, text_for(meaning, value=value) if has_text(meaning) else value))
+        elif has_text(meaning := f"cluster.annotation.{name}"):
+            words.append((name.partition("/")[2], text_for(meaning, value=value)))
     return words
 
 
@@ -319,11 +320,11 @@ def _from_northbound(cluster: Connection, thing: ObjectRef) -> tuple[str, dict[s
     rows = cluster.rows("nb", thing.kind, record=thing.uuid).value if thing.uuid else []
     if not rows:
         raise ClusterError(
-            Phrase.of("cluster.no_longer_exists_in_northbound")
+            tr("{kind} {uuid} no longer exists in the northbound database.")
             if thing.uuid
-            else Phrase.of("cluster.unsupported_kind_of_object"),
-            Phrase.of("cluster.trace_again") if thing.uuid else Phrase.of("cluster.see_console"),
-            title=Phrase.of("cluster.object_cannot_shown"),
+            else tr("Unsupported kind of object: {kind}."),
+            tr("Trace again.") if thing.uuid else tr("See the Console."),
+            title=tr("The object cannot be shown"),
             kind=thing.kind,
             uuid=thing.uuid,
         )

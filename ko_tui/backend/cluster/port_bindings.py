@@ -14,9 +14,9 @@ from ko_tui.backend.cluster.endpoints import Endpoint, within
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.source import Cancel
 from ko_tui.errors import ClusterError, KoError
+from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.file import Database
 from ko_tui.ovn.ovsdb.rows import Row, many, parse_table
-from ko_tui.texts import Phrase
 
 MAX_AGE = 30.0  # seconds for which the bindings are used again
 ON_A_NODE = frozenset({"", "l3gateway", "l2gateway", "chassisredirect", "virtual", "external"})
@@ -337,12 +337,20 @@ class SwitchPorts(Struct, frozen=True):
         working = [port for port in ports if port.number > 0]
         if working:
             return working[0]
-        title = Phrase.of("cluster.port_not_on_nodes")
+        title = tr("The port is not on its node's switch")
         if not ports:
-            raise ClusterError.of("port_without_interface", title=title, node=self.node, lsp=endpoint.lsp)
+            raise ClusterError(
+                tr("No interface on node {node} carries the port {lsp}.", node=self.node, lsp=endpoint.lsp),
+                tr("The pod's network was not set up on that node; see the kube-ovn-cni log there."),
+                title=title,
+            )
         error = ports[0].error and f": {ports[0].error}"
         facts = {"name": ports[0].name, "key": endpoint.key, "node": self.node, "error": error}
-        raise ClusterError.of("port_without_device", title=title, **facts)
+        raise ClusterError(
+            tr("The interface {name} of {key} on node {node} has no OpenFlow port{error}.", **facts),
+            tr("The device is gone or cannot be opened; see the kube-ovn-cni and ovs-vswitchd logs there."),
+            title=title,
+        )
 
     def tunnel_from(self, address: str) -> SwitchPort | None:
         """Return the port where packets from ``address`` arrive; one with ``remote_ip=flow`` takes all."""

@@ -24,7 +24,7 @@ from ko_tui.backend.source import (
     Source,
 )
 from ko_tui.errors import ClusterError, UsageError
-from ko_tui.texts import Phrase
+from ko_tui.i18n import tr
 
 _PODS = f"app={CENTRAL}"
 
@@ -89,7 +89,10 @@ class RemoteCentralSource:
     def _check(self, name: str) -> None:
         if is_central(name):
             context = self._central.info.label
-            raise UsageError.of("central_elsewhere", context=context)
+            raise UsageError(
+                tr("ovn-central runs in another cluster."),
+                tr("Change it there: ko-tui --context {context} --allow-write ...", context=context),
+            )
 
     def _where(self) -> str:
         """Return ovn-central's namespace: the context's own if it is there. Raises ClusterError."""
@@ -101,13 +104,13 @@ class RemoteCentralSource:
                 namespaces = [context.namespace]
             if len(namespaces) != 1:
                 raise ClusterError(
-                    Phrase.of("cluster.context_ovn_central_in_namespaces")
+                    tr("Context {context} has ovn-central in {count} namespaces: {namespaces}.")
                     if namespaces
-                    else Phrase.of("cluster.context_no_pod_labelled"),
-                    Phrase.of("cluster.select_one_kubectl_config")
+                    else tr("Context {context} has no pod labelled app=ovn-central."),
+                    tr("Select one: kubectl config set-context {context} --namespace=NAMESPACE")
                     if namespaces
-                    else Phrase.of("cluster.name_context_where_ovn"),
-                    title=Phrase.of("cluster.ovn_central_not_found"),
+                    else tr("Name the context where ovn-central runs with --central-context."),
+                    title=tr("ovn-central not found"),
                     context=context.label,
                     count=len(namespaces),
                     namespaces=", ".join(namespaces),

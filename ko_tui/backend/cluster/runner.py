@@ -19,7 +19,7 @@ from ko_tui.backend.policy import ALLOW_WRITE, READ_ONLY, Guard, Mode, guard_for
 from ko_tui.backend.source import ExecFailed, ExecOptions, PodRef, Source, SourceInfo, program
 from ko_tui.errors import KoError, PolicyRefusal
 from ko_tui.files import locked, state_path
-from ko_tui.texts import Phrase
+from ko_tui.i18n import tr
 
 MAX_OUTPUT = 256 << 20  # bytes of a command's output that is held in memory
 TO_A_FILE = 16 << 30  # and of one that is written to the disk as it arrives
@@ -196,7 +196,12 @@ class AuditLog(Struct, eq=False):
                 self.problem = ""
                 return
             except OSError as error:
-                new = Phrase.of("cluster.audit_log_cannot_written", path=self.path, strerror=error.strerror)
+                new = tr(
+                    "The audit log {path} cannot be written: {strerror}. XDG_STATE_HOME names another place "
+                    "for it.",
+                    path=self.path,
+                    strerror=error.strerror,
+                )
             told, self.problem = self.problem, new
         if new != told:
             AuditLog.told(new)

@@ -15,13 +15,13 @@ from typing import Any
 from ko_tui.backend.policy import options_first
 from ko_tui.backend.policy.tables import OPTIONS
 from ko_tui.errors import UsageError
+from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb import query
 from ko_tui.ovn.ovsdb.file import Database, datapath_groups, datapaths_of
 from ko_tui.ovn.ovsdb.order import row_order
 from ko_tui.ovn.ovsdb.rows import Column, Row, many
 from ko_tui.ovn.packet import MAC, link_local, parse_mac
 from ko_tui.regex import regex
-from ko_tui.texts import Phrase
 
 _IDENTIFIER = regex(r"(?!(?:true|false)$)[A-Za-z_][A-Za-z0-9_.-]*")
 _OPTIONS = {**OPTIONS["ctl-write"], **OPTIONS["ctl"]}
@@ -88,8 +88,9 @@ def _printed(database: Database, words: Sequence[str], given: Given) -> str | No
 def _table_named(database: Database, name: str) -> tuple[str, dict[str, Column]]:
     found = query.match_name(name, database.tables)
     if len(found) != 1:
-        raise UsageError.of(
-            "saved_tools_database_table", name=name, tables=", ".join(found or sorted(database.tables))
+        raise UsageError(
+            tr("This database has no table {name!r}.", name=name),
+            tr("It has {tables}.", tables=", ".join(found or sorted(database.tables))),
         )
     types = {"_uuid": query.UUID_COLUMN, **dict(sorted(database.table(found[0]).columns.items()))}
     if found[0] == "Logical_Flow":  # ovn-sbctl prints a column there that no database has
@@ -100,10 +101,10 @@ def _table_named(database: Database, name: str) -> tuple[str, dict[str, Column]]
 def _only(rows: list[Row], name: str, table: str, given: Container[str] = ()) -> list[Row]:
     """Return the one row that ``name`` selected; none when it may be missing. Raises UsageError."""
     if len(rows) > 1:
-        text = Phrase.of("cluster.matches_rows_of_table")
-        raise UsageError(text, Phrase.of("cluster.give_uuid"), name=name, count=len(rows), table=table)
+        text = tr("{name!r} matches {count} rows of table {table}.")
+        raise UsageError(text, tr("Give a UUID."), name=name, count=len(rows), table=table)
     if not rows and "--if-exists" not in given:
-        raise UsageError.of("saved_tools_table_row", table=table, rest=name)
+        raise UsageError(tr("Table {table} has no row {rest!r}.", table=table, rest=name))
     return rows
 
 
@@ -175,12 +176,14 @@ def _values(database: Database, words: Sequence[str], given: Given) -> Iterator[
             elif key in value or "--if-exists" in given:
                 yield _atom(value[key], column.value) if key in value else ""
             else:
-                raise UsageError.of(
-                    "column_of_no_key",
-                    column=column.name,
-                    record=record,
-                    key=key,
-                    keys=", ".join(map(str, sorted(value))) or "-",
+                raise UsageError(
+                    tr(
+                        "Column {column} of {record!r} has no key {key!r}.",
+                        column=column.name,
+                        record=record,
+                        key=key,
+                    ),
+                    tr("It has {keys}.", keys=", ".join(map(str, sorted(value))) or "-"),
                 )
 
 
@@ -488,10 +491,13 @@ def lflow_list(database: Database, words: Sequence[str], *, uuids: bool = False)
     flows = [word.removeprefix("0x") for word in (words[1:] if datapaths else words)]
     for word in flows:
         if not re.fullmatch(r"[0-9a-f][0-9a-f-]{0,35}", word):
-            raise UsageError.of(
-                "saved_tools_datapath_called",
-                name=word,
-                datapaths=", ".join(sorted(str(ids.get("name", uuid)) for uuid, ids in rows.items())) or "-",
+            raise UsageError(
+                tr("No datapath is called {name!r}.", name=word),
+                tr(
+                    "They are {datapaths}.",
+                    datapaths=", ".join(sorted(str(ids.get("name", uuid)) for uuid, ids in rows.items()))
+                    or "-",
+                ),
             )
     names = {uuid: str(rows[uuid].get("name", uuid)) for uuid in datapaths or rows}
     groups = datapath_groups(database)

@@ -17,14 +17,16 @@ from ko_tui.backend.cluster.runner import TO_A_FILE, RunOptions
 from ko_tui.backend.policy import STRICT
 from ko_tui.backend.source import Cancel, PodRef
 from ko_tui.errors import KoError
+from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.file import Database, loads
 from ko_tui.ovn.ovsdb.rows import Change, UpdateLines
-from ko_tui.texts import Phrase
 
 SOCKETS = {"nb": "unix:/var/run/ovn/ovnnb_db.sock", "sb": "unix:/var/run/ovn/ovnsb_db.sock"}
 BACKUP_SECONDS = 180.0
 MAX_BYTES = 2 << 30  # of a southbound database that is held in memory
-LEADER_CHANGED = Phrase.of("cluster.lead_of_ovn_southbound")
+LEADER_CHANGED = tr(
+    "The lead of OVN_Southbound moved while it was read, so what was read may be out of date."
+)
 MONITOR = (
     "ovsdb-client", "-f", "json", "-vjsonrpc:console:dbg",
     "monitor", SOCKETS["sb"], SCHEMA["sb"], "ALL", "!initial",
@@ -84,7 +86,7 @@ def fetch_from_leader(cluster: Connection, *, cancel: Cancel | None = None) -> t
         if is_heavy(run):  # it may have caused the election
             break
     check(run)
-    return loads(bytes(received), Phrase.of("cluster.southbound_database")), doubt
+    return loads(bytes(received), tr("the southbound database")), doubt
 
 
 AHEAD_MB, AHEAD_SECONDS = 20, 3.0
@@ -115,7 +117,7 @@ def _read_if_small(cluster: Connection, pod: PodRef) -> Database | None:
     options = RunOptions(timeout=AHEAD_SECONDS, max_output=limit, on_stdout=received.extend)
     check(cluster.run(pod, backup_argv("sb"), **options))
     cluster.answers.get(("leader", "sb"), partial(Leader, pod, True, ""))
-    return loads(bytes(received), Phrase.of("cluster.southbound_database"))
+    return loads(bytes(received), tr("the southbound database"))
 
 
 class Follower:

@@ -9,9 +9,9 @@ from typing import NamedTuple
 
 from ko_tui.backend.cluster.connection import Connection
 from ko_tui.backend.cluster.endpoints import networks, within
+from ko_tui.catalog import text_for
 from ko_tui.ovn.explain.model import ExplainedStage
 from ko_tui.ovn.ovsdb.rows import many
-from ko_tui.texts import say
 
 MAX_AGE = 60.0  # seconds for which the rows are used again
 LINK_LOCAL = "fe80::/10"  # each port has such an address
@@ -39,7 +39,7 @@ class UnusedRoute(NamedTuple):
 
     def text(self) -> str:
         """Return why it has no effect."""
-        return say(f"cause.route_{self.why}", prefix=self.prefix, hop=self.hop)
+        return text_for(f"cause.route_{self.why}", prefix=self.prefix, hop=self.hop)
 
 
 def unused_routes(cluster: Connection) -> Sequence[UnusedRoute]:

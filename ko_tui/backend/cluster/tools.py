@@ -17,8 +17,8 @@ from ko_tui.backend.policy import ALLOW_WRITE, READ_ONLY, Decision, Mode, Refuse
 from ko_tui.backend.policy.tables import COMMANDS, OPTIONS
 from ko_tui.backend.source import ExecFailed, ExecOptions, PodRef
 from ko_tui.errors import PolicyRefusal, UsageError
+from ko_tui.i18n import join, tr
 from ko_tui.regex import regex
-from ko_tui.texts import Phrase, join
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.connection import Connection
@@ -81,14 +81,26 @@ def split_call(words: Sequence[str]) -> tuple[Tool, str, tuple[str, ...]]:
     if not words or words[0] not in TOOLS:
         named = words[0] if words else ""
         if named in _SHELLS:
-            raise UsageError.of("tools_shells_supported", tools=", ".join(TOOLS))
-        raise UsageError.of("tools_unknown", named=named, tools=", ".join(TOOLS))
+            raise UsageError(
+                tr("Shells are not supported here, only {tools}.", tools=", ".join(TOOLS)),
+                tr("For a shell in a pod, in another terminal: kubectl exec -it -n NAMESPACE POD -- bash"),
+            )
+        raise UsageError(
+            tr("Unknown tool: {named!r}.", named=named), tr("They are {tools}.", tools=", ".join(TOOLS))
+        )
     tool = TOOLS[words[0]]
     if tool.place != "node":
         return tool, "", tuple(words[1:])
     if len(words) < 2 or _NODE.fullmatch(words[1]) is None:
-        named = Phrase.of("cluster.first_and_not_node", words=words[1]) if words[1:] else ""
-        raise UsageError.of("tools_needs_node", word=tool.word, named=named)
+        named = (
+            tr(" first, and {words!a} is not a node name; ko-tui is read-only", words=words[1])
+            if words[1:]
+            else ""
+        )
+        raise UsageError(
+            tr("{word} needs a node{named}.", word=tool.word, named=named),
+            tr("For example: {word} NODE ...; see kubectl get nodes.", word=tool.word),
+        )
     return tool, words[1], tuple(words[2:])
 
 
@@ -103,8 +115,11 @@ def prepare(words: Sequence[str], mode: Mode = READ_ONLY) -> ToolCall:
     """Check a call against the policy; needs no cluster. Raises UsageError or PolicyRefusal with the reason."""
     tool, node, arguments = split_call(words)
     if not arguments:
-        where = Phrase.of("cluster.for_node", node=node) if node else ""
-        raise UsageError.of("tools_needs_command", program=tool.program, where=where, words=join(" ", words))
+        where = tr(" for the node {node!r}", node=node) if node else ""
+        raise UsageError(
+            tr("{program} needs a command{where}.", program=tool.program, where=where),
+            tr("See ko-tui {words} --help.", words=join(" ", words)),
+        )
     arguments = _split_short_options(tool, arguments)
     target = _target(arguments) if tool.word == "appctl" else ""
     program = "ovn-appctl" if target in _OVN_DAEMONS or "/run/ovn/" in target else tool.program
@@ -115,8 +130,8 @@ def prepare(words: Sequence[str], mode: Mode = READ_ONLY) -> ToolCall:
     if not decision.allowed:
         raise PolicyRefusal(
             decision.reason,
-            Phrase.of("cluster.to_list_read_only_commands"),
-            title=Phrase.of("cluster.invalid_request") if mode == ALLOW_WRITE else "",
+            tr("To list the read-only commands: ko-tui rbac --explain"),
+            title=tr("Invalid request") if mode == ALLOW_WRITE else "",
         )
     return ToolCall(tool, (program, *decision.argv), node, decision)
 
@@ -161,7 +176,10 @@ def container_of(cluster: Connection, call: ToolCall) -> PodRef:
     pods = [p for p in cluster.app_pods("ovn-ic-server") if is_ready(p)]
     leading = [p for p in pods if p.labels.get(label) == "true"] or pods
     if not leading:
-        raise NoSuchPart.of("tools_ovn_ic")
+        raise NoSuchPart(
+            tr("No ovn-ic-server pod is ready."),
+            tr("This cluster may not use OVN interconnection; see kubectl get pods."),
+        )
     return ref(leading[0])
 
 

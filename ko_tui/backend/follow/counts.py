@@ -7,9 +7,9 @@ from collections.abc import Collection, Mapping, Sequence
 
 from ko_tui.backend.cluster.policies import host_of
 from ko_tui.backend.follow.model import Followed, Mark, Place, Sighting
+from ko_tui.i18n import tr
 from ko_tui.ovn.packet import PORT_PROTOCOLS, Packet, split_port
 from ko_tui.regex import regex
-from ko_tui.texts import Phrase
 
 BURST, BURST_SECONDS = 30, 0.25
 
@@ -41,10 +41,7 @@ def _of_other_way(one: Sighting, answer: bool, packet: Packet, ports: Collection
         about = _ABOUT.search(one.info)  # an ICMP error has no ports of its own
         port = one.ports[0 if answer else 1] if any(one.ports) else int(about[1]) if about and answer else 0
         return port != 0 and port not in ports
-    return (
-        packet.icmp_type is None
-        and (Phrase.of("follow.echo_request") if answer else Phrase.of("follow.echo_reply")) in one.info
-    )
+    return packet.icmp_type is None and (tr("echo request") if answer else tr("echo reply")) in one.info
 
 
 def chosen_endpoints(sightings: Sequence[Sighting], service: str, port: int) -> dict[int | Mark, str]:

@@ -31,11 +31,11 @@ from ko_tui.backend.tracing.ofproto import trace_datapath
 from ko_tui.backend.tracing.plan import make_plan
 from ko_tui.backend.tracing.trace import run_trace, trace_way_back
 from ko_tui.errors import KoError
+from ko_tui.i18n import join, tr
 from ko_tui.ovn.explain.verdict import main_outcome, next_hop
 from ko_tui.ovn.output.trace_model import NOT_IN_TEXT, Verdict
 from ko_tui.ovn.packet import Protocol
 from ko_tui.regex import regex
-from ko_tui.texts import Phrase, join
 
 LOOKS, COUNTED_AFTER = 2, 0.4  # seconds after which a switch has counted a packet
 STATUS = "status of packets"  # what it is cached as
@@ -60,7 +60,9 @@ def predicted(cluster: Connection, way: Followed) -> Cause | None:
         try:
             make_plan(cluster, replace(plan.request, dst_mac=""))
         except NoDestinationMac as error:
-            return error.what, Phrase.of("follow.no_mac")
+            return error.what, tr(
+                "If a pod has that address besides its own, reserve it as a virtual IP (Vip) for that pod."
+            )
     other = plan.lb_dst != way.endpoint or way.result.explained.verdict is Verdict.PARTLY
     if way.endpoint and other and known.get(way.endpoint, "?"):
         request = replace(plan.request, backend=way.endpoint)
@@ -444,7 +446,7 @@ def _no_answer_from_outside(cluster: Connection, way: Followed, last: Place) -> 
     if mac not in ("", ANY_MAC) and not last.name and not _is_known_outside(cluster, node, mac):
         return cause("unknown_mac", node=node, mac=mac)
     if rule := _unready_rule(cluster, plan.source, plan.packet.ip_src):
-        reason = rule.reason or Phrase.of("follow.status_gives_no_reason")
+        reason = rule.reason or tr("its status gives no reason")
         kinds = {"kind": rule.kind, "resource": rule.kind.lower()}
         return cause("not_ready", node=node, name=rule.name, reason=reason, **kinds)
     if plan.packet.ip_src in way.outside and not plan.source.vlan:

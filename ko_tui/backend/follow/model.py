@@ -9,8 +9,9 @@ from msgspec import Struct, field, to_builtins
 
 from ko_tui.backend.pcap import Decoded
 from ko_tui.backend.tracing.model import TraceResult
+from ko_tui.catalog import text_for
+from ko_tui.i18n import encode_phrase
 from ko_tui.ovn.packet import split_port
-from ko_tui.texts import Phrase, encode_phrase
 
 PlaceKind = Literal["pod", "tunnel", "node", "outside"]
 Mark = tuple[int, int]  # what is the same in a packet wherever it passes
@@ -70,7 +71,7 @@ def sighting(
 
 def cause(key: str, /, **facts: object) -> Cause:
     """Return why packets are lost and what to do: the texts ``follow.KEY.why`` and ``follow.KEY.next``."""
-    return Phrase.of(f"follow.{key}.why", **facts), Phrase.of(f"follow.{key}.next", **facts)
+    return text_for(f"follow.{key}.why", **facts), text_for(f"follow.{key}.next", **facts)
 
 
 class Loss(Struct, frozen=True):

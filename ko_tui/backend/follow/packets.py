@@ -48,10 +48,10 @@ from ko_tui.backend.tracing.model import TraceResult
 from ko_tui.backend.tracing.plan import make_plan
 from ko_tui.backend.tracing.trace import run_trace
 from ko_tui.errors import ClusterError, KoError
+from ko_tui.i18n import N_, join, plural, tr
 from ko_tui.ovn.frame import frame
 from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.ovn.packet import PORT_PROTOCOLS
-from ko_tui.texts import Phrase, join
 
 MOST_NODES = 30  # that are watched
 SECONDS = 60.0  # for which packets are awaited,
@@ -74,6 +74,8 @@ OF_TUNNELS = ("genev_sys", "vxlan_sys")
 class NothingToFollow(ClusterError):
     """There are no real packets, or no way that they take."""
 
+    title = N_("No packets to follow")
+
 
 Spot = tuple[str, str, str]  # node, network namespace to enter, interface
 
@@ -81,13 +83,19 @@ Spot = tuple[str, str, str]  # node, network namespace to enter, interface
 def need_packets(cluster: Connection) -> None:
     """Raise NothingToFollow for a saved cluster."""
     if not cluster.live:
-        raise NothingToFollow.of("packets_saved_cluster")
+        raise NothingToFollow(tr("A saved cluster has no packets."), tr("Open the live cluster."))
 
 
 def need_sender(result: TraceResult) -> None:
     """Raise NothingToFollow when a probe cannot be sent, since the source is outside of the cluster."""
     if not result.plan.source.node:
-        raise NothingToFollow.of("probe_from_outside", source=result.plan.packet.ip_src)
+        raise NothingToFollow(
+            tr(
+                "{source} is outside of the cluster: no packets can be sent from there.",
+                source=result.plan.packet.ip_src,
+            ),
+            tr("Start the connection there, then follow it without a probe."),
+        )
 
 
 def first_probe_port(now: float) -> int:
@@ -118,7 +126,7 @@ def follow(
     """
     need_packets(cluster)
     if probe:
-        need_write(cluster, Phrase.of("follow.probe_sends"))
+        need_write(cluster, tr("A probe sends packets as the pod"))
         need_sender(result)
     cancel = cancel or Cancel()
     if result.balanced:  # the trace is that of a later packet, to an endpoint
@@ -156,7 +164,9 @@ def follow(
         if watch.share is not None and way.sent:
             way.notes.append(watch.share.note)
         if way.fast and way.loss is None and misses_some(way):
-            way.notes.append(Phrase.of("follow.fast"))
+            way.notes.append(
+                tr("The connection sends at full speed: TCP then loses some packets, and sends them again.")
+            )
         silent = (probe or not way.sent) and not (way.crowded or way.itself or way.loss)
         if silent and (found := explain_silence(way, watch.kernels)):
             known = from_status(cluster, way, result.plan.source.node)
@@ -188,7 +198,7 @@ class _Watch:
         self.cluster, self.cancel, self.on_text, self.on_counts = cluster, cancel, on_text, on_counts
         self.ways = ways
         nodes = nodes_to_watch(cluster, ways[0].result, ways)
-        left_out = Phrase.of("follow.too_many_nodes", most=MOST_NODES)
+        left_out = tr("at most {most} nodes are watched", most=MOST_NODES)
         self.failed: dict[str, str] = dict.fromkeys(nodes[MOST_NODES:], left_out)
         nodes = nodes[:MOST_NODES]
         ask_switches(cluster, nodes)
@@ -244,12 +254,12 @@ class _Watch:
                 self.cluster.pool.submit(status_of, self.cluster, [*self.interfaces])
                 if probe:
                     source = self.ways[0].places[0].name
-                    self.on_text(Phrase.of("follow.sending_packets", source=source))
+                    self.on_text(tr("sending packets as {source}", source=source))
                     self._probe()
                     self._wait(self._is_answered, SETTLE * 3 + busy)
                 else:
-                    nodes = Phrase.of("follow.nodes", count=len(self.interfaces))
-                    self.on_text(Phrase.of("follow.watching_for", nodes=nodes, seconds=most))
+                    nodes = plural(len(self.interfaces), "1 node", "{count} nodes")
+                    self.on_text(tr("watching {nodes} for {seconds:g} s", nodes=nodes, seconds=most))
                     quiet = began + (seconds or QUIET_SECONDS)
                     self._wait(lambda: bool(self.ended) or self._is_enough(began, quiet), most)
                 until = time.monotonic()
@@ -340,7 +350,7 @@ class _Watch:
         asked = time.monotonic()
         self._wait(lambda: spots | self.ended >= {*self.spots}, READY_SECONDS)
         for node, _, _ in () if self.cancel.cancelled else {*self.spots} - spots - self.ended:
-            self.failed[node] = Phrase.of("follow.capture_late", seconds=READY_SECONDS)
+            self.failed[node] = tr("tcpdump did not respond within {seconds:g} s", seconds=READY_SECONDS)
         return time.monotonic() - asked
 
     def _capture(self, spot: Spot, seconds: int, over: Cancel) -> None:

@@ -8,8 +8,8 @@ from collections.abc import Sequence
 from msgspec import Struct
 
 from ko_tui.backend.follow.model import Sighting
+from ko_tui.i18n import tr
 from ko_tui.ovn.packet import PORT_PROTOCOLS, Packet, Protocol
-from ko_tui.texts import Phrase
 
 SECONDS = 5.0  # in which so many packets of the share pass:
 PACKETS = 100
@@ -29,7 +29,7 @@ class Share(Struct, frozen=True):
 
     @property
     def note(self) -> str:
-        return Phrase.of("follow.many_packets_pass_about", count=self.one_of)
+        return tr("Many packets pass: about 1 of {count} was watched.", count=self.one_of)
 
     def condition(self, packet: Packet, server_port: int | str = "") -> str:
         """Return the pcap-filter(7) for the packets to and from a port, or for echo requests and replies."""

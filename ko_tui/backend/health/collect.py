@@ -54,13 +54,14 @@ from ko_tui.backend.source import (
     advice_for_inconclusive,
     is_inconclusive,
 )
+from ko_tui.catalog import text_for
 from ko_tui.errors import KoError, PolicyRefusal
+from ko_tui.i18n import tr
 from ko_tui.ovn.explain.logs import QUOTED, Message, grouped
 from ko_tui.ovn.output.cluster_status import parse_northd, why_silent
 from ko_tui.ovn.ovsdb.rows import Row, many
 from ko_tui.regex import regex
 from ko_tui.text import utc_time
-from ko_tui.texts import Phrase
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.connection import Answer
@@ -120,28 +121,28 @@ def collect(
         ("tunnels", lambda: silent.update(read_interfaces(cluster, health, nodes, cancel) if deep else {})),
         ("ports", lambda: health.faults.extend(disabled_ports(cluster))),
         ("ports", lambda: read_ports(cluster, health, subnet, cancel)),
-        (Phrase.of("health.kube_ovn_objects"), lambda: read_objects(cluster, health, cancel)),
-        (Phrase.of("health.kube_ovn_objects"), lambda: health.faults.extend(missing_rows(cluster, cancel))),
-        (Phrase.of("health.bfd_sessions"), lambda: health.faults.extend(bfd_down(cluster))),
+        (tr("Kube-OVN objects"), lambda: read_objects(cluster, health, cancel)),
+        (tr("Kube-OVN objects"), lambda: health.faults.extend(missing_rows(cluster, cancel))),
+        (tr("BFD sessions"), lambda: health.faults.extend(bfd_down(cluster))),
         ("northd", lambda: health.northd.extend(northd(cluster, central))),
     ]
     if not packets:
         jobs += [
-            (Phrase.of("health.northbound_members"), lambda: read_members(cluster, health, "nb")),
-            (Phrase.of("health.southbound_members"), lambda: read_members(cluster, health, "sb")),
+            (tr("northbound members"), lambda: read_members(cluster, health, "nb")),
+            (tr("southbound members"), lambda: read_members(cluster, health, "sb")),
             ("components", lambda: health.components.extend(components(cluster))),
             ("leases", lambda: health.leases.extend(leases(cluster, cancel))),
             (
-                Phrase.of("health.leader_endpoints"),
+                tr("leader endpoints"),
                 lambda: health.endpoints.extend(starmap(LeaderEndpoint, leader_endpoints(cluster).items())),
             ),
-            (Phrase.of("health.stray_chassis"), lambda: health.faults.extend(stray_chassis(cluster))),
+            (tr("stray chassis"), lambda: health.faults.extend(stray_chassis(cluster))),
             ("nodes", lambda: node_conditions(cluster, health)),
             ("restore", lambda: setattr(health, "restore", restore(cluster))),
-            (Phrase.of("health.waiting_pods"), lambda: health.waiting.extend(waiting(cluster))),
-            (Phrase.of("health.load_balancers"), lambda: read_services(cluster, health, cancel)),
-            (Phrase.of("health.mac_bindings"), lambda: _count_bindings(cluster, health)),
-            (Phrase.of("health.logical_flows"), lambda: _count_flows(cluster, health)),
+            (tr("waiting pods"), lambda: health.waiting.extend(waiting(cluster))),
+            (tr("load balancers"), lambda: read_services(cluster, health, cancel)),
+            (tr("MAC bindings"), lambda: _count_bindings(cluster, health)),
+            (tr("logical flows"), lambda: _count_flows(cluster, health)),
         ]
         if deep and logs:
             jobs.append(("logs", lambda: health.faults.extend(repeated_messages(cluster, nodes, cancel))))
@@ -153,8 +154,10 @@ def collect(
         for one in health.chassis
     ]
     if deep and cluster.live and not nodes and len(health.chassis) > NODES_ASKED:
-        health.not_asked = Phrase.of(
-            "health.nodes_themselves_limit_ko", count=len(health.chassis), nodes_asked=NODES_ASKED
+        health.not_asked = tr(
+            "the {count:,} nodes themselves (limit: {nodes_asked}); ko-tui env-check reads each",
+            count=len(health.chassis),
+            nodes_asked=NODES_ASKED,
         )
     both = (health.members.get("nb"), health.members.get("sb"))
     health.blind = "chassis" in health.unread or any(not members or is_unknown(members) for members in both)
@@ -180,7 +183,9 @@ def read_members(cluster: Connection, health: Health, database: Database) -> Non
     if answers and all(m.forbidden for m in answers):
         if len(answers) == 1:
             raise Forbidden(answers[0].problem)
-        raise Forbidden.of("collect_more", problem=answers[0].problem, count=len(answers) - 1)
+        raise Forbidden(
+            tr("{problem} (and {count} more)", problem=answers[0].problem, count=len(answers) - 1)
+        )
     health.members[database] = answers
 
 
@@ -326,7 +331,7 @@ def restore(cluster: Connection) -> RestoreHealth | None:
         began = journal.events[0].time
         if is_busy(path):
             return RestoreHealth(
-                "here", Phrase.of("health.wait_for_ko_tui"), step, began, progress_text(journal)
+                "here", tr("Wait for it: ko-tui nb restore --status"), step, began, progress_text(journal)
             )
         return RestoreHealth(
             "stopped", next_steps(journal), step, began, progress_text(journal), central_stopped=down
@@ -334,7 +339,9 @@ def restore(cluster: Connection) -> RestoreHealth | None:
     pods = cluster.app_pods(HELPER_PODS, max_age=2.0)
     if pods:
         names = tuple(sorted(p.name for p in pods))
-        return RestoreHealth("elsewhere", Phrase.of("health.ask_who_at_ko"), pods=names)
+        return RestoreHealth(
+            "elsewhere", tr("Ask who is running it; see ko-tui nb restore --status there."), pods=names
+        )
     return None
 
 
@@ -411,7 +418,7 @@ def read_interfaces(
                 continue
             error = next((tunnels[address] for address in own if address in tunnels), "")
             both = "" if types[node] & types[other] else f"{min(types[node])}/{min(types[other])}"
-            tunnel = Phrase.of("health.to_node", node=node, other=other, address=min(own, default=""))
+            tunnel = tr("{node} to {other} ({address})", node=node, other=other, address=min(own, default=""))
             tunnel += f": {both or error}" if both or error else ""
             facts = {
                 "about": node,
@@ -430,7 +437,7 @@ def _tunnels(ports: Iterable[SwitchPort]) -> dict[str, str]:
     tunnels: dict[str, str] = {}
     for port in ports:
         if port.remote and (port.number > 0 or port.remote not in tunnels):
-            error = port.error or Phrase.of("health.no_openflow_port")
+            error = port.error or tr("it has no OpenFlow port")
             tunnels[port.remote] = "" if port.number > 0 else error
     return tunnels
 
@@ -449,15 +456,15 @@ def _own_addresses(
         yield Fault("node.address", node, ", ".join(missing))
     ends, device = list(filter(None, encap.get("ip", "").split(","))), annotations.get(TUNNEL_DEVICE, "")
     if wrong := misplaced(ends, nics, device):
-        right = next((one for one in nics if nics[one] == device), Phrase.of("operations.none"))
+        right = next((one for one in nics if nics[one] == device), tr("none"))
         seen: str = ", ".join(wrong)
         if device:
-            seen = Phrase.of("health.device_has", seen=seen, device=device, address=right)
+            seen = tr("{seen}; {device} has {address}", seen=seen, device=device, address=right)
         yield Fault("chassis.address", node, seen)
     for address in nics.keys() & set(ends).difference(wrong):
         sizes = mtu_facts(links, nics[address], encap.get("type", "geneve").partition(",")[0])
         if sizes["inner"] > sizes["highest"]:
-            yield Fault("mtu.ovn0", node, Phrase.of("checks.mtu.ovn0.evidence", **sizes), facts=sizes)
+            yield Fault("mtu.ovn0", node, text_for("checks.mtu.ovn0.evidence", **sizes), facts=sizes)
 
 
 def node_messages(cluster: Connection, node: str) -> list[Message]:
@@ -482,7 +489,12 @@ def repeated_messages(cluster: Connection, nodes: Collection[str], cancel: Cance
         for one in () if isinstance(found, KoError) else found:
             if one.key and one.weight == "bad" and one.count >= REPEATED:
                 (means, step), key = one.words(), "log.repeated" if one.last > lately else "log.earlier"
-                seen = Phrase.of("health.logged", count=one.count, time=one.last[11:], text=one.text[:QUOTED])
+                seen = tr(
+                    "{count} times, last at {time} UTC: {text}",
+                    count=one.count,
+                    time=one.last[11:],
+                    text=one.text[:QUOTED],
+                )
                 yield Fault(key, node, seen, one.key, {"node": node, "means": means, "step": step})
 
 
@@ -521,7 +533,7 @@ def stray_chassis(cluster: Connection) -> Iterator[Fault]:
     counts = Counter(str(row["hostname"]) for row in _rows(cluster, "Chassis") if not _remote(row))
     for host, count in counts.items():
         if count > 1 or not nodes & {host, host.partition(".")[0]}:
-            seen = Phrase.of("health.times", count=count) if count > 1 else ""
+            seen = tr("{count} times", count=count) if count > 1 else ""
             yield Fault("chassis.stray", host, seen, facts={"about": ""})
 
 
@@ -562,7 +574,7 @@ def _ask_node(cluster: Connection, node: str) -> ChassisHealth:
     if controller.exit_code != 0:
         connection = why_silent(controller.stdout, controller.stderr)
     problem = (
-        "" if flows else Phrase.of("health.ovs_vswitchd", problem=why_silent(counted.stdout, counted.stderr))
+        "" if flows else tr("ovs-vswitchd: {problem}", problem=why_silent(counted.stdout, counted.stderr))
     )
     count = int(flows[1]) if flows else None
     return ChassisHealth(node, True, controller=connection, flows=count, problem=problem, pod=ovs.name)

@@ -23,7 +23,7 @@ from ko_tui.backend.operations.rollout import rollout_of
 from ko_tui.backend.source import DAEMONSETS, DEPLOYMENTS, LEASES, Cancel, NotFound, Resource
 from ko_tui.clock import now
 from ko_tui.files import locked, replace_file, state_path
-from ko_tui.texts import Phrase
+from ko_tui.i18n import tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.connection import Connection
@@ -76,7 +76,7 @@ def _component(cluster: Connection, resource: Resource, name: str, app: str) -> 
         tuple(sorted(images)),
         next(
             (
-                (p.name, Phrase.of("health.on", why=why, node=node_of(p)))
+                (p.name, tr("{why}, on {node}", why=why, node=node_of(p)))
                 for p in pods
                 if (why := why_down(p))
             ),

@@ -26,10 +26,11 @@ from ko_tui.backend.source import (
     NotFound,
     NotInSnapshot,
 )
+from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
+from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.regex import regex
-from ko_tui.texts import Phrase
 
 _SECURED = ("port_security!=[]",)
 AGE = 30.0  # seconds for which the objects are used again
@@ -87,7 +88,7 @@ def read_objects(cluster: Connection, health: Health, cancel: Cancel | None = No
 
     def ask(kind: str) -> _Listed:
         return cluster.answers.get(
-            (Phrase.of("health.status_of"), kind), lambda: _list(cluster, kind, cancel), max_age=AGE
+            (tr("status of"), kind), lambda: _list(cluster, kind, cancel), max_age=AGE
         ).value
 
     rules = [kind for kind, about in KINDS.items() if about.target in EIPS]
@@ -132,11 +133,11 @@ def unready_object(cluster: Connection, kind: str, item: KubeObject) -> UnreadyO
     if kind in ("Subnet", "IPPool"):  # the controller says so only after an error
         return UnreadyObject(kind, item.key, reason) if failed else None
     if kind == "Vlan":
-        conflict = Phrase.of("health.another_vlan_of_provider")
+        conflict = tr("another Vlan of its provider network has the same ID")
         return UnreadyObject(kind, item.key, conflict) if item.status.get("conflict") else None
     if kind == "SecurityGroup":
         late = [way for way in ("ingress", "egress") if item.status.get(f"{way}LastSyncSuccess") is False]
-        ready, reason = not late, Phrase.of("health.not_applied", rules=", ".join(late))
+        ready, reason = not late, tr("not applied: {rules}", rules=", ".join(late))
     else:
         # Older releases do not say it of a gateway.
         ready = item.status.get("standby" if kind == "Vpc" else "ready", kind in ("Vpc", "VpcNatGateway"))
@@ -162,7 +163,7 @@ def full_subnet(subnet: KubeObject) -> Fault | None:
     for family, name in (("v4", "IPv4"), ("v6", "IPv6")):
         left, used = (_number(subnet.status.get(f"{family}{part}IPs")) for part in ("available", "using"))
         if left == 0 and used and subnet.spec.get("protocol") in (name, "Dual", None):
-            seen = Phrase.of("health.addresses_in_use", used=used, family=name)
+            seen = tr("{used} {family} addresses in use", used=used, family=name)
             return Fault("subnet.full", subnet.name, seen, facts={"family": name})
     return None
 
@@ -185,9 +186,9 @@ def _with_cause(one: UnreadyObject, listed: Mapping[str, _Listed]) -> UnreadyObj
     if not missing and not unready:
         return one
     reason = (
-        Phrase.of("health.not_exist", kind=target, name=one.refers_to)
+        tr("{kind} {name} does not exist", kind=target, name=one.refers_to)
         if missing
-        else Phrase.of("health.not_ready", kind=target, name=one.refers_to)
+        else tr("{kind} {name} is not ready", kind=target, name=one.refers_to)
     )
     return replace(one, reason=reason, missing=missing)
 
@@ -218,7 +219,7 @@ def _missing(cluster: Connection, cancel: Cancel | None) -> Iterator[Fault]:
     rows |= {("Logical_Switch_Port", name) for name in tags}
     for route in unused_routes(cluster):
         if route.why != "bfd":  # that is told of the session
-            seen = Phrase.of(f"health.unused.{route.why}", prefix=route.prefix, hop=route.hop)
+            seen = text_for(f"health.unused.{route.why}", prefix=route.prefix, hop=route.hop)
             yield Fault("route.unused", route.router, seen, "transit" if route.why == "transit" else "")
     secured = cluster.rows("nb", "Logical_Switch_Port", ("addresses", "port_security"), where=_SECURED).value
     words = [
@@ -231,7 +232,7 @@ def _missing(cluster: Connection, cancel: Cancel | None) -> Iterator[Fault]:
         rows.add(("Logical_Router", str(row["name"])))
         policies, routes = len(many(row["policies"])), len(many(row["static_routes"]))
         if row["name"] == DEFAULT_VPC and not (policies and routes):
-            seen = Phrase.of("checks.router.policies.evidence", policies=policies, routes=routes)
+            seen = text_for("checks.router.policies.evidence", policies=policies, routes=routes)
             yield Fault("router.policies", DEFAULT_VPC, seen, facts={"policies": policies, "routes": routes})
     groups = cluster.rows("nb", "Port_Group", ("external_ids", "acls")).value
     rows |= {
@@ -260,7 +261,7 @@ def _missing(cluster: Connection, cancel: Cancel | None) -> Iterator[Fault]:
             gateways = _GATEWAY.findall(str(named))
             chosen = gateways or not item.spec.get("gatewayNodeSelectors")
             if item.spec.get("gatewayType") == "centralized" and chosen and not ready & set(gateways):
-                yield Fault("subnet.gateway", item.name, ", ".join(gateways) or Phrase.of("operations.none"))
+                yield Fault("subnet.gateway", item.name, ", ".join(gateways) or tr("none"))
             by_nodes = item.spec.get("gatewayType") == "distributed" and not item.spec.get("vlan")
             if by_nodes and (item.spec.get("vpc") or DEFAULT_VPC) == DEFAULT_VPC:
                 cidr = str(item.spec.get("cidrBlock"))
@@ -270,11 +271,11 @@ def _missing(cluster: Connection, cancel: Cancel | None) -> Iterator[Fault]:
                 if tag not in (None, wanted):
                     facts = {"vlan": item.name, "id": wanted, "tag": tag}
                     yield Fault(
-                        "subnet.tag", subnet, Phrase.of("checks.subnet.tag.evidence", **facts), facts=facts
+                        "subnet.tag", subnet, text_for("checks.subnet.tag.evidence", **facts), facts=facts
                     )
             if missing := [table for table, name in _rows_of(kind, item) if (table, name) not in rows]:
                 key = "health.no_router_port" if missing[0].endswith("_Port") else "health.no_row"
-                yield Fault("object.missing", item.key, Phrase.of(key, table=missing[0]), kind)
+                yield Fault("object.missing", item.key, text_for(key, table=missing[0]), kind)
 
 
 def _rows_of(kind: str, item: KubeObject) -> Iterator[tuple[str, str]]:
@@ -337,11 +338,11 @@ def _reasons(objects: Sequence[UnreadyObject]) -> str:
     """Return why each is not ready, with its name unless the title has it."""
     reasons = [
         one.reason
-        or (Phrase.of("health.not_ready_on", nodes=", ".join(one.nodes)) if one.nodes else "")
-        or Phrase.of("health.status_gives_no_reason")
+        or (tr("not ready on {nodes}", nodes=", ".join(one.nodes)) if one.nodes else "")
+        or tr("its status gives no reason")
         for one in objects
     ]
     if len(objects) == 1:
         return reasons[0]
     names = [f"{one.kind} {one.name}" for one in objects]
-    return listed([Phrase("{name}: {reason}", name=n, reason=r) for n, r in zip(names, reasons, strict=True)])
+    return listed([tr("{name}: {reason}", name=n, reason=r) for n, r in zip(names, reasons, strict=True)])

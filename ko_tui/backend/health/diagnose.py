@@ -46,13 +46,13 @@ from ko_tui.backend.source import (
 )
 from ko_tui.errors import KoError, UsageError
 from ko_tui.files import fill_manifests
+from ko_tui.i18n import join, tr
 from ko_tui.ovn.ovsdb.rows import Row, many, parse_table
 from ko_tui.regex import regex
-from ko_tui.texts import Phrase, join
 
 NAMESPACE = "kube-system"
 Scope = Literal["all", "node", "subnet", "IPPorts"]
-_TITLES = {"node": Phrase.of("health.diagnosis_of_node"), "subnet": Phrase.of("health.diagnosis_of_subnet")}
+_TITLES = {"node": tr("Diagnosis of node"), "subnet": tr("Diagnosis of subnet")}
 SERVICE_ACCOUNTS = Resource("", "v1", "serviceaccounts")
 CLUSTER_ROLES = Resource("rbac.authorization.k8s.io", "v1", "clusterroles", False)
 CLUSTER_ROLE_BINDINGS = Resource("rbac.authorization.k8s.io", "v1", "clusterrolebindings", False)
@@ -74,7 +74,7 @@ def diagnose(
     ``probes`` lets the pingers send packets, to ``targets`` too (as for IPPorts). Raises UsageError for
     a target that cannot be.
     """
-    report = Report(_TITLES.get(scope, Phrase.of("health.diagnosis")) + (f" {target}" if target else ""))
+    report = Report(_TITLES.get(scope, tr("Diagnosis")) + (f" {target}" if target else ""))
     not_saved: list[str] = []
     silent = SilentNodes()
 
@@ -103,7 +103,7 @@ def diagnose(
         [
             ("status", "", status),
             ("CRDs", "", lambda: kinds(cluster)),
-            (Phrase.of("health.service_accounts"), "", lambda: accounts(cluster)),
+            (tr("service accounts"), "", lambda: accounts(cluster)),
             ("services", "", lambda: services(cluster)),
             ("northbound", "", lambda: northbound(cluster)),
             ("kube-ovn-controller", "", lambda: controller_log(cluster)),
@@ -113,12 +113,12 @@ def diagnose(
     looks = {
         node: partial(silent.ask, node, partial(check_node, cluster, node, cancel=cancel)) for node in nodes
     }
-    take_all([(Phrase.of("health.node"), node, look) for node, look in looks.items()])
+    take_all([(tr("Node"), node, look) for node, look in looks.items()])
     if cancel is not None and cancel.cancelled:
         take([found("stopped")])
         return report
     if not cluster.live:
-        take([found("saved.cluster", checks=join(", ", [*map(Phrase, not_saved), PINGER]))])
+        take([found("saved.cluster", checks=join(", ", [*map(tr, not_saved), PINGER]))])
         return report
     only = target if scope == "node" else ""
     run_pingers(
@@ -134,7 +134,9 @@ def find_nodes(cluster: Connection, scope: Scope, target: str) -> list[str]:
         return names
     if target not in names:
         known = ", ".join(names[:20])
-        raise UsageError.of("diagnose_node_found", target=target, names=known)
+        raise UsageError(
+            tr("Node {target!r} not found.", target=target), tr("The nodes are {names}.", names=known)
+        )
     return [target]
 
 
@@ -143,7 +145,7 @@ def kinds(cluster: Connection) -> list[Check]:
     try:
         known = {crd.name for crd in cluster.source.list(CRDS).items}
     except Forbidden as error:
-        why = Phrase.of("health.listing_kinds_not_allowed")
+        why = tr("listing kinds is not allowed")
         return [found("kinds.missing", "skipped", why=why, advice=error.next_step)]
     missing = [r.plural for r in KUBE_OVN_KINDS.values() if f"{r.plural}.{r.group}" not in known]
     core = [name for name in missing if name in ("vpcs", "subnets", "ips", "vlans", "provider-networks")]
@@ -177,9 +179,7 @@ def services(cluster: Connection) -> list[Check]:
     skip = os.environ.get("WITHOUT_KUBE_PROXY") == "true"
     return [
         _workload(cluster, "coredns", (DEPLOYMENTS, DAEMONSETS)),
-        found(
-            "workload.available", "skipped", name="kube-proxy", why=Phrase.of("health.without_kube_proxy_set")
-        )
+        found("workload.available", "skipped", name="kube-proxy", why=tr("WITHOUT_KUBE_PROXY is set"))
         if skip
         else _workload(cluster, "kube-proxy", (DAEMONSETS,)),
     ]
@@ -242,7 +242,9 @@ def find_subnet(cluster: Connection, name: str) -> KubeObject:
     try:
         return cluster.source.get(SUBNETS, "", name)
     except NotFound as error:
-        raise UsageError.of("diagnose_subnet_found", name=name) from error
+        raise UsageError(
+            tr("Subnet {name!r} not found.", name=name), tr("See kubectl get subnets.")
+        ) from error
 
 
 def subnet(item: KubeObject) -> Check:
@@ -286,7 +288,7 @@ def _pod_of(row: Row) -> str:
 
 
 def _some(names: Sequence[str]) -> str:
-    more = Phrase.of("health.and_more", count=len(names) - 3) if len(names) > 3 else ""
+    more = tr(" and {count} more", count=len(names) - 3) if len(names) > 3 else ""
     return "; ".join(names[:3]) + more
 
 
@@ -315,12 +317,21 @@ class ProbePlan(Struct, frozen=True):
 
     @property
     def effect(self) -> str:
-        lines = [Phrase.of("health.creates_service_of_type", namespace=self.namespace)]
+        lines = [
+            tr(
+                "Creates a Service of type NodePort in {namespace}, which opens a port on every node.",
+                namespace=self.namespace,
+            )
+        ]
         if self.scope == "subnet":
             lines.append(
-                Phrase.of("health.creates_daemonset_there_with_pod", argument=self.argument, image=self.image)
+                tr(
+                    "Creates a DaemonSet there, with a pod in the subnet {argument} on each node ({image}).",
+                    argument=self.argument,
+                    image=self.image,
+                )
             )
-        lines.append(Phrase.of("health.kube_ovns_pingers_then"))
+        lines.append(tr("Kube-OVN's pingers then try them. All is removed at the end."))
         return "\n".join(lines)
 
 
@@ -331,12 +342,24 @@ def plan_probe(cluster: Connection, scope: Scope, argument: str = "") -> ProbePl
     if scope == "subnet":
         vpc = str(find_subnet(cluster, argument).spec.get("vpc") or "ovn-cluster")
         if vpc != "ovn-cluster":
-            raise UsageError.of("diagnose_probes_vpc_which", argument=argument, vpc=vpc)
+            raise UsageError(
+                tr(
+                    "{argument} is in the VPC {vpc}, which Kube-OVN's pingers cannot reach.",
+                    argument=argument,
+                    vpc=vpc,
+                ),
+                tr("Without --allow-write the subnet is checked without probes."),
+            )
     try:
         pinger = cluster.source.get(DAEMONSETS, cluster.namespace, PINGER)
     except NotFound as error:
-        raise UsageError.of(
-            "diagnose_probes_daemonset_found", pinger=PINGER, namespace=cluster.namespace
+        raise UsageError(
+            tr(
+                "DaemonSet {pinger} not found in {namespace}; it is needed to send probes.",
+                pinger=PINGER,
+                namespace=cluster.namespace,
+            ),
+            tr("Without --allow-write the rest is checked."),
         ) from error
     spec = (pinger.spec.get("template") or {}).get("spec") or {}
     container = (spec.get("containers") or [{}])[0]
@@ -360,7 +383,7 @@ def diagnose_creating(
     cancel: Cancel,
 ) -> Report:
     """Run the diagnosis with the probes of ``plan``, which a person has agreed to, and remove them at the end."""
-    need_write(cluster, Phrase.of("health.these_probes_make_objects"))
+    need_write(cluster, tr("These probes make objects in the cluster"))
     checks: list[Check] = []
     targets: list[str] = []
     objects = TemporaryObjects(cluster, "diagnose", seconds=LONGEST, on_text=on_text)
@@ -385,7 +408,12 @@ def diagnose_creating(
             )
     finally:
         if report is None and objects.left:
-            on_text(Phrase.of("health.left_in_cluster_ko", left="; ".join(objects.left)))
+            on_text(
+                tr(
+                    "left in the cluster: {left}; ko-tui --allow-write cleanup removes it",
+                    left="; ".join(objects.left),
+                )
+            )
     removal = [found("probe.removed", left=text) for text in objects.left] or [found("probe.removed", "ok")]
     on_checks(removal)
     report.checks = [*checks, *report.checks, *removal]
@@ -505,7 +533,7 @@ def run_pingers(
         if isinstance(answer, CouldNotStart):
             answer = [found("pinger.run", "no_program", about=node_of(pod))]
         elif isinstance(answer, KoError):
-            answer = [unread(Phrase.of("operations.pinger"), answer.what, about=node_of(pod))]
+            answer = [unread(tr("Pinger"), answer.what, about=node_of(pod))]
         take(answer)
 
 
@@ -518,9 +546,14 @@ def check_targets(text: str) -> str:
         except ValueError:
             good = False
         if not good:
-            raise UsageError.of("pinger_target", part=part)
+            raise UsageError(
+                tr("{part!r} is not a target.", part=part),
+                tr("Write tcp-IP-PORT or udp-IP-PORT, several with commas."),
+            )
     if not text:
-        raise UsageError.of("pinger_target_named")
+        raise UsageError(
+            tr("No target was named."), tr("Write tcp-IP-PORT or udp-IP-PORT, several with commas.")
+        )
     return text
 
 

@@ -11,11 +11,11 @@ from ko_tui.backend.health.custom_resources import custom_resources
 from ko_tui.backend.health.findings_databases import all_silent, is_led, lost_with_nodes, missed_members
 from ko_tui.backend.health.model import CONNECTED, ChassisHealth, Fault, Health, listed
 from ko_tui.backend.operations.model import RANK, Check, Severity, found
+from ko_tui.catalog import has_text
+from ko_tui.i18n import tr
 from ko_tui.ovn.output.cluster_status import NOT_RUNNING
 from ko_tui.ovn.output.cluster_status import STUCK as HANGS
 from ko_tui.regex import regex
-from ko_tui.texts import Phrase
-from ko_tui.texts import known as has_text
 
 MANY = {"growth.mac_binding": 20_000, "growth.logical_flow": 1_000_000}
 LEASE_STALE = 60.0  # seconds; kube-ovn-controller renews every few
@@ -65,7 +65,7 @@ def controllers(health: Health) -> Iterator[Check]:
     for lease in health.leases:
         facts = {
             "name": lease.name,
-            "holder": lease.holder or Phrase.of("health.no_pod"),
+            "holder": lease.holder or tr("no pod"),
             "namespace": health.namespace,
         }
         stale = lease.age is not None and lease.age > max(LEASE_STALE, 4 * lease.duration)
@@ -94,7 +94,7 @@ def controllers(health: Health) -> Iterator[Check]:
 
 
 def _span(seconds: float) -> str:
-    return f"{seconds:.0f} s" if seconds < 120 else Phrase.of("health.min", seconds=seconds / 60)
+    return f"{seconds:.0f} s" if seconds < 120 else tr("{seconds:.0f} min", seconds=seconds / 60)
 
 
 def versions(health: Health) -> Iterator[Check]:
@@ -200,16 +200,25 @@ def chassis(health: Health) -> Iterator[Check]:
     down = all(state.startswith(NOT_RUNNING) for _, state in cut_off)
     hangs = all(state.endswith(HANGS) for _, state in cut_off)
     stuck = [c for c in answering if is_stuck(health, c)]
-    applied = Phrase.of("health.connected_but_no_change")
     found_by_key: dict[str, list[tuple[str, str]]] = {
         "chassis.silent": silent,
         "chassis.disconnected": cut_off,
         "chassis.no_flows": [
             (c.node, "0 flows") for c in answering if c.controller in ("", CONNECTED) and c.flows == 0
         ],
-        "chassis.stuck": [(c.node, Phrase(applied, minutes=c.stuck / 60, lag=c.lag)) for c in stuck],
+        "chassis.stuck": [
+            (
+                c.node,
+                tr(
+                    "connected, but no change applied for {minutes:.0f} min (nb_cfg lag {lag})",
+                    minutes=c.stuck / 60,
+                    lag=c.lag,
+                ),
+            )
+            for c in stuck
+        ],
         "chassis.lag": [
-            (c.node, Phrase.of("health.nb_cfg_lag", lag=c.lag))
+            (c.node, tr("nb_cfg lag {lag}", lag=c.lag))
             for c in health.chassis
             if c.lag is not None and c.lag > NB_CFG_LAG and c not in stuck
         ],
@@ -251,7 +260,7 @@ def finding(faults: Sequence[Fault], namespace: str = "") -> Check:
     first, count = faults[0], len(faults)
     facts = dict.fromkeys(("name", "node", "about", "where"), first.name) | {"namespace": namespace}
     if count > 1:
-        facts["where"] = Phrase.of("health.nodes", count=count)
+        facts["where"] = tr("{count} nodes", count=count)
     evidence = seen([(fault.name, fault.seen) for fault in faults])
     return found(first.key, first.case, count=count, kind=first.case, seen=evidence, **(facts | first.facts))
 
@@ -311,8 +320,17 @@ def _reasons(health: Health) -> dict[str, str]:
 def _log(health: Health, node: str) -> str:
     """Return how to see the log of a node; its pod is not always known."""
     if not (pod := health.ovs_pod(node)):
-        return Phrase.of("health.kubectl_get_pods_wide", namespace=health.namespace, node=node)
-    return Phrase.of("health.kubectl_logs_may_show", namespace=health.namespace, pod=pod)
+        return tr(
+            "kubectl get pods -n {namespace} -o wide --field-selector spec.nodeName={node}",
+            namespace=health.namespace,
+            node=node,
+        )
+    return tr(
+        "kubectl logs -n {namespace} {pod} may show why. If it does not recover, delete that "
+        "pod: its DaemonSet restarts Open vSwitch and ovn-controller.",
+        namespace=health.namespace,
+        pod=pod,
+    )
 
 
 def seen(nodes: Sequence[tuple[str, str]]) -> str:
@@ -322,7 +340,7 @@ def seen(nodes: Sequence[tuple[str, str]]) -> str:
         return nodes[0][1] or listed([node for node, _ in nodes], ", ")
     if len(words) == 1:
         names = listed([node for node, _ in nodes], ", ")
-        return Phrase("{words}: {value}", words=words.pop(), value=names)
+        return tr("{words}: {value}", words=words.pop(), value=names)
     return listed([f"{node}: {state}" if state else node for node, state in nodes])
 
 

@@ -10,11 +10,11 @@ from ko_tui.backend.cluster.pods import CENTRAL, SCHEMA, Database
 from ko_tui.backend.health.model import Health
 from ko_tui.backend.operations.members import Member
 from ko_tui.backend.operations.model import Check, found
+from ko_tui.i18n import join, tr
 from ko_tui.ovn.output.cluster_status import RaftServer, RaftStatus, quorum
 from ko_tui.regex import regex
-from ko_tui.texts import Phrase, join
 
-CUT_OFF = (Phrase.of("health.failed"), Phrase.of("health.disconnected_from_cluster_election"))
+CUT_OFF = (tr("failed"), tr("disconnected from the cluster (election timeout)"))
 """``Status:`` of a server that can do nothing with the rest of its cluster, whatever its role."""
 LOG_LAG_MANY = 1_000  # raft entries
 RAFT_PORT: dict[Database, int] = {"nb": 6643, "sb": 6644}  # between the members, as Kube-OVN sets them up
@@ -71,7 +71,7 @@ def northd(health: Health) -> Iterator[Check]:
             count=len(silent),
             all=len(health.northd),
             silent="; ".join(
-                Phrase.of("health.on_pod_node", pod=n.pod, node=n.node, problem=n.problem or "silent")
+                tr("{pod} on {node}: {problem}", pod=n.pod, node=n.node, problem=n.problem or "silent")
                 for n in silent
             ),
             namespace=health.central_namespace,
@@ -172,7 +172,7 @@ def _no_leader(health: Health) -> Iterator[Check]:
         members = [member for database in databases for member in health.members[database]]
         roles: dict[str, dict[str, None]] = {}
         for member in members:
-            role = member.status.role or ("unknown" if member.unreached else Phrase.of("health.no_reply"))
+            role = member.status.role or ("unknown" if member.unreached else tr("no reply"))
             roles.setdefault(member.pod, {})[role] = None
         restorable = all(may_be_restored(health.members[database]) for database in databases)
         yield found(
@@ -193,13 +193,17 @@ def _how_to_find_the_silent(health: Health, members: Sequence[Member], missing: 
     """Return the next step for a database that needs ``missing`` more members."""
     silent = [m for m in members if m.status.kind != "clustered"]
     if down := sorted({m.node for m in silent} & health.not_ready.keys()):
-        enough = Phrase.of("health.one_of_them") if len(down) > 1 and missing == 1 else "that"
-        return Phrase.of("health.bring_back_restores_quorum", down=", ".join(down), enough=enough)
+        enough = tr("one of them") if len(down) > 1 and missing == 1 else "that"
+        return tr("Bring back {down}: {enough} restores quorum.", down=", ".join(down), enough=enough)
     if not silent:
         return ""
     if silent[0].unreached:
-        return Phrase.of("health.see_why_no_command")
-    return Phrase.of("health.see_why_they_not_respond", namespace=health.central_namespace, pod=silent[0].pod)
+        return tr("See why no command reaches their pods: kubectl get nodes.")
+    return tr(
+        "See why they do not respond: kubectl logs -n {namespace} {pod}.",
+        namespace=health.central_namespace,
+        pod=silent[0].pod,
+    )
 
 
 def _stale_members(health: Health) -> Iterator[Check]:
@@ -279,9 +283,9 @@ class _Missed(Struct, frozen=True):
     @property
     def seen(self) -> str:
         ago = self.server.last_message_ms
-        heard = Phrase.of("health.last_heard_ago", ago=ago // 1000) if ago is not None else ""
-        return Phrase.of(
-            "health.of_answer",
+        heard = tr(", last heard {ago} s ago", ago=ago // 1000) if ago is not None else ""
+        return tr(
+            "{address}{heard}; {answering} of {size} answer",
             address=self.server.address,
             heard=heard,
             answering=self.answering,
@@ -307,7 +311,7 @@ def _missed(health: Health) -> Iterator[_Missed]:
 def _stale(health: Health, missed: list[_Missed], *cases: str) -> Check:
     first, waiting = missed[0], missed[0].waiting
     theirs = ", ".join(
-        Phrase.of("health.on_pod", pod=m.pod, node=m.node, note=f": {m.problem}" if m.problem else "")
+        tr("{pod} on {node}{note}", pod=m.pod, node=m.node, note=f": {m.problem}" if m.problem else "")
         for m in waiting
     )
     return found(
@@ -318,7 +322,7 @@ def _stale(health: Health, missed: list[_Missed], *cases: str) -> Check:
         nick=first.server.nick,
         database=first.database,
         seen="; ".join(each.seen for each in missed)
-        + (Phrase.of("health.silent", theirs=theirs) if theirs else ""),
+        + (tr("; silent: {theirs}", theirs=theirs) if theirs else ""),
         reserve=_reserve(missed),
         namespace=health.central_namespace,
         pod=waiting[0].pod if waiting else "",
@@ -329,8 +333,8 @@ def _stale(health: Health, missed: list[_Missed], *cases: str) -> Check:
 def _reserve(missed: list[_Missed]) -> str:
     if any(each.answering <= quorum(each.size) for each in missed):
         names = _names([each.database for each in missed])
-        return Phrase.of("health.one_more_failure_and_may", names=names)
-    return Phrase.of("health.reduced_redundancy_no_impact")
+        return tr("One more failure and {names} may lose quorum.", names=names)
+    return tr("Reduced redundancy; no impact yet.")
 
 
 def _names(databases: Sequence[Database]) -> str:
@@ -385,24 +389,24 @@ def _leadership(database: Database, clustered: list[Member]) -> Iterator[Check]:
     clusters = {m.status.cluster_id for m in clustered if m.status.cluster_id}
     if len(clusters) > 1:
         members = ", ".join(
-            Phrase.of("health.in", pod=m.pod, cluster_id=m.status.cluster_id[:8]) for m in clustered
+            tr("{pod} is in {cluster_id}", pod=m.pod, cluster_id=m.status.cluster_id[:8]) for m in clustered
         )
         yield found("raft.two_clusters", name=name, clusters=len(clusters), members=members)
     newest = max((m.status.term for m in leaders), default=0)
     same_term = [m for m in leaders if m.status.term == newest]
     if len(same_term) > 1:
-        members = ", ".join(Phrase.of("health.term", pod=m.pod, term=m.status.term) for m in same_term)
+        members = ", ".join(tr("{pod} (term {term})", pod=m.pod, term=m.status.term) for m in same_term)
         yield found("raft.split_brain", name=name, leaders=len(same_term), members=members)
     elif len(leaders) > 1:
         old = [m for m in leaders if m.status.term < newest]
         members = ", ".join(
-            Phrase.of("health.term_now", pod=m.pod, term=m.status.term, newest=newest) for m in old
+            tr("{pod} (term {term}, now {newest})", pod=m.pod, term=m.status.term, newest=newest) for m in old
         )
         yield found("raft.old_leader", name=name, members=members)
     followed = {m.status.leader_nick for m in clustered if m.status.leader_nick}
     if any(map(leads, clustered)) and len(followed) > 1:
         members = ", ".join(
-            Phrase.of("health.follows", pod=m.pod, leader_nick=m.status.leader_nick or "no leader")
+            tr("{pod} follows {leader_nick}", pod=m.pod, leader_nick=m.status.leader_nick or "no leader")
             for m in clustered
         )
         yield found("raft.disagreement", name=name, members=members)

@@ -12,11 +12,11 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.pods import Database
 from ko_tui.backend.operations.members import Member, silent_members
 from ko_tui.backend.operations.model import RANK, Check, Severity
+from ko_tui.i18n import encode_phrase, join, tr
 from ko_tui.text import utc_time
-from ko_tui.texts import Phrase, encode_phrase, join
 
 NAMED = 10  # things that a finding names
-NOT_READ = Phrase.of("health.databases_could_not_read")
+NOT_READ = tr("the databases could not be read")
 CONNECTED = "connected"  # ovn-controller's word for a southbound database that it hears
 # The status of a monitoring plugin, as Nagios and its kin read it.
 EXIT = {Severity.CRITICAL: 2, Severity.WARNING: 1, Severity.UNKNOWN: 3, Severity.INFO: 0}
@@ -262,13 +262,13 @@ class Health(Struct):
         """Return the state in one line: the first finding, or that there is none."""
         if self.unknown:
             silent = filter(None, map(silent_members, self.members.values()))
-            return Phrase.of("health.unknown", why=next(silent, "") or next(iter(self.partial), NOT_READ))
+            return tr("unknown: {why}", why=next(silent, "") or next(iter(self.partial), NOT_READ))
         if self.findings:
             worst = self.findings[0]
             more = len(self.findings) - 1
-            first = Phrase("{severity}: {finding}", severity=Phrase(worst.severity), finding=worst.title)
-            return Phrase.of("health.and_more_first", first=first, count=more) if more else first
-        return Phrase.of("health.healthy")
+            first = tr("{severity}: {finding}", severity=tr(worst.severity), finding=worst.title)
+            return tr("{first} (and {count} more)", first=first, count=more) if more else first
+        return tr("healthy")
 
     def central(self) -> list[Member | NorthdHealth]:
         """Return the databases and ovn-northd of every pod."""

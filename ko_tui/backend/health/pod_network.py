@@ -25,10 +25,11 @@ from ko_tui.backend.health.ports import ENDED, disabled_ports
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.operations.model import Check, Report, Severity, found
 from ko_tui.backend.source import KUBE_OVN_KINDS, NAMESPACES, NODES, PODS, SUBNETS
+from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
+from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.regex import regex
-from ko_tui.texts import Phrase
 
 CONTROLLER = "kube-ovn-controller"
 IPS = KUBE_OVN_KINDS["IP"]
@@ -42,12 +43,14 @@ def pod_network(cluster: Connection, nic: Endpoint, *others: Endpoint) -> Report
     """
     pod = cluster.source.get(PODS, nic.namespace, nic.name)
     if nic.host_network or nic.phase in ENDED or (nic.ips and not nic.lsp):
-        why = Phrase.of("health.network_of_node" if nic.host_network else "health.being_deleted")
+        why = tr(
+            "it uses the network of its node (hostNetwork)" if nic.host_network else "it is being deleted"
+        )
         return Report(nic.key, [found("pod.outside", name=nic.key, why=nic.traceable or why)])
     vm = (owner.name for owner in pod.metadata.owner_references if owner.kind == "VirtualMachineInstance")
     port = nic.lsp or logical_port(next(vm, nic.name), nic.namespace, nic.provider)
     nics = (replace(nic, lsp=port), *others)
-    report = Report(Phrase.of("health.all_steps_done", pod=nic.key))
+    report = Report(tr("{pod} has a network. All steps are done:", pod=nic.key))
     for component, steps in (("", _scheduled), (CONTROLLER, _allocated), (CNI, _connected), (CNI, _started)):
         try:
             taken = (step for one in nics for step in steps(cluster, pod, one))
@@ -62,7 +65,7 @@ def pod_network(cluster: Connection, nic: Endpoint, *others: Endpoint) -> Report
             step = _unreadable_step(pod, error)
             report.checks.append(step)
         key = "health.network_unknown" if step.severity is Severity.UNKNOWN else "health.no_network"
-        report.title = Phrase.of(key, pod=nic.key, cause=step.title)
+        report.title = text_for(key, pod=nic.key, cause=step.title)
         break
     return report
 

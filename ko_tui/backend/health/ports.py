@@ -19,8 +19,8 @@ from ko_tui.backend.health.components import scheduled_seconds, seconds_since
 from ko_tui.backend.health.model import Fault, Health
 from ko_tui.backend.source import PODS, SERVICES, VMIS, Cancel
 from ko_tui.errors import KoError
+from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.rows import Row
-from ko_tui.texts import Phrase
 
 if TYPE_CHECKING:
     from ko_tui.ovn.explain.objects import Names
@@ -111,7 +111,7 @@ def _unbound(cluster: Connection, ports: list[PortBinding], ends: dict[str, Endp
                 continue
         requested = port.kept_for(end.node)
         facts = {"port": port.name, "node": end.node, "requested": requested}
-        seen = Phrase.of("health.requested_elsewhere", **facts) if requested else end.node
+        seen = tr("{node}; requested-chassis is {requested}", **facts) if requested else end.node
         yield Fault("port.unbound", end.key, seen, "requested" if requested else "", facts)
 
 
@@ -135,13 +135,13 @@ def interface_faults(
         if end.phase in ENDED:
             continue
         if end.lsp in unknown:
-            yield Fault("port.missing", end.key, Phrase.of("health.interface_on", node=nodes))
+            yield Fault("port.missing", end.key, tr("its interface is on node {node}", node=nodes))
         elif end.lsp in doubled:
             other = next(node for node in claims[end.lsp] if node != end.node)
             yield Fault("port.claimed", end.key, nodes, facts={"port": end.lsp, "other": other})
         elif end.lsp in down:
             facts = {"interface": down[end.lsp], "there": nodes}
-            yield Fault("port.down", end.key, Phrase.of("health.interface_of", **facts), facts=facts)
+            yield Fault("port.down", end.key, tr("{interface} on {there}", **facts), facts=facts)
 
 
 def _name(port: str, names: Names) -> str:

@@ -15,7 +15,7 @@ from contextlib import contextmanager, suppress
 from typing import ClassVar
 
 from ko_tui.backend.source import Cancel
-from ko_tui.texts import Phrase
+from ko_tui.i18n import tr
 
 
 class Abort:
@@ -186,6 +186,10 @@ class Silence:
         while not self._closed.wait(0.2):
             if self.seconds >= self.TOLD_S and Silence.told is not None:
                 Silence.told(
-                    Phrase.of("kubernetes.not_answered_for_still", server=self._server, seconds=self.TOLD_S)
+                    tr(
+                        "{server} has not answered for {seconds:.0f} s. Still waiting; Ctrl-C stops.",
+                        server=self._server,
+                        seconds=self.TOLD_S,
+                    )
                 )
                 return

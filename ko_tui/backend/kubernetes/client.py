@@ -31,6 +31,7 @@ from ko_tui.backend.source import (
     SourceInfo,
     WatchEvent,
 )
+from ko_tui.i18n import tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.kubernetes.exec import ExecTiming
@@ -144,7 +145,7 @@ class LiveSource(Struct, eq=False, dict=True):
         key, since = f"{pod.namespace}/{pod.name}", time.monotonic()
         with self._rest.abort(request.cancel) as abort, gate.use(key, abort) as entered:
             if not entered:
-                raise ExecCancelled.of("client_cancelled_before")
+                raise ExecCancelled(tr("It was cancelled before it began."))
             silent = self._silent.get(key)
             if silent is not None and silent[0] >= since:
                 # Who has waited for a place behind one that was never begun need not find out again.

@@ -28,9 +28,10 @@ from ko_tui.backend.kubernetes.cancel import Abort
 from ko_tui.backend.kubernetes.credentials import Identity
 from ko_tui.backend.kubernetes.kubeconfig import KubeconfigError, Target
 from ko_tui.backend.source import ApiUnavailable, NotAuthorised
+from ko_tui.catalog import has_text, text_for
 from ko_tui.errors import keep_secret, reason_of
+from ko_tui.i18n import tr
 from ko_tui.regex import regex
-from ko_tui.texts import Phrase, known
 
 # -- A plain socket for a TLS connection: an HTTPS proxy carries TLS to the server inside its own --
 
@@ -83,7 +84,10 @@ def split_url(url: str, what: str, scheme: str) -> SplitResult:
             return parts
     except ValueError:  # UnicodeError is one too
         pass
-    raise KubeconfigError.of("connect_invalid", problem=what, value=url.rpartition("@")[2])
+    raise KubeconfigError(
+        tr("Invalid {problem}: {value}.", problem=what, value=url.rpartition("@")[2]),
+        tr("Expected: https://HOST:PORT."),
+    )
 
 
 class Proxy(Struct, frozen=True):
@@ -104,7 +108,16 @@ class Proxy(Struct, frozen=True):
         """Return the proxy at ``url``. Raises ApiUnavailable for an unsupported scheme."""
         parts = split_url(url, "proxy", "http")
         if parts.scheme not in PORTS:
-            raise ApiUnavailable.of("connect_proxy_kind", scheme=parts.scheme, hostname=parts.hostname)
+            raise ApiUnavailable(
+                tr(
+                    "The proxy {scheme}://{hostname} is of a kind that ko-tui cannot use.",
+                    scheme=parts.scheme,
+                    hostname=parts.hostname,
+                ),
+                tr(
+                    "Use an http://, https:// or socks5:// proxy, or reach the API server through a port forward."
+                ),
+            )
         return cls(
             parts.scheme,
             parts.hostname or "",
@@ -187,7 +200,7 @@ class Dialler(Struct, frozen=True):
 
 
 def _connect(host: str, port: int, deadline: float, abort: Abort | None) -> socket.socket:
-    last: OSError = OSError(Phrase.of("kubernetes.no_address", host=host))
+    last: OSError = OSError(tr("{host} has no address", host=host))
     addresses = socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)
     for index, (family, kind, protocol, _, address) in enumerate(addresses):
         # Share what is left among the addresses still to try, so that a dead one does not eat it all.
@@ -221,7 +234,7 @@ def _wait_connected(
         if abort is not None and abort.wake in ready:
             raise ConnectionAbortedError(errno.ECONNABORTED, "cancelled")
         if not ready:
-            raise TimeoutError(errno.ETIMEDOUT, Phrase.of("kubernetes.no_answer_to_connection"))
+            raise TimeoutError(errno.ETIMEDOUT, tr("no answer to the connection request"))
         code = sock.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
     if code:
         raise OSError(code, os.strerror(code))
@@ -240,13 +253,22 @@ def _http_tunnel(sock: socket.socket, proxy: Proxy, host: str, port: int) -> Non
         byte = sock.recv(1)
         if not byte or len(answer) > 65536:
             raise ConnectionError(
-                Phrase.of("kubernetes.proxy_gave_no_proper", host=proxy.host, port=proxy.port)
+                tr(
+                    "the proxy {host}:{port} sent an invalid response to CONNECT",
+                    host=proxy.host,
+                    port=proxy.port,
+                )
             )
         answer += byte
     words = answer.split(b"\r\n", 1)[0].decode("latin-1").split(" ", 2)
     if len(words) < 2 or words[1] != "200":
         raise ConnectionError(
-            Phrase.of("kubernetes.proxy_refused", host=proxy.host, port=proxy.port, names=" ".join(words[1:]))
+            tr(
+                "the proxy {host}:{port} refused: {names}",
+                host=proxy.host,
+                port=proxy.port,
+                names=" ".join(words[1:]),
+            )
         )
 
 
@@ -256,14 +278,22 @@ def _socks_tunnel(sock: socket.socket, proxy: Proxy, host: str, port: int) -> No
     version, method = _exactly(sock, 2)
     if version != 5 or method == 0xFF:
         raise ConnectionError(
-            Phrase.of("kubernetes.socks_proxy_accepts_none", host=proxy.host, port=proxy.port)
+            tr(
+                "the SOCKS proxy {host}:{port} supports no usable authentication method",
+                host=proxy.host,
+                port=proxy.port,
+            )
         )
     if method == 2:
         user, password = proxy.user.encode(), proxy.password.encode()
         sock.sendall(bytes([1, len(user)]) + user + bytes([len(password)]) + password)
         if _exactly(sock, 2)[1] != 0:
             raise ConnectionError(
-                Phrase.of("kubernetes.socks_proxy_not_accept", host=proxy.host, port=proxy.port)
+                tr(
+                    "the SOCKS proxy {host}:{port} does not accept this user",
+                    host=proxy.host,
+                    port=proxy.port,
+                )
             )
     if proxy.scheme == "socks5" and _address(host) is None:
         host = str(socket.getaddrinfo(host, port, type=socket.SOCK_STREAM)[0][4][0])
@@ -275,10 +305,13 @@ def _socks_tunnel(sock: socket.socket, proxy: Proxy, host: str, port: int) -> No
     _, code, _, kind = _exactly(sock, 4)
     if code != 0:
         key = f"kubernetes.socks.{code}"
-        reason = Phrase.of(key if known(key) else "kubernetes.code", code=code)
+        reason = text_for(key if has_text(key) else "kubernetes.code", code=code)
         raise ConnectionError(
-            Phrase.of(
-                "kubernetes.socks_proxy_could_not_connect", host=proxy.host, port=proxy.port, reason=reason
+            tr(
+                "the SOCKS proxy {host}:{port} could not connect: {reason}",
+                host=proxy.host,
+                port=proxy.port,
+                reason=reason,
             )
         )
     length = {1: 4, 4: 16}.get(kind) or _exactly(sock, 1)[0]
@@ -290,7 +323,7 @@ def _exactly(sock: socket.socket, count: int) -> bytes:
     while len(content) < count:
         more = sock.recv(count - len(content))
         if not more:
-            raise ConnectionError(Phrase.of("kubernetes.proxy_closed_connection"))
+            raise ConnectionError(tr("the proxy closed the connection"))
         content += more
     return content
 
@@ -313,8 +346,12 @@ def tls_context(target: Target, identity: Identity) -> ssl.SSLContext:
         try:
             context.load_verify_locations(cadata=authority.decode("ascii"))
         except (ssl.SSLError, ValueError) as error:
-            raise KubeconfigError.of(
-                "connect_certificate_authority", cluster_name=target.cluster_name, error=reason_of(error)
+            raise KubeconfigError(
+                tr(
+                    "The certificate authority of cluster {cluster_name!r} cannot be used: {error}.",
+                    cluster_name=target.cluster_name,
+                    error=reason_of(error),
+                )
             ) from None
     else:
         context.load_default_certs()
@@ -322,8 +359,12 @@ def tls_context(target: Target, identity: Identity) -> ssl.SSLContext:
         try:
             _load_certificate(context, identity)
         except (ssl.SSLError, OSError, ValueError) as error:
-            raise NotAuthorised.of(
-                "connect_client_certificate", user_name=target.user_name, error=reason_of(error)
+            raise NotAuthorised(
+                tr(
+                    "The client certificate of user {user_name!r} cannot be used: {error}.",
+                    user_name=target.user_name,
+                    error=reason_of(error),
+                )
             ) from None
     return context
 

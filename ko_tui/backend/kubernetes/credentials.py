@@ -26,7 +26,7 @@ from msgspec import Struct, field
 from ko_tui.backend.kubernetes.kubeconfig import KubeconfigError, Section, Target, texts
 from ko_tui.backend.source import NotAuthorised
 from ko_tui.errors import keep_secret, reason_of
-from ko_tui.texts import Phrase
+from ko_tui.i18n import tr
 
 TOKEN_FILE_AGE_S = 60.0
 
@@ -50,7 +50,10 @@ def bearer(token: str) -> str:
     """Return the Authorization header for a token. Raises NotAuthorised for one that no header can hold."""
     token = token.strip()
     if not all(33 <= ord(c) < 127 for c in token):
-        raise NotAuthorised.of("credentials_token_contains")
+        raise NotAuthorised(
+            tr("The token contains blanks, control characters or characters outside ASCII."),
+            tr("Check where the token comes from."),
+        )
     return f"Bearer {token}" if token else ""
 
 
@@ -106,7 +109,9 @@ class StaticCredentials(Credentials, eq=False):
             try:
                 token = path.read_text(encoding="utf-8")
             except (OSError, UnicodeDecodeError) as error:
-                raise NotAuthorised.of("credentials_token_file", path=path, error=reason_of(error)) from None
+                raise NotAuthorised(
+                    tr("The token file {path} cannot be read: {error}.", path=path, error=reason_of(error))
+                ) from None
         authorization = bearer(token)
         if not authorization and self._user.text("username"):
             pair = f"{self._user.text('username')}:{self._user.text('password')}"
@@ -136,13 +141,24 @@ class ProviderCredentials(Credentials, eq=False):
             loader: Any = KubeConfigLoader(document, config_base_path=str(target.user.base))  # type: ignore[no-untyped-call]
             loader.load_and_set(Configuration())
         except Exception as error:  # the client raises whatever its provider's library raises
-            raise NotAuthorised.of(
-                "credentials_auth_provider_user", user_name=target.user_name, error=error
+            raise NotAuthorised(
+                tr(
+                    "The auth-provider of user {user_name!r} failed: {error}.",
+                    user_name=target.user_name,
+                    error=error,
+                )
             ) from None
         token = str(getattr(loader, "token", "") or "").removeprefix("Bearer ")
         if not token:
             name = user["auth-provider"].get("name")
-            raise NotAuthorised.of("credentials_auth_provider", name=name, user_name=target.user_name)
+            raise NotAuthorised(
+                tr(
+                    "The auth-provider {name!r} of user {user_name!r} returned no token.",
+                    name=name,
+                    user_name=target.user_name,
+                ),
+                tr("Such providers are gone from Kubernetes: a credential plugin (exec) takes their place."),
+            )
         return Identity(bearer(token)), self.clock() + TOKEN_FILE_AGE_S
 
 
@@ -200,20 +216,28 @@ class PluginCredentials(Credentials, eq=False):
     def _obtain(self) -> tuple[Identity, float]:
         spec = self._target.user.values["exec"]
         if not isinstance(spec, dict) or not spec.get("command"):
-            raise self._failure(Phrase.of("kubernetes.names_no_command"))
+            raise self._failure(tr("names no command."))
         version = str(spec.get("apiVersion") or "")
         if version not in VERSIONS:
             raise self._failure(
-                Phrase.of(
-                    "kubernetes.asks_for_apiversion_known", version=version, names=" and ".join(VERSIONS)
+                tr(
+                    "asks for apiVersion {version!r}; known are {names}.",
+                    version=version,
+                    names=" and ".join(VERSIONS),
                 )
             )
         mode = str(spec.get("interactiveMode") or "IfAvailable")
         if mode not in ("Never", "IfAvailable", "Always"):
-            raise self._failure(Phrase.of("kubernetes.interactivemode_none_of_never", mode=mode))
+            raise self._failure(
+                tr(
+                    "has the interactiveMode {mode!r}, which is none of Never, IfAvailable, Always.",
+                    mode=mode,
+                )
+            )
         if mode == "Always":
             raise self._failure(
-                Phrase.of("kubernetes.needs_terminal_to_ask"), Phrase.of("kubernetes.log_in_with_kubectl")
+                tr("needs a terminal to ask a person (interactiveMode: Always), and none is free."),
+                tr("Log in with kubectl first, or use a kubeconfig whose plugin can run unattended."),
             )
         return self._read(self._run(spec, version), version)
 
@@ -225,14 +249,14 @@ class PluginCredentials(Credentials, eq=False):
         environment = dict(os.environ)
         for pair in spec.get("env") or ():
             if not isinstance(pair, dict):
-                raise self._failure(Phrase.of("kubernetes.env_not_list_of_names"))
+                raise self._failure(tr("has an env that is not a list of names and values."))
             environment[str(pair.get("name"))] = str(pair.get("value"))
         environment["KUBERNETES_EXEC_INFO"] = self._exec_info(spec, version)
         code, output, errors = self._call(argv, environment, spec)
         if code != 0:
             message = errors.decode("utf-8", "replace").strip()[-STDERR_SHOWN:]
             raise self._failure(
-                Phrase.of("kubernetes.ended_with_status", code=code) + (f": {message}" if message else ".")
+                tr("ended with status {code}", code=code) + (f": {message}" if message else ".")
             )
         return output
 
@@ -253,10 +277,10 @@ class PluginCredentials(Credentials, eq=False):
         except OSError as error:
             hint = str(spec.get("installHint") or "").strip()
             raise self._failure(
-                Phrase.of("kubernetes.cannot_started", strerror=error.strerror, argv=argv[0]), hint
+                tr("cannot be started: {strerror} ({argv}).", strerror=error.strerror, argv=argv[0]), hint
             ) from None
         except ValueError as error:  # a null character in an argument or a variable
-            raise self._failure(Phrase.of("kubernetes.cannot_started_error", error=error)) from None
+            raise self._failure(tr("cannot be started: {error}.", error=error)) from None
 
         def kill() -> None:
             with contextlib.suppress(ProcessLookupError):
@@ -280,10 +304,10 @@ class PluginCredentials(Credentials, eq=False):
                 kill()
         process.wait()
         if late:
-            raise self._failure(Phrase.of("kubernetes.gave_no_answer_within", limit=self.timeout))
+            raise self._failure(tr("gave no answer within {limit:g} s.", limit=self.timeout))
         output, errors = (each.result() for each in reading)
         if max(len(output), len(errors)) > OUTPUT_LIMIT:
-            raise self._failure(Phrase.of("kubernetes.printed_more_than_mib", limit=OUTPUT_LIMIT >> 20))
+            raise self._failure(tr("printed more than {limit} MiB.", limit=OUTPUT_LIMIT >> 20))
         return process.returncode, output, errors
 
     def _exec_info(self, spec: Mapping[str, Any], version: str) -> str:
@@ -313,11 +337,11 @@ class PluginCredentials(Credentials, eq=False):
             answer = json.loads(output)
             kind, api_version, status = answer["kind"], answer["apiVersion"], answer.get("status") or {}
         except (ValueError, KeyError, TypeError, RecursionError):
-            raise self._failure(Phrase.of("kubernetes.not_print_execcredential")) from None
+            raise self._failure(tr("did not print an ExecCredential.")) from None
         if kind != "ExecCredential" or api_version != version or not isinstance(status, dict):
             raise self._failure(
-                Phrase.of(
-                    "kubernetes.printed_of_where_execcredential",
+                tr(
+                    "printed {kind} of {api_version} where ExecCredential of {version} was asked for.",
                     kind=kind,
                     api_version=api_version,
                     version=version,
@@ -327,25 +351,25 @@ class PluginCredentials(Credentials, eq=False):
         key = str(status.get("clientKeyData") or "").encode()
         token = str(status.get("token") or "")
         if not token and not (certificate and key):
-            raise self._failure(Phrase.of("kubernetes.printed_neither_token_nor"))
+            raise self._failure(tr("printed neither a token nor a certificate with its key."))
         until = math.inf
         if stamp := status.get("expirationTimestamp"):
             try:
                 until = datetime.fromisoformat(str(stamp)).timestamp() - EXPIRY_MARGIN_S
             except ValueError:
-                raise self._failure(Phrase.of("kubernetes.printed_expiry_no_time", stamp=stamp)) from None
+                raise self._failure(tr("printed an invalid expiry: {stamp!r}.", stamp=stamp)) from None
         return Identity(bearer(token), certificate, key), until
 
     def _failure(self, what: str, next_step: str = "") -> NotAuthorised:
         spec = self._target.user.values.get("exec")
         name = Path(str(spec.get("command") or "?")).name if isinstance(spec, dict) else "?"
         return NotAuthorised(
-            Phrase.of(
-                "kubernetes.credential_plugin_of_user",
+            tr(
+                "The credential plugin {name} of user {user_name!r} {problem}",
                 name=name,
                 user_name=self._target.user_name,
                 problem=what,
             ),
-            next_step or Phrase.of("kubernetes.run_kubectl_get_raw"),
-            title=Phrase.of("kubernetes.credential_plugin_failed"),
+            next_step or tr("Run kubectl get --raw /version with the same kubeconfig to see its error."),
+            title=tr("The credential plugin failed"),
         )

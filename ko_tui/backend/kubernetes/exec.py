@@ -30,8 +30,8 @@ from ko_tui.backend.kubernetes import http
 from ko_tui.backend.kubernetes.cancel import Abort
 from ko_tui.backend.kubernetes.credentials import Identity
 from ko_tui.errors import KoError
+from ko_tui.i18n import tr
 from ko_tui.regex import regex
-from ko_tui.texts import Phrase
 
 # -- Exit status and errors: from the status channel, or instead of the handshake --
 
@@ -46,7 +46,10 @@ NO_CONTAINER = regex(
     "|cannot exec into a container in a completed pod|no such container|not created",
     re.IGNORECASE,
 )
-KUBELET = Phrase.of("kubernetes.api_server_not_reach")
+KUBELET = tr(
+    "The API server does not reach the kubelet of the pod's node (TCP 10250): see kubectl "
+    "get nodes, and the network between the two."
+)
 
 
 def exit_code(document: bytes) -> int:
@@ -58,7 +61,9 @@ def exit_code(document: bytes) -> int:
         status = msgspec.json.decode(document, type=http.StatusBody)
     except http.UNREADABLE:
         shown = document[:200].decode("utf-8", "replace")
-        raise source.ExecFailed.of("status_of_command_cannot", shown=shown) from None
+        raise source.ExecFailed(
+            tr("The status of the command cannot be read: {shown!r}.", shown=shown)
+        ) from None
     if status.status == "Success":
         return 0
     for cause in (status.details or {}).get("causes") or ():
@@ -66,15 +71,15 @@ def exit_code(document: bytes) -> int:
             text = str(cause.get("message", ""))
             if text.lstrip("-").isdigit():
                 return int(text)
-    raise not_run(status.message or status.reason or Phrase.of("kubernetes.no_reason_given"))
+    raise not_run(status.message or status.reason or tr("no reason was given"))
 
 
 def not_run(message: str) -> source.ExecFailed:
     """Return the typed error for a message of the container runtime."""
     if NO_CONTAINER.search(message):
-        return source.NoSuchContainer(message, Phrase.of("kubernetes.pod_may_been_replaced"))
+        return source.NoSuchContainer(message, tr("The pod may have been replaced: refresh and try again."))
     if CANNOT_START.search(message):
-        return source.CouldNotStart(message, Phrase.of("kubernetes.image_of_container_may"))
+        return source.CouldNotStart(message, tr("The image of this container may not have the program."))
     return source.ExecFailed(message)
 
 
@@ -83,7 +88,9 @@ def handshake_refused(status: int, body: bytes, what: str) -> KoError:
     error = http.refusal(status, body, what)
     message = http.status_of(body).message
     if isinstance(error, source.NotFound):
-        return source.NoSuchContainer(error.what, Phrase.of("kubernetes.pod_may_been_replaced"))
+        return source.NoSuchContainer(
+            error.what, tr("The pod may have been replaced: refresh and try again.")
+        )
     if isinstance(error, http.BadRequest) or (status == 500 and message):
         failed = not_run(error.what if status != 500 else message)
         if isinstance(failed, (source.NoSuchContainer, source.CouldNotStart)) or status != 500:
@@ -180,18 +187,29 @@ def _handshake(
         return rest.request(wire, identity, "GET", exec_path(request), headers)
     except OSError as error:
         if abort.triggered:
-            raise source.ExecCancelled.of("client_cancelled_before") from None
+            raise source.ExecCancelled(tr("It was cancelled before it began.")) from None
         if isinstance(error.__cause__ or error, TimeoutError):
-            what = Phrase.of("kubernetes.api_server_not_begin", pod=request.pod, seconds=seconds)
+            what = tr(
+                "The API server did not begin the command in {pod} within {seconds:.2g} s.",
+                pod=request.pod,
+                seconds=seconds,
+            )
             raise not_begun(what) from None
         if isinstance(error, http.BadResponse):
-            raise source.ApiUnavailable.of("exec_api_server", pod=request.pod, error=error) from None
+            raise source.ApiUnavailable(
+                tr(
+                    "The API server aborted the handshake of an exec in {pod}: {error}.",
+                    pod=request.pod,
+                    error=error,
+                ),
+                tr("A proxy on the way may not let WebSocket through."),
+            ) from None
         raise rest.failure(error, abort) from None
 
 
 def not_begun(what: str) -> source.ExecTimeout:
     """Return the error for a command that never began."""
-    next_step = Phrase.of("kubernetes.kubelet_of_node_may")
+    next_step = tr("The kubelet of its node may not respond: kubectl get nodes, kubectl describe node NODE.")
     return source.ExecTimeout(what, next_step, begun=False)
 
 
@@ -251,7 +269,7 @@ class FrameReader:
                 elif (
                     opcode not in (CONTINUATION, TEXT, BINARY) or (opcode == CONTINUATION) != self._in_message
                 ):
-                    raise BadFrame(Phrase.of("kubernetes.unexpected_frame_of_type", opcode=opcode))
+                    raise BadFrame(tr("unexpected frame of type {opcode}", opcode=opcode))
                 else:
                     self._final, self._left, self._in_message = bool(view[0] & 0x80), length, True
                 view = view[end:]
@@ -266,9 +284,9 @@ def _header(view: memoryview) -> tuple[int, int, int]:
         return opcode, 2, 0
     length = view[1] & 0x7F
     if view[0] & 0x70 or view[1] & 0x80:
-        raise BadFrame(Phrase.of("kubernetes.reserved_bits_or_mask"))
+        raise BadFrame(tr("reserved bits or a mask are set in a frame from the server"))
     if opcode >= CLOSE and (opcode not in _CONTROL or length > MAX_CONTROL or not view[0] & 0x80):
-        raise BadFrame(Phrase.of("kubernetes.malformed_control_frame_of_type", opcode=opcode))
+        raise BadFrame(tr("malformed control frame of type {opcode}", opcode=opcode))
     start = 2 + {126: 2, 127: 8}.get(length, 0)
     return opcode, start, int.from_bytes(view[2:start], "big") if start > 2 else length
 
@@ -288,7 +306,7 @@ READS_AT_ONCE = 32
 WRITES_AT_ONCE = 32
 STDIN_CHUNK = 32 * 1024
 STATUS_LIMIT = 1024 * 1024
-CANCELLED = Phrase.of("kubernetes.cancelled_output_incomplete")
+CANCELLED = tr("Cancelled. The output is incomplete.")
 
 
 def run(rest: http.Rest, request: Request, abort: Abort, timing: ExecTiming) -> source.ExecResult:
@@ -384,19 +402,25 @@ class Stream(Struct, eq=False, dict=True):
         if now >= self._deadline and not self.ended_at:
             hint = ""
             if self._protocol != V5 and self._request.stdin:
-                hint = Phrase.of("kubernetes.api_server_before_kubernetes")
+                hint = tr(
+                    "This API server (before Kubernetes 1.30) cannot signal the end of input to a command."
+                )
             raise source.ExecTimeout(
-                Phrase.of(
-                    "kubernetes.in_not_end_within",
+                tr(
+                    "{argv} in {pod} did not end within {timeout:g} s.",
                     argv=source.program(self._request.argv),
                     pod=self._request.pod,
                     timeout=self._request.timeout,
                 ),
-                hint or Phrase.of("kubernetes.try_narrower_question_or_longer"),
+                hint or tr("Try a narrower question, or a longer time limit."),
             )
         if now >= self._silent_at():
-            raise source.ExecInterrupted.of(
-                "exec_data_reply", pod=self._request.pod, silence=self._timing.silence
+            raise source.ExecInterrupted(
+                tr(
+                    "No data from {pod} for {silence:g} s, and no reply to a WebSocket ping.",
+                    pod=self._request.pod,
+                    silence=self._timing.silence,
+                )
             )
         if now >= self._next_ping:
             self._next_ping = now + self._timing.ping
@@ -449,7 +473,7 @@ class Stream(Struct, eq=False, dict=True):
                 self._closed, self._lost = True, error.strerror or str(error)
                 return False
             if not data:
-                self._closed, self._lost = True, self._lost or Phrase.of("kubernetes.connection_ended")
+                self._closed, self._lost = True, self._lost or tr("the connection ended")
                 return False
             self._receive(data)
             if self._closed:
@@ -490,11 +514,14 @@ class Stream(Struct, eq=False, dict=True):
         elif data:
             callback(data)
         if over:
-            raise source.ExecOutputLimit.of(
-                "exec_printed_more",
-                argv=source.program(self._request.argv),
-                pod=self._request.pod,
-                max_output=self._request.max_output,
+            raise source.ExecOutputLimit(
+                tr(
+                    "{argv} in {pod} printed more than {max_output:,} bytes.",
+                    argv=source.program(self._request.argv),
+                    pod=self._request.pod,
+                    max_output=self._request.max_output,
+                ),
+                tr("Reduce the output, for example with a filter."),
             )
 
     # -- the end ------------------------------------------------------------------------------------------
@@ -504,10 +531,17 @@ class Stream(Struct, eq=False, dict=True):
             return exit_code(bytes(self._status))
         if self._abort.triggered:
             raise source.ExecCancelled(CANCELLED, begun=True)
-        where = Phrase.of("kubernetes.in", argv=source.program(self._request.argv), pod=self._request.pod)
+        where = tr("{argv} in {pod}", argv=source.program(self._request.argv), pod=self._request.pod)
         if self._lost:
-            raise source.ExecInterrupted.of("exec_stream_cut", where=where, lost=self._lost)
-        raise source.ExecInterrupted.of("exec_stream_closed", where=where)
+            raise source.ExecInterrupted(
+                tr("The stream of {where} was cut: {lost}.", where=where, lost=self._lost),
+                tr("The output is incomplete; run it again."),
+            )
+        raise source.ExecInterrupted(
+            tr("The stream of {where} was closed without the command's exit status.", where=where),
+            tr("The output may be cut short; run it again."),
+            title=tr("The command's outcome is unknown"),
+        )
 
     def _send_close(self) -> None:
         """Send a close frame if the socket accepts it at once."""

@@ -36,10 +36,11 @@ from ko_tui.backend.kubernetes.connect import (
 from ko_tui.backend.kubernetes.credentials import Credentials, Identity
 from ko_tui.backend.kubernetes.kubeconfig import KubeconfigError, Target
 from ko_tui.backend.source import ApiUnavailable, Cancel, Forbidden, Interrupted, NotAuthorised, NotFound
+from ko_tui.catalog import text_for
 from ko_tui.clock import now
 from ko_tui.errors import ClusterError, KoError, hidden
+from ko_tui.i18n import N_, encode_phrase, tr
 from ko_tui.regex import regex
-from ko_tui.texts import Phrase, encode_phrase
 
 USER_AGENT = f"ko-tui/{__version__}"
 CONNECT_S = 10.0
@@ -75,7 +76,7 @@ class Wire:
         except h11.RemoteProtocolError:
             ended = "kubernetes.response_cut" if in_body else "kubernetes.no_response"
             closed = self.http.trailing_data[1]
-            raise BadResponse(Phrase.of(ended if closed else "kubernetes.not_http")) from None
+            raise BadResponse(text_for(ended if closed else "kubernetes.not_http")) from None
         return event
 
     @property
@@ -124,7 +125,14 @@ class Rest:
     ) -> None:
         parts = split_url(target.server, "server", "https")
         if parts.scheme not in ("http", "https"):
-            raise KubeconfigError.of("http_unsupported_server", scheme=parts.scheme, hostname=parts.hostname)
+            raise KubeconfigError(
+                tr(
+                    "Unsupported server address: {scheme}://{hostname}.",
+                    scheme=parts.scheme,
+                    hostname=parts.hostname,
+                ),
+                tr("Use https://."),
+            )
         if target.tls_server_name:
             split_url(target.tls_server_name, "tls-server-name", "https")
         self.target = target
@@ -138,7 +146,7 @@ class Rest:
         env = os.environ if environment is None else environment
         url = f"{self.scheme}://{f'[{self.host}]' if ':' in self.host else self.host}:{self.port}"
         self.dialler = Dialler(self.host, self.port, proxy_for(url, target.proxy_url, env))
-        self.silence = Silence(Phrase.of("kubernetes.api_server", url=url))
+        self.silence = Silence(tr("The API server {url}", url=url))
         self.live: weakref.WeakSet[Abort] = weakref.WeakSet()
         self.closed = False
         self.clock_ahead = 0.0  # seconds, of the server's clock before ours
@@ -274,7 +282,7 @@ class Rest:
     ) -> Response:
         for last in (method != "GET", True):
             if abort.triggered:
-                raise Interrupted.of("http_api_server")
+                raise Interrupted(tr("The API server had not responded yet."))
             try:
                 with self.silence.waiting():
                     wire = self.connect(identity, self.connect_timeout, abort, repeats=not last)
@@ -358,7 +366,7 @@ class Rest:
     def failure(self, error: Exception, abort: Abort) -> KoError:
         """Return the typed error for a network failure."""
         if abort.triggered:
-            return Interrupted.of("http_api_server")
+            return Interrupted(tr("The API server had not responded yet."))
         failed = unreachable(error, f"{self.scheme}://{self.host}:{self.port}", self.dialler.proxy)
         if not isinstance(error, (NotConnected, TimeoutError)):
             # Some servers hang up on an expired certificate.
@@ -368,7 +376,11 @@ class Rest:
     def _expired_certificate(self) -> str:
         """Return what to do about the client certificate when it has expired; "" when it has not."""
         ended = client_certificate_ended(self._certificate[0]) if self._certificate else ""
-        return Phrase.of("kubernetes.client_certificate_of_context", ended=ended) if ended else ""
+        return (
+            tr("The client certificate of this context ended {ended}: get a new kubeconfig.", ended=ended)
+            if ended
+            else ""
+        )
 
     def close(self) -> None:
         """End all requests under way at once."""
@@ -390,15 +402,15 @@ def content(response: Response) -> Iterator[bytes]:
         yield from response.stream()
         return
     if encoding not in ("gzip", "x-gzip"):
-        raise BadResponse(Phrase.of("kubernetes.unsupported_content_encoding", encoding=encoding))
+        raise BadResponse(tr("unsupported Content-Encoding {encoding}", encoding=encoding))
     inflate = zlib.decompressobj(wbits=16 + zlib.MAX_WBITS)
     try:
         for piece in response.stream():
             yield inflate.decompress(piece)
     except zlib.error as error:
-        raise BadResponse(Phrase.of("kubernetes.damaged_gzip_stream", error=error)) from None
+        raise BadResponse(tr("damaged gzip stream: {error}", error=error)) from None
     if not inflate.eof:
-        raise BadResponse(Phrase.of("kubernetes.response_ended_in_middle"))
+        raise BadResponse(tr("the response ended in the middle of its gzip stream"))
 
 
 def _clock_difference(date: str) -> float:
@@ -444,13 +456,19 @@ class StatusBody(msgspec.Struct, frozen=True):
 class Gone(ClusterError):
     """410: the resourceVersion or the ``continue`` token is too old."""
 
+    title = N_("The server no longer has that history")
+
 
 class Conflict(ClusterError):
     """409: the object exists already, or was changed by somebody else."""
 
+    title = N_("The object has changed meanwhile")
+
 
 class BadRequest(ClusterError):
     """400 or 422: the server does not accept the request as it is."""
+
+    title = N_("The API server does not accept this request")
 
 
 def decoded(decoder: msgspec.json.Decoder[T], content: bytes, what: str) -> T:
@@ -467,12 +485,20 @@ def decoded(decoder: msgspec.json.Decoder[T], content: bytes, what: str) -> T:
 
 def unreadable(what: str, reason: str) -> ApiUnavailable:
     """Return the error for a successful response whose body is not what the API server sends."""
-    return ApiUnavailable.of("response_to_cannot_parsed", problem=what, why=reason)
+    return ApiUnavailable(
+        tr("The response to {problem} cannot be parsed: {why}.", problem=what, why=reason),
+        tr("Is this the API server itself, or a login page in front of it?"),
+    )
 
 
 def too_large(what: str, limit: int) -> ApiUnavailable:
     """Return the error for a response of more than ``limit`` bytes."""
-    return ApiUnavailable.of("response_to_larger_than", exit_code=2, problem=what, limit=limit >> 20)
+    return ApiUnavailable(
+        tr("The response to {problem} is larger than {limit} MiB.", problem=what, limit=limit >> 20),
+        tr("ko-tui reads no more of it."),
+        title=tr("The response is too large"),
+        exit_code=2,
+    )
 
 
 def status_of(body: bytes) -> StatusBody:
@@ -505,9 +531,7 @@ def _page(text: str) -> str:
     if not text.lstrip().startswith("<"):
         return ""
     title = _TITLE.search(text)
-    return " ".join(_TAG.sub(" ", title[1] if title else text).split()).rstrip(" .") or Phrase.of(
-        "kubernetes.web_page"
-    )
+    return " ".join(_TAG.sub(" ", title[1] if title else text).split()).rstrip(" .") or tr("a web page")
 
 
 def refusal(status: int, body: bytes, what: str) -> KoError:
@@ -515,78 +539,105 @@ def refusal(status: int, body: bytes, what: str) -> KoError:
     detail = status_of(body)
     if page := _page(detail.message):
         return ApiUnavailable(
-            Phrase.of("kubernetes.proxy_in_front_of_api", status=status, page=page),
-            Phrase.of("kubernetes.see_load_balancer_or_proxy")
+            tr("A proxy in front of the API server returned {status}: {page}.", status=status, page=page),
+            tr("See the load balancer or proxy there, and whether the API servers behind it are up.")
             if status >= 500
-            else Phrase.of("kubernetes.login_page_check_address"),
-            title=Phrase.of("kubernetes.api_server_cannot_reached"),
+            else tr("Is it a login page? Check the address of the server in the kubeconfig."),
+            title=tr("The API server cannot be reached"),
         )
-    message = detail.message.rstrip(".") or Phrase.of(
-        "kubernetes.http_status_for", status=status, problem=what
+    message = detail.message.rstrip(".") or tr(
+        "HTTP status {status} for {problem}", status=status, problem=what
     )
     if status == 401:
         return NotAuthorised(
-            "{message} ({problem}).",
-            Phrase.of("kubernetes.log_in_again_or_check"),
-            message=message,
-            problem=what,
+            tr("{message} ({problem}).", message=message, problem=what),
+            tr("Log in again, or check the user of this context in the kubeconfig."),
         )
     if status in (403, 422) and _ADMISSION.search(message):
         if too_costly := _COST.search(message):
-            return Forbidden.of("command_too_long_for_admission", policy=too_costly[1])
+            return Forbidden(
+                tr(
+                    "The command is too long for the admission policy {policy}: its cost limit is exceeded.",
+                    policy=too_costly[1],
+                ),
+                tr("Shorten the command, for example with fewer rows or columns at once."),
+                title=tr("Denied by an admission policy"),
+            )
         return Forbidden(
             message,
-            Phrase.of("kubernetes.older_policy")
+            tr(
+                "If an older ko-tui made the policy, renew it: ko-tui rbac --read-only | kubectl apply "
+                "-f - (or --capture, as before)."
+            )
             if "ko-tui: this is not a known" in message
-            else Phrase.of("kubernetes.message_names_policy_or_webhook"),
-            title=Phrase.of("kubernetes.denied_by_admission_policy"),
+            else tr("The message names the policy or webhook."),
+            title=tr("Denied by an admission policy"),
         )
     if status == 403:
-        return Forbidden(message, Phrase.of("kubernetes.ko_tui_rbac_prints"))
+        return Forbidden(message, tr("ko-tui rbac prints the permissions that ko-tui needs."))
     if status in (404, 409, 410):
         return {404: NotFound, 409: Conflict, 410: Gone}[status](message)
     if status == 429 or status >= 500:
         return ApiUnavailable(
-            Phrase.of("kubernetes.api_server_returned", status=status, message=message)
+            tr("The API server returned {status}: {message}.", status=status, message=message)
             if detail.message
-            else Phrase.of("kubernetes.api_server_returned_for_without", status=status, problem=what),
-            Phrase.of("kubernetes.try_again_in_moment"),
-            title=Phrase.of("kubernetes.api_server_cannot_serve"),
+            else tr(
+                "The API server returned {status} for {problem}, without a message.",
+                status=status,
+                problem=what,
+            ),
+            tr(
+                "Try again in a moment. If it stays so, kubectl get --raw '/readyz?verbose' names what fails."
+            ),
+            title=tr("The API server cannot serve this now"),
         )
     return BadRequest(message)
 
 
 def unreachable(error: Exception, server: str, proxy: Proxy | None) -> KoError:
     """Return the typed error for a failed connection to ``server``, a URL."""
-    step = Phrase.of("kubernetes.check_network_vpn_and_address")
+    step = tr("Check the network, the VPN and the address of the server.")
     if proxy is not None:
-        server += Phrase.of("kubernetes.through_proxy", host=proxy.host, port=proxy.port)
-        step = Phrase.of("kubernetes.check_proxy_url_in_kubeconfig")
+        server += tr(" (through the proxy {host}:{port})", host=proxy.host, port=proxy.port)
+        step = tr(
+            "Check proxy-url in the kubeconfig, or HTTPS_PROXY; NO_PROXY lists the hosts that need none."
+        )
     if isinstance(error, ssl.SSLError) and not cut_off(error):
         return _untrusted(error, server)
     if isinstance(error, NotConnected) and not isinstance(error.__cause__, TimeoutError):
-        what = Phrase("{server}: {cause}.", server=server, cause=_plain(error.__cause__ or error))
+        what = tr("{server}: {cause}.", server=server, cause=_plain(error.__cause__ or error))
     elif isinstance(error, NotConnected):
-        what = Phrase.of("kubernetes.not_respond_in_time", server=server)
+        what = tr("{server} did not respond in time.", server=server)
     elif isinstance(error, TimeoutError):
-        return ApiUnavailable.of("accepts_connections_but_not_respond", server=server)
+        return ApiUnavailable(
+            tr("{server} accepts connections, but did not respond in time.", server=server),
+            tr(
+                "See kube-apiserver and etcd on the control plane nodes, and the load balancer or VPN on "
+                "the way. kubectl get --raw '/readyz?verbose' names what fails, if it responds."
+            ),
+            title=tr("The API server does not respond"),
+        )
     elif cut_off(error):
-        what = Phrase.of("kubernetes.closed_connection_during_tls", server=server)
+        what = tr("{server} closed the connection during the TLS handshake.", server=server)
     else:
-        what = Phrase.of("kubernetes.connection_to_failed", server=server, error=_plain(error))
+        what = tr("The connection to {server} failed: {error}.", server=server, error=_plain(error))
     return ApiUnavailable(what, step)
 
 
 def _untrusted(error: Exception, server: str) -> KoError:
     reason = str(getattr(error, "verify_message", "") or error)
-    step = Phrase.of("kubernetes.check_certificate_authority_and_tls")
+    step = tr("Check certificate-authority and tls-server-name of this cluster in the kubeconfig.")
     if "expired" in reason or "not yet valid" in reason:
         now = time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime())
-        step = Phrase.of("kubernetes.by_machines_clock_if", now=now)
+        step = tr(
+            "It is {now} by this machine's clock. If that is right, renew the certificate on the "
+            "control plane nodes: kubeadm certs check-expiration lists them.",
+            now=now,
+        )
     return ApiUnavailable(
-        Phrase.of("kubernetes.tls_connection_to_failed", server=server, why=reason),
+        tr("The TLS connection to {server} failed: {why}.", server=server, why=reason),
         step,
-        title=Phrase.of("kubernetes.api_servers_certificate_not_accepted"),
+        title=tr("The API server's certificate is not accepted"),
     )
 
 

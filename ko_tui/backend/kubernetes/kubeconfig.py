@@ -17,8 +17,8 @@ from typing import Any
 from msgspec import Struct, field
 
 from ko_tui.errors import UsageError, reason_of
+from ko_tui.i18n import N_, tr
 from ko_tui.regex import compiled_later
-from ko_tui.texts import Phrase
 
 SERVICE_ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
 IN_CLUSTER = "in-cluster"
@@ -26,6 +26,8 @@ IN_CLUSTER = "in-cluster"
 
 class KubeconfigError(UsageError):
     """The kubeconfig is missing, unreadable or does not hold what was asked for."""
+
+    title = N_("The kubeconfig cannot be used")
 
 
 class Impersonation(Struct, frozen=True):
@@ -52,7 +54,7 @@ class Section(Struct, frozen=True):
         try:
             return self.base / Path(name).expanduser() if name else None
         except RuntimeError:
-            raise KubeconfigError.of("no_such_user", key=key, name=name) from None
+            raise KubeconfigError(tr("{key} {name}: no such user.", key=key, name=name)) from None
 
     def content(self, key: str) -> bytes:
         """Return the value of ``<key>-data``, else the content of the file ``<key>``; b"" when neither is set."""
@@ -61,14 +63,18 @@ class Section(Struct, frozen=True):
             try:
                 return base64.b64decode(inline, validate=False)
             except ValueError as error:
-                raise KubeconfigError.of("data_not_base64", key=key, error=error) from None
+                raise KubeconfigError(
+                    tr("{key}-data is not base64: {error}.", key=key, error=error)
+                ) from None
         path = self.path(key)
         if path is None:
             return b""
         try:
             return path.read_bytes()
         except (OSError, ValueError) as error:
-            raise KubeconfigError.of("cannot_read", key=key, path=path, why=reason_of(error)) from None
+            raise KubeconfigError(
+                tr("{key} {path} cannot be read: {why}.", key=key, path=path, why=reason_of(error))
+            ) from None
 
 
 class Target(Struct, frozen=True):
@@ -112,10 +118,10 @@ class Kubeconfig(Struct, frozen=True):
 
     def _known(self) -> str:
         gone = ", ".join(map(str, self.missing))
-        more = Phrase.of("kubernetes.files_of_kubeconfig_not_exist", gone=gone) if gone else ""
-        return Phrase.of(
-            "kubernetes.contexts",
-            contexts=", ".join(self.contexts) or Phrase.of("kubernetes.none"),
+        more = tr(" Files of KUBECONFIG that do not exist: {gone}.", gone=gone) if gone else ""
+        return tr(
+            "Contexts: {contexts}.{more}",
+            contexts=", ".join(self.contexts) or tr("none"),
             more=more,
         )
 
@@ -123,13 +129,22 @@ class Kubeconfig(Struct, frozen=True):
         """Return the server and user of ``context`` (default: the current one). Raises KubeconfigError."""
         name = context or self.current
         if not name:
-            raise KubeconfigError.of("kubeconfig_context_selected", known=self._known())
+            raise KubeconfigError(
+                tr("No context is selected."), tr("Name one with --context. {known}", known=self._known())
+            )
         section = self.contexts.get(name)
         if section is None:
-            raise KubeconfigError(Phrase.of("kubernetes.context_not_found", name=name), self._known())
+            raise KubeconfigError(tr("Context {name!r} not found.", name=name), self._known())
         cluster = self.clusters.get(section.text("cluster"))
         if cluster is None or not cluster.text("server"):
-            raise KubeconfigError.of("kubeconfig_context_names", name=name, value=section.text("cluster"))
+            raise KubeconfigError(
+                tr(
+                    "The context {name!r} names the cluster {value!r}, which has no server.",
+                    name=name,
+                    value=section.text("cluster"),
+                ),
+                tr("See kubectl config view."),
+            )
         user = self.users.get(section.text("user"), Section({}, cluster.base))
         return Target(
             name,
@@ -156,7 +171,9 @@ def load(kubeconfig: str | None = None, environment: Mapping[str, str] | None = 
         content = _read(path)
         if content is None:
             if kubeconfig:
-                raise KubeconfigError.of("kubeconfig_file_exist", path=path)
+                raise KubeconfigError(
+                    tr("The file {path} does not exist.", path=path), tr("Check --kubeconfig.")
+                )
             missing.append(path)
             continue
         current = current or str(content.get("current-context") or "")
@@ -167,7 +184,10 @@ def load(kubeconfig: str | None = None, environment: Mapping[str, str] | None = 
         return pod
     if not any(merged.values()):
         where = kubeconfig or env.get("KUBECONFIG") or "~/.kube/config"
-        raise KubeconfigError.of("kubeconfig_cluster_configured", where=where)
+        raise KubeconfigError(
+            tr("No cluster is configured: {where} is missing or empty.", where=where),
+            tr("Set --kubeconfig or KUBECONFIG, or try the demo with --demo."),
+        )
     return Kubeconfig(merged["contexts"], merged["clusters"], merged["users"], current, tuple(missing))
 
 
@@ -209,32 +229,37 @@ def _read(path: Path) -> dict[str, Any] | None:
     except FileNotFoundError:
         return None
     except (OSError, UnicodeDecodeError) as error:
-        raise KubeconfigError.of("kubeconfig_read", path=path, why=reason_of(error)) from None
+        raise KubeconfigError(
+            tr("{path} cannot be read: {why}.", path=path, why=reason_of(error)),
+            tr("Run ko-tui as a user who may read it, or name another with --kubeconfig."),
+        ) from None
     try:
         content = next(iter(read_yaml(text, path)), None)
     except YAMLError as error:
         # The problem alone: the context of a YAML error quotes the file, and with it secrets.
         mark = getattr(error, "problem_mark", None)
-        where = Phrase.of("kubernetes.line", line=mark.line + 1) if mark is not None else ""
-        raise KubeconfigError.of("kubeconfig_valid_yaml", path=path, where=where) from None
+        where = tr(" (line {line})", line=mark.line + 1) if mark is not None else ""
+        raise KubeconfigError(tr("{path} is not valid YAML{where}.", path=path, where=where)) from None
     if content is None:
         return {}
     if not isinstance(content, dict):
-        raise KubeconfigError.of("kubeconfig_holds_mapping", path=path)
+        raise KubeconfigError(tr("{path} is not a kubeconfig: it holds no mapping.", path=path))
     return content
 
 
 def _entries(content: Mapping[str, Any], kind: str, path: Path) -> list[tuple[str, Section]]:
     entries = content.get(kind) or []
     if not isinstance(entries, list):
-        raise KubeconfigError.of("kubeconfig_list", path=path, kind=kind)
+        raise KubeconfigError(tr("{path}: {kind} is not a list.", path=path, kind=kind))
     sections = []
     for entry in entries:
         if not isinstance(entry, dict) or not entry.get("name"):
-            raise KubeconfigError.of("kubeconfig_entry_name", path=path, kind=kind)
+            raise KubeconfigError(tr("{path}: an entry of {kind} has no name.", path=path, kind=kind))
         values = entry.get(kind.removesuffix("s")) or {}
         if not isinstance(values, dict):
-            raise KubeconfigError.of("kubeconfig_mapping", path=path, kind=kind, entry=entry["name"])
+            raise KubeconfigError(
+                tr("{path}: {kind} {entry!r} is not a mapping.", path=path, kind=kind, entry=entry["name"])
+            )
         sections.append((str(entry["name"]), Section(values, path.absolute().parent)))
     return sections
 
@@ -242,7 +267,7 @@ def _entries(content: Mapping[str, Any], kind: str, path: Path) -> list[tuple[st
 def texts(value: Any, key: str) -> tuple[str, ...]:
     """Return the items of a list in the kubeconfig as text. Raises KubeconfigError for anything else."""
     if not isinstance(value, list | None):
-        raise KubeconfigError.of("not_list", key=key)
+        raise KubeconfigError(tr("{key} is not a list.", key=key))
     return tuple(str(each) for each in value or ())
 
 
@@ -250,7 +275,7 @@ def _impersonation(user: Section, options: Impersonation | None) -> Impersonatio
     """Return whom to impersonate: each field from the command line, else from the kubeconfig, as in kubectl."""
     extra = user.values.get("as-user-extra") or {}
     if not isinstance(extra, dict):
-        raise KubeconfigError.of("kubeconfig_user_extra")
+        raise KubeconfigError(tr("as-user-extra is not a mapping."))
     options = options or Impersonation("")
     person = Impersonation(
         options.user or user.text("as"),
@@ -261,8 +286,11 @@ def _impersonation(user: Section, options: Impersonation | None) -> Impersonatio
     if not (person.user or person.groups or person.uid or person.extra):
         return None
     if not person.user:
-        raise KubeconfigError.of("kubeconfig_groups_uid")
+        raise KubeconfigError(
+            tr("Groups, a UID or extra fields are to be impersonated, but no user."),
+            tr("Name the user with --as."),
+        )
     words = [person.user, person.uid, *person.groups, *person.extra, *chain(*person.extra.values())]
     if any(ord(c) < 32 or ord(c) == 127 for c in chain(*words)):
-        raise KubeconfigError.of("kubeconfig_name_impersonate")
+        raise KubeconfigError(tr("A name to impersonate holds a control character."))
     return person

@@ -22,7 +22,7 @@ from ko_tui.backend.kubernetes.cancel import Abort
 from ko_tui.backend.kubernetes.http import content
 from ko_tui.backend.objects import KubeObject, ManagedFields, Metadata
 from ko_tui.errors import KoError
-from ko_tui.texts import Phrase
+from ko_tui.i18n import tr
 
 PAGE = 500
 RESTARTS = 2
@@ -121,7 +121,7 @@ def read_object(content: bytes, what: str) -> KubeObject:
     """Return the object in a response. Raises ApiUnavailable when the body is not a Kubernetes object."""
     item = http.decoded(_OBJECT, content, what)
     if not item.kind:
-        raise http.unreadable(what, Phrase.of("kubernetes.not_kubernetes_object"))
+        raise http.unreadable(what, tr("it is not a Kubernetes object"))
     return item
 
 
@@ -200,7 +200,7 @@ def list_all(
                 with _without_collections():
                     page = http.decoded(decoder, content, what)
                 if not page.kind.endswith("List"):
-                    raise http.unreadable(what, Phrase.of("kubernetes.not_list"))
+                    raise http.unreadable(what, tr("it is not a list"))
                 objects: list[KubeObject] = page.items or []
                 if whole or on_page is None:
                     items += objects
@@ -211,15 +211,23 @@ def list_all(
                     return source.Listing(items, page.metadata.resource_version)
         except http.Gone as gone:
             if restart == RESTARTS or not more:
-                raise source.ApiUnavailable.of(
-                    "lists_expired_before", plural=resource.plural, problem=gone.what
+                raise source.ApiUnavailable(
+                    tr(
+                        "The list of {plural} expired before all pages were read: {problem}.",
+                        plural=resource.plural,
+                        problem=gone.what,
+                    ),
+                    tr("Try again, over a faster connection if there is one."),
+                    title=tr("Incomplete list"),
                 ) from None
         except source.NotFound:
-            raise source.NotFound.of(
-                "lists_cluster",
-                plural=resource.plural,
-                group=resource.group or Phrase.of("kubernetes.core_group"),
-                version=resource.version,
+            raise source.NotFound(
+                tr(
+                    "This cluster does not have {plural} of {group}/{version}.",
+                    plural=resource.plural,
+                    group=resource.group or tr("the core group"),
+                    version=resource.version,
+                )
             ) from None
     raise AssertionError("unreachable")
 
@@ -313,7 +321,7 @@ def _connection(
     }
     if version:
         query["resourceVersion"] = version
-    what = Phrase.of("kubernetes.watch", plural=resource.plural)
+    what = tr("watch {plural}", plural=resource.plural)
     response = rest.open("GET", collection(resource, None), query, read_timeout=pace.read, abort=abort)
     decoder = object_decoder(resource)
     try:
@@ -325,7 +333,9 @@ def _connection(
     except OSError as error:
         raise rest.failure(error, abort) from None
     except http.UNREADABLE as error:
-        raise source.ApiUnavailable.of("lists_returned_invalid", problem=what, error=error) from None
+        raise source.ApiUnavailable(
+            tr("The {problem} returned an invalid event: {error}.", problem=what, error=error)
+        ) from None
     finally:
         abort.attach(None)
         response.close()
@@ -336,7 +346,7 @@ def _lines(response: http.Response) -> Iterator[bytes]:
     held: list[bytes] = []
     for chunk in content(response):
         if sum(map(len, held)) > LINE_LIMIT:
-            raise http.BadResponse(Phrase.of("kubernetes.event_larger_than_mib", limit=LINE_LIMIT >> 20))
+            raise http.BadResponse(tr("an event is larger than {limit} MiB", limit=LINE_LIMIT >> 20))
         *whole, rest = chunk.split(b"\n")
         for line in whole:
             if held:
@@ -356,7 +366,9 @@ def _event(line: bytes, decoder: msgspec.json.Decoder[KubeObject], what: str) ->
     if read.type == "BOOKMARK":
         return source.WatchEvent("BOOKMARK", None, _PAGES.decode(read.object).metadata.resource_version)
     if read.type not in ("ADDED", "MODIFIED", "DELETED"):
-        raise source.ApiUnavailable.of("lists_returned_event", problem=what, type=read.type)
+        raise source.ApiUnavailable(
+            tr("The {problem} returned an event of unknown type {type!r}.", problem=what, type=read.type)
+        )
     item = http.decoded(decoder, bytes(read.object), what)
     return source.WatchEvent(
         cast(Literal["ADDED", "MODIFIED", "DELETED"], read.type), item, item.metadata.resource_version

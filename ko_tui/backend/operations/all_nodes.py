@@ -13,6 +13,7 @@ from ko_tui.backend.cluster.connection import Connection
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.source import Cancel, ExecCancelled, ExecTimeout, PodRef, program
 from ko_tui.errors import ClusterError, KoError
+from ko_tui.i18n import N_, tr
 
 T = TypeVar("T")
 K = TypeVar("K")
@@ -27,6 +28,8 @@ SLOW_SECONDS = (
 
 class NodeSilent(ClusterError):
     """The node began no command before, and gets no more of them."""
+
+    title = N_("The node does not respond")
 
 
 def ask_all(
@@ -82,7 +85,14 @@ def run_or_late(
     try:
         return cluster.run(pod, argv, timeout=timeout, cancel=late)
     except ExecCancelled as cancelled:
-        slow = ExecTimeout.of("tool_late", tool=program(argv), pod=pod)
+        slow = ExecTimeout(
+            tr(
+                "{pod} is slow: {tool} was still running long after the other nodes had responded.",
+                pod=pod,
+                tool=program(argv),
+            ),
+            tr("See the log of that pod, and the load of its node."),
+        )
         slow.begun = cancelled.begun
         raise slow from None
 
@@ -95,7 +105,10 @@ def run_within(cluster: Connection, node: str, cancel: Cancel | None = None) -> 
     deadline = time.monotonic() + NODE_SECONDS
 
     def over() -> ExecTimeout:
-        return ExecTimeout.of("node_slow", node=node, total=NODE_SECONDS)
+        return ExecTimeout(
+            tr("{node} took more than {total:g} s to respond.", node=node, total=NODE_SECONDS),
+            tr("See the load of that node."),
+        )
 
     def ask(pod: PodRef, argv: Sequence[str]) -> CommandRun:
         left = deadline - time.monotonic()
@@ -128,7 +141,10 @@ class SilentNodes:
         with self._lock:
             why = self._why.get(node)
         if why is not None:
-            raise NodeSilent.of("node_skipped", why=why)
+            raise NodeSilent(
+                tr("skipped after an earlier failure: {why}", why=why),
+                tr("See kubectl get node, and the kubelet of that node."),
+            )
         try:
             return question()
         except ExecTimeout as error:

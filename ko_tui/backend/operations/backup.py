@@ -21,8 +21,8 @@ from ko_tui.backend.cluster.southbound import SOCKETS
 from ko_tui.backend.source import Cancel
 from ko_tui.errors import ClusterError
 from ko_tui.files import NewFile, check_free, writable
+from ko_tui.i18n import N_, tr
 from ko_tui.ovn.ovsdb.file import load
-from ko_tui.texts import Phrase
 
 SECONDS = 600.0
 ATTEMPTS = 2  # another when the lead moved while the first was taken
@@ -30,6 +30,8 @@ ATTEMPTS = 2  # another when the lead moved while the first was taken
 
 class BadBackup(ClusterError):
     """What came is not a whole database."""
+
+    title = N_("The backup is not usable")
 
 
 class Backup(Struct, frozen=True):
@@ -86,8 +88,14 @@ def backup(
                 max_output=TO_A_FILE,
             )
             if run.exit_code != 0:
-                stderr = run.stderr.strip().splitlines() or [Phrase.of("operations.no_message")]
-                raise BadBackup.of("backup_failed", status=run.exit_code, stderr_=stderr[-1])
+                stderr = run.stderr.strip().splitlines() or [tr("no message")]
+                raise BadBackup(
+                    tr(
+                        "ovsdb-client ended with status {status}: {stderr_}",
+                        status=run.exit_code,
+                        stderr_=stderr[-1],
+                    )
+                )
             # With one remote ovsdb-client does not look at the server's role: it may have lost the lead.
             moved = leader.certain and not cluster.leads_still(database, leader)
             if not moved or is_heavy(run):  # a heavy read may have caused the election
@@ -99,7 +107,10 @@ def backup(
         new.finish()
     why = leader.why
     if moved:
-        why = Phrase.of("operations.lead_of_moved_while", database=SCHEMA[database])
+        why = tr(
+            "The lead of {database} moved while it was read: the latest changes may be missing.",
+            database=SCHEMA[database],
+        )
     return Backup(path, path.stat().st_size, digest, rows, str(leader.pod), leader.certain and not moved, why)
 
 
@@ -114,8 +125,10 @@ def _verify(part: Path, database: Database) -> dict[str, int]:
     """Open it as a database, checksums and all, and count its rows."""
     opened = load(part)
     if opened.name != SCHEMA[database]:
-        raise BadBackup.of("backup_holds", name=opened.name, schema=SCHEMA[database])
+        raise BadBackup(tr("It holds {name}, not {schema}.", name=opened.name, schema=SCHEMA[database]))
     rows = {name: len(table) for name, table in opened.tables.items() if len(table)}
     if not rows:
-        raise BadBackup.of("backup_holds_rows")
+        raise BadBackup(
+            tr("It holds no rows at all."), tr("Is this database really empty? See ko-tui status.")
+        )
     return rows

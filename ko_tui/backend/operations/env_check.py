@@ -21,8 +21,8 @@ from ko_tui.backend.operations.all_nodes import ask_all, run_within
 from ko_tui.backend.operations.model import Check, OnChecks, OnText, Report, found, quiet, unread
 from ko_tui.backend.source import NODES, Cancel, Forbidden, NotInSnapshot, PodRef
 from ko_tui.errors import ClusterError, KoError, UsageError
+from ko_tui.i18n import N_, tr
 from ko_tui.regex import regex
-from ko_tui.texts import Phrase
 
 IPV4 = "/proc/sys/net/ipv4"
 HARMFUL = {"ip_forward": "0", "tcp_mtu_probing": "0", "tcp_tw_recycle": "1"}  # values of settings in IPV4
@@ -40,9 +40,9 @@ def env_check(
     ``on_checks`` gets each node's checks as they come. Nodes without a ready pod and nodes that do not respond are
     unknown.
     """
-    check, title = check_node, Phrase.of("operations.environment_of_nodes")
+    check, title = check_node, tr("Environment of the nodes")
     if tuning:
-        check, title = check_settings, Phrase.of("operations.performance_settings_of_nodes")
+        check, title = check_settings, tr("Performance settings of the nodes")
     report = Report(title)
 
     def take(checks: list[Check]) -> None:
@@ -50,7 +50,7 @@ def env_check(
         on_checks(checks)
 
     def silent(node: str, why: str) -> None:
-        take([unread(Phrase.of("operations.kube_ovn_cni"), why, about=node)])
+        take([unread(tr("kube-ovn-cni"), why, about=node)])
 
     pods = {node_of(p): p for p in cluster.app_pods(CNI)}
     nodes: set[str] = set()
@@ -58,9 +58,9 @@ def env_check(
         nodes = {node.name for node in cluster.source.list(NODES).items}
     for node, pod in pods.items():
         if not is_ready(pod):
-            silent(node, Phrase.of("operations.not_ready", name=pod.name))
+            silent(node, tr("{name} is not ready", name=pod.name))
     for node in sorted(nodes - pods.keys()):
-        silent(node, Phrase.of("operations.no_kube_ovn_cni"))
+        silent(node, tr("no kube-ovn-cni pod runs there"))
     ready = [(node, ref(pod, CNI)) for node, pod in pods.items() if is_ready(pod)]
     answers = ask_all(ready, lambda place: check(cluster, *place, cancel), cancel=cancel)
     answered, saved = 0, True
@@ -134,7 +134,7 @@ def dns_search(run: CommandRun, node: str) -> Check:
         d for d in domains if d.rstrip(".").endswith((".com", ".net", ".org", ".cn")) or d in ("com", "net")
     ]
     case = "unknown" if run.exit_code != 0 else "" if public else "ok"
-    names = ", ".join(public or domains) or Phrase.of("operations.none")
+    names = ", ".join(public or domains) or tr("none")
     return found("dns.search", case, about=node, domains=names)
 
 
@@ -149,7 +149,7 @@ def geneve(udp: CommandRun, udp6: CommandRun, tunnels: CommandRun, node: str) ->
     """Check that the kernel (/proc/net/udp) or Open vSwitch listens on the Geneve port."""
     socket, program = f":{GENEVE_PORT:04X} ", ""
     if socket in udp.stdout or socket in udp6.stdout:
-        program = Phrase.of("operations.kernel")
+        program = tr("the kernel")
     elif f"({GENEVE_PORT})" in tunnels.stdout or f"_sys_{GENEVE_PORT}" in tunnels.stdout:
         program = "Open vSwitch"
     return found("geneve.port", "ok" if program else "", about=node, program=program)
@@ -175,6 +175,8 @@ _VERSION = regex(r":v?(\d+)\.(\d+)")
 
 class TooNew(ClusterError):
     """The release no longer has what was asked for."""
+
+    title = N_("Not supported by this Kube-OVN release")
 
     exit_code = 2
 
@@ -210,7 +212,7 @@ def ring(text: str, nic: str, node: str) -> Check:
     most, _, now = text.partition("Current hardware settings")
     limits, sizes = (dict(re.findall(r"^(RX|TX):\s+(\d+)", part, re.MULTILINE)) for part in (most, now))
     low = [
-        Phrase.of("operations.of", which=which, size=size, limit=limits[which])
+        tr("{which} {size} of {limit}", which=which, size=size, limit=limits[which])
         for which, size in sizes.items()
         if int(size) < int(limits.get(which, 0))
     ]
@@ -250,10 +252,21 @@ def module_plan(cluster: Connection, action: str, system: str, arguments: tuple[
     """
     (major, minor), whole = release(cluster)
     if major != 1 or not 10 <= minor <= 12:
-        raise TooNew.of("env_check_kube_ovn_here", major=major, minor=minor, action=action)
+        raise TooNew(
+            tr(
+                "Kube-OVN here is {major}.{minor}; {action} existed from 1.10 to 1.12.",
+                major=major,
+                minor=minor,
+                action=action,
+            ),
+            tr("Use ko-tui tuning check to read each node's performance settings."),
+        )
     systems = ("centos",) if action.startswith("remove") else ("centos7", "centos8")
     if system not in systems:
-        raise UsageError.of("env_check_system", system=system, action=action, systems=" or ".join(systems))
+        raise UsageError(
+            tr("{system!r} is not a system for {action}.", system=system, action=action),
+            tr("Use {systems}.", systems=" or ".join(systems)),
+        )
     version = f"v{whole.rpartition(':')[2].removeprefix('v')}"
     registry = whole.rpartition("/")[0] or "kubeovn"
     kind = "stt" if "stt" in action else "centos"
@@ -280,7 +293,7 @@ def remove_module(cluster: Connection, action: str, *, on_text: OnText = quiet) 
     failed: list[str] = []
     for pod in cluster.app_pods(CNI):
         if not is_ready(pod):
-            failed.append(Phrase.of("operations.not_ready", name=pod.name))
+            failed.append(tr("{name} is not ready", name=pod.name))
             continue
         where = ref(pod, CNI)
         if action == "remove-stt":
@@ -291,10 +304,10 @@ def remove_module(cluster: Connection, action: str, *, on_text: OnText = quiet) 
             if run.exit_code != 0:
                 failed.append(f"{pod.name}: {run.stderr.strip()}")
         on_text(
-            Phrase(
+            tr(
                 "{name}: {files}",
                 name=pod.name,
-                files=", ".join(files) or Phrase.of("operations.nothing_to_remove"),
+                files=", ".join(files) or tr("nothing to remove"),
             )
         )
     return failed
@@ -308,4 +321,7 @@ def release(cluster: Connection) -> tuple[tuple[int, int], str]:
             match = _VERSION.search(image)
             if match:
                 return (int(match[1]), int(match[2])), image
-    raise TooNew.of("env_check_kube_ovn")
+    raise TooNew(
+        tr("The Kube-OVN release cannot be derived from its images."),
+        tr("Kernel modules are for 1.10 to 1.12 only."),
+    )

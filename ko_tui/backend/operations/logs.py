@@ -28,9 +28,9 @@ from ko_tui.backend.source import Cancel, CouldNotStart, ExecCancelled, ExecTime
 from ko_tui.data_files import load_toml
 from ko_tui.errors import KoError, UsageError
 from ko_tui.files import NewFile, writable
+from ko_tui.i18n import tr
 from ko_tui.ovn.explain.logs import Message, messages
 from ko_tui.regex import regex
-from ko_tui.texts import Phrase
 
 What = Literal["kube-ovn", "ovn", "ovs", "linux", "all"]
 DIRECTORIES: dict[str, tuple[str, str]] = {
@@ -73,7 +73,7 @@ def collect(
     # One part of all nodes after the other, so that a silent node is known before its second part.
     jobs = [(node, part) for part in parts for node in nodes]
     known = SilentNodes()
-    failed: list[str] = [Phrase.of("operations.pods_not_ready", node=node) for node in sorted(silent)]
+    failed: list[str] = [tr("{node}: its pods are not ready", node=node) for node in sorted(silent)]
     stop = Cancel()  # a full disk ends the collecting as the person would
     if cancel is not None:
         cancel.on_cancel(stop.cancel)
@@ -85,7 +85,7 @@ def collect(
         app, directory = DIRECTORIES[part]
         pod = (cni if app == CNI else ovs).get(node)
         if pod is None:
-            return [Phrase.of("operations.no_ready_pod_there", node=node, part=part)]
+            return [tr("{node}/{part}: no ready pod there", node=node, part=part)]
         return known.ask(node, lambda: _directory(cluster, pod, node, part, directory, archive, stop))
 
     with (
@@ -99,11 +99,11 @@ def collect(
             problems = [f"{node}/{part}: {answer.what}"] if isinstance(answer, KoError) else answer
             failed += problems
             on_text(
-                Phrase("{done}/{count} {node} {part}", done=done, count=len(jobs), node=node, part=part)
-                + (Phrase(": {problems}", problems=problems[0]) if problems else "")
+                tr("{done}/{count} {node} {part}", done=done, count=len(jobs), node=node, part=part)
+                + (tr(": {problems}", problems=problems[0]) if problems else "")
             )
         if cancel is not None and cancel.cancelled:
-            raise ExecCancelled.of("logs_stopped_archive")
+            raise ExecCancelled(tr("Stopped; no archive was written."))
         if failed:
             archive.add("FAILED.txt", "\n".join(failed).encode() + b"\n")
         archive.finish()
@@ -139,8 +139,8 @@ def _directory(
         # Status 1 of tar(1): a file grew while it was read, as logs do.
         if run.exit_code not in (0, 1):
             problems.append(
-                Phrase.of(
-                    "operations.tar_ended_with_status",
+                tr(
+                    "{node}/{part}: tar ended with status {exit_code}: {names}",
                     node=node,
                     part=part,
                     exit_code=run.exit_code,
@@ -156,15 +156,22 @@ def _directory(
                             archive.add_stream(f"{node}/{member.name}", content, member.size, member.mtime)
                     elif member.isfile():
                         problems.append(
-                            Phrase.of(
-                                "operations.left_out_bytes",
+                            tr(
+                                "{node}/{file}: left out, {size} bytes",
                                 node=node,
                                 file=_safe(member.name),
                                 size=member.size,
                             )
                         )
         except tarfile.TarError as error:
-            problems.append(Phrase.of("operations.what_came_not_whole", node=node, part=part, error=error))
+            problems.append(
+                tr(
+                    "{node}/{part}: the received archive is incomplete: {error}",
+                    node=node,
+                    part=part,
+                    error=error,
+                )
+            )
     return problems
 
 
@@ -179,9 +186,9 @@ def _linux(cluster: Connection, pod: PodRef, node: str, archive: LogArchive, can
             try:
                 run = cluster.run(pod, argv, timeout=COMMAND_SECONDS, cancel=cancel)
             except CouldNotStart:
-                output.write(Phrase.of("operations.not_in_image", argv=argv[0]))
+                output.write(tr("[{argv} is not in this image]\n", argv=argv[0]))
                 problems.append(
-                    Phrase.of("operations.linux_not_in_image", node=node, name=name, argv=argv[0])
+                    tr("{node}/linux/{name}: {argv} is not in this image", node=node, name=name, argv=argv[0])
                 )
                 break
             except KoError as error:
@@ -209,9 +216,7 @@ def group_by_reason(failed: Sequence[str]) -> list[str]:
         node, cut, rest = line.partition("/")
         nodes.setdefault(rest if cut else line, []).append(node if cut else "")
     return [
-        f"{what} ({each[0] if len(each) == 1 else Phrase.of('operations.nodes', count=len(each))})"
-        if each[0]
-        else what
+        f"{what} ({each[0] if len(each) == 1 else tr('{count} nodes', count=len(each))})" if each[0] else what
         for what, each in nodes.items()
     ]
 

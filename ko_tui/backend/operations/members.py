@@ -27,17 +27,22 @@ from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.operations.all_nodes import ask_all
 from ko_tui.backend.source import ENDPOINT_SLICES, Forbidden, NoSuchContainer, advice_for_inconclusive
 from ko_tui.errors import ClusterError, KoError, UsageError
+from ko_tui.i18n import N_, tr
 from ko_tui.ovn.output.cluster_status import NOT_RUNNING, RaftStatus, parse_status, quorum
-from ko_tui.texts import Phrase
 
 SECONDS = 8.0
 SLOW_MS = 2000  # a member that takes so long to respond is shown as slow
 LEADER_SERVICES = ("ovn-nb", "ovn-sb", "ovn-northd")
-REMOVED = Phrase.of("operations.removed_from_cluster_and_closed")
+REMOVED = tr(
+    "it was removed from the cluster and has closed its database; without its database file "
+    "its pod can join as a new member"
+)
 
 
 class KickRefused(ClusterError):
     """Removing that member would do harm."""
+
+    title = N_("That member is not removed")
 
     exit_code = 2
 
@@ -122,7 +127,7 @@ def silent_members(members: Sequence[Member]) -> str:
     missing = sum(bool(m.unreached) for m in members)
     if not missing:
         return ""
-    return Phrase.of("operations.of_members_not_respond", missing=missing, count=len(members))
+    return tr("{missing} of {count} members did not respond", missing=missing, count=len(members))
 
 
 def _member(pod: KubeObject, status: RaftStatus, **more: Any) -> Member:
@@ -166,9 +171,7 @@ def servers(cluster: Connection, database: Database) -> list[tuple[str, str]]:
     rows = []
     for nick, address, member in _listed(ask_members(cluster, database)):
         role = (
-            f"{member.status.role or member.status.kind} {member.pod}"
-            if member
-            else Phrase.of("operations.not_respond")
+            f"{member.status.role or member.status.kind} {member.pod}" if member else tr("does not respond")
         )
         rows.append((member is not None, nick, f"{role}  {address}"))
     return [(nick, what) for _, nick, what in sorted(rows)]
@@ -201,9 +204,15 @@ def plan_kick(cluster: Connection, database: Database, server: str) -> KickPlan:
     members, schema = ask_members(cluster, database), SCHEMA[database]
     leaders = [m for m in members if m.status.is_leader and m.status.leader == "self"]
     if any(m.status.kind == "standalone" for m in members):
-        raise UsageError.of("kick_standalone", schema=schema)
+        raise UsageError(
+            tr("{schema} is a standalone database here.", schema=schema),
+            tr("There are no members to remove."),
+        )
     if len(leaders) != 1:
-        raise KickRefused.of("kick_leaders", count=len(leaders), schema=schema)
+        raise KickRefused(
+            tr("{count} members of {schema} report themselves as leader.", count=len(leaders), schema=schema),
+            tr("Members can only be removed through a single leader. ko-tui status shows the role of each."),
+        )
     leader = leaders[0].status
     prefix = server.lower().strip()
     ids = {m.status.nick: m.status.server_id for m in members if m.status.server_id}
@@ -213,20 +222,36 @@ def plan_kick(cluster: Connection, database: Database, server: str) -> KickPlan:
         None,
     )
     if hit is None:
-        listed = ", ".join(Phrase.of("operations.at", nick=s.nick, address=s.address) for s in leader.servers)
-        raise UsageError.of("kick_unknown", schema=schema, server=server, listed=listed)
+        listed = ", ".join(tr("{nick} at {address}", nick=s.nick, address=s.address) for s in leader.servers)
+        raise UsageError(
+            tr("{schema} has no server {server!r}.", schema=schema, server=server),
+            tr("Its servers: {listed}.", listed=listed),
+        )
     if hit.is_self:
-        raise KickRefused.of("kick_leader", nick=hit.nick, schema=schema)
+        raise KickRefused(
+            tr("{nick} is the leader of {schema}.", nick=hit.nick, schema=schema),
+            tr("Let another member lead first: stop this one, and see who is elected."),
+        )
     alive = {leader.nick} | {s.nick for s in leader.peers if leader.connected(s.nick)}
     left = len(leader.servers) - 1
     alive_left = len(alive - {hit.nick})
     if alive_left < quorum(left):
-        raise KickRefused.of(
-            "kick_quorum", nick=hit.nick, left=left, needed=quorum(left), alive_left=alive_left
+        raise KickRefused(
+            tr(
+                "Without {nick} the cluster has {left} servers and needs {needed}, but only {alive_left} "
+                "respond.",
+                nick=hit.nick,
+                left=left,
+                needed=quorum(left),
+                alive_left=alive_left,
+            ),
+            tr("Bring another member back first."),
         )
-    state = "responds" if hit.nick in alive else Phrase.of("operations.not_respond")
-    effect = Phrase.of(
-        "operations.remove_server_from_servers",
+    state = "responds" if hit.nick in alive else tr("does not respond")
+    effect = tr(
+        "Remove server {nick} ({address}, which {state}) from {schema}. {left} servers remain, "
+        "{alive_left} of them alive; {needed} are needed. A server that was removed cannot come "
+        "back under its old identity: its database file must be removed first.",
         nick=hit.nick,
         address=hit.address,
         state=state,
@@ -251,8 +276,8 @@ def kick(cluster: Connection, plan: KickPlan) -> list[Member]:
     run = cluster.run(leader.pod, argv, timeout=30, writes=True)
     if run.exit_code != 0:
         raise KickRefused(
-            (run.stderr or run.stdout).strip() or Phrase.of("operations.leader_refused"),
-            Phrase.of("operations.by_hand", run=run.kubectl()),
+            (run.stderr or run.stdout).strip() or tr("The leader refused."),
+            tr("By hand: {run}", run=run.kubectl()),
         )
     return ask_members(cluster, plan.database)
 
@@ -261,14 +286,18 @@ def outcome(plan: KickPlan, members: Sequence[Member]) -> str:
     """Return the result of a kick in words; raft commits a removal only after a moment."""
     listing = [m.pod for m in members if m.well and any(s.nick == plan.nick for s in m.status.servers)]
     if listing:
-        still = (
-            Phrase.of("operations.still_lists") if len(listing) == 1 else Phrase.of("operations.still_list")
-        )
-        return Phrase.of(
-            "operations.removal_of_server_begun", nick=plan.nick, listing=", ".join(listing), still=still
+        still = tr("still lists it") if len(listing) == 1 else tr("still list it")
+        return tr(
+            "The removal of server {nick} has begun; {listing} {still}.",
+            nick=plan.nick,
+            listing=", ".join(listing),
+            still=still,
         )
     left = {s.nick for m in members if m.well for s in m.status.servers}
-    servers = "1 server" if len(left) == 1 else Phrase.of("operations.servers", count=len(left))
-    return Phrase.of(
-        "operations.server_removed_now", nick=plan.nick, schema=SCHEMA[plan.database], servers=servers
+    servers = "1 server" if len(left) == 1 else tr("{count} servers", count=len(left))
+    return tr(
+        "Server {nick} is removed; {schema} has {servers} now.",
+        nick=plan.nick,
+        schema=SCHEMA[plan.database],
+        servers=servers,
     )

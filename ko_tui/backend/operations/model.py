@@ -11,8 +11,9 @@ from typing import Any
 
 from msgspec import Struct, field, to_builtins
 
+from ko_tui.catalog import has_text, text_for
 from ko_tui.data_files import load_toml
-from ko_tui.texts import Phrase, encode_phrase, join, known
+from ko_tui.i18n import encode_phrase, join, tr
 
 
 class Severity(StrEnum):
@@ -70,7 +71,7 @@ def declared(key: str, cases: Iterable[str]) -> dict[str, str]:
 @cache
 def _entry(name: str) -> dict[str, str]:
     texts = {part: f"checks.{name}.{part}" for part in ("title", "evidence", "effect", "next")}
-    entry = {part: key for part, key in texts.items() if known(key)}
+    entry = {part: key for part, key in texts.items() if has_text(key)}
     return entry | ({"severity": severities()[name]} if name in severities() else {})
 
 
@@ -78,7 +79,7 @@ def found(key: str, /, *cases: str, about: str = "", **facts: object) -> Check:
     """Return the check ``key`` about an object. The case ``many`` applies when the fact ``count`` is not 1."""
     texts = declared(key, ("many" if facts.get("count", 1) != 1 else "", *cases))
     title, evidence, effect, step = (
-        Phrase.of(texts[part], **facts) if part in texts else ""
+        text_for(texts[part], **facts) if part in texts else ""
         for part in ("title", "evidence", "effect", "next")
     )
     return Check(Severity(texts["severity"]), key, title, evidence, effect, step, about)
@@ -111,7 +112,7 @@ class Report(Struct):
         """Return the number of checks by severity, the most serious first: ``1 critical, 12 ok``."""
         counts = Counter(c.severity for c in self.checks)
         levels = sorted(counts, key=RANK.__getitem__)
-        return join(", ", (Phrase("{count} {level}", count=counts[e], level=Phrase(str(e))) for e in levels))
+        return join(", ", (tr("{count} {level}", count=counts[e], level=tr(str(e))) for e in levels))
 
     def to_json(self) -> dict[str, Any]:
         return {

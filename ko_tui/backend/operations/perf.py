@@ -34,9 +34,9 @@ from ko_tui.backend.operations.temporary_objects import (
 )
 from ko_tui.backend.source import NODES, PODS, SERVICES, Cancel, ExecCancelled, JsonObject, PodRef
 from ko_tui.errors import ClusterError, KoError, UsageError
+from ko_tui.i18n import N_, encode_phrase, tr
 from ko_tui.ovn.output.cluster_status import parse_northd
 from ko_tui.regex import regex
-from ko_tui.texts import Phrase, encode_phrase
 
 # -- The tools that measure (qperf, iperf3, iperf), and the rows of their results --
 
@@ -52,11 +52,11 @@ _MULTICAST = regex(
 _SCALE = {"": 1.0, "K": 1e3, "M": 1e6, "G": 1e9}
 Part = Literal["pod", "host", "service", "multicast", "host-multicast"]
 PARTS: dict[Part, str] = {
-    "pod": Phrase.of("operations.pod_to_pod"),
-    "host": Phrase.of("operations.node_to_node_on_host"),
-    "service": Phrase.of("operations.pod_to_service"),
-    "multicast": Phrase.of("operations.pod_to_pod_multicast"),
-    "host-multicast": Phrase.of("operations.node_to_node_multicast"),
+    "pod": tr("pod to pod"),
+    "host": tr("node to node, on the host network"),
+    "service": tr("pod to Service"),
+    "multicast": tr("pod to pod, multicast"),
+    "host-multicast": tr("node to node, multicast on the host network"),
 }
 SIZES = (64, 128, 512, 1024, 4096)  # as kubectl-ko measures them
 SECONDS = 5
@@ -113,13 +113,17 @@ class Recovery(Struct, frozen=True):
 
     def text(self) -> str:
         """Return the recovery in one sentence."""
-        parts = [Phrase.of("operations.killed", what=self.what, pod=self.pod)]
+        parts = [tr("{what}: {pod} was killed", what=self.what, pod=self.pod)]
         if self.serving is not None:
             parts.append(
-                Phrase.of("operations.took_place_after", successor=self.successor, serving=self.serving)
+                tr(
+                    "{successor} took its place after {serving:.1f} s",
+                    successor=self.successor,
+                    serving=self.serving,
+                )
             )
         if self.whole is not None:
-            parts.append(Phrase.of("operations.all_whole_after", whole=self.whole))
+            parts.append(tr("all recovered after {whole:.1f} s", whole=self.whole))
         return ", ".join(parts) + (f"; {self.problem}" if self.problem else "")
 
 
@@ -147,13 +151,13 @@ class PerfResult(Struct):
 def cells(section: PerfSection, row: PerfRow) -> dict[str, str]:
     """Return what was measured with a message size, by its heading."""
     if section.multicast:
-        jitter = "-" if row.jitter_ms is None else Phrase.of("operations.ms", jitter_ms=row.jitter_ms)
+        jitter = "-" if row.jitter_ms is None else tr("{jitter_ms:.3f} ms", jitter_ms=row.jitter_ms)
         latencies = {"jitter": jitter}
     else:
         latencies = {
-            Phrase.of("operations.tcp_latency"): latency_text(row.tcp_latency_us),
+            tr("TCP latency"): latency_text(row.tcp_latency_us),
             "TCP": bits_text(row.tcp_bits),
-            Phrase.of("operations.udp_latency"): latency_text(row.udp_latency_us),
+            tr("UDP latency"): latency_text(row.udp_latency_us),
         }
     return {
         "bytes": str(row.size),
@@ -223,7 +227,7 @@ class Measuring(Struct):
             limits = f"-t {self.seconds} -to {self.seconds + 5} -ip {QPERF_DATA} -m {size}"
             latency = read_latency(self.run(self.source, f"qperf {self.target} {limits} tcp_lat udp_lat"))
             if "tcp" in latency and "udp" not in latency:
-                self.problems.append(Phrase.of("operations.qperf_udp_no_reply"))
+                self.problems.append(tr("qperf UDP: no reply"))
             udp, tcp = self._throughput(size, udp=True), self._throughput(size, udp=False)
             values = {"tcp_latency_us": latency.get("tcp"), "udp_latency_us": latency.get("udp")}
             values |= {"tcp_bits": tcp.bits, "udp_bits": udp.bits, "udp_lost": udp.lost}
@@ -242,9 +246,9 @@ class Measuring(Struct):
             return ""
         if done.exit_code and '"error"' not in done.stdout:  # iperf3 tells it there
             lines = (done.stderr or done.stdout).strip().splitlines() or [
-                Phrase.of("operations.status", exit_code=done.exit_code)
+                tr("status {exit_code}", exit_code=done.exit_code)
             ]
-            why = Phrase.of("operations.not_end_in_time") if done.exit_code == 124 else lines[-1]
+            why = tr("it did not end in time") if done.exit_code == 124 else lines[-1]
             self.problems.append(f"{argv[0]}: {why}")
         return done.stdout
 
@@ -255,7 +259,7 @@ class Measuring(Struct):
         rate = read_throughput(text, udp=udp) if text else Rate(None)
         if rate.problem:
             self.problems.append(
-                Phrase.of("operations.iperf3", note="UDP" if udp else "TCP", problem=rate.problem)
+                tr("iperf3 {note}: {problem}", note="UDP" if udp else "TCP", problem=rate.problem)
             )
         return rate
 
@@ -302,7 +306,7 @@ class Measuring(Struct):
         if rate is None:
             error = listening.result().splitlines()[-1:]
             self.problems.append(
-                Phrase.of("operations.iperf_server_nothing_sent", note=f" ({error[0]})" if error else "")
+                tr("iperf server: received nothing{note}", note=f" ({error[0]})" if error else "")
             )
         return rate
 
@@ -336,7 +340,7 @@ def read_throughput(text: str, *, udp: bool) -> Rate:
         if udp and not bits:  # before 3.10 what was received had to be worked out
             bits = float(total.get("bits_per_second") or 0.0) * (1 - (lost or 0.0) / 100)
     except (ValueError, KeyError, TypeError, AttributeError):
-        return Rate(None, problem=Phrase.of("operations.iperf3s_report_not_understood"))
+        return Rate(None, problem=tr("iperf3's report cannot be parsed"))
     return Rate(bits, lost)
 
 
@@ -355,9 +359,9 @@ _SERVE = ("sh", "-c", "qperf & exec iperf3 -s")
 _ROLE = "ko-tui/perf"
 Role = Literal["nb", "sb", "northd"]
 ROLES: dict[Role, str] = {
-    "nb": Phrase.of("operations.leads_northbound_database"),
-    "sb": Phrase.of("operations.leads_southbound_database"),
-    "northd": Phrase.of("operations.active_ovn_northd"),
+    "nb": tr("leads the northbound database"),
+    "sb": tr("leads the southbound database"),
+    "northd": tr("has the active ovn-northd"),
 }
 RECOVERY_SECONDS = 180.0
 SETTLE_SECONDS = 30.0
@@ -400,47 +404,57 @@ class PerfPlan(Struct, frozen=True):
             where = (
                 self.client
                 if self.client == self.server
-                else Phrase.of("operations.and", client=self.client, server=self.server)
+                else tr("{client} and {server}", client=self.client, server=self.server)
             )
             lines += [
-                Phrase.of(
-                    "operations.creates_pods_and_service",
+                tr(
+                    "Creates 4 pods and 1 Service in {namespace}, on {where}, from the image {image};",
                     namespace=self.namespace,
                     where=where,
                     image=self.image,
                 ),
-                Phrase.of("operations.two_of_pods_on_host"),
-                Phrase.of(
-                    "operations.sends_fast_can_from_to_for",
+                tr("two of the pods are on the host network. All are removed at the end."),
+                tr(
+                    "Sends at full speed from {client} to {server}, for {duration}: {names}.",
                     client=self.client,
                     server=self.server,
                     duration=_duration(self.total_seconds),
                     names=", ".join(PARTS[p] for p in self.parts),
                 ),
-                Phrase.of("operations.other_traffic_of_these"),
+                tr("Other traffic of these nodes is slowed down meanwhile."),
             ]
             if any(p.endswith("multicast") for p in self.parts):
-                lines.append(Phrase.of("operations.multicast_may_reach_every"))
+                lines.append(
+                    tr("Multicast may reach every pod of the subnet, and every host of the nodes' network.")
+                )
         if self.kill_leaders:
             lines += [
-                Phrase.of("operations.kills_leaders_deletes_ovn"),
-                Phrase.of("operations.database_and_ovn_northd"),
+                tr(
+                    "KILLS LEADERS: deletes the ovn-central pods that lead the northbound database, the "
+                    "southbound"
+                ),
+                tr(
+                    "database and ovn-northd, one after the other. Changes to the network wait until another "
+                    "leads."
+                ),
             ]
         else:
-            lines.append(Phrase.of("operations.kills_no_leader_kill"))
+            lines.append(tr("Kills no leader (--kill-leaders does)."))
         return "\n".join(lines)
 
 
 def _duration(seconds: int) -> str:
     return (
-        Phrase.of("operations.about_min", seconds=seconds / 60)
+        tr("about {seconds:.0f} min", seconds=seconds / 60)
         if seconds >= 120
-        else Phrase.of("operations.about", seconds=seconds)
+        else tr("about {seconds} s", seconds=seconds)
     )
 
 
 class LeadersStay(ClusterError):
     """Killing a leader now could do harm that does not pass by itself."""
+
+    title = N_("No leader is killed")
 
     exit_code = 2
 
@@ -458,16 +472,18 @@ def plan_perf(
 ) -> PerfPlan:
     """Check everything that can be checked before. Raises UsageError, LeadersStay or the source's errors."""
     if not all(1 <= size <= 65000 for size in sizes) or not 1 <= seconds <= 300:
-        raise UsageError.of("perf_sizes_bytes")
+        raise UsageError(tr("Sizes are 1 to 65000 bytes, times 1 to 300 seconds."))
     if image and not _IMAGE.fullmatch(image):
-        raise UsageError.of("perf_image", image=image)
+        raise UsageError(tr("{image!r} is not an image.", image=image))
     names = {n.name: n for n in cluster.source.list(NODES).items if node_is_ready(n)}
     for name in filter(None, (client, server)):
         if name not in names:
             ready = ", ".join(sorted(names)[:20])
-            raise UsageError.of("perf_plan_perf", name=name, names=ready)
+            raise UsageError(
+                tr("No node {name!r} is ready.", name=name), tr("Those that are: {names}.", names=ready)
+            )
     if not names:
-        raise UsageError.of("perf_node_ready")
+        raise UsageError(tr("No node is ready."), tr("See kubectl get nodes."))
     # Workers first: what is measured there disturbs the control plane least.
     order = sorted(names, key=lambda n: ("node-role.kubernetes.io/control-plane" in names[n].labels, n))
     server = server or next((n for n in order if n != client), order[0])
@@ -505,9 +521,7 @@ def run_perf(
     """
     need_write(
         cluster,
-        Phrase.of("operations.perf_makes_pods_in_cluster")
-        if plan.parts
-        else Phrase.of("operations.perf_kills_leaders"),
+        tr("perf makes pods in the cluster") if plan.parts else tr("perf kills leaders"),
     )
     result = PerfResult(plan.image, plan.client, plan.server)
     if plan.parts:
@@ -543,7 +557,7 @@ def _measure(
         hostname = cluster.source.get(NODES, "", node).labels.get("kubernetes.io/hostname") or node
         pods[word] = objects.create(PODS, perf_pod(objects, word, node=hostname, image=plan.image)).name
         if cancel.cancelled:
-            raise ExecCancelled.of("perf_cancelled")
+            raise ExecCancelled(tr("It was cancelled."))
     address = str(objects.create(SERVICES, perf_service(objects)).spec.get("clusterIP") or "")
     addresses = wait_for_pods(waiting, [*pods.values()])
     for part in plan.parts:
@@ -560,8 +574,8 @@ def _measure(
             measuring.address, measuring.device = addresses[source.name], read_device(devices, target)
         result.sections.append(section)
         waiting.on_text(
-            Phrase.of(
-                "operations.to_on",
+            tr(
+                "{heading}: {source} to {target} on {server}",
                 heading=section.title,
                 source=section.source,
                 target=section.target,
@@ -611,8 +625,8 @@ def check_whole(cluster: Connection) -> None:
     """Raises LeadersStay unless every member of ovn-central is well."""
     pods = cluster.app_pods(CENTRAL, max_age=0.0)
     if not pods:
-        raise LeadersStay.of("perf_ovn_central")
-    ill: list[str] = [Phrase.of("operations.not_ready", name=p.name) for p in pods if not is_ready(p)]
+        raise LeadersStay(tr("No ovn-central pod found in this cluster."))
+    ill: list[str] = [tr("{name} is not ready", name=p.name) for p in pods if not is_ready(p)]
     databases: tuple[Database, ...] = ("nb", "sb")
     for database in databases:
         for member in ask_members(cluster, database):
@@ -621,12 +635,17 @@ def check_whole(cluster: Connection) -> None:
                 ill.append(f"{member.pod}: {member.problem}")
             elif status.kind == "clustered" and status.status != "cluster member":
                 ill.append(
-                    Phrase.of("operations.is", pod=member.pod, database=database, status=status.status)
+                    tr(
+                        "{pod}: {database} is {status}",
+                        pod=member.pod,
+                        database=database,
+                        status=status.status,
+                    )
                 )
             elif status.kind == "clustered" and len(status.servers) != len(pods):
                 ill.append(
-                    Phrase.of(
-                        "operations.servers_not",
+                    tr(
+                        "{pod}: {database} has {count} servers instead of {expected}",
                         pod=member.pod,
                         database=database,
                         count=len(status.servers),
@@ -634,7 +653,10 @@ def check_whole(cluster: Connection) -> None:
                     )
                 )
     if ill:
-        raise LeadersStay.of("members_unhealthy", ill="; ".join(sorted(set(ill))[:4]))
+        raise LeadersStay(
+            tr("Unhealthy ovn-central members: {ill}.", ill="; ".join(sorted(set(ill))[:4])),
+            tr("With a member down, killing a leader may cost the quorum; see ko-tui status."),
+        )
 
 
 def measure_recovery(
@@ -648,14 +670,14 @@ def measure_recovery(
     def led() -> str:
         leader = leading_pod(cluster, role)
         found[:] = [leader] if leader is not None and leader.metadata.uid != uid else []
-        return "" if found else Phrase.of("operations.no_leader")
+        return "" if found else tr("no leader")
 
     # ovn-northd becomes active some time after the database.
     if _seconds_until(led, Waiting(cluster, SETTLE_SECONDS, cancel, patient=True)) is None:
-        raise LeadersStay.of("perf_pod", roles=ROLES[role])
+        raise LeadersStay(tr("No pod {roles}.", roles=ROLES[role]), tr("See ko-tui status."))
     old = found[0]
     uid = old.metadata.uid
-    on_text(Phrase.of("operations.deleting", name=old.name, roles=ROLES[role]))
+    on_text(tr("deleting {name}, which {roles}", name=old.name, roles=ROLES[role]))
     began = time.monotonic()
     cluster.source.delete(PODS, cluster.namespace, old.name)
     cluster.answers.forget()
@@ -664,7 +686,7 @@ def measure_recovery(
         pods = cluster.app_pods(CENTRAL, max_age=0.0)
         workload = find_workload(cluster, CENTRAL)
         if workload is None or any(p.metadata.uid == uid for p in pods):
-            return Phrase.of("operations.not_replaced")
+            return tr("not replaced")
         state = rollout_of(workload[1], workload[0])
         if not state.is_done() or sum(is_ready(p) for p in pods) < state.desired:
             return str(state)
@@ -674,14 +696,23 @@ def measure_recovery(
     waiting = Waiting(cluster, seconds, cancel, patient=True)
     serving = _seconds_until(led, waiting, began)
     if serving is None:
-        return Recovery(role, old.name, problem=Phrase.of("operations.no_other_took_place", seconds=seconds))
+        return Recovery(
+            role, old.name, problem=tr("no other took its place within {seconds:.0f} s", seconds=seconds)
+        )
     successor = found[0].name
-    on_text(Phrase.of("operations.after", successor=successor, roles=ROLES[role], serving=serving))
+    on_text(
+        tr(
+            "{successor} {roles} after {serving:.1f} s",
+            successor=successor,
+            roles=ROLES[role],
+            serving=serving,
+        )
+    )
     whole = _seconds_until(complete, waiting, began)
     if whole is None:
-        problem = Phrase.of("operations.ovn_central_not_whole", seconds=seconds)
+        problem = tr("ovn-central did not recover within {seconds:.0f} s", seconds=seconds)
         return Recovery(role, old.name, successor, serving, None, problem)
-    on_text(Phrase.of("operations.ovn_central_recovered_after", whole=whole))
+    on_text(tr("ovn-central recovered after {whole:.1f} s", whole=whole))
     return Recovery(role, old.name, successor, serving, whole)
 
 

@@ -41,8 +41,8 @@ from ko_tui.backend.operations.temporary_objects import (
 from ko_tui.backend.source import DAEMONSETS, DEPLOYMENTS, PODS, Cancel, JsonObject, NotFound, PodRef
 from ko_tui.errors import ClusterError, KoError, UsageError
 from ko_tui.files import replace_file
+from ko_tui.i18n import N_, tr
 from ko_tui.ovn.ovsdb.file import DatabaseFileError, loads, records
-from ko_tui.texts import Phrase
 
 Kind = Literal["clustered", "standalone", "unusable"]
 NB, SB = "ovnnb_db.db", "ovnsb_db.db"
@@ -52,6 +52,8 @@ NAME = "OVN_Northbound"
 
 class RestoreStopped(ClusterError):
     """A step failed; the journal knows where, and ``next_step`` how to go on."""
+
+    title = N_("The restore stopped half-way")
 
 
 class Restore:
@@ -67,9 +69,11 @@ class Restore:
         """Do what is not done yet. Raises RestoreStopped; the journal was on the disk before the first change."""
         journal = self.journal
         if journal.ended:
-            raise UsageError.of("restore_ended", ended=journal.ended)
+            raise UsageError(tr("That restore has ended: {ended}.", ended=journal.ended))
         if journal.begun(PUT_BACK):
-            raise UsageError.of("restore_being_undone", value=command(journal, "--abort"))
+            raise UsageError(
+                tr("It is being undone."), tr("Resume with: {value}", value=command(journal, "--abort"))
+            )
         save(journal)
         while step := journal.following:  # "set aside" is done by _set_aside
             self._step(step, getattr(self, f"_{step.replace(' ', '_')}"))
@@ -82,7 +86,7 @@ class Restore:
         Raises RestoreStopped.
         """
         if self.journal.ended:
-            raise UsageError.of("restore_ended", ended=self.journal.ended)
+            raise UsageError(tr("That restore has ended: {ended}.", ended=self.journal.ended))
         self._step(PUT_BACK, self._return_everything)
         self.journal.ended = "put back"
         save(self.journal)
@@ -91,24 +95,24 @@ class Restore:
         journal = self.journal
         number = f"{STEPS.index(name) + 1}/{len(STEPS)} " if name in STEPS else ""
         journal.note(name, "begun")
-        self._say(Phrase("{number}{name} ...", number=number, name=name))
+        self._say(tr("{number}{name} ...", number=number, name=name))
         try:
             detail = do()
         except (KoError, OSError, KeyboardInterrupt) as error:
             what = error.what if isinstance(error, KoError) else str(error)
             if isinstance(error, KeyboardInterrupt):  # of any signal that ends ko-tui in order
-                what = Phrase.of("operations.interrupted")
+                what = tr("it was interrupted.")
             self._failed(name, what)
             more = error.next_step if isinstance(error, KoError) else ""
-            way = Phrase("{journal} {more}", journal=next_steps(journal), more=more).strip()
-            raise RestoreStopped(Phrase.of("operations.step", name=name, problem=what), way) from error
+            way = tr("{journal} {more}", journal=next_steps(journal), more=more).strip()
+            raise RestoreStopped(tr("Step {name!r}: {problem}", name=name, problem=what), way) from error
         # a defect of ko-tui's own must not leave a person without a way on, either
         except Exception as error:
             self._failed(name, f"{type(error).__name__}: {error}")
             self._say(next_steps(journal))
             raise
         journal.note(name, "done", detail)
-        self._say(Phrase("{number}{name}: {detail}", number=number, name=name, detail=detail))
+        self._say(tr("{number}{name}: {detail}", number=number, name=name, detail=detail))
 
     def _failed(self, name: str, what: str) -> None:
         self.journal.note(name, "failed", what)
@@ -124,7 +128,7 @@ class Restore:
             structs.replace(m, files=sorted(self.central.names(m.node) & set(DATABASE_FILES)))
             for m in journal.members
         ]
-        return Phrase.of("operations.files_of_can_reached", names=", ".join(self._nodes))
+        return tr("the files of {names} can be reached", names=", ".join(self._nodes))
 
     def _keep(self) -> str:
         """Copy both databases' files of every member to this machine."""
@@ -133,8 +137,11 @@ class Restore:
             for node, content in self._fetch_all(name).items():
                 self._write(f"{node}-{name}", content)
                 kept += 1
-        return Phrase.of(
-            "operations.files_of_nodes_kept", kept=kept, count=len(self._nodes), folder=self.journal.kept
+        return tr(
+            "{kept} files of {count} nodes are kept in {folder}",
+            kept=kept,
+            count=len(self._nodes),
+            folder=self.journal.kept,
         )
 
     def _fetch_all(self, name: str) -> dict[str, bytes]:
@@ -146,7 +153,7 @@ class Restore:
     def _stop(self) -> str:
         self.central.scale(0)
         self.central.wait_stopped()
-        return Phrase.of("operations.no_ovn_central_pod")
+        return tr("no ovn-central pod is left")
 
     def _prepare(self) -> str:
         """Put the file to restore on the first node, read it back and compare it."""
@@ -158,40 +165,50 @@ class Restore:
         raw = f"{self._own}{number + 1}.db" if expected.kind == "clustered" else name
         self.central.send(self._first, raw, content)
         if self.central.digest(self._first, raw) != hashlib.sha256(content).hexdigest():
-            raise RestoreStopped.of("restore_file_node")
+            raise RestoreStopped(tr("The file on the node differs from the one that was sent."))
         if raw != name:
             self.central.to_standalone(self._first, raw, name)
         back = self.central.fetch(self._first, name)
         prepared = examine(self._first, back, NAME)
         if prepared.kind != "standalone" or prepared.problem or prepared.rows != expected.rows:
-            raise RestoreStopped.of("restore_prepared_file", prepared=prepared)
+            raise RestoreStopped(
+                tr("The prepared file differs from its source: {prepared}.", prepared=prepared)
+            )
         self._write("restored.db", back)
         journal.sha256, journal.rows, journal.file = hashlib.sha256(back).hexdigest(), prepared.rows, name
-        return Phrase.of(
-            "operations.rows_from_read_back",
+        return tr(
+            "{total} rows from {source}, read back and compared",
             total=sum(prepared.rows.values()),
-            source=journal.source or Phrase.of("operations.given_file"),
+            source=journal.source or tr("the given file"),
         )
 
     def _given(self) -> tuple[bytes, MemberFile]:
         content = Path(self.journal.given).read_bytes()
-        examined = examine(Phrase.of("operations.given_file"), content, NAME)
+        examined = examine(tr("the given file"), content, NAME)
         if examined.kind == "unusable":
-            raise RestoreStopped.of("restore_given_gone", given=self.journal.given, problem=examined.problem)
+            raise RestoreStopped(
+                tr(
+                    "{given} cannot be used any more: {problem}.",
+                    given=self.journal.given,
+                    problem=examined.problem,
+                )
+            )
         return content[: examined.good], examined
 
     def _from_members(self) -> tuple[bytes, MemberFile]:
         """Return the most recent of the files that the stopped servers left."""
         contents = self._fetch_all(NB)
         if not contents and self.journal.begun("set aside"):
-            raise RestoreStopped.of("restore_member_file")
+            raise RestoreStopped(tr("No member has its file any more."))
         files = [examine(node, content, NAME) for node, content in contents.items()]
         for each in files:
             self._write(f"{each.node}-stopped-{NB}", contents[each.node])
-            self._say(Phrase("  {each}", each=each))
+            self._say(tr("  {each}", each=each))
         chosen = most_recent(files)
         if chosen is None:
-            raise RestoreStopped.of("restore_member_file_used")
+            raise RestoreStopped(
+                tr("No member's file can be used."), tr("Undo it, and restore from a backup FILE.")
+            )
         self.journal.source = chosen.node
         return contents[chosen.node][: chosen.good], chosen
 
@@ -205,11 +222,19 @@ class Restore:
                     self.central.move(node, name, self._unused(f"{name}.ko-{self.journal.stamp}", names))
             left = self.central.names(node)
             if left & set(DATABASE_FILES):
-                raise RestoreStopped.of(
-                    "restore_files_left", node=node, left=", ".join(sorted(left & set(DATABASE_FILES)))
+                raise RestoreStopped(
+                    tr(
+                        "{node} still has {left}.",
+                        node=node,
+                        left=", ".join(sorted(left & set(DATABASE_FILES))),
+                    )
                 )
             moved += sum(1 for n in left if n.endswith(f".ko-{self.journal.stamp}"))
-        return Phrase.of("operations.files_now_ko_in_etc", moved=moved, stamp=self.journal.stamp)
+        return tr(
+            "{moved} files are now *.ko-{stamp} in /etc/ovn of their nodes",
+            moved=moved,
+            stamp=self.journal.stamp,
+        )
 
     def _place(self) -> str:
         journal = self.journal
@@ -217,16 +242,18 @@ class Restore:
         names = self.central.names(self._first)
         if NB not in names:
             if self.central.digest(self._first, journal.file) != journal.sha256:
-                raise RestoreStopped.of("restore_file_changed", file=journal.file, first=self._first)
+                raise RestoreStopped(
+                    tr("{file} on {first} has been changed.", file=journal.file, first=self._first)
+                )
             self.central.move(self._first, journal.file, NB)
         if self.central.digest(self._first, NB) != journal.sha256:
-            raise RestoreStopped.of("restore_verified_file", nb=NB, first=self._first)
-        return Phrase.of("operations.on_verified_file", file=NB, first=self._first)
+            raise RestoreStopped(tr("{nb} on {first} is not the verified file.", nb=NB, first=self._first))
+        return tr("{file} on {first} is the verified file", file=NB, first=self._first)
 
     def _start(self) -> str:
         self.central.scale(self.journal.replicas)
         self.central.wait_started(self.journal.replicas)
-        return Phrase.of("operations.ovn_central_pods_ready", replicas=self.journal.replicas)
+        return tr("{replicas} ovn-central pods are ready", replicas=self.journal.replicas)
 
     def _verify(self) -> str:
         counts = self.central.wait_serving(min(len(self._nodes), self.journal.replicas))
@@ -234,19 +261,29 @@ class Restore:
         for table, rows in counts.items():
             expected = self.journal.rows.get(table, 0)
             if expected and not rows:
-                raise RestoreStopped.of("restore_empty_table", table=table, expected=expected)
+                raise RestoreStopped(
+                    tr(
+                        "{table} is empty, the restored file had {expected} rows.",
+                        table=table,
+                        expected=expected,
+                    )
+                )
             if rows < expected:
-                fewer.append(Phrase.of("operations.of_table", table=table, rows=rows, expected=expected))
+                fewer.append(tr("{table} {rows} of {expected}", table=table, rows=rows, expected=expected))
         # kube-ovn-controller works again by now: it removes what the cluster no longer has.
-        note = Phrase.of("operations.since_removed_by_kube", names=", ".join(fewer)) if fewer else ""
+        note = tr("; since removed by kube-ovn-controller: {names}", names=", ".join(fewer)) if fewer else ""
         summary = ", ".join(f"{table} {rows}" for table, rows in counts.items())
-        return Phrase.of("operations.all_members_joined_both", summary=summary, note=note)
+        return tr(
+            "all members have joined, both databases are led, ovn-northd works: {summary}{note}",
+            summary=summary,
+            note=note,
+        )
 
     def _restart_ovs(self) -> str:
         self.central.restart_ovs(self.journal.stamp)
         self._clear()
         self.central.remove_helpers()
-        return Phrase.of("operations.every_ovs_pod_runs")
+        return tr("every ovs pod runs on the new southbound database")
 
     # -- undoing --------------------------------------------------------------------------------------------------
 
@@ -254,7 +291,7 @@ class Restore:
         journal = self.journal
         if not journal.begun("stop"):
             self.central.remove_helpers()
-            return Phrase.of("operations.nothing_had_been_changed")
+            return tr("nothing had been changed")
         # A stop that was under way may still be carried out: it is ended first, and the files are then nobody's.
         self._stop()
         returned = 0
@@ -265,13 +302,13 @@ class Restore:
         self.central.scale(journal.replicas)
         try:
             self.central.wait_started(journal.replicas)
-            state = Phrase.of("operations.ovn_central_pods_run", replicas=journal.replicas)
+            state = tr("{replicas} ovn-central pods run", replicas=journal.replicas)
         except KoError as error:
             # What was broken before is broken again: that is what was asked for.
-            state = Phrase.of("operations.ovn_central_not_well", what=error.what)
+            state = tr("ovn-central is unhealthy, as it may have been before: {what}", what=error.what)
         if journal.begun("start"):
             self.central.restart_ovs(f"{journal.stamp}-undone")
-        return Phrase.of("operations.files_back", returned=returned, state=state)
+        return tr("{returned} files are back; {state}", returned=returned, state=state)
 
     def _return_files(self, node: str, before: set[str]) -> int:
         """Rename the original files back; the files that replaced them get another name."""
@@ -284,7 +321,7 @@ class Restore:
                 self.central.move(node, name, self._unused(f"{aside}-undone", names))
             if aside in names:
                 self.central.move(node, aside, name)
-                self._say(Phrase.of("operations.back", node=node, name=name))
+                self._say(tr("  {node}: {name} is back", node=node, name=name))
                 returned += 1
         return returned
 
@@ -311,21 +348,18 @@ class Restore:
 
 def command(journal: RestoreJournal, option: str) -> str:
     """Return the command line that continues this restore."""
-    context = Phrase.of("operations.context", context=shlex.quote(journal.context)) if journal.context else ""
-    return Phrase.of("operations.ko_tui_allow_write", context=context, option=option)
+    context = tr(" --context {context}", context=shlex.quote(journal.context)) if journal.context else ""
+    return tr("ko-tui --allow-write{context} nb restore {option}", context=context, option=option)
 
 
 def next_steps(journal: RestoreJournal) -> str:
     """Return the state of the restore and how to resume or undo it."""
     if journal.begun(PUT_BACK):
-        return Phrase.of("operations.continue_undoing_with", value=command(journal, "--abort"))
-    down = (
-        Phrase.of("operations.ovn_central_stopped")
-        if journal.begun("stop") and "start" not in journal.done
-        else ""
-    )
-    return Phrase.of(
-        "operations.resume_with_or_undo",
+        return tr("Continue undoing with: {value}", value=command(journal, "--abort"))
+    down = tr("ovn-central is stopped. ") if journal.begun("stop") and "start" not in journal.done else ""
+    return tr(
+        "{down}Resume with: {value} - or undo with: {value2} - No files were deleted: see {kept} "
+        "here and *.ko-{stamp} in /etc/ovn of the nodes.",
         down=down,
         value=command(journal, "--resume"),
         value2=command(journal, "--abort"),
@@ -358,17 +392,26 @@ class MemberFile(Struct, frozen=True):
         if self.kind == "unusable":
             return f"{self.node}: {self.problem}"
         where = (
-            Phrase.of("operations.term_index", term=self.term, index=self.index)
+            tr("term {term}, index {index}, ", term=self.term, index=self.index)
             if self.kind == "clustered"
             else ""
         )
         lost = (
-            Phrase.of("operations.only_of_bytes_can", good=self.good, size=self.size, problem=self.problem)
+            tr(
+                "; only {good} of {size} bytes can be read ({problem})",
+                good=self.good,
+                size=self.size,
+                problem=self.problem,
+            )
             if self.problem
             else ""
         )
-        return Phrase.of(
-            "operations.rows", node=self.node, where=where, total=sum(self.rows.values()), lost=lost
+        return tr(
+            "{node}: {where}{total} rows{lost}",
+            node=self.node,
+            where=where,
+            total=sum(self.rows.values()),
+            lost=lost,
         )
 
 
@@ -378,7 +421,7 @@ def examine(node: str, content: bytes, database: str) -> MemberFile:
     clustered, problem = False, ""
     stream = io.BytesIO(content)
     try:
-        for magic, body in records(stream, Phrase.of("operations.file")):
+        for magic, body in records(stream, tr("the file")):
             if magic == "CLUSTER":
                 clustered = True
                 at = msgspec.json.decode(body, type=_Position)
@@ -390,23 +433,23 @@ def examine(node: str, content: bytes, database: str) -> MemberFile:
     except DatabaseFileError as error:
         problem = error.what
     except msgspec.DecodeError as error:
-        problem = Phrase.of("operations.invalid_record", error=error)
+        problem = tr("invalid record: {error}", error=error)
     if good < len(content) and not problem:
-        problem = Phrase.of("operations.last_record_not_written")
+        problem = tr("its last record was not written to the end")
     try:
         if not good:
-            raise DatabaseFileError(problem or Phrase.of("operations.empty"))
-        opened = loads(content[:good], Phrase.of("operations.file"))
+            raise DatabaseFileError(problem or tr("it is empty"))
+        opened = loads(content[:good], tr("the file"))
         if opened.name != database:
-            raise DatabaseFileError.of("restore_holds", name=opened.name, database=database)
+            raise DatabaseFileError(
+                tr("it holds {name}, not {database}", name=opened.name, database=database)
+            )
     except DatabaseFileError as error:
         return MemberFile(node, "unusable", len(content), problem=error.what)
     rows = {name: len(table) for name, table in opened.tables.items() if len(table)}
     kind: Kind = "clustered" if clustered else "standalone"
     if not rows:
-        return MemberFile(
-            node, "unusable", len(content), problem=Phrase.of("operations.holds_no_rows_at_all")
-        )
+        return MemberFile(node, "unusable", len(content), problem=tr("it holds no rows at all"))
     return MemberFile(node, kind, len(content), good, term, index, rows, problem)
 
 
@@ -483,7 +526,9 @@ class Central:
         self._on(node, "mv", "-n", "-T", f"{PLACE}/{name}", f"{PLACE}/{new}")
         names = self.names(node)
         if name in names or new not in names:
-            raise ClusterError.of("restore_rename", name=name, node=node, new=new)
+            raise ClusterError(
+                tr("{name} on {node} could not be renamed to {new}.", name=name, node=node, new=new)
+            )
 
     def remove(self, node: str, name: str) -> None:
         self._on(node, "rm", "-f", f"{PLACE}/{name}")
@@ -494,12 +539,14 @@ class Central:
         usual = RunOptions(timeout=self._seconds, cancel=self._cancel, writes=True)
         run = self.cluster.runner.run(self._pods[node], argv, **(usual | options))
         if run.exit_code != 0:
-            raise ClusterError.of(
-                "restore_command",
-                argv=argv[0],
-                node=node,
-                status=run.exit_code,
-                error=run.stderr.strip()[-300:] or Phrase.of("operations.no_message"),
+            raise ClusterError(
+                tr(
+                    "{argv} on {node} ended with status {status}: {error}",
+                    argv=argv[0],
+                    node=node,
+                    status=run.exit_code,
+                    error=run.stderr.strip()[-300:] or tr("no message"),
+                )
             )
         return run.stdout
 
@@ -519,11 +566,20 @@ class Central:
             found[:] = [p for p in alive if p.status.get("phase") == "Running"]
             if not alive:
                 self._create(node, len(own))
-            state = start_problem(alive[0]) if alive else Phrase.of("operations.not_made")
-            return "" if found else Phrase.of("operations.pod_on_not_run", app=APP, node=node, state=state)
+            state = start_problem(alive[0]) if alive else tr("it was not made")
+            return (
+                ""
+                if found
+                else tr("the pod {app} on {node} does not run: {state}", app=APP, node=node, state=state)
+            )
 
         Waiting(self.cluster, START_SECONDS, self._cancel).until(
-            missing, Phrase.of("operations.check_node_status_every"), poll=0.2
+            missing,
+            tr(
+                "Check node status. Every node in NODE_IPS of ovn-central is needed. If one is lost: "
+                "undo, remove its address from NODE_IPS, and start again."
+            ),
+            poll=0.2,
         )
         return PodRef(found[0].namespace, found[0].name, CONTAINER)
 
@@ -555,7 +611,7 @@ class Central:
     def wait_stopped(self) -> None:
         def missing() -> str:
             pods = self.central_pods()
-            return Phrase.of("operations.still_there", names=", ".join(pods)) if pods else ""
+            return tr("still there: {names}", names=", ".join(pods)) if pods else ""
 
         self._wait(missing)
 
@@ -579,7 +635,11 @@ class Central:
             expected = counts["Logical_Switch"] + counts["Logical_Router"]
             datapaths = self._count_rows("sb", "Datapath_Binding")
             return (
-                Phrase.of("operations.ovn_northd_made_of_datapaths", datapaths=datapaths, expected=expected)
+                tr(
+                    "ovn-northd has made {datapaths} of {expected} datapaths",
+                    datapaths=datapaths,
+                    expected=expected,
+                )
                 if datapaths < expected
                 else ""
             )
@@ -590,11 +650,14 @@ class Central:
     def _missing_members(self, database: Database, members: int) -> str:
         answers = ask_members(self.cluster, database)
         if not self.cluster.leader(database).certain:
-            return Phrase.of("operations.no_server_of_database", database=database)
+            return tr("No server of the {database} database reports itself as leader", database=database)
         joined = sum(m.status.status == "cluster member" and not m.problem for m in answers)
         if joined < members:
-            return Phrase.of(
-                "operations.of_members_of_database", joined=joined, members=members, database=database
+            return tr(
+                "{joined} of {members} members of the {database} database have joined",
+                joined=joined,
+                members=members,
+                database=database,
             )
         return ""
 
@@ -613,7 +676,7 @@ class Central:
     def _wait(self, missing: Callable[[], str]) -> None:
         self._waiting.until(
             missing,
-            Phrase.of("operations.see_kubectl_describe_and_events_in", namespace=self.cluster.namespace),
+            tr("See kubectl describe and the events in {namespace}.", namespace=self.cluster.namespace),
         )
 
 
@@ -628,7 +691,10 @@ def files_volume(deployment: KubeObject) -> dict[str, Any]:
     name = next((m.get("name") for m in mounts if m.get("mountPath") == PLACE), None)
     volume = next((v for v in spec.get("volumes") or [] if name and v.get("name") == name), None)
     if volume is None or "hostPath" not in volume:
-        raise UsageError.of("restore_volume", central=CENTRAL)
+        raise UsageError(
+            tr("{central} does not keep its databases in a directory of its nodes.", central=CENTRAL),
+            tr("A control plane on volumes (single or hosted) is restored from a backup of the volume."),
+        )
     return dict(volume)
 
 

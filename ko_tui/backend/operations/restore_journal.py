@@ -14,8 +14,8 @@ import msgspec
 from ko_tui.backend.source import SourceInfo
 from ko_tui.errors import UsageError, reason_of
 from ko_tui.files import locked, replace_file, state_path, writable
+from ko_tui.i18n import encode_phrase, tr
 from ko_tui.text import utc_time
-from ko_tui.texts import Phrase, encode_phrase
 
 APP = "ko-tui-restore"  # the label of the pods that a restore creates
 STEPS = ("reach", "keep", "stop", "prepare", "set aside", "place", "start", "verify", "restart ovs")
@@ -105,15 +105,19 @@ def load(path: Path) -> RestoreJournal | None:
     except FileNotFoundError:
         return None
     except (OSError, msgspec.DecodeError) as error:
-        raise UsageError.of("restore_journal_unreadable", path=path, error=reason_of(error)) from error
+        raise UsageError(
+            tr("The journal {path} cannot be read: {error}.", path=path, error=reason_of(error)),
+            tr("Check the file. To start over, move it to another directory."),
+        ) from error
 
 
 def save(journal: RestoreJournal) -> None:
     """Write it whole and to the disk; the old one stays until the new one is complete. Raises UsageError."""
     path = Path(journal.path)
     content = msgspec.json.format(msgspec.json.encode(journal, enc_hook=encode_phrase))
-    advice = Phrase.of("operations.restore_needs_free_disk")
-    with writable(path, Phrase(advice)):
+    with writable(
+        path, tr("The restore needs it. Free disk space, then run: ko-tui --allow-write nb restore --resume.")
+    ):
         replace_file(path, content, lasting=True)
 
 
@@ -122,7 +126,9 @@ def held(path: Path) -> Iterator[None]:
     """Keep other ko-tui processes from this restore. Raises UsageError when another one works on it."""
     with locked(path) as free:
         if not free:
-            raise UsageError.of("restore_running")
+            raise UsageError(
+                tr("Another ko-tui process is running this restore."), tr("Wait for it, or end it first.")
+            )
         yield
 
 

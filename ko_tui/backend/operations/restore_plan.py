@@ -18,7 +18,7 @@ from ko_tui.backend.operations.restore_journal import APP, Member, RestoreJourna
 from ko_tui.backend.source import DAEMONSETS, DEPLOYMENTS, NODES, PODS, Cancel, NotFound
 from ko_tui.errors import KoError, UsageError
 from ko_tui.files import replace_file, writable
-from ko_tui.texts import Phrase
+from ko_tui.i18n import tr
 
 
 class RestorePlan(Struct, frozen=True):
@@ -46,15 +46,17 @@ def plan_restore(cluster: Connection, file: Path | None) -> RestorePlan:
     """Look, and decide; nothing in the cluster is changed. Raises UsageError when it cannot be done here, or when a
     restore is under way already."""
     if not cluster.live:
-        raise UsageError.of("restore_plan_snapshot_changed")
+        raise UsageError(tr("This is a snapshot: it cannot be changed."))
     path = journal_path(cluster.info)
     old = load(path)
     if old is not None and not old.ended:
-        raise UsageError.of(
-            "restore_under_way",
-            old=progress_text(old),
-            value=restore.command(old, "--resume"),
-            value2=restore.command(old, "--abort"),
+        raise UsageError(
+            tr("A restore of this cluster is under way: {old}.", old=progress_text(old)),
+            tr(
+                "Resume with: {value} - or undo with: {value2}",
+                value=restore.command(old, "--resume"),
+                value2=restore.command(old, "--abort"),
+            ),
         )
     given = _read_given(file) if file is not None else None
     deployment = _deployment(cluster)
@@ -74,7 +76,7 @@ def plan_restore(cluster: Connection, file: Path | None) -> RestorePlan:
     content = b""
     if given is not None and file is not None:
         content, examined = given
-        what: str = Phrase.of("operations.rows_file", file=file, total=sum(examined.rows.values()))
+        what: str = tr("{file} ({total} rows)", file=file, total=sum(examined.rows.values()))
     else:
         what = _choose(cluster, journal)
     return RestorePlan(journal, _effect(journal, what, notes), journal.context, content)
@@ -84,18 +86,21 @@ def resume_plan(cluster: Connection, *, undo: bool = False) -> RestorePlan:
     """Return the plan to continue or undo a stopped restore. Raises UsageError when there is none."""
     journal = load(journal_path(cluster.info))
     if journal is None or journal.ended:
-        raise UsageError.of("restore_plan_cluster_under")
+        raise UsageError(
+            tr("No restore of this cluster is under way."), tr("See ko-tui nb restore --status.")
+        )
     if undo:
-        effect = Phrase.of(
-            "operations.undo_restore_of_ovn",
+        effect = tr(
+            "Undo the restore of {context} ({journal}): ovn-central stops on {journal2}, the files "
+            "that were set aside get their names back, ovn-central starts.",
             context=journal.context,
             journal=progress_text(journal),
             journal2=_nodes(journal),
         )
     else:
         progress = progress_text(journal)
-        effect = Phrase.of(
-            "operations.resume_restore_of_at_step",
+        effect = tr(
+            "Resume the restore of {context} ({progress}) at step {following!r}.",
             context=journal.context,
             progress=progress,
             following=journal.following,
@@ -120,7 +125,10 @@ def carry_out(
         now = load(path)
         under_way = now if now is not None and not now.ended else None
         if (under_way.stamp if under_way else "") != (plan.journal.stamp if plan.resumed else ""):
-            raise UsageError.of("restore_changed")
+            raise UsageError(
+                tr("Another ko-tui process changed this restore."),
+                tr("Check its state: nb restore --status."),
+            )
         journal = under_way or plan.begin()
         work = restore.Restore(
             restore.Central(cluster, journal.stamp, on_text=on_text, cancel=cancel, seconds=seconds),
@@ -138,12 +146,24 @@ def result_text(journal: RestoreJournal) -> str:
     """Return the outcome and where the original files are."""
     lines = [f"{journal.context}: {journal.ended}"]
     if journal.kept.exists():
-        lines.append(Phrase.of("operations.what_there_before", kept=journal.kept))
+        lines.append(tr("what was there before: {kept}", kept=journal.kept))
     if journal.ended == "restored":
         nodes = ", ".join(m.node for m in journal.members)
-        lines.append(Phrase.of("operations.and_on_etc_ovn", nodes=nodes, stamp=journal.stamp))
+        lines.append(
+            tr(
+                "and on {nodes}: /etc/ovn/*.ko-{stamp} (remove them once the cluster is healthy)",
+                nodes=nodes,
+                stamp=journal.stamp,
+            )
+        )
         if journal.given:
-            lines.append(Phrase.of("operations.newer_objects", namespace=journal.namespace))
+            lines.append(
+                tr(
+                    "Objects created since that backup are missing. To write them again: kubectl rollout "
+                    "restart deployment kube-ovn-controller -n {namespace}",
+                    namespace=journal.namespace,
+                )
+            )
     return "\n".join(lines)
 
 
@@ -156,36 +176,51 @@ def under_way(cluster: Connection) -> bool:
 def progress_text(journal: RestoreJournal) -> str:
     """Return the progress in words: ``done: keep, stop; it ended in 'prepare'``."""
     last = journal.events[-1] if journal.events else None
-    broken = (
-        Phrase.of("operations.ended_in", step=last.step) if last is not None and last.what != "done" else ""
-    )
-    return Phrase.of(
-        "operations.done", done=", ".join(journal.done) or Phrase.of("operations.nothing_yet"), broken=broken
-    )
+    broken = tr("; it ended in {step!r}", step=last.step) if last is not None and last.what != "done" else ""
+    return tr("done: {done}{broken}", done=", ".join(journal.done) or tr("nothing yet"), broken=broken)
 
 
 def _read_given(file: Path) -> tuple[bytes, restore.MemberFile]:
     try:
         content = file.read_bytes()
     except OSError as error:
-        raise UsageError.of("restore_plan_read", file=file, strerror=error.strerror) from error
+        raise UsageError(
+            tr("{file} cannot be read: {strerror}.", file=file, strerror=error.strerror)
+        ) from error
     examined = restore.examine(str(file), content, restore.NAME)
     if examined.kind == "unusable":
-        raise UsageError.of("restore_not_nb", file=file, value=examined.problem.rstrip("."))
+        raise UsageError(
+            tr("{file} is not an NB database: {value}.", file=file, value=examined.problem.rstrip("."))
+        )
     if examined.problem:
-        raise UsageError.of("restore_damaged", file=file, examined=examined)
+        raise UsageError(
+            tr("{file} is damaged: {examined}.", file=file, examined=examined),
+            tr("Take another backup, or restore from a member."),
+        )
     if not examined.rows.get("Logical_Switch"):
-        raise UsageError.of("restore_no_switch", file=file)
+        raise UsageError(
+            tr("{file} holds no logical switch, so it is not from a cluster with Kube-OVN.", file=file)
+        )
     return content, examined
 
 
 def _deployment(cluster: Connection) -> KubeObject:
     if context := cluster.options.central_context:
-        raise UsageError.of("central_elsewhere", context=context)
+        raise UsageError(
+            tr("ovn-central runs in another cluster."),
+            tr("Change it there: ko-tui --context {context} --allow-write ...", context=context),
+        )
     try:
         deployment = cluster.source.get(DEPLOYMENTS, cluster.namespace, CENTRAL)
     except NotFound as error:
-        raise UsageError.of("restore_no_deployment", central=CENTRAL, namespace=cluster.namespace) from error
+        raise UsageError(
+            tr(
+                "Deployment {central} not found in {namespace}.", central=CENTRAL, namespace=cluster.namespace
+            ),
+            tr(
+                "A control plane that is hosted elsewhere, or a StatefulSet, is not restored by this command."
+            ),
+        ) from error
     restore.files_volume(deployment)
     return deployment
 
@@ -205,7 +240,14 @@ def _may(cluster: Connection) -> None:
         if not cluster.source.may(verb, resource, namespace=cluster.namespace, subresource=sub)
     ]
     if missing:
-        raise UsageError.of("restore_permissions", missing=", ".join(missing), namespace=cluster.namespace)
+        raise UsageError(
+            tr(
+                "Missing permissions in {namespace}: {missing}.",
+                namespace=cluster.namespace,
+                missing=", ".join(missing),
+            ),
+            tr("ko-tui rbac --operator prints what is needed."),
+        )
 
 
 def _members(cluster: Connection, deployment: KubeObject) -> list[Member]:
@@ -216,7 +258,10 @@ def _members(cluster: Connection, deployment: KubeObject) -> list[Member]:
             if variable.get("name") == "NODE_IPS":
                 addresses = [a.strip() for a in str(variable.get("value") or "").split(",") if a.strip()]
     if not addresses:
-        raise UsageError.of("restore_standalone")
+        raise UsageError(
+            tr("NODE_IPS of ovn-central is empty: its database is standalone, not clustered."),
+            tr("Restore its file from a backup while it is stopped."),
+        )
     nodes = {
         _same(str(address.get("address"))): node.name
         for node in cluster.source.list(NODES).items
@@ -224,7 +269,13 @@ def _members(cluster: Connection, deployment: KubeObject) -> list[Member]:
     }
     missing = [address for address in addresses if _same(address) not in nodes]
     if missing:
-        raise UsageError.of("restore_unknown_address", missing=", ".join(missing))
+        raise UsageError(
+            tr(
+                "No node has the address {missing}, which NODE_IPS of ovn-central names.",
+                missing=", ".join(missing),
+            ),
+            tr("Correct NODE_IPS first: the members are found by it."),
+        )
     return [Member(nodes[_same(address)], address) for address in addresses]
 
 
@@ -250,19 +301,22 @@ def _choose(cluster: Connection, journal: RestoreJournal) -> str:
             if restore.NB in files.names(node):
                 examined.append(restore.examine(node, files.fetch(node, restore.NB), restore.NAME))
             else:
-                examined.append(restore.MemberFile(node, "unusable", problem=Phrase.of("operations.no_file")))
+                examined.append(restore.MemberFile(node, "unusable", problem=tr("it has no file")))
         except KoError:
             unseen.append(node)
-    details = "; ".join(
-        [*map(str, examined), *(Phrase.of("operations.not_seen_yet", node=node) for node in unseen)]
-    )
+    details = "; ".join([*map(str, examined), *(tr("{node}: not seen yet", node=node) for node in unseen)])
     chosen = restore.most_recent(examined)
     if chosen is None and not unseen:
-        raise UsageError.of("restore_no_member_file", details=details)
+        raise UsageError(
+            tr("No member's file can be used: {details}.", details=details),
+            tr("Name a backup: ko-tui --allow-write nb restore FILE."),
+        )
     if unseen:
-        return Phrase.of("operations.member_knows_most_once", details=details)
+        return tr("the member with the latest data once all are stopped ({details})", details=details)
     assert chosen is not None
-    return Phrase.of("operations.member_on_knows_most", node=chosen.node, details=details)
+    return tr(
+        "the member on {node}, which has the latest data ({details})", node=chosen.node, details=details
+    )
 
 
 def _notes(cluster: Connection, journal: RestoreJournal, replicas: int) -> list[str]:
@@ -271,19 +325,35 @@ def _notes(cluster: Connection, journal: RestoreJournal, replicas: int) -> list[
     try:
         leader = cluster.leader("nb")
         if leader.certain:
-            notes.append(Phrase.of("operations.northbound_database_led_and_answers", name=leader.pod.name))
+            notes.append(
+                tr(
+                    "The northbound database is led and answers now ({name}): is this needed?",
+                    name=leader.pod.name,
+                )
+            )
     except KoError:
         pass
     if silent := silent_members(ask_members(cluster, "nb")):
-        notes.append(Phrase.of("operations.database_may_healthy_and_no_restore", silent=silent))
+        notes.append(tr("{silent}: the database may be healthy, and no restore needed.", silent=silent))
     if not replicas:
-        notes.append(Phrase.of("operations.ovn_central_scaled_to_now", replicas=journal.replicas))
+        notes.append(
+            tr(
+                "ovn-central is scaled to 0 now; it will be started with {replicas} pods.",
+                replicas=journal.replicas,
+            )
+        )
     elif replicas != len(journal.members):
         notes.append(
-            Phrase.of("operations.node_ips_names_nodes", count=len(journal.members), replicas=replicas)
+            tr(
+                "NODE_IPS names {count} nodes, but ovn-central has {replicas} replicas.",
+                count=len(journal.members),
+                replicas=replicas,
+            )
         )
     for pod in cluster.app_pods(APP, max_age=0.0):
-        notes.append(Phrase.of("operations.pod_left_from_earlier", name=pod.name))
+        notes.append(
+            tr("The pod {name} is left from an earlier restore; ko-tui cleanup removes it.", name=pod.name)
+        )
     return notes
 
 
@@ -294,12 +364,20 @@ def _nodes(journal: RestoreJournal) -> str:
 def _effect(journal: RestoreJournal, what: str, notes: list[str]) -> str:
     head = " ".join(
         [
-            Phrase.of("operations.restore_northbound_database_of_from", context=journal.context, what=what),
+            tr(
+                "Restore the northbound database of {context} from {what}.",
+                context=journal.context,
+                what=what,
+            ),
             *notes,
         ]
     )
-    return Phrase.of(
-        "operations.first_every_file_copied",
+    return tr(
+        "{head} First, every file is copied to {kept} through a temporary pod on each of "
+        "{journal}. Then ovn-central stops; both databases' files are renamed to *.ko-{stamp}; "
+        "{node} creates a new cluster from the restored file and the others join; ovn-northd "
+        "rebuilds the SB database; every ovs pod restarts. Until then the network cannot be "
+        "changed, and connections may be interrupted while the ovs pods restart.",
         head=head,
         kept=journal.kept,
         journal=_nodes(journal),

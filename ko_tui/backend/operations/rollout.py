@@ -23,9 +23,10 @@ from ko_tui.backend.source import (
     NotFound,
     Resource,
 )
+from ko_tui.catalog import text_for
 from ko_tui.errors import ClusterError, KoError
+from ko_tui.i18n import N_, join, tr
 from ko_tui.text import utc_time
-from ko_tui.texts import Phrase, join
 
 POLL_SECONDS = 1.0
 MARK = "kubectl.kubernetes.io/restartedAt"  # a template's annotation: another value makes new pods
@@ -33,6 +34,8 @@ MARK = "kubectl.kubernetes.io/restartedAt"  # a template's annotation: another v
 
 class RolloutStuck(ClusterError):
     """A workload or pod did not come up in time."""
+
+    title = N_("Pods did not become ready")
 
 
 class Rollout(Struct, frozen=True):
@@ -49,8 +52,8 @@ class Rollout(Struct, frozen=True):
         return self.observed and self.updated >= self.desired and self.available >= self.desired - down
 
     def __str__(self) -> str:
-        return Phrase.of(
-            "operations.of_available_updated",
+        return tr(
+            "{name}: {available} of {desired} available, {updated} updated",
             name=self.name,
             available=self.available,
             desired=self.desired,
@@ -104,10 +107,10 @@ class Waiting(Struct, frozen=True):
                 self.on_text(text)
             if time.monotonic() - began >= self.seconds:
                 raise RolloutStuck(
-                    Phrase.of("operations.after_seconds", seconds=self.seconds, text=text), advice
+                    tr("After {seconds:.0f} s: {text}.", seconds=self.seconds, text=text), advice
                 )
             if self.cancel.wait(poll):
-                raise ExecCancelled.of("rollout_stopped_waiting")
+                raise ExecCancelled(tr("Stopped waiting. The change continues in the cluster."))
 
     def _missing(self, missing: Callable[[], str]) -> str:
         try:
@@ -132,8 +135,10 @@ class Waiting(Struct, frozen=True):
 
         self.until(
             missing,
-            Phrase.of(
-                "operations.see_kubectl_describe_and_events", name=name, namespace=self.cluster.namespace
+            tr(
+                "See kubectl describe and the events of {name} in {namespace}.",
+                name=name,
+                namespace=self.cluster.namespace,
             ),
         )
         return state
@@ -210,9 +215,9 @@ class ReloadStep(Struct, frozen=True):
 def plan_text() -> str:
     """Return what a reload does, for the confirmation."""
     keys = {"delete": "operations.delete_pods"}
-    parts = (Phrase.of(keys.get(how, "operations.restart"), name=name) for name, how in COMPONENTS)
-    restart = Phrase.of("operations.restart_kube_ovn", parts=join("; ", parts))
-    return restart + Phrase.of("operations.running_connections_survive_new")
+    parts = (text_for(keys.get(how, "operations.restart"), name=name) for name, how in COMPONENTS)
+    restart = tr("Restart Kube-OVN: {parts}", parts=join("; ", parts))
+    return restart + tr(". Running connections survive; new ones may wait.")
 
 
 def reload(
@@ -228,7 +233,7 @@ def reload(
         try:
             steps.append(_one(waiting, component, how))
         except KoError as error:
-            on_text(Phrase("{component}: {problem}", component=component, problem=error.what))
+            on_text(tr("{component}: {problem}", component=component, problem=error.what))
             steps.append(ReloadStep(component, "failed", f"{error.what} {error.next_step}".strip()))
     return steps
 
@@ -237,9 +242,9 @@ def _one(waiting: Waiting, component: str, how: str) -> ReloadStep:
     cluster = waiting.cluster
     existing = find_workload(cluster, component)
     if existing is None:
-        return ReloadStep(component, "absent", Phrase.of("operations.cluster_not"))
+        return ReloadStep(component, "absent", tr("this cluster does not have it"))
     resource, workload = existing
-    waiting.on_text(Phrase("{component}: {how}", component=component, how=how))
+    waiting.on_text(tr("{component}: {how}", component=component, how=how))
     before = rollout_of(workload, resource)
     # Such as the pod of a removed member of the databases, or one on a dead node.
     down = before.desired - before.available if before.available else 0
@@ -251,7 +256,7 @@ def _one(waiting: Waiting, component: str, how: str) -> ReloadStep:
     waiting.on_text(str(state))
     cluster.answers.forget()
     if component == CENTRAL:
-        waiting.on_text(Phrase.of("operations.ovn_central_waiting_for_leader"))
+        waiting.on_text(tr("ovn-central: waiting for a leader of both databases"))
         _wait_for_leaders(waiting)
     return ReloadStep(component, "done", str(state).removeprefix(f"{component}: "))
 
@@ -269,12 +274,14 @@ def _wait_for_leaders(waiting: Waiting) -> None:
             except NoSuchPart as error:
                 why = error.what
             if why:
-                return Phrase.of(
-                    "operations.no_leader_of", database=SCHEMA[database], problem=why.rstrip(".")
+                return tr(
+                    "no leader of {database}: {problem}", database=SCHEMA[database], problem=why.rstrip(".")
                 )
         return ""
 
-    replace(waiting, on_text=quiet).until(missing, Phrase.of("operations.see_ko_tui_status"))
+    replace(waiting, on_text=quiet).until(
+        missing, tr("See ko-tui status for all members, and the ovn-central logs.")
+    )
 
 
 def _delete_pods(waiting: Waiting, selector: str) -> None:
@@ -288,6 +295,6 @@ def _delete_pods(waiting: Waiting, selector: str) -> None:
     def missing() -> str:
         pods = source.list(PODS, namespace=namespace, label_selector=selector).items
         ending = ", ".join(p.name for p in pods if p.metadata.uid in uids)
-        return Phrase.of("operations.not_end", ending=ending) if ending else ""
+        return tr("{ending} did not end", ending=ending) if ending else ""
 
-    replace(waiting, on_text=quiet).until(missing, Phrase.of("operations.see_kubectl_describe_pod"))
+    replace(waiting, on_text=quiet).until(missing, tr("See kubectl describe pod."))

@@ -41,13 +41,14 @@ from ko_tui.backend.source import (
     NotFound,
     Resource,
 )
+from ko_tui.catalog import text_for
 from ko_tui.errors import ClusterError, KoError, PolicyRefusal, UsageError
 from ko_tui.files import locked, replace_file, state_path, writable
+from ko_tui.i18n import N_, encode_phrase, plural, tr
 from ko_tui.ovn.output.dump_flows import OpenFlow, parse_line
 from ko_tui.ovn.ovsdb.rows import Row, parse_table
 from ko_tui.regex import regex
 from ko_tui.text import utc_time
-from ko_tui.texts import Phrase, encode_phrase
 
 MANAGED = "app.kubernetes.io/managed-by"
 NAME = "ko-tui"
@@ -90,9 +91,9 @@ class Setting(msgspec.Struct, frozen=True):
 
     def __str__(self) -> str:
         return (
-            Phrase.of("operations.on", name=self.name, node=self.node)
+            tr("{name} on {node}", name=self.name, node=self.node)
             if self.node
-            else Phrase.of("operations.in_nb_global", name=self.name)
+            else tr("{name} in NB_Global", name=self.name)
         )
 
 
@@ -132,11 +133,11 @@ class RunJournal(msgspec.Struct):
         }
 
     def __str__(self) -> str:
-        when = Phrase.of("operations.of_started", started=self.started) if self.started else ""
-        note = Phrase.of("operations.may_still_at", owner=self.owner) if self.busy else ""
+        when = tr(" of {started}", started=self.started) if self.started else ""
+        note = tr("; {owner} may still be running it", owner=self.owner) if self.busy else ""
         if self.settings:
             return f"{self.operation}{when}: {settings_text(self.settings)}{note}"
-        count = Phrase.of("operations.objects", count=len(self.things))
+        count = plural(len(self.things), "{count} object", "{count} objects")
         return f"{self.operation}{when}: {count} ({', '.join(t.name for t in self.things)}){note}"
 
 
@@ -144,7 +145,7 @@ def settings_text(settings: Sequence[Setting]) -> str:
     """Return what was changed: ``debug_drop_domain_id in NB_Global, collector set on 3 nodes``."""
     changed = [str(each) for each in settings if not each.node]
     on_nodes = Counter(each.name for each in settings if each.node)
-    changed += [Phrase.of("operations.on_nodes", name=name, count=count) for name, count in on_nodes.items()]
+    changed += [text_for("operations.on_nodes", name=name, count=count) for name, count in on_nodes.items()]
     return ", ".join(changed)
 
 
@@ -157,7 +158,7 @@ def start_problem(pod: KubeObject) -> str:
     for condition in pod.status.get("conditions") or []:
         if condition.get("status") != "True" and condition.get("message"):
             return f"{condition.get('reason', '')}: {condition['message']}"
-    return str(pod.status.get("phase") or Phrase.of("operations.no_state_known"))
+    return str(pod.status.get("phase") or tr("no state is known"))
 
 
 def pod_body(
@@ -222,14 +223,14 @@ def wait_for_pods(waiting: Waiting, names: Sequence[str]) -> dict[str, str]:
         for pod in pods:
             if is_ready(pod) and pod.name not in ready:
                 ready[pod.name] = str(pod.status.get("podIP") or "")
-                waiting.on_text(Phrase.of("operations.ready_at", name=pod.name, ready=ready[pod.name]))
+                waiting.on_text(tr("{name} is ready at {ready}", name=pod.name, ready=ready[pod.name]))
         waits = {pod.name: start_problem(pod) for pod in pods if pod.name not in ready}
         text = "; ".join(f"{name}: {reason}" for name, reason in waits.items())
         if any(reason.startswith(STUCK) for reason in waits.values()):
-            raise RolloutStuck("{text}.", advice, text=text)
+            raise RolloutStuck(tr("{text}."), advice, text=text)
         return text
 
-    advice = Phrase.of("operations.check_image_exists_and_these")
+    advice = tr("Check that the image exists and that these nodes can run the pod.")
     replace(waiting, on_text=quiet).until(missing, advice, poll=POLL_SECONDS)
     return ready
 
@@ -237,9 +238,13 @@ def wait_for_pods(waiting: Waiting, names: Sequence[str]) -> dict[str, str]:
 def need_write(cluster: Connection, what: str) -> None:
     """Raise PolicyRefusal without --allow-write, and UsageError on a saved cluster."""
     if cluster.options.mode != "allow-write":
-        raise PolicyRefusal.of("read_only", problem=what)
+        raise PolicyRefusal(
+            tr("{problem}, and ko-tui is read-only.", problem=what), tr("Start it with --allow-write.")
+        )
     if not cluster.live:
-        raise UsageError.of("saved_cluster", problem=what)
+        raise UsageError(
+            tr("{problem}, and this is a saved one.", problem=what), tr("Name a live cluster with --context.")
+        )
 
 
 class TemporaryObjects:
@@ -251,7 +256,7 @@ class TemporaryObjects:
     def __init__(
         self, cluster: Connection, operation: str, *, seconds: float = 3600.0, on_text: OnText = quiet
     ) -> None:
-        need_write(cluster, Phrase.of("operations.makes_objects_in_cluster", operation=operation))
+        need_write(cluster, tr("{operation} makes objects in the cluster", operation=operation))
         self.cluster = cluster
         self.operation = operation
         self.run = secrets.token_hex(4)
@@ -272,9 +277,9 @@ class TemporaryObjects:
         journal = self._journal
         try:
             if journal.things:
-                self._on_text(Phrase.of("operations.removing_created_objects"))
+                self._on_text(tr("removing the created objects"))
             if journal.settings:
-                self._on_text(Phrase.of("operations.restoring_configuration"))
+                self._on_text(tr("restoring the configuration"))
             self.left = undo(self.cluster, journal, doubtful=self._doubtful, on_text=self._on_text)
         finally:
             self._lock.__exit__(None, None, None)
@@ -300,7 +305,7 @@ class TemporaryObjects:
         key = ObjectKey(resource.plural, namespace, body["metadata"]["name"])
         self._journal.things.append(key)
         save(self._journal)
-        self._on_text(Phrase.of("operations.creating", name=key))
+        self._on_text(tr("creating {name}", name=key))
         try:
             return self.cluster.source.create(resource, namespace, body)
         except ApiUnavailable:
@@ -367,10 +372,10 @@ def _of_others(cluster: Connection, run: str, operation: str, who: str, until: s
 
 def remove(cluster: Connection, leftovers: Sequence[RunJournal], *, on_text: OnText = quiet) -> list[str]:
     """Remove what killed runs left and return what could not be removed. Needs --allow-write."""
-    need_write(cluster, Phrase.of("operations.removing_objects_changes_cluster"))
+    need_write(cluster, tr("Removing objects changes the cluster"))
     left: list[str] = []
     for leftover in leftovers:
-        on_text(Phrase.of("operations.removing", leftover=leftover))
+        on_text(tr("removing {leftover}", leftover=leftover))
         left += undo(cluster, leftover, on_text=on_text)
     return left
 
@@ -398,7 +403,7 @@ def undo(
                     left.append(f"{key}: {error.title}: {error.what}")
                     continue
                 if not away:
-                    on_text(Phrase.of("operations.api_server_not_respond"))
+                    on_text(tr("the API server does not respond; retrying to remove the created objects"))
                 there = away = True
                 time.sleep(1.0)
             if there or (key in doubtful and time.monotonic() < began + DOUBT_SECONDS):
@@ -406,7 +411,7 @@ def undo(
         remaining = still
         if remaining and time.monotonic() > began + GONE_SECONDS:
             left += [
-                Phrase.of("operations.deleted_and_still_there", name=key, seconds=GONE_SECONDS)
+                tr("{name}: deleted, and still there after {seconds:.0f} s", name=key, seconds=GONE_SECONDS)
                 for key in remaining
             ]
             break
@@ -458,7 +463,7 @@ def read_all() -> tuple[list[RunJournal], set[str]]:
 
 def save(journal: RunJournal) -> None:
     """Write the journal to the disk. Raises UsageError; then nothing may be created."""
-    advice = Phrase.of("operations.created_objects_recorded_there")
+    advice = tr("Created objects are recorded there first. Free disk space, or set XDG_STATE_HOME.")
     with writable(journal.path, advice):
         replace_file(journal.path, msgspec.json.encode(journal, enc_hook=encode_phrase), lasting=True)
 
@@ -529,7 +534,7 @@ def _sampling_of_others(
     ask = partial(collector_sets, cluster, condition=f'external_ids:{LABEL}!=""')
     for node, rows in ask_all(nodes, ask):
         if isinstance(rows, KoError) and unread is not None:
-            unread.append(Phrase("{node}: {problem}", node=node, problem=rows.what))
+            unread.append(tr("{node}: {problem}", node=node, problem=rows.what))
         for row in rows if not isinstance(rows, KoError) else ():
             ids: Mapping[str, str] = row["external_ids"] or {}
             run = ids.get(LABEL, "")
@@ -601,16 +606,21 @@ OLDEST = (22, 12)
 MOST_NODES = 30  # each takes one of the long execs that a session has
 READY_SECONDS = 30.0  # within which a node has the flows that sample
 EFFECT = (
-    Phrase.of("operations.turns_on_ovns_drop"),
-    Phrase.of("operations.drop_counters_restart"),
-    Phrase.of("operations.each_dropped_packet_costs"),
-    Phrase.of("operations.everything_restored_at_end"),
+    tr(
+        "Turns on OVN's drop sampling: two options of the northbound database, and a collector "
+        "on the loopback of each node."
+    ),
+    tr("OVN replaces its flows that drop, so their counters restart at 0."),
+    tr("Each dropped packet costs ovs-vswitchd some CPU time."),
+    tr("Everything is restored at the end."),
 )
 _RELEASE = regex(r"^(\d\d)\.(\d\d)\b")
 
 
 class SamplingInUse(ClusterError):
     """Somebody else receives the samples."""
+
+    title = N_("Drop sampling is in use")
 
 
 class SamplingPlan(Struct, frozen=True):
@@ -630,18 +640,29 @@ def plan_sampling(cluster: Connection, nodes: Sequence[str] = ()) -> SamplingPla
 
     Raises UsageError for an unknown node or an old OVN, SamplingInUse, and the errors of the source.
     """
-    need_write(cluster, Phrase.of("operations.drop_sampling_changes_configuration"))
+    need_write(cluster, tr("Drop sampling changes the configuration of OVN"))
     present = sorted({node_of(pod) for pod in cluster.app_pods(*OVS_LABELS)} - {""})
     for node in nodes:
         if node not in present:
-            raise UsageError.of("node_without_ovs", node=node, present=", ".join(present))
+            raise UsageError(
+                tr("Node {node} has no Open vSwitch pod.", node=node),
+                tr("Nodes: {present}", present=", ".join(present)),
+            )
     chosen = tuple(nodes or present)
     if len(chosen) > MOST_NODES:
-        raise UsageError.of("sampling_too_many", count=len(chosen), most=MOST_NODES)
+        raise UsageError(
+            tr("{count} nodes are too many to receive from at once.", count=len(chosen)),
+            tr("Name up to {most} of them: --node NAME", most=MOST_NODES),
+        )
     options = global_options(cluster)
     release = _RELEASE.match(options.get("northd_internal_version", ""))
     if release is not None and (int(release[1]), int(release[2])) < OLDEST:
-        raise UsageError.of("sampling_old_ovn", release=release[0])
+        raise UsageError(
+            tr(
+                "This cluster runs OVN {release}. Drop sampling needs OVN 22.12 or later.", release=release[0]
+            ),
+            tr("Without --packets, drops counts the packets of each rule."),
+        )
     used = options.get(COLLECTOR_SET, "0")
     if used != "0":
         _check_unused(cluster, present, used)
@@ -661,8 +682,18 @@ def _check_unused(cluster: Connection, nodes: Sequence[str], number: str) -> Non
             continue
         run = (answer[0]["external_ids"] or {}).get(LABEL)
         if run:
-            raise SamplingInUse.of("sampling_twice")
-        raise SamplingInUse.of("sampling_other_collector", number=number, node=node, option=COLLECTOR_SET)
+            raise SamplingInUse(
+                tr("Another ko-tui receives the dropped packets, or was killed while it did."),
+                tr("Wait for it. If none runs: ko-tui --allow-write cleanup"),
+            )
+        raise SamplingInUse(
+            tr(
+                "Collector set {number} on {node} receives the dropped packets already.",
+                number=number,
+                node=node,
+            ),
+            tr("Read them at its collector, or remove {option} from NB_Global first.", option=COLLECTOR_SET),
+        )
 
 
 def turn_on(run: TemporaryObjects, plan: SamplingPlan, ports: Mapping[str, int]) -> dict[str, str]:

@@ -18,14 +18,14 @@ from msgspec import Struct
 from ko_tui.backend.policy import tables
 from ko_tui.backend.policy.tables import find_fixed
 from ko_tui.errors import PolicyRefusal
+from ko_tui.i18n import tr
 from ko_tui.regex import regex
-from ko_tui.texts import Phrase
 
 Mode = Literal["read-only", "strict", "allow-write"]
 READ_ONLY: Mode = "read-only"
 STRICT: Mode = "strict"
 ALLOW_WRITE: Mode = "allow-write"
-NOT_STRICT = Phrase.of("read_only.start_without_read_only_strict")
+NOT_STRICT = tr("a start without --read-only-strict")
 
 
 class Decision(Struct, frozen=True):
@@ -47,7 +47,7 @@ def check(tool: str, argv: Sequence[str], *, mode: Mode = READ_ONLY, capture: bo
     (tcpdump)."""
     checker = TOOLS.get(tool)
     if checker is None:
-        return _refuse(Phrase.of("read_only.not_one_of_tools", tool=tool), f"{tool}: unknown", never=True)
+        return _refuse(tr("{tool!r} is not one of the tools.", tool=tool), f"{tool}: unknown", never=True)
     try:
         check_words(argv)
     except Refused as refused:
@@ -56,9 +56,7 @@ def check(tool: str, argv: Sequence[str], *, mode: Mode = READ_ONLY, capture: bo
         return Decision(True, "", tuple(argv), False, f"{tool}: {argv[0]}")
     if tool == "tcpdump" and (mode == STRICT or (mode == READ_ONLY and not capture)):
         rule, unlock = ("strict", NOT_STRICT) if mode == STRICT else ("capture", "ko-tui tcpdump")
-        return _refuse(
-            Phrase.of("read_only.capture_reads_payload_of_packets"), f"tcpdump: {rule}", unlock=unlock
-        )
+        return _refuse(tr("A capture reads the payload of packets."), f"tcpdump: {rule}", unlock=unlock)
     try:
         limited, commands = checker(tool, argv, False)
     except Refused as refused:
@@ -71,24 +69,24 @@ def check(tool: str, argv: Sequence[str], *, mode: Mode = READ_ONLY, capture: bo
                     return Decision(True, "", limited, True, f"{tool}: {' '.join(commands)} (writes)")
             except Refused as in_any_mode:
                 reason, never = in_any_mode.reason, True
-        unlock = Phrase.of("read_only.allow_write_without_read") if mode == STRICT else "--allow-write"
+        unlock = tr("--allow-write without --read-only-strict") if mode == STRICT else "--allow-write"
         return _refuse(reason, f"{tool}: not listed", never=never, unlock=unlock)
     if mode == STRICT:
         outside = [c for c in commands if c not in tables.STRICT.get(tool, frozenset())]
         if outside:
-            reason = Phrase.of("read_only.not_on_short_list", tool=tool, outside=outside[0])
+            reason = tr("{tool} {outside} is not on the short list.", tool=tool, outside=outside[0])
             return _refuse(reason, f"{tool}: strict", unlock=NOT_STRICT)
     return Decision(True, "", limited, False, f"{tool}: {' '.join(commands)}")
 
 
 def _refuse(reason: str, rule: str, *, never: bool = False, unlock: str = "--allow-write") -> Decision:
     if never:
-        way = Phrase.of("read_only.ko_tui_read_only_and_never")
+        way = tr("ko-tui is read-only and never runs this, not even with --allow-write.")
     elif unlock.startswith("--allow-write"):
-        way = Phrase.of("read_only.ko_tui_read_only_with_runs", unlock=unlock)
+        way = tr("ko-tui is read-only; with {unlock} it runs after you confirm.", unlock=unlock)
     else:
-        way = Phrase.of("read_only.ko_tui_read_only_allows", unlock=unlock)
-    return Decision(False, Phrase("{reason} {way}", reason=reason, way=way), (), False, rule)
+        way = tr("ko-tui is read-only; {unlock} allows it.", unlock=unlock)
+    return Decision(False, tr("{reason} {way}", reason=reason, way=way), (), False, rule)
 
 
 def listing() -> dict[str, tuple[str, ...]]:
@@ -111,7 +109,7 @@ Guard = Callable[[Sequence[str]], None]
 
 # -- Whole argvs, wrappers included --
 
-NEXT_STEP = Phrase.of("read_only.what_may_run_listed")
+NEXT_STEP = tr("What may run is listed by ko-tui rbac.")
 _TIME_LIMIT = regex(r"\d{1,6}(\.\d{1,6})?")
 _NETNS = regex(r"--net=/(var/)?run/netns/[A-Za-z0-9_-][A-Za-z0-9._-]*")
 
@@ -139,16 +137,13 @@ def check_argv(argv: Sequence[str], *, mode: Mode = READ_ONLY) -> Decision:
     if entry is None or (entered and not entry.in_pods):
         if words and words[0] in TOOLS and (not entered or words[0] == "tcpdump"):
             return check(words[0], words[1:], mode=mode, capture=True)
-        named = " ".join(words[:2]) or Phrase.of("read_only.empty_command")
-        return _refused(Phrase.of("read_only.not_on_list", words=named), "not listed")
+        named = " ".join(words[:2]) or tr("An empty command")
+        return _refused(tr("{words} is not on the list.", words=named), "not listed")
     if mode == STRICT and (entry.probe or not entry.strict):
-        what = (
-            Phrase.of("read_only.sends_packets")
-            if entry.probe
-            else Phrase.of("read_only.not_on_short_list_2")
-        )
+        what = tr("sends packets") if entry.probe else tr("is not on the short list")
         return _refused(
-            Phrase.of("read_only.read_only_strict_not_allow", words=words[0], problem=what), "strict"
+            tr("{words} {problem}, which --read-only-strict does not allow.", words=words[0], problem=what),
+            "strict",
         )
     return Decision(True, "", tuple(argv[1:]), False, f"fixed: {words[0]}")
 
@@ -158,17 +153,17 @@ def _unwrap(argv: Sequence[str]) -> tuple[list[str], bool]:
     words, entered = list(argv), False
     if words[:3] == ["timeout", "-k", "2"]:
         if len(words) < 5 or not _TIME_LIMIT.fullmatch(words[3]):
-            raise Refused("read_only.use_of_timeout_not_allowed")
+            raise Refused(tr("This use of timeout is not allowed."))
         words = words[4:]
     if words[:1] == ["nsenter"]:
         if len(words) < 3 or not _NETNS.fullmatch(words[1]):
-            raise Refused("read_only.use_of_nsenter_not_allowed")
+            raise Refused(tr("This use of nsenter is not allowed."))
         words, entered = words[2:], True
     return words, entered
 
 
 def _refused(reason: str, rule: str) -> Decision:
-    reason = Phrase.of("read_only.ko_tui_read_only", reason=reason)
+    reason = tr("{reason} ko-tui is read-only.", reason=reason)
     return Decision(False, reason, (), False, f"guard: {rule}")
 
 
@@ -178,9 +173,9 @@ def _refused(reason: str, rule: str) -> Decision:
 class Refused(Exception):
     """An argv that may not run. ``unlock``: ``--allow-write`` would allow it."""
 
-    def __init__(self, reason: str, *, unlock: bool = True, **values: object) -> None:
+    def __init__(self, reason: str, *, unlock: bool = True) -> None:
         super().__init__(reason)
-        self.reason = Phrase.of(reason, **values)
+        self.reason = reason
         self.unlock = unlock
 
 
@@ -194,21 +189,23 @@ COMMAND = regex(r"[a-z][a-z0-9_-]*(/[a-z0-9_-]+)*")
 def check_words(words: Sequence[str]) -> None:
     """Raise Refused for what no argv may hold, whatever the tool."""
     if len(words) > MAX_WORDS or sum(len(w) for w in words) > MAX_LENGTH:
-        raise Refused("read_only.command_line_too_long", unlock=False)
+        raise Refused(tr("The command line is too long.", unlock=False))
     for word in words:
         if not word:
-            raise Refused("read_only.argument_empty", unlock=False)
+            raise Refused(tr("An argument is empty.", unlock=False))
         if any(not c.isprintable() for c in word):
-            raise Refused("read_only.argument_contains_control_character", unlock=False, word=word)
+            raise Refused(tr("The argument {word!a} contains a control character.", unlock=False, word=word))
         for character in "" if word.isascii() else word:
             meant = taken_for(character)
             if meant:
                 raise Refused(
-                    "read_only.argument_holds_only_looks",
-                    unlock=False,
-                    word=word,
-                    character=character,
-                    meant=meant,
+                    tr(
+                        "The argument {word!r} holds {character!r}, which only looks like {meant!r}.",
+                        unlock=False,
+                        word=word,
+                        character=character,
+                        meant=meant,
+                    )
                 )
 
 
@@ -246,21 +243,21 @@ def options_first(
         name, equals, value = word.partition("=") if word.startswith("--") else (word, "", "")
         if name not in table:
             whole = sorted(n for n in table if name.startswith("--") and len(name) > 3 and n.startswith(name))
-            hint = Phrase.of("read_only.write_option_in_full", whole=" or ".join(whole)) if whole else ""
-            raise Refused("read_only.option_not_on_list", name=name, hint=hint)
+            hint = tr(" Write the option in full: {whole}.", whole=" or ".join(whole)) if whole else ""
+            raise Refused(tr("The option {name} is not on the list.{hint}", name=name, hint=hint))
         pattern = table[name]
         if pattern is None and equals:
-            raise Refused("read_only.option_may_not_value", name=name)
+            raise Refused(tr("The option {name} may not have a value.", name=name))
         if pattern is None or (pattern.startswith("|") and not equals):
             options.append((name, None))  # a value that may be left out is never the next word
             continue
         if not equals and not apart:
-            raise Refused("read_only.write_value_of_after", unlock=False, name=name)
+            raise Refused(tr("Write the value of {name} after an equals sign.", unlock=False, name=name))
         if not equals and not rest:
-            raise Refused("read_only.option_needs_value", unlock=False, name=name)
+            raise Refused(tr("The option {name} needs a value.", unlock=False, name=name))
         value = value if equals else rest.pop(0)
         if re.fullmatch(pattern, value) is None:
-            raise Refused("read_only.value_of_not_allowed", value=value, name=name)
+            raise Refused(tr("The value {value!r} of {name} is not allowed.", value=value, name=name))
         options.append((name, value))
     return options, rest
 
@@ -280,13 +277,15 @@ def operands(words: Sequence[str], what: str) -> None:
     """Raise Refused if a word looks like an option."""
     for word in words:
         if word.startswith("-"):
-            raise Refused("read_only.argument_of_looks_like_option", word=word, problem=what)
+            raise Refused(
+                tr("The argument {word!r} of {problem} looks like an option.", word=word, problem=what)
+            )
 
 
 def operand(word: str, pattern: str, what: str, *, unlock: bool = False) -> None:
     """Raise Refused unless ``word`` matches ``pattern``: anything else could be a remote, a path or an option."""
     if re.fullmatch(pattern, word) is None:
-        raise Refused("read_only.not", unlock=unlock, word=word, problem=what)
+        raise Refused(tr("{word!r} is not {problem}.", unlock=unlock, word=word, problem=what))
 
 
 # -- One check per tool --
@@ -320,7 +319,7 @@ def check_ctl(tool: str, words: Sequence[str], write: bool) -> Parsed:
         if index == 0:
             options = [*first, *options]
         if not rest:
-            raise Refused("read_only.command_of_missing", unlock=False, tool=tool)
+            raise Refused(tr("A command of {tool} is missing.", unlock=False, tool=tool))
         command = rest[0]
         _check_command(tool, command, rest[1:], write)
         known = tables.CTL[tool].get(command, frozenset())
@@ -328,9 +327,16 @@ def check_ctl(tool: str, words: Sequence[str], write: bool) -> Parsed:
             if index == 0 and name in own and name not in extra:
                 given.add(name)
             elif name not in known and not (index == 0 and name in own) and not write:
-                raise Refused("read_only.option_not_on_list_for", name=name, tool=tool, command=command)
+                raise Refused(
+                    tr(
+                        "The option {name} is not on the list for {tool} {command}.",
+                        name=name,
+                        tool=tool,
+                        command=command,
+                    )
+                )
             if name == "--wait" and value not in ("none", "sb", "hv"):
-                raise Refused("read_only.unknown_value_wait", unlock=False, value=value)
+                raise Refused(tr("Unknown value: --wait={value}.", unlock=False, value=value))
         commands.append(command)
     return _limited(words, given, *commands, harmless="" if write else "--dry-run")
 
@@ -346,25 +352,34 @@ def _limited(
 
 def _check_command(tool: str, command: str, arguments: Sequence[str], write: bool) -> None:
     if COMMAND.fullmatch(command) is None:
-        raise Refused("read_only.not_command_of_tool", unlock=False, command=command, tool=tool)
+        raise Refused(tr("{command!r} is not a command of {tool}.", unlock=False, command=command, tool=tool))
     if not write and command not in tables.CTL[tool]:
-        raise Refused("read_only.not_known_read_only_command", tool=tool, command=command)
+        raise Refused(tr("{tool} {command} is not a known read-only command.", tool=tool, command=command))
     known = {**tables.OPTIONS["ctl-command"], **tables.OPTIONS["ctl"]}
     for argument in arguments:
         if argument.startswith("-") and not (write and _NUMBER.fullmatch(argument)):
             raise Refused(
-                Phrase.of(
-                    "read_only.options_go_before_command", tool=tool, argument=argument, command=command
+                tr(
+                    "Options go before the command: {tool} {argument} {command} ...",
+                    tool=tool,
+                    argument=argument,
+                    command=command,
                 )
                 if argument.partition("=")[0] in known
-                else Phrase.of("read_only.argument_of_looks_like", argument=argument, command=command),
+                else tr(
+                    "The argument {argument!r} of {command} looks like an option.",
+                    argument=argument,
+                    command=command,
+                ),
                 unlock=argument.partition("=")[0] not in known,
             )
     if command in _TABLE_COMMANDS:
         if not arguments or re.fullmatch(tables.NAME, arguments[0]) is None:
-            raise Refused("read_only.needs_name_of_table", unlock=False, tool=tool, command=command)
+            raise Refused(
+                tr("{tool} {command} needs the name of a table.", unlock=False, tool=tool, command=command)
+            )
         if command == "get" and any(a.startswith("@") for a in arguments):
-            raise Refused("read_only.name_with_row_another")
+            raise Refused(tr("A name with @ is a row that another command creates."))
 
 
 READING_OPERATIONS = frozenset({"select", "comment"})
@@ -377,18 +392,20 @@ def check_ovsdb_client(tool: str, words: Sequence[str], write: bool) -> Parsed:
     options, rest = options_anywhere(words, tables.OPTIONS["ovsdb-client"])
     command = _command(tool, rest, tables.COMMANDS["ovsdb-client"], write)
     if command in tables.COMMANDS["ovsdb-client-never"]:
-        raise Refused("read_only.not_end_or_holds", unlock=False, tool=tool, command=command)
+        raise Refused(
+            tr("{tool} {command} does not end, or holds a lock.", unlock=False, tool=tool, command=command)
+        )
     arguments = rest[1:]
     if arguments and ":" in arguments[0] and not arguments[0].startswith("["):
-        operand(arguments[0], tables.OVSDB_SERVER, Phrase.of("read_only.database_socket_of_pod"))
+        operand(arguments[0], tables.OVSDB_SERVER, tr("a database socket of this pod"))
         arguments = arguments[1:]
     if command == "query":
         if len(arguments) != 1:
-            raise Refused("read_only.ovsdb_client_query_takes", unlock=False)
+            raise Refused(tr("ovsdb-client query takes one transaction.", unlock=False))
         check_transaction(arguments[0])
     elif not write:
         for name in arguments:
-            operand(name, tables.NAME, Phrase.of("read_only.name_of_database_table"))
+            operand(name, tables.NAME, tr("the name of a database, table or column"))
     return _limited(words, dict(options), command)
 
 
@@ -398,15 +415,15 @@ def check_ovsdb_tool(tool: str, words: Sequence[str], write: bool) -> Parsed:
     command = _command(tool, rest, tables.COMMANDS["ovsdb-tool"], write)
     arguments = rest[1:]
     if not arguments:
-        raise Refused("read_only.needs_database_file", unlock=False, tool=tool, command=command)
+        raise Refused(tr("{tool} {command} needs a database file.", unlock=False, tool=tool, command=command))
     if command == "query":
         if len(arguments) != 2:
-            raise Refused("read_only.ovsdb_tool_query_takes", unlock=False)
+            raise Refused(tr("ovsdb-tool query takes a database file and one transaction.", unlock=False))
         check_transaction(arguments[1])
         arguments = arguments[:1]
     if not write:
         for path in arguments:
-            operand(path, tables.OVSDB_FILE, Phrase.of("read_only.database_file_in_etc"))
+            operand(path, tables.OVSDB_FILE, tr("a database file in /etc/ovn or /etc/openvswitch"))
     return tuple(words), (command,)
 
 
@@ -415,20 +432,20 @@ def check_transaction(text: str) -> None:
     try:
         transaction = json.loads(text)
     except (ValueError, RecursionError):
-        raise Refused("read_only.transaction_not_json", unlock=False) from None
+        raise Refused(tr("The transaction is not JSON.", unlock=False)) from None
     if not isinstance(transaction, list) or not transaction or not isinstance(transaction[0], str):
-        raise Refused("read_only.transaction_list_begins_with_databases", unlock=False)
+        raise Refused(tr("A transaction is a list that begins with the database's name.", unlock=False))
     for operation in transaction[1:]:
         kind = operation.get("op") if isinstance(operation, dict) else None
         if not isinstance(kind, str) or kind not in READING_OPERATIONS:
-            raise Refused("read_only.operation_not_read_only", unlock=False, kind=kind)
+            raise Refused(tr("The operation {kind!r} is not read-only.", unlock=False, kind=kind))
 
 
 def check_ovn_trace(tool: str, words: Sequence[str], write: bool) -> Parsed:
     """Check ovn-trace: ``[DATAPATH] MICROFLOW`` and output options, the same in every mode."""
     _, rest = _same_in_every_mode(tool, words, tables.OPTIONS["ovn-trace"])
     if len(rest) not in (1, 2):
-        raise Refused("read_only.ovn_trace_takes_datapath", unlock=False)
+        raise Refused(tr("ovn-trace takes a datapath and a microflow.", unlock=False))
     return tuple(words), ("trace",)
 
 
@@ -456,7 +473,7 @@ def _command(tool: str, rest: Sequence[str], allowed: frozenset[str], write: boo
     """Return the command in ``rest``. Raises Refused when it is not in ``allowed``, unless ``write``."""
     command = _name(tool, rest)
     if not write and command not in allowed:
-        raise Refused("read_only.not_known_read_only_command", tool=tool, command=command)
+        raise Refused(tr("{tool} {command} is not a known read-only command.", tool=tool, command=command))
     return command
 
 
@@ -465,11 +482,18 @@ def check_ofctl(tool: str, words: Sequence[str], write: bool) -> Parsed:
     table = tables.OPTIONS["ovs-ofctl-write"] if write else tables.OPTIONS["ovs-ofctl"]
     options, rest = options_anywhere(words, table)
     if _name(tool, rest) in tables.COMMANDS["ovs-ofctl-never"]:
-        raise Refused("read_only.runs_on_for_ever", unlock=False, tool=tool, command=rest[0])
+        raise Refused(
+            tr(
+                "{tool} {command} never ends, or puts load on the switch: ko-tui does not start it.",
+                unlock=False,
+                tool=tool,
+                command=rest[0],
+            )
+        )
     command = _command(tool, rest, tables.COMMANDS["ovs-ofctl"], write)
     if len(rest) < 2:
-        raise Refused("read_only.needs_bridge", unlock=False, tool=tool, command=command)
-    operand(rest[1], tables.BRIDGE, Phrase.of("read_only.name_of_bridge"))
+        raise Refused(tr("{tool} {command} needs a bridge.", unlock=False, tool=tool, command=command))
+    operand(rest[1], tables.BRIDGE, tr("the name of a bridge"))
     return _limited(words, dict(options), command, harmless="" if write else "--read-only")
 
 
@@ -480,7 +504,7 @@ def check_dpctl(tool: str, words: Sequence[str], write: bool) -> Parsed:
     command = _command(tool, rest, tables.COMMANDS["ovs-dpctl"], write)
     if len(rest) > 1 and command == "show":
         for name in rest[1:]:
-            operand(name, tables.DATAPATH, Phrase.of("read_only.name_of_datapath"))
+            operand(name, tables.DATAPATH, tr("the name of a datapath"))
     return _limited(words, dict(options), command, harmless="" if write else "--read-only")
 
 
@@ -490,16 +514,18 @@ def check_appctl(tool: str, words: Sequence[str], write: bool) -> Parsed:
     command = _name(tool, rest)
     targets = [str(value) for name, value in options if name in ("-t", "--target")]
     if len(targets) > 1:
-        raise Refused("read_only.more_than_one_target", unlock=False)
+        raise Refused(tr("More than one target is given.", unlock=False))
     if not targets and tool == "ovn-appctl":
-        raise Refused("read_only.ovn_appctl_needs_target", unlock=False)
+        raise Refused(tr("ovn-appctl needs a target: -t ovn-controller, for example.", unlock=False))
     daemon = daemon_of(targets[0] if targets else "ovs-vswitchd")
     arguments = rest[1:]
     if not write:
         if command not in tables.APPCTL[daemon]:
-            raise Refused("read_only.not_known_read_only_command_of", command=command, daemon=daemon)
+            raise Refused(
+                tr("{command} is not a known read-only command of {daemon}.", command=command, daemon=daemon)
+            )
         if command in tables.COMMANDS["appctl-bare"] and arguments:
-            raise Refused("read_only.with_argument_changes_setting", command=command)
+            raise Refused(tr("{command} with an argument changes the setting.", command=command))
         _, others = options_anywhere(arguments, tables.APPCTL_FLAGS.get(command, {}))
         operands(others, command)
         if command == "ofproto/trace":
@@ -517,26 +543,28 @@ def daemon_of(target: str) -> str:
     for daemon, pattern in tables.DAEMONS.items():
         if re.fullmatch(pattern, name) and (path or name == daemon):
             return daemon
-    raise Refused("read_only.unknown_target", unlock=False, target=target)
+    raise Refused(tr("Unknown target: {target!r}.", unlock=False, target=target))
 
 
 def _check_ofproto_trace(arguments: Sequence[str]) -> None:
     """Raise Refused unless it is ``BRIDGE FLOW`` or a datapath flow: a packet in hex teaches the switch addresses."""
     if len(arguments) not in (1, 2):
-        raise Refused("read_only.ofproto_trace_only_takes")
+        raise Refused(
+            tr("ofproto/trace only takes a bridge and a flow here; a packet would have side effects.")
+        )
     if len(arguments) == 2:
-        operand(arguments[0], tables.BRIDGE, Phrase.of("read_only.name_of_bridge"), unlock=True)
+        operand(arguments[0], tables.BRIDGE, tr("the name of a bridge"), unlock=True)
     if re.fullmatch(r"[0-9A-Fa-f\s]+", arguments[-1]):
-        raise Refused("read_only.ofproto_trace_with_packet")
+        raise Refused(tr("ofproto/trace with a packet has side effects."))
 
 
 def _name(tool: str, rest: Sequence[str]) -> str:
     """Return the command in ``rest``, whichever it is."""
     if not rest or COMMAND.fullmatch(rest[0]) is None:
         raise Refused(
-            Phrase.of("read_only.not_command_of", rest=rest[0], tool=tool)
+            tr("{rest!r} is not a command of {tool}.", rest=rest[0], tool=tool)
             if rest
-            else Phrase.of("read_only.needs_command", tool=tool),
+            else tr("{tool} needs a command.", tool=tool),
             unlock=False,
         )
     return rest[0]

@@ -27,6 +27,7 @@ from ko_tui.backend.snapshot.row_names import PrivateNames
 from ko_tui.backend.snapshot.source import (
     SavedRun,
 )
+from ko_tui.catalog import read_texts
 from ko_tui.data_files import load_toml
 from ko_tui.ovn.ovsdb.file import records
 from ko_tui.regex import regex
@@ -56,7 +57,8 @@ _TEXT_MAP = regex(
     rf"\b((other_config|options|external_ids) *: \{{)({_ATOM}={_ATOM}(?:, {_ATOM}={_ATOM})*+)\}}"
 )
 _ANNOTATION = regex(
-    r"(?:[^/]*\.)?ovn\.(?:[^/]*\.)?kubernetes\.io/|ko-tui/|k8s\.v1\.cni\.cncf\.io/networks$|v1\.multus-cni\.io/default-network$"
+    r""
+    "(?:[^/]*\\.)?ovn\\.(?:[^/]*\\.)?kubernetes\\.io/|ko-tui/|k8s\\.v1\\.cni\\.cncf\\.io/networks$|v1\\.multus-cni\\.io/default-network$"
 )
 _COMMAND = regex(r'("_comment":"[\w-]*)(?:[^"\\]|\\.)*')  # its arguments may be anything
 _STRING = r'"(?:[^"\\]|\\.)*+"'
@@ -329,9 +331,8 @@ def without_foreign_annotations(value: Any) -> Any:
 def vocabulary() -> frozenset[str]:
     """Return the public words, with the fields, actions and stages of every OVN release in the catalogue."""
     from ko_tui.ovn.language.symbols import table
-    from ko_tui.texts import read
 
-    known = [*table(), *read("en", "ovn/actions"), *read("en", "ovn/stages")]
+    known = [*table(), *read_texts("ovn/actions"), *read_texts("ovn/stages")]
     return frozenset({*_WORDS, *known, *(part for name in known for part in _PARTS.split(name))} - {""})
 
 

@@ -62,6 +62,7 @@ from ko_tui.backend.source import (
     Source,
 )
 from ko_tui.errors import KoError, UsageError
+from ko_tui.i18n import tr
 from ko_tui.text import utc_time
 
 LARGEST = 256 << 20
@@ -95,7 +96,7 @@ def save_snapshot(
     list when not even that can be had.
     """
     if not cluster.live:
-        raise UsageError.of("save_already_snapshot")
+        raise UsageError(tr("This is already a snapshot."), tr("Copy its file."))
     began = time.time()
     redactor, unread = None, None
     if redact:

@@ -34,9 +34,9 @@ from ko_tui.backend.source import (
 )
 from ko_tui.errors import KoError, UsageError, reason_of
 from ko_tui.files import NewFile
+from ko_tui.i18n import N_, encode_phrase, tr
 from ko_tui.ovn.ovsdb.file import DEMO, UNREADABLE, Database, load, missing_end, read
 from ko_tui.regex import regex
-from ko_tui.texts import Phrase, encode_phrase
 
 DatabaseName = Literal["nb", "sb"]
 _SCHEMAS: dict[str, DatabaseName] = {"OVN_Northbound": "nb", "OVN_Southbound": "sb"}
@@ -59,17 +59,26 @@ def open_snapshot(path: str | Path) -> SnapshotSource:
     """
     file = Path(path)
     if file.is_fifo() or file.is_socket():  # the first would be waited for
-        raise SnapshotError.of("source_pipe_snapshot", path=path)
+        raise SnapshotError(
+            tr("{path} is a pipe, and a snapshot is read more than once.", path=path),
+            tr("Write it to a file first."),
+        )
     try:
         with file.open("rb") as stream:
             head = stream.read(8)
     except OSError as error:
-        raise SnapshotError.of("source_opened", path=path, strerror=error.strerror) from None
+        raise SnapshotError(
+            tr("{path} cannot be opened: {strerror}.", path=path, strerror=error.strerror),
+            tr("Check its name."),
+        ) from None
     if head.startswith(b"PK"):
         return SnapshotSource(file, Archive(file))
     if head.startswith(b"OVSDB "):
         return SnapshotSource(file, None)
-    raise SnapshotError.of("source_neither_snapshot", name=file.name)
+    raise SnapshotError(
+        tr("{name} is neither a snapshot nor a database file.", name=file.name),
+        tr("Give a .kosnap file, a backup of the NB or SB database, or a clustered .db file."),
+    )
 
 
 def _essential(argv: tuple[str, ...]) -> tuple[str, ...]:
@@ -126,7 +135,10 @@ class SnapshotSource:
     def copy_database(self, name: DatabaseName, target: IO[bytes]) -> None:
         """Write a database as a file that ovsdb-server(1) serves. Raises NotInSnapshot."""
         if self.archive is None:
-            raise NotInSnapshot.of("source_one_database", name=self.path.name)
+            raise NotInSnapshot(
+                tr("{name} is one database, and this needs both.", name=self.path.name),
+                tr("Give a snapshot (.kosnap), which holds both."),
+            )
         self.database(name)  # raises an error that says why it is missing
         with self.archive.open(f"db/{name}.db") as stream:
             shutil.copyfileobj(stream, target)
@@ -136,7 +148,13 @@ class SnapshotSource:
         database = load(self.path)
         name = _SCHEMAS.get(database.name)
         if name is None:
-            raise SnapshotError.of("source_holds_which", name=self.path.name, name2=database.name)
+            raise SnapshotError(
+                tr(
+                    "{name} holds {name2}, which is not an OVN database.",
+                    name=self.path.name,
+                    name2=database.name,
+                )
+            )
         with self._lock:
             self._databases.setdefault(name, database)
         return name
@@ -145,14 +163,20 @@ class SnapshotSource:
         if self.archive is None:
             database = load(self.path)
             if _SCHEMAS.get(database.name) != name:
-                raise NotInSnapshot.of(
-                    "source_holds_database", name=self.path.name, name2=database.name, name3=_long(name)
+                raise NotInSnapshot(
+                    tr(
+                        "{name} holds {name2}, not the {name3} database.",
+                        name=self.path.name,
+                        name2=database.name,
+                        name3=_long(name),
+                    ),
+                    tr("Give a snapshot (.kosnap), which holds both."),
                 )
             return database
         member = f"db/{name}.db"
         if member not in self.archive.manifest.members:
             raise NotInSnapshot(
-                Phrase.of("snapshot.not_hold_database", name=self.path.name, name2=_long(name)),
+                tr("{name} does not hold the {name2} database.", name=self.path.name, name2=_long(name)),
                 self._why(member),
             )
         with self.archive.open(member) as stream:
@@ -161,7 +185,7 @@ class SnapshotSource:
     def _why(self, what: str) -> str:
         assert self.archive is not None
         reasons = [f.reason for f in self.archive.manifest.failed if f.what == what]
-        return Phrase.of("snapshot.when_saved", reasons=reasons[0]) if reasons else ""
+        return tr("When it was saved: {reasons}", reasons=reasons[0]) if reasons else ""
 
     # -- objects ----------------------------------------------------------------------------------------------
 
@@ -196,7 +220,7 @@ class SnapshotSource:
             if item.name == name and item.namespace == namespace:
                 return item
         where = f"{namespace}/{name}" if namespace else name
-        raise NotFound.of("source_snapshot_holds", plural=resource.plural, where=where)
+        raise NotFound(tr("The snapshot holds no {plural} {where}.", plural=resource.plural, where=where))
 
     def _saved(self, resource: Resource, text: str = "") -> tuple[SavedObjects, Iterator[KubeObject]]:
         """Return how a kind was saved, and its objects whose JSON holds ``text``."""
@@ -204,12 +228,16 @@ class SnapshotSource:
         if kind is None or not kind.member:
             reason = kind.reason if kind is not None else ""
             if reason == NO_SUCH_KIND:
-                raise NotFound.of("source_cluster", plural=resource.plural)
-            advice = Phrase.of("snapshot.when_saved_why", why=reason) if reason else ""
+                raise NotFound(tr("The cluster has no {plural}.", plural=resource.plural))
+            advice = tr("When it was saved: {why}", why=reason) if reason else ""
             if self.archive is None:
-                advice = Phrase.of("snapshot.database_file_alone_rows")
+                advice = tr(
+                    "A database file alone has its rows (nbctl or sbctl: list, find, get, show, acl-list "
+                    "...), and a southbound one its ports, pipelines and traces; ko-tui snapshot save keeps "
+                    "the rest too."
+                )
             raise NotInSnapshot(
-                Phrase.of("snapshot.not_hold", name=self.path.name, plural=resource.plural), advice
+                tr("{name} does not hold {plural}.", name=self.path.name, plural=resource.plural), advice
             )
         return kind, self._decoded(kind.member, text.encode())
 
@@ -221,8 +249,13 @@ class SnapshotSource:
                     self._items[member] = _objects.decode(self.archive.read(member))
             yield from (_object.decode(item) for item in self._items[member] if text in bytes(item))
         except UNREADABLE as error:
-            raise SnapshotError.of(
-                "source_invalid", name=self.path.name, member=member, error=reason_of(error)
+            raise SnapshotError(
+                tr(
+                    "{name}: {member} is invalid: {error}.",
+                    name=self.path.name,
+                    member=member,
+                    error=reason_of(error),
+                )
             ) from None
 
     def watch(self, resource: Resource, **_: Any) -> Iterator[WatchEvent]:
@@ -238,8 +271,14 @@ class SnapshotSource:
         saved = self._runs.get((*place, words)) or self._runs.get((*place, _essential(words)))
         found = None if saved else self._found(place, _essential(words))
         if self.archive is None or (saved is None and found is None) or options.get("stdin"):
-            raise NotInSnapshot.of(
-                "source_hold_output", name=self.path.name, words=" ".join(words[:6]), pod=pod
+            raise NotInSnapshot(
+                tr(
+                    "{name} does not hold the output of {words} in {pod}.",
+                    name=self.path.name,
+                    words=" ".join(words[:6]),
+                    pod=pod,
+                ),
+                tr("Run it on the live cluster."),
             )
         run = saved or SavedRun(*place, words, exit_code=0)
         out, err = found or self.archive.read(run.out), self.archive.read(run.err)
@@ -272,14 +311,16 @@ class SnapshotSource:
         """Return the last lines of a saved log. Raises NotInSnapshot for any other."""
         saved = self._runs.get((pod.namespace, pod.name, pod.container, LOGS))
         if saved is None or self.archive is None:
-            raise NotInSnapshot.of("source_logs_snapshot", pod=pod)
+            raise NotInSnapshot(
+                tr("Logs of {pod} are not in this snapshot.", pod=pod), tr("Read them on the live cluster.")
+            )
         lines = self.archive.read(saved.out).splitlines(keepends=True)
         return b"".join(lines[-tail:])
 
     # -- what needs a live cluster ------------------------------------------------------------------------------
 
     def _read_only(self, *_: Any, **__: Any) -> NoReturn:
-        raise UsageError.of("source_snapshot_changed")
+        raise UsageError(tr("A snapshot cannot be changed."), tr("Open the live cluster."))
 
     create = patch = check = delete = _read_only
 
@@ -314,7 +355,7 @@ _NAME = regex(r"(?:db/(?:nb|sb)\.db|objects/\d{1,6}\.json|exec/\d{1,6}\.(?:out|e
 IN_MEMORY = 4 << 20
 """Bytes of a member that is still arriving which are kept in memory; more wait in a temporary file."""
 CHUNK = 1 << 20
-NO_SUCH_KIND = Phrase.of("snapshot.cluster_no_such_kind")  # why no objects of a kind are saved
+NO_SUCH_KIND = tr("this cluster has no such kind")  # why no objects of a kind are saved
 DAMAGED = (OSError, zipfile.BadZipFile, zlib.error, EOFError, NotImplementedError, RuntimeError)
 """What zipfile raises for an archive that is not whole."""
 Rewrite = Callable[[str, IO[bytes]], Iterator[bytes]]
@@ -322,6 +363,8 @@ Rewrite = Callable[[str, IO[bytes]], Iterator[bytes]]
 
 class SnapshotError(KoError):
     """A snapshot that cannot be read: not one, damaged, or not to be trusted."""
+
+    title = N_("The snapshot cannot be read")
 
     exit_code = 2
 
@@ -410,7 +453,7 @@ class Archive:
         """Yield a member as a stream, whose checksum is checked when the block ends."""
         expected, name = self.manifest.members.get(member), f"{self.name}: {member}"
         if expected is None:
-            raise self._bad(Phrase.of("snapshot.no_member", member=member))
+            raise self._bad(tr("it has no member {member}", member=member))
         try:
             inner = self._zip.open(self._infos[member])
         except DAMAGED as error:
@@ -420,62 +463,78 @@ class Archive:
             while stream.read(CHUNK):
                 pass
             if hashed.sha256.hexdigest() != expected.sha256:
-                raise SnapshotError.of("file_corrupted_checksum", name=name)
+                raise SnapshotError(
+                    tr("{name} is corrupted: its checksum does not match.", name=name),
+                    tr("Save or copy it again."),
+                )
 
     def _checked_infos(self) -> dict[str, zipfile.ZipInfo]:
         infos = self._zip.infolist()
         if len(infos) > MAX_MEMBERS:
-            raise self._bad(Phrase.of("snapshot.members", count=len(infos)))
+            raise self._bad(tr("it has {count} members", count=len(infos)))
         named: dict[str, zipfile.ZipInfo] = {}
         for info in infos:
             if info.filename != MANIFEST and not _NAME.fullmatch(info.filename):
-                raise self._bad(Phrase.of("snapshot.member_whose_name_not_belong"))
+                raise self._bad(tr("it has a member whose name does not belong in a snapshot"))
             if info.filename in named:
-                raise self._bad(Phrase.of("snapshot.two_members", filename=info.filename))
+                raise self._bad(tr("it has two members {filename}", filename=info.filename))
             if info.compress_type not in (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED):
                 # Such a member is unpacked whole, however large.
-                raise self._bad(Phrase.of("snapshot.compressed_in_another_way"))
+                raise self._bad(tr("it is compressed in another way than snapshots"))
             if info.file_size > RATIO_FROM and info.file_size > MAX_RATIO * max(info.compress_size, 1):
-                raise self._bad(Phrase.of("snapshot.member_would_grow_beyond", filename=info.filename))
+                raise self._bad(
+                    tr("its member {filename} is too large when unpacked", filename=info.filename)
+                )
             named[info.filename] = info
         if sum(info.file_size for info in infos) > MAX_TOTAL:
-            raise self._bad(Phrase.of("snapshot.members_too_large_together"))
+            raise self._bad(tr("its members are too large together"))
         return named
 
     def _read_manifest(self) -> Manifest:
         info = self._infos.get(MANIFEST)
         if info is None:
-            raise self._bad(Phrase.of("snapshot.no_manifest"))
+            raise self._bad(tr("it has no manifest"))
         if info.file_size > MAX_MANIFEST:
-            raise self._bad(Phrase.of("snapshot.manifest_too_large"))
+            raise self._bad(tr("its manifest is too large"))
         with self._zip.open(info) as stream:
             content = stream.read(MAX_MANIFEST + 1)
         try:
             manifest = msgspec.json.decode(content, type=Manifest)
         except UNREADABLE as error:
-            raise self._bad(Phrase.of("snapshot.manifest_makes_no_sense", problem=reason_of(error))) from None
+            raise self._bad(tr("its manifest is invalid: {problem}", problem=reason_of(error))) from None
         if manifest.format != FORMAT:
-            raise SnapshotError.of(
-                "file_format_ko", name=self.name, format=manifest.format[:40], format2=FORMAT
+            raise SnapshotError(
+                tr(
+                    "{name} has format {format!r}; this ko-tui reads {format2}.",
+                    name=self.name,
+                    format=manifest.format[:40],
+                    format2=FORMAT,
+                ),
+                tr("Use the ko-tui that saved it, or a newer one."),
             )
         return manifest
 
     def _check_members(self) -> None:
         listed = self.manifest.members
         if missing := set(listed) - set(self._infos):
-            raise self._bad(Phrase.of("snapshot.member_missing", member=min(missing)))
+            raise self._bad(tr("its member {member} is missing", member=min(missing)))
         if set(self._infos) - set(listed) - {MANIFEST}:
-            raise self._bad(Phrase.of("snapshot.member_manifest_not_name"))
+            raise self._bad(tr("it has a member that its manifest does not name"))
         for name, member in listed.items():
             if self._infos[name].file_size != member.size:
-                raise self._bad(Phrase.of("snapshot.member_wrong_size", name=name))
+                raise self._bad(tr("its member {name} has the wrong size", name=name))
         named = [o.member for o in self.manifest.objects] + [r.out for r in self.manifest.runs]
         named += [r.err for r in self.manifest.runs]
         if unknown := {n for n in named if n and n not in listed}:
-            raise self._bad(Phrase.of("snapshot.manifest_speaks_of_not_list", member=min(unknown)))
+            raise self._bad(
+                tr("its manifest refers to {member}, which it does not list", member=min(unknown))
+            )
 
     def _bad(self, what: str) -> SnapshotError:
-        return SnapshotError.of("file_complete_snapshot", name=self.name, problem=what)
+        return SnapshotError(
+            tr("{name} is not a complete snapshot: {problem}.", name=self.name, problem=what),
+            tr("Save or copy it again."),
+        )
 
 
 class _Hashed(io.RawIOBase):
@@ -492,7 +551,9 @@ class _Hashed(io.RawIOBase):
         try:
             part = self._inner.read(len(buffer))
         except DAMAGED as error:
-            raise SnapshotError.of("file_damaged", name=self._name, error=error) from None
+            raise SnapshotError(
+                tr("{name} is damaged: {error}.", name=self._name, error=error), tr("Save or copy it again.")
+            ) from None
         self.sha256.update(part)
         buffer[: len(part)] = part
         return len(part)
@@ -570,4 +631,8 @@ def writing(path: Path, rewrite: Rewrite | None = None) -> Iterator[Writer]:
                 writer.close()
             new.finish()
     except OSError as error:
-        raise SnapshotError.of("file_written", path=path, strerror=error.strerror or error) from None
+        raise SnapshotError(
+            tr("{path} cannot be written: {strerror}.", path=path, strerror=error.strerror or error),
+            tr("Free disk space or choose another path."),
+            title=tr("Not saved"),
+        ) from None

@@ -18,8 +18,8 @@ from ko_tui.backend.tracing.reach import Reach, Reachability
 from ko_tui.backend.tracing.request import TraceRequest
 from ko_tui.backend.tracing.selection import ALL, Selection, grouped
 from ko_tui.errors import KoError
+from ko_tui.i18n import tr
 from ko_tui.ovn.packet import Protocol
-from ko_tui.texts import Phrase
 
 States = Mapping[str, bool | None]
 """A source's key -> whether it connects; None: unknown, or only to some endpoints."""
@@ -207,17 +207,17 @@ def _replace_all(texts: list[str], parts: Mapping[str, Sequence[str]]) -> None:
             texts[:] = [text for text in texts if text not in members]
 
 
-def _name(to: Sequence[str], allow: Sequence[str], deny: Sequence[str]) -> Phrase:
+def _name(to: Sequence[str], allow: Sequence[str], deny: Sequence[str]) -> str:
     """Return a name that says who can connect to what."""
     named = deny if ALL in allow else allow
-    where = Phrase.of("tracing.and_more", first=to[0], count=len(to) - 1) if len(to) > 1 else to[0]
+    where = tr("{first} and {count} more", first=to[0], count=len(to) - 1) if len(to) > 1 else to[0]
     names: str = ", ".join(named)
     if len(named) > NAMED:
-        names = Phrase.of("tracing.and_more", first=", ".join(named[:NAMED]), count=len(named) - NAMED)
+        names = tr("{first} and {count} more", first=", ".join(named[:NAMED]), count=len(named) - NAMED)
     if ALL in allow and deny:
-        return Phrase.of("tracing.all_pods_except_can", names=names, where=where)
+        return tr("All pods except {names} can connect to {where}", names=names, where=where)
     if ALL in allow:
-        return Phrase.of("tracing.all_pods_can_connect", where=where)
+        return tr("All pods can connect to {where}", where=where)
     if allow:
-        return Phrase.of("tracing.only_can_connect_to", names=names, where=where)
-    return Phrase.of("tracing.no_pod_can_connect", where=where)
+        return tr("Only {names} can connect to {where}", names=names, where=where)
+    return tr("No pod can connect to {where}", where=where)

@@ -33,7 +33,9 @@ from ko_tui.backend.cluster.port_bindings import (
 )
 from ko_tui.backend.tracing.lookup import known_names, receiver
 from ko_tui.backend.tracing.model import TracePlan
+from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
+from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import infer_version
 from ko_tui.ovn.explain.model import Diagnosis, ExplainedStage, ExplainedTrace
 from ko_tui.ovn.explain.objects import said
@@ -53,7 +55,6 @@ from ko_tui.ovn.output.trace_model import (
 )
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.ovn.versions import KNOWN
-from ko_tui.texts import say
 
 WAIT_SECONDS = 5.0  # for the bindings, once the trace itself is there
 
@@ -178,7 +179,9 @@ def nodes_passed(
         names[one] for port in outputs if port in bindings.ports for one in bindings.ports[port].copied_to
     ]
     if copies and explained.hops:
-        explained.hops[-1].note = say("hop.migrated", nodes=say("join.list").join(copies))
+        explained.hops[-1].note = tr(
+            "a copy also goes to {nodes} while the VM is migrated", nodes=text_for("join.list").join(copies)
+        )
     passed = [one for one in chassis if one in names]
     return tuple(names[one] for number, one in enumerate(passed) if not number or passed[number - 1] != one)
 
@@ -294,7 +297,7 @@ def _shared(
             if len(owners := bindings.owners(port, address)) > 1:
                 names = known_names(cluster, plan.source, plan.destination)
                 named = (said(found) if (found := names.port(one)) else one for one in sorted(owners))
-                facts = {"address": address, "owners": say("join.list").join(named)}
+                facts = {"address": address, "owners": text_for("join.list").join(named)}
                 return Diagnosis("shared_address", facts, Verdict.UNKNOWN)
     return None
 

@@ -33,7 +33,9 @@ from ko_tui.backend.tracing.ends import meant_for_node
 from ko_tui.backend.tracing.label_selectors import selector_words
 from ko_tui.backend.tracing.lookup import endpoint_of_port, known_names, owner_of_address
 from ko_tui.backend.tracing.model import TracePlan, TraceResult
+from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
+from ko_tui.i18n import join, tr
 from ko_tui.ovn.explain.model import ExplainedTrace, ObjectRef
 from ko_tui.ovn.explain.objects import ACL_OFFSET, Names
 from ko_tui.ovn.explain.symbolic_packet import UNKNOWN
@@ -41,7 +43,6 @@ from ko_tui.ovn.explain.verdict import acl_use, egress_port, main_outcome, next_
 from ko_tui.ovn.output.trace_model import MISROUTED, Outcome, Stage, Verdict
 from ko_tui.ovn.packet import Protocol
 from ko_tui.regex import regex
-from ko_tui.texts import join, say
 
 Spec = Mapping[str, Any]  # an object of the API, or a part of it
 _TIER = "reg8[30..31]"  # the match of an ACL in a tier of its own: a policy of the whole cluster
@@ -151,9 +152,9 @@ class _Case(Struct, frozen=True):
             try:
                 rules = _spec(self.cluster, thing).get(direction) or []
             except NotFound:
-                return Cause(say("cause.left_over", name=thing.path))
+                return Cause(text_for("cause.left_over", name=thing.path))
             text = failed_rule(rules, peer, thing.namespace, direction, bool(self.with_end))
-            dns = f" {say('cause.dns')}" if text and direction == "egress" and peer.port == "53" else ""
+            dns = f" {text_for('cause.dns')}" if text and direction == "egress" and peer.port == "53" else ""
             return Cause(text + dns, thing)
         subnet = ObjectRef("Subnet", outcome.datapath)
         if use == "acl_private_subnet":
@@ -162,7 +163,7 @@ class _Case(Struct, frozen=True):
             return Cause(private_subnet(spec, subnet.name, peer, there, bool(self.with_end)), subnet)
         row = flow_objects(self.cluster, [stage.uuid], required="ACL").get(stage.uuid) if stage.uuid else None
         if row is None and stage.uuid:
-            return Cause(say("cause.acl_gone", name=subnet.name), subnet)
+            return Cause(text_for("cause.acl_gone", name=subnet.name), subnet)
         if _TIER not in stage.match and group is None:
             spec = _spec(self.cluster, subnet)
             by_hand = replace(row, owner=None) if row is not None and not spec.get("acls") else None
@@ -211,7 +212,7 @@ class _Case(Struct, frozen=True):
                 continue
             if stage.name == "lr_in_policy":
                 key = "cause.policy_route_inside" if past_subnet else "cause.policy_route"
-                text = say(key, router=router, match=stage.match, hop=chosen)
+                text = text_for(key, router=router, match=stage.match, hop=chosen)
                 return Cause(text, self._route_object(stage, router))
             found = _ROUTE.search(stage.match)
             if found is None:
@@ -219,7 +220,7 @@ class _Case(Struct, frozen=True):
             to_cluster = self.plan.destination.kind not in ("address", "node")
             inside = past_subnet or (found[1] == "src" and to_cluster)
             key = f"cause.{found[1]}_route_inside" if inside else f"cause.route_{found[1]}"
-            text = say(key, prefix=found[2], hop=chosen, router=router)
+            text = text_for(key, prefix=found[2], hop=chosen, router=router)
             return Cause(text, self._route_object(stage, router))
         return Cause()
 
@@ -256,8 +257,8 @@ def allowing_rule(cluster: Connection, plan: TracePlan, explained: ExplainedTrac
         if found := _RULE_NUMBER.search(stage.match):
             listed = _spec(cluster, thing).get("ingress") or []
             rule = "".join(rules_in_words(listed, thing.namespace, "ingress")[int(found[1]) :][:1])
-        return Cause(say("cause.allowed", name=thing.path, rule=rule).strip(), thing)
-    return Cause(say("cause.not_blocked"))
+        return Cause(text_for("cause.allowed", name=thing.path, rule=rule).strip(), thing)
+    return Cause(text_for("cause.not_blocked"))
 
 
 def _spec(cluster: Connection, thing: ObjectRef) -> Spec:
@@ -278,7 +279,7 @@ def failed_rule(
 ) -> str:
     """Return what fails in the rule that comes nearest: one whose peers match, else one whose ports do."""
     if not rules:
-        return say(f"cause.no_{direction}_rules")
+        return text_for(f"cause.no_{direction}_rules")
     found: list[tuple[int, str]] = []  # how near a rule comes, 0 is best
     for number, rule in enumerate(rules, 1):
         peers, ports = rule.get(SIDES[direction]) or [], rule.get("ports") or []
@@ -288,13 +289,13 @@ def failed_rule(
         if peer_fits and port_fits is None:
             return ""  # a named port may be another on each pod
         if peer_fits and port_fits:
-            return say("cause.not_applied", direction=say(f"cause.{direction}"), number=number)
+            return text_for("cause.not_applied", direction=text_for(f"cause.{direction}"), number=number)
         facts = {**_facts(number, peers, ports, namespace), "end": peer.name}
         key = "port" if peer_fits else _other_peer_key(port_fits, with_end=with_end)
         if key == "peer":
-            facts["has"] = say("join.list").join(dict.fromkeys(_has(peers, peer, namespace)))
+            facts["has"] = text_for("join.list").join(dict.fromkeys(_has(peers, peer, namespace)))
         rank = 0 if peer_fits else 1 if port_fits else 2
-        found.append((rank, say(f"cause.{direction}_{key}", **facts)))
+        found.append((rank, text_for(f"cause.{direction}_{key}", **facts)))
     return min(found, key=itemgetter(0))[1]
 
 
@@ -308,12 +309,12 @@ def _other_peer_key(port_fits: bool | None, *, with_end: bool) -> str:
 def rules_in_words(rules: Sequence[Spec], namespace: str, direction: str) -> list[str]:
     """Return a sentence for each rule of a NetworkPolicy: what it allows, and from or to whom."""
     if not rules:
-        return [say(f"cause.no_{direction}_rules")]
+        return [text_for(f"cause.no_{direction}_rules")]
     facts = (
         _facts(number, rule.get(SIDES[direction]) or [], rule.get("ports") or [], namespace)
         for number, rule in enumerate(rules, 1)
     )
-    return [say(f"cause.{direction}_allows", **each) for each in facts]
+    return [text_for(f"cause.{direction}_allows", **each) for each in facts]
 
 
 def policy_words(kind: str, spec: Spec, namespace: str) -> tuple[str, list[str]]:
@@ -328,30 +329,32 @@ def policy_words(kind: str, spec: Spec, namespace: str) -> tuple[str, list[str]]
             if kind == "SecurityGroup":
                 words = _group_rule(rule, side)[1]
             else:
-                words = say(f"cause.rule_{side}", **_facts(number, *_as_rule(rule, direction), namespace))
+                words = text_for(
+                    f"cause.rule_{side}", **_facts(number, *_as_rule(rule, direction), namespace)
+                )
             action = str(rule.get("action") or rule.get("policy") or "allow").lower()
             rules.append(words if action in ("allow", "accept") else f"{action} {words}")
         if kind == "NetworkPolicy" and direction.capitalize() in types and not spec.get(direction):
-            rules.append(say(f"cause.nobody_{side}"))
+            rules.append(text_for(f"cause.nobody_{side}"))
     if spec.get("allowSameGroupTraffic"):
-        rules.append(say("cause.members"))
+        rules.append(text_for("cause.members"))
     if "priority" in spec:
-        rules.insert(0, say("cause.priority", priority=spec["priority"]))
+        rules.insert(0, text_for("cause.priority", priority=spec["priority"]))
     if kind == "SecurityGroup":
         return "", rules
     if "subject" in spec:
         return _peer_words(_as_peers(spec["subject"])[0], ""), rules
     labels = selector_words(spec.get("podSelector"))
-    return say("cause.pods" if labels else "cause.all_pods", labels=labels, where=""), rules
+    return text_for("cause.pods" if labels else "cause.all_pods", labels=labels, where=""), rules
 
 
 def _facts(number: int, peers: Sequence[Spec], ports: Sequence[Spec], namespace: str) -> dict[str, object]:
     """Return what a sentence about a rule names."""
-    named = say("join.or", text="").join(_peer_words(each, namespace) for each in peers)
+    named = tr(" or {text}", text="").join(_peer_words(each, namespace) for each in peers)
     return {
         "number": number,
-        "ports": " / ".join(map(_port_words, ports)) or say("cause.all_ports"),
-        "peers": named or say("cause.anywhere"),
+        "ports": " / ".join(map(_port_words, ports)) or text_for("cause.all_ports"),
+        "peers": named or text_for("cause.anywhere"),
     }
 
 
@@ -391,39 +394,39 @@ def _peer_words(each: Spec, namespace: str) -> str:
     block = each.get("ipBlock")
     if block is not None:
         cidr, excepted = str(block["cidr"]), ", ".join(map(str, block.get("except") or []))
-        return say("cause.except", cidr=cidr, excepted=excepted) if excepted else cidr
+        return text_for("cause.except", cidr=cidr, excepted=excepted) if excepted else cidr
     pods, of_namespace = selector_words(each.get("podSelector")), each.get("namespaceSelector")
     named = (of_namespace or {}).get("matchLabels") or {}
     if of_namespace is None:
-        where = say("cause.in_namespace", namespace=namespace)
+        where = text_for("cause.in_namespace", namespace=namespace)
     elif set(named) == {NAMESPACE_NAME} and not of_namespace.get("matchExpressions"):
-        where = say("cause.in_namespace", namespace=named[NAMESPACE_NAME])
+        where = text_for("cause.in_namespace", namespace=named[NAMESPACE_NAME])
     elif selected := selector_words(of_namespace):
-        where = say("cause.in_namespaces", labels=selected)
+        where = text_for("cause.in_namespaces", labels=selected)
     else:
-        where = say("cause.in_any_namespace")
-    return say("cause.pods" if pods else "cause.all_pods", labels=pods, where=where)
+        where = tr(" in any namespace")
+    return text_for("cause.pods" if pods else "cause.all_pods", labels=pods, where=where)
 
 
 def _has(peers: Sequence[Spec], peer: Peer, namespace: str) -> Iterator[str]:
     """Yield what the end has instead of what the rule's peers ask for."""
     if peer.labels is None:
-        yield say("cause.has_no_pod", address=peer.address)
+        yield tr("is not a pod", address=peer.address)
         return
     for each in peers:
         if each.get("ipBlock") is not None:
             if len(peers) == 1:
-                yield say("cause.has_address", address=peer.address)
+                yield text_for("cause.has_address", address=peer.address)
             continue
         of_namespace = each.get("namespaceSelector")
         fits = of_namespace is None or selects(of_namespace, peer.namespace_labels)
         failed = {} if fits or of_namespace is None else of_namespace
         by_name = set(failed.get("matchLabels") or {}) == {NAMESPACE_NAME}
         if by_name or (of_namespace is None and peer.namespace != namespace):
-            yield say("cause.has_namespace", namespace=peer.namespace)
+            yield text_for("cause.has_namespace", namespace=peer.namespace)
         elif failed:
             labels = _labels(failed, peer.namespace_labels)
-            yield say("cause.namespace_has", namespace=peer.namespace, labels=labels)
+            yield text_for("cause.namespace_has", namespace=peer.namespace, labels=labels)
         else:
             yield _labels(each.get("podSelector") or {}, peer.labels)
 
@@ -435,8 +438,8 @@ def _labels(selector: Spec, labels: Mapping[str, str]) -> str:
         dict.fromkeys([*(selector.get("matchLabels") or {}), *(one.get("key") for one in expressions)])
     )
     if own := ", ".join(f"{name}={labels[name]}" for name in asked if name in labels):
-        return say("cause.has", labels=own)
-    return say("cause.has_no_label", names=", ".join(asked))
+        return text_for("cause.has", labels=own)
+    return tr("has no label {names}", names=", ".join(asked))
 
 
 # -- Policies of the whole cluster: AdminNetworkPolicy and its kind --
@@ -452,7 +455,7 @@ def denying_rule(spec: Spec, peer: Peer, direction: str) -> str:
             continue
         if rule.get("action") != "Deny":
             return ""  # accepted or passed on: OVN's state and the policy differ
-        return say(f"cause.{direction}_denies", **_facts(number, peers, ports, ""))
+        return text_for(f"cause.{direction}_denies", **_facts(number, peers, ports, ""))
     return ""
 
 
@@ -519,13 +522,18 @@ def group_rules(specs: Mapping[str, Spec], peer: Peer, direction: str, with_end:
                     rule.get("portRangeMax") or low
                 )
             if only_allows and fits and "/" in remote and peer.address and within(peer.address, remote):
-                return say("cause.group_not_applied", names=", ".join(specs), direction=direction)
+                return tr(
+                    "SecurityGroup {names} allows this {direction}, but OVN does not apply the rule to the "
+                    "port yet. Check the log of kube-ovn-controller.",
+                    names=", ".join(specs),
+                    direction=direction,
+                )
             if rule.get("policy") == "allow":
                 allowed.append(words)
     packet = f"{peer.protocol} {peer.port}".strip()
     key = "cause.groups" if allowed else "cause.groups_nothing"
-    text = say(key, names=", ".join(specs), direction=direction, rules="; ".join(allowed))
-    return text + (say(f"cause.packet_{side}", packet=packet, address=peer.address) if with_end else "")
+    text = text_for(key, names=", ".join(specs), direction=direction, rules="; ".join(allowed))
+    return text + (text_for(f"cause.packet_{side}", packet=packet, address=peer.address) if with_end else "")
 
 
 def private_subnet(spec: Spec, name: str, peer: Peer, target: str = "", with_end: bool = True) -> str:
@@ -534,18 +542,18 @@ def private_subnet(spec: Spec, name: str, peer: Peer, target: str = "", with_end
     cidr = str(spec.get("cidrBlock") or "")
     allowed = ", ".join([cidr, *map(str, spec.get("allowSubnets") or [])])
     if target and within(peer.address, cidr) and not within(target, cidr):
-        return say("cause.private_subnet_out", name=name, allowed=allowed)
-    text = say("cause.private_subnet", name=name, allowed=allowed)
-    return text + (say("cause.not_among", address=peer.address) if with_end else "")
+        return text_for("cause.private_subnet_out", name=name, allowed=allowed)
+    text = text_for("cause.private_subnet", name=name, allowed=allowed)
+    return text + (text_for("cause.not_among", address=peer.address) if with_end else "")
 
 
 def subnet_acl(spec: Spec, stage: Stage, name: str) -> str:
     """Return which ACL refused the packet: an entry of ``acls`` of its Subnet, or one that OVN alone has."""
     for number, acl in enumerate(spec.get("acls") or [], 1):
         if stage.priority == int(acl.get("priority") or 0) + 1000 and str(acl.get("match")) in stage.match:
-            return say("cause.subnet_acl", number=number, name=name, match=acl.get("match"))
+            return text_for("cause.subnet_acl", number=number, name=name, match=acl.get("match"))
     priority = (stage.priority or ACL_OFFSET) - ACL_OFFSET
-    return say("cause.switch_acl", name=name, priority=priority, match=acl_match(stage.match))
+    return text_for("cause.switch_acl", name=name, priority=priority, match=acl_match(stage.match))
 
 
 def acl_match(match: str) -> str:
@@ -559,7 +567,7 @@ def policy_route(spec: Spec, stage: Stage, name: str) -> str:
     listed = spec.get("policyRoutes") or []
     number = next((n for n, each in enumerate(listed, 1) if each.get("match") == stage.match), 0)
     key = "cause.vpc_policy" if number else "cause.router_policy"
-    return say(key, number=number, name=name, match=stage.match, priority=stage.priority)
+    return text_for(key, number=number, name=name, match=stage.match, priority=stage.priority)
 
 
 # -- What to do next: what to look at where a trace ends, and what it does not see --
@@ -594,7 +602,7 @@ def next_steps(
         steps = _dropped(plan, explained, outcome, names)
     else:
         steps = _resolve(plan, explained, outcome) if outcome.reason == "resolve" else iter(())
-    return [say(f"next.{key}", **{**facts, **own}) for key, own in steps]
+    return [text_for(f"next.{key}", **{**facts, **own}) for key, own in steps]
 
 
 def _delivered(
@@ -624,7 +632,7 @@ def _delivered(
         nic = f"@{receiver.detail}" if receiver.detail else ""
         pod = f"{receiver.namespace}/{receiver.name}{nic}"
         key = "answered" if "rpl" in "".join(plan.packet.ct[:1]) else "delivered"
-        yield key, {"pod": pod, "ovs": say("next.check_ovs")}
+        yield key, {"pod": pod, "ovs": tr("check the OpenFlow path (--ovs), ")}
 
 
 def gateway_node(plan: TracePlan, explained: ExplainedTrace) -> str:
@@ -647,7 +655,7 @@ def _dropped(plan: TracePlan, explained: ExplainedTrace, outcome: Outcome, names
         case "unbound":
             yield from _unbound(outcome, names)
         case "port_security" if end.ips:
-            own = say("join.list").join((*end.ips, end.mac) if end.mac else end.ips)
+            own = text_for("join.list").join((*end.ips, end.mac) if end.mac else end.ips)
             last, side = explained.last_packet, "src" if end is plan.source else "dst"
             if end is plan.destination and end.lsp and end.lsp != egress_port(outcome, explained.stages):
                 yield "route", {}
@@ -693,7 +701,7 @@ def _acl(end: Endpoint, outcome: Outcome, names: Names) -> Steps:
             yield "policy_named", {"namespace": policy.namespace, "name": policy.name, "direction": direction}
     elif purpose in ("acl_sg_deny_all", "acl_sg_rule") and "@ovn.sg." in match:
         if end.security_groups:
-            listed = say("join.list").join(end.security_groups)
+            listed = text_for("join.list").join(end.security_groups)
             typed = join(" ", map(shlex.quote, end.security_groups))
             yield "security_groups_named", {"end": end.key, "groups": listed, "typed": typed}
         else:

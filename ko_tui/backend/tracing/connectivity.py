@@ -28,11 +28,11 @@ from ko_tui.backend.tracing.reach import Reach, Reachability
 from ko_tui.backend.tracing.request import TraceRequest, check_request, is_address, parse_words
 from ko_tui.backend.tracing.selection import Exactness, Selection
 from ko_tui.errors import KoError, UsageError, reason_of
+from ko_tui.i18n import N_, tr
 from ko_tui.regex import regex
 from ko_tui.text import shallow
-from ko_tui.texts import Phrase
 
-NOT_TRACED = Phrase.of("tracing.not_traced")
+NOT_TRACED = tr("Not traced.")
 PAUSE = 3  # times the processor time of a check, until the next one because of changed flows
 EXPLAINED = 50  # sources for each destination of which it is told why they connect although they must not
 
@@ -136,7 +136,14 @@ class _Checker:
                     why = self._why_allowed(path) if explained <= EXPLAINED else ""
                     broken.append(replace(path, why=why))
         if not count:
-            raise BadTests.of("connectivity_test_path", place=test.places.get("", ""), name=str(test.name))
+            raise BadTests(
+                tr(
+                    "{place}: the test {name!r} has no path to check.",
+                    place=test.places.get("", ""),
+                    name=str(test.name),
+                ),
+                tr("Name a source that is neither skipped nor the destination itself."),
+            )
         return ConnectivityResult(test, count, tuple(broken), tuple(unknown), left=left)
 
     def check_endpoints(self, test: ConnectivityTest) -> ConnectivityResult:
@@ -146,11 +153,11 @@ class _Checker:
         chosen = [_located(test, ENDPOINTS, text, selection.select) for text in test.endpoints]
         own = {ip for selected in chosen for end in selected.endpoints for ip in end.ips}
         found = set().union(*(self._behind.get(ip, ()) for ip in service.ips))
-        wrong = "" if found else Phrase.of("tracing.no_endpoint")
+        wrong = "" if found else tr("It has no endpoint.")
         if others := found - own:
             pods = selection.pods_at(found)
             names = ", ".join(sorted({pods[ip].short_key if ip in pods else ip for ip in others}))
-            wrong = Phrase.of("tracing.also_sends_to_check", names=names)
+            wrong = tr("It also sends to {names}. Check its selector.", names=names)
         return ConnectivityResult(test, 1, wrong_endpoints=wrong)
 
     @cached_property
@@ -162,7 +169,7 @@ class _Checker:
         known = self._results.setdefault(destination_text(request), {})
         for end in sources:
             if end.kind == "node" and request.destination.startswith("svc/"):
-                known[end.key] = Reach(end, None, Phrase.of("tracing.ovn_not_see_what"))
+                known[end.key] = Reach(end, None, tr("OVN does not see what a node sends to a Service."))
         stopped = self._cancel is not None and self._cancel.cancelled
         missing = {end.key: end for end in sources if end.key not in known and not stopped}
         why: str = NOT_TRACED
@@ -192,8 +199,8 @@ def _located(test: ConnectivityTest, key: str, text: str, find: Callable[[str], 
     try:
         return find(text)
     except KoError as error:
-        what, place = "{place}: {key} = {text!r}: {problem}", test.places.get(key, "")
-        what = Phrase(what, place=place, key=key, text=text, problem=error.what)
+        what, place = N_("{place}: {key} = {text!r}: {problem}"), test.places.get(key, "")
+        what = tr(what, place=place, key=key, text=text, problem=error.what)
         raise type(error)(what, error.next_step) from error
 
 
@@ -208,14 +215,17 @@ def _sources(selection: Selection, test: ConnectivityTest) -> list[tuple[Endpoin
                 if known is None or known[0] < selected.exactness:
                     found[end.key] = (selected.exactness, key, text, end)
                 elif known[0] == selected.exactness and known[1] != key:
-                    raise BadTests.of(
-                        "in_and_in",
-                        place=test.places.get(key, ""),
-                        end=end.short_key,
-                        key=known[1],
-                        text=known[2],
-                        other=key,
-                        text2=text,
+                    raise BadTests(
+                        tr(
+                            "{place}: {end} is in {key} ({text}) and in {other} ({text2}).",
+                            place=test.places.get(key, ""),
+                            end=end.short_key,
+                            key=known[1],
+                            text=known[2],
+                            other=key,
+                            text2=text,
+                        ),
+                        tr("Name it once, or name it in one of them more exactly."),
                     )
     return [(end, key == "allow") for _, key, _, end in found.values() if key != "skip"]
 
@@ -247,11 +257,13 @@ def _service_requests(selection: Selection, text: str, request: TraceRequest) ->
                 served = TraceRequest("", service.key, port.protocol, port.number, family=request.family)
                 requests.append(served)
     if not requests:
-        raise NotFound.of(
-            "not_serve",
-            key=services[0].key,
-            port=f"{request.protocol} {request.port_name or request.dst_port or ''}".rstrip(),
-            ports=", ".join(services[0].ports) or "none",
+        raise NotFound(
+            tr(
+                "{key} does not serve {port}.",
+                key=services[0].key,
+                port=f"{request.protocol} {request.port_name or request.dst_port or ''}".rstrip(),
+            ),
+            tr("Its ports: {ports}.", ports=", ".join(services[0].ports) or "none"),
         )
     return requests
 
@@ -311,6 +323,8 @@ _PACKET = regex(r"(?P<end>.+?)(?P<packet>\s+(?:tcp|udp|sctp|icmp)\b.*)?", re.IGN
 class BadTests(UsageError):
     """The file of tests does not say what it must."""
 
+    title = N_("Invalid test file")
+
 
 class ConnectivityTest(Struct, frozen=True):
     """Who must reach ``to`` (``allow``) and who must not (``deny``); results of ``skip`` do not matter.
@@ -333,9 +347,12 @@ def read_tests(path: Path) -> list[ConnectivityTest]:
     try:
         text = path.read_text(encoding="utf-8")
     except FileNotFoundError:
-        raise BadTests.of("connectivity_exist", path=path) from None
+        raise BadTests(
+            tr("{path} does not exist.", path=path),
+            tr("ko-tui check --write {path} makes one from the current state.", path=path),
+        ) from None
     except (OSError, UnicodeDecodeError) as error:
-        raise BadTests.of("connectivity_read", path=path, error=reason_of(error)) from error
+        raise BadTests(tr("{path} cannot be read: {error}.", path=path, error=reason_of(error))) from error
     return parse_tests(text, path.name)
 
 
@@ -344,7 +361,10 @@ def parse_tests(text: str, origin: str) -> list[ConnectivityTest]:
     try:
         content = shallow(tomllib.loads(text))
     except (tomllib.TOMLDecodeError, RecursionError) as error:
-        raise BadTests.of("connectivity_parse_tests", origin=origin, error=reason_of(error)) from error
+        raise BadTests(
+            tr("{origin}: {error}.", origin=origin, error=reason_of(error)),
+            tr("It must be TOML, with texts in quotes."),
+        ) from error
     lines = _lines_of(text)
 
     def place(table: int, key: str = "") -> str:
@@ -353,10 +373,13 @@ def parse_tests(text: str, origin: str) -> list[ConnectivityTest]:
     for key in content:
         if key not in (TABLE, ENDPOINTS):
             where = next((found for found in lines if found[1] == key), (0, ""))
-            raise BadTests.of("unknown_key", place=place(*where), key=key)
+            raise BadTests(
+                tr("{place}: unknown key {key!r}.", place=place(*where), key=key),
+                tr("Begin each test with [[test]]."),
+            )
     tables, services = content.get(TABLE, []), content.get(ENDPOINTS, {})
     if not isinstance(tables, list) or not all(isinstance(table, dict) for table in tables) or not tables:
-        raise BadTests.of("connectivity_tests", origin=origin)
+        raise BadTests(tr("{origin} has no tests.", origin=origin), tr("Begin each test with [[test]]."))
     tests = [_test(table, partial(place, number)) for number, table in enumerate(tables, 1)]
     number = next((number for number, key in lines if key == ENDPOINTS), 0)
     return [*tests, *_endpoint_tests(services, partial(place, number))]
@@ -365,12 +388,18 @@ def parse_tests(text: str, origin: str) -> list[ConnectivityTest]:
 def _endpoint_tests(services: Any, place: Callable[..., str]) -> Iterator[ConnectivityTest]:
     """Yield a test for each line of the table that says which pods are behind a Service."""
     if not isinstance(services, dict):
-        raise BadTests.of("connectivity_endpoints_must", place=place(ENDPOINTS))
+        raise BadTests(
+            tr("{place}: endpoints must be a table.", place=place(ENDPOINTS)),
+            tr('Write [endpoints], and below it "svc/NAMESPACE/NAME" = "NAMESPACE/WORKLOAD".'),
+        )
     for service, pods in services.items():
         if not service.startswith("svc/"):
-            raise BadTests.of("connectivity_service", place=place(service), service=service)
+            raise BadTests(
+                tr("{place}: {service!r} is not a Service.", place=place(service), service=service),
+                tr('Write "svc/NAMESPACE/NAME" = "NAMESPACE/WORKLOAD".'),
+            )
         yield ConnectivityTest(
-            Phrase.of("tracing.endpoints_of", service=service),
+            tr("Endpoints of {service}", service=service),
             (service,),
             endpoints=_texts(pods, service, place(service)),
             places={key: place(service) for key in ("", "to", ENDPOINTS)},
@@ -393,23 +422,31 @@ def _lines_of(text: str) -> dict[tuple[int, str], int]:
 def _test(table: Mapping[str, Any], place: Callable[..., str]) -> ConnectivityTest:
     for key in table:
         if key not in KEYS:
-            raise BadTests.of("unknown_key_place", place=place(key), key=key, keys=", ".join(KEYS))
+            raise BadTests(
+                tr("{place}: unknown key {key!r}.", place=place(key), key=key),
+                tr("The keys are {keys}.", keys=", ".join(KEYS)),
+            )
     lists = {key: _texts(table[key], key, place(key)) for key in LISTS if key in table}
     name = table.get("name", ", ".join(lists.get("to", ())))
     if not isinstance(name, str):
-        raise BadTests.of("connectivity_name_must", place=place("name"), name=name)
+        raise BadTests(
+            tr("{place}: name must be text in quotes, not {name!r}.", place=place("name"), name=name)
+        )
     if "to" not in lists:
-        what, step = Phrase.of("tracing.test_no_destination"), Phrase.of("tracing.add_to_svc_namespace")
+        what, step = (
+            tr("{place}: the test {name!r} has no destination."),
+            tr('Add to = "svc/NAMESPACE/NAME:PORT".'),
+        )
         raise BadTests(what, step, place=place(), name=name)
     if not (lists.get("allow") or lists.get("deny")):
-        what = Phrase.of("tracing.test_neither_allow_nor")
-        step = Phrase.of("tracing.add_allow_namespace_for_who")
+        what = tr("{place}: the test {name!r} has neither allow nor deny.")
+        step = tr('Add allow = "NAMESPACE/*" for who must reach it, or deny for who must not.')
         raise BadTests(what, step, place=place(), name=name)
     for text in lists["to"]:
         try:
             parse_destination(text)
         except UsageError as error:
-            what = Phrase.of("tracing.to", place=place("to"), text=text, problem=error.what)
+            what = tr("{place}: to = {text!r}: {problem}", place=place("to"), text=text, problem=error.what)
             raise BadTests(what, error.next_step) from error
     return ConnectivityTest(name, places={key: place(key) for key in ("", *table)}, **lists)
 
@@ -417,7 +454,14 @@ def _test(table: Mapping[str, Any], place: Callable[..., str]) -> ConnectivityTe
 def _texts(value: Any, key: str, place: str) -> tuple[str, ...]:
     texts = [value] if isinstance(value, str) else value
     if not isinstance(texts, list) or not texts or not all(isinstance(t, str) and t.strip() for t in texts):
-        raise BadTests.of("must_text_in_quotes", place=place, key=key, value=value)
+        raise BadTests(
+            tr(
+                "{place}: {key} must be text in quotes or a list of them, not {value!r}.",
+                place=place,
+                key=key,
+                value=value,
+            )
+        )
     return tuple(text.strip() for text in texts)
 
 
@@ -434,7 +478,7 @@ def parse_destination(text: str) -> tuple[str, TraceRequest]:
         return request.destination, request
     end, colon, port = end.partition(":")
     if not end or (colon and not port):
-        raise UsageError.of("connectivity_name_port")
+        raise UsageError(tr("The name or the port is missing."), tr("Write svc/NAMESPACE/NAME:PORT."))
     request = replace(parse_words(["source", f"destination{colon}{port}", *packet]), destination=end)
     return end, check_request(request)
 

@@ -19,6 +19,7 @@ from ko_tui.backend.tracing.bindings import diagnose_ports, faulty_node
 from ko_tui.backend.tracing.lookup import listed, receiver, service_ports
 from ko_tui.backend.tracing.model import TracePlan
 from ko_tui.backend.tracing.request import is_address
+from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
 from ko_tui.ovn.explain.model import Diagnosis, ExplainedTrace
 from ko_tui.ovn.explain.objects import policy_purpose, port_object
@@ -26,7 +27,6 @@ from ko_tui.ovn.explain.verdict import main_outcome, next_hop
 from ko_tui.ovn.output.trace_model import Stage, Trace, Verdict
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.ovn.packet import IP_PROTOCOLS, PORT_PROTOCOLS, Protocol, split_port
-from ko_tui.texts import say
 
 BGP = "ovn.kubernetes.io/bgp"  # annotation of a subnet that routers outside know
 LOST_REPLY = "reply_lost"  # the reason key of a packet that arrives, and whose reply does not
@@ -228,7 +228,7 @@ def _diagnose(plan: TracePlan, explained: ExplainedTrace) -> Diagnosis | None:
     if destination.lsp and source.vpc and destination.vpc and apart and not arrived:
         overlap = any(a.overlaps(b) for a in networks(source.cidr) for b in networks(destination.cidr))
         facts = {**values, "vpc": destination.vpc, "here": source.vpc}
-        facts["connect"] = say("next.overlapping_vpcs" if overlap else "next.peering")
+        facts["connect"] = text_for("next.overlapping_vpcs" if overlap else "next.peering")
         return Diagnosis("other_vpc", facts, Verdict.DROPPED)
     if to_itself(source, destination, packet.ip_dst):
         return Diagnosis("to_itself", {"end": source.key}, Verdict.DELIVERED)

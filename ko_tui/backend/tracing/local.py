@@ -24,7 +24,9 @@ from ko_tui.backend.tracing.bindings import read_bindings, stop_outside_of_flows
 from ko_tui.backend.tracing.ends import is_translated, judge_ends
 from ko_tui.backend.tracing.lookup import check_port, known_names, missing_port
 from ko_tui.backend.tracing.model import TraceFailed, TracePlan, TraceResult
+from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
+from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import ExplainedTrace, Remark, fields_of
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.explain.verdict import headline, main_outcome, reason_text
@@ -39,7 +41,6 @@ from ko_tui.ovn.simulate.packet_state import Tracker
 from ko_tui.ovn.simulate.simulator import closest, in_network, without_flow
 from ko_tui.ovn.simulate.southbound import READ
 from ko_tui.regex import regex
-from ko_tui.texts import Phrase, say
 
 FOLLOW_START_SECONDS = 20.0
 MAX_AGE = 300.0
@@ -189,7 +190,9 @@ def run_local(
     trace.text = printed.text
     if simulation.failed:
         check_port(simulation.text)
-        raise TraceFailed(simulation.text.strip(), Phrase.of("tracing.datapath_or_port_not_in_these"))
+        raise TraceFailed(
+            simulation.text.strip(), tr("The datapath or the port is not in these southbound contents.")
+        )
     notes, corrected = [*correction_notes(simulation), *equal], simulation is not printed
     bindings = bindings or read_bindings(cluster)
     explained = explain(cluster, plan, trace, bindings, notes, corrected=corrected)
@@ -240,9 +243,9 @@ def copy_notes(cluster: Connection) -> list[str]:
     cached = cluster.answers.peek(_KEY)
     if cached is None or not cluster.live:
         return []
-    copy = Phrase.of("tracing.traced_by_ko_tui_on_live")
+    copy = tr("Traced by ko-tui on a live copy of the SB database.")
     if not is_followed(cluster):
-        copy = Phrase.of("tracing.traced_by_ko_tui", age=cached.age)
+        copy = tr("Traced by ko-tui on a copy of the SB database from {age:.0f} s ago.", age=cached.age)
     return [copy, *filter(None, [cached.value.doubt])]
 
 
@@ -313,8 +316,11 @@ def is_doubtful(trace: Trace, plan: TracePlan) -> bool:
 def correction_notes(simulation: Simulation) -> list[str]:
     """Return why ovn-trace reports another result, and the rules on the way that name an unknown address set."""
     return [
-        *(Remark(say(f"note.network.{key}")) for key in simulation.corrections[:1]),
-        *(say("note.skipped_set", match=match) for match in simulation.without_set),
+        *(Remark(text_for(f"note.network.{key}")) for key in simulation.corrections[:1]),
+        *(
+            tr("A rule has no effect, because its address set does not exist: {match}", match=match)
+            for match in simulation.without_set
+        ),
     ]
 
 
@@ -336,22 +342,39 @@ def differences(real: Trace, local: Trace) -> tuple[str, ...]:
     sentences = []
     if real.verdict is not local.verdict:
         sentences.append(
-            Phrase.of("tracing.ovn_trace_says_simulator", verdict=real.verdict, simulated=local.verdict)
+            tr(
+                "ovn-trace reports {verdict}, the simulator {simulated}.",
+                verdict=real.verdict,
+                simulated=local.verdict,
+            )
         )
     here, there = ([(s.name, s.uuid, tuple(s.actions)) for _, s in trace.stages()] for trace in (real, local))
     parted = next((n for n, (a, b) in enumerate(zip(here, there, strict=False)) if a != b), None)
     if parted is not None:
         a, b = here[parted], there[parted]
         what = (
-            Phrase.of("tracing.actions")
+            tr("its actions")
             if a[:2] == b[:2]
-            else Phrase.of("tracing.here_there", a=a[0], a2=a[1], b=b[0], b2=b[1])
+            else tr("{a} {a2} here, {b} {b2} there", a=a[0], a2=a[1], b=b[0], b2=b[1])
         )
-        random = Phrase.of("tracing.load_balancers_choice_random")
-        sentences.append(Phrase.of("tracing.they_part_at_stage", parted=parted + 1, what=what, random=random))
+        random = tr("A load balancer's choice is random in ovn-trace.")
+        sentences.append(
+            tr(
+                "They diverge at stage {parted}: {what}. {random}",
+                parted=parted + 1,
+                what=what,
+                random=random,
+            )
+        )
     elif len(here) != len(there):
-        sentences.append(Phrase.of("tracing.ovn_trace_visits_stages", count=len(here), expected=len(there)))
-    return tuple(sentences) or (Phrase.of("tracing.texts_differ_stages_not"),)
+        sentences.append(
+            tr(
+                "ovn-trace visits {count} stages, the simulator {expected}.",
+                count=len(here),
+                expected=len(there),
+            )
+        )
+    return tuple(sentences) or (tr("The texts differ, the stages do not."),)
 
 
 # -- Flows of equal priority that match the same packet: Open vSwitch does not define which one a node takes --
@@ -372,15 +395,22 @@ def equal_priority_notes(simulator: Simulator, simulation: Simulation) -> list[s
                 "priority": step.flow.priority,
                 "datapath": step.datapath.friendly,
             }
-            choices = say("join.list").join(_choice(flow) for flow in (step.flow, *rivals))
-            notes.append(say("note.equal_priority", **facts, choices=choices))
+            choices = text_for("join.list").join(_choice(flow) for flow in (step.flow, *rivals))
+            notes.append(
+                tr(
+                    "{stage} of {datapath}: several flows of priority {priority} match, and each node may "
+                    "take another: {choices}.",
+                    **facts,
+                    choices=choices,
+                )
+            )
     return list(dict.fromkeys(notes))
 
 
 def _choice(flow: Flow) -> str:
     """Return the next hop that a flow chooses and its match, else the match alone."""
     hop = _NEXT_HOP.search(flow.actions_text)
-    return say("note.equal_hop", address=hop[1], match=flow.match) if hop else flow.match
+    return tr("next hop {address} ({match})", address=hop[1], match=flow.match) if hop else flow.match
 
 
 # -- Why a packet was dropped: the flows that came nearest to letting it pass --

@@ -23,11 +23,11 @@ from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import NODES, PODS, SERVICES, NotFound, NotInSnapshot, Resource
 from ko_tui.backend.tracing.request import is_address
 from ko_tui.errors import ClusterError, KoError, UsageError
+from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.objects import Names, port_object
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.ovn.packet import Protocol
 from ko_tui.regex import regex
-from ko_tui.texts import Phrase
 
 # Meant as an address, though it is none: no pod is called so.
 _LIKE_ADDRESS = regex(r"\d+(\.\d+){3}(/\d+)?|[0-9A-Za-z:]*:[0-9A-Za-z:.]*")
@@ -39,6 +39,8 @@ AllowedPorts = Mapping[str, Sequence[tuple[Protocol, int]]]
 
 class NotTraceable(ClusterError):
     """The endpoint exists but no packet can start there or go there."""
+
+    title = N_("Cannot trace")
 
     reason = "no_port"
 
@@ -107,7 +109,10 @@ def pods_of(cluster: Connection, namespace: str) -> list[Endpoint]:
 
 def missing_port(port: str) -> NotTraceable:
     """Return the error for a sender without a logical port."""
-    return NotTraceable.of("lookup_port_southbound", port=port)
+    return NotTraceable(
+        tr("Port {port} is not in the southbound database.", port=port),
+        tr("A new pod gets its port within seconds. If it stays without: ko-tui why NAMESPACE/POD"),
+    )
 
 
 def known_names(cluster: Connection, source: Endpoint, destination: Endpoint) -> Names:
@@ -150,7 +155,7 @@ def find_source(cluster: Connection, text: str, namespace: str) -> Endpoint:
     if is_address(text):
         return owner_of_address(cluster, text.strip("[]")) or find_endpoint(cluster, text, namespace)
     if text.startswith(("svc/", "service/")):
-        raise UsageError.of("lookup_service_send")
+        raise UsageError(tr("A Service cannot send a packet."), tr("Name one of its pods as the source."))
     endpoint = find_endpoint(cluster, text, namespace)
     if endpoint.host_network and endpoint.node:
         return _node(cluster, endpoint.node)
@@ -158,8 +163,9 @@ def find_source(cluster: Connection, text: str, namespace: str) -> Endpoint:
         waits = endpoint.phase == "Pending"
         raise NotTraceable(
             "{key}: {traceable}",
-            Phrase.of(
-                "tracing.why_no_network" if waits else "tracing.choose_running_pod_vm", key=endpoint.key
+            tr(
+                "Find the reason: ko-tui why {key}" if waits else "Choose a running pod, VM or node.",
+                key=endpoint.key,
             ),
             key=endpoint.key,
             traceable=endpoint.traceable,
@@ -171,7 +177,7 @@ def find_endpoint(cluster: Connection, text: str, namespace: str) -> Endpoint:
     """Return any endpoint by its key; an address gives an endpoint of kind ``address``. Raises as find_source does."""
     text = text.strip()
     if not text:
-        raise UsageError.of("lookup_missing_name")
+        raise UsageError(tr("Missing name."), tr("Write ns/pod, node//name, svc/ns/name or an address."))
     if is_address(text):
         address = str(ipaddress.ip_address(text.strip("[]")))
         return Endpoint("address", address, ips=(address,))
@@ -204,7 +210,10 @@ def _bound_endpoint(cluster: Connection, text: str, namespace: str) -> Endpoint:
     keys = (text, f"{namespace}/{text}")
     endpoints = [e for e in cluster.inventory().endpoints if e.key in keys or e.lsp == text]
     if not endpoints:
-        raise NotFound.of("lookup_port_database", text=text)
+        raise NotFound(
+            tr("No port of this database belongs to {text!r}.", text=text),
+            tr("Write NAMESPACE/POD, node//NAME or the name of the logical port."),
+        )
     return endpoints[0]
 
 
@@ -214,7 +223,7 @@ def _node(cluster: Connection, name: str) -> Endpoint:
     except NotInSnapshot:
         return _bound_endpoint(cluster, f"node//{name}", "")
     except NotFound as error:
-        raise NotFound.of("lookup_node_found", name=name) from error
+        raise NotFound(tr("Node {name!r} not found.", name=name), tr("See kubectl get nodes.")) from error
 
 
 def _service(cluster: Connection, text: str, namespace: str) -> Endpoint:
@@ -223,11 +232,19 @@ def _service(cluster: Connection, text: str, namespace: str) -> Endpoint:
     try:
         service = service_endpoint(cluster.source.get(SERVICES, **named))
     except NotInSnapshot as error:
-        raise NotInSnapshot(error.what, Phrase.of("tracing.give_services_address_and_port")) from None
+        raise NotInSnapshot(
+            error.what, tr("Give the Service's address and port instead of its name.")
+        ) from None
     except NotFound as error:
-        raise NotFound.of("service_not_found_in_namespace", **named) from error
+        raise NotFound(
+            tr("Service {name!r} not found in namespace {namespace!r}.", **named),
+            tr("Write svc/NAMESPACE/NAME; see kubectl get services -A."),
+        ) from error
     if not service.ips:
-        raise NotTraceable.of("no_cluster_ip_headless", key=service.key)
+        raise NotTraceable(
+            tr("{key} has no cluster IP: it is headless, or of type ExternalName.", key=service.key),
+            tr("Trace to one of its pods instead; see kubectl get endpointslices."),
+        )
     return service
 
 
@@ -241,16 +258,24 @@ def _pod(cluster: Connection, text: str, namespace: str) -> Endpoint:
         found = _pod_of_vm(cluster, namespace, name) or _pod_of_owner(cluster, namespace, name)
         if found is None:
             like_address = _LIKE_ADDRESS.fullmatch(f"{text}@{provider}" if provider else text)
-            what = Phrase.of("tracing.pod_not_found_in_namespace")
-            address = Phrase.of("tracing.not_ip_address_either") if like_address else ""
-            what = Phrase(what, name=name, namespace=namespace, address=address)
+            what = tr("Pod {name!r} not found in namespace {namespace!r}.{address}")
+            address = tr(" It is not an IP address either.") if like_address else ""
+            what = tr(what, name=name, namespace=namespace, address=address)
             raise NotFound(what, _suggestion(cluster, namespace, name)) from error
         nics = found
     if provider:
         chosen = [n for n in nics if n.provider == provider or n.provider.split(".")[0] == provider]
         if not chosen:
-            known = ", ".join(n.provider for n in nics if n.lsp) or Phrase.of("tracing.none")
-            raise UsageError.of("lookup_nic", namespace=namespace, name=name, provider=provider, known=known)
+            known = ", ".join(n.provider for n in nics if n.lsp) or tr("none")
+            raise UsageError(
+                tr(
+                    "{namespace}/{name} has no NIC of {provider!r}.",
+                    namespace=namespace,
+                    name=name,
+                    provider=provider,
+                ),
+                tr("Its Kube-OVN NICs: {known}.", known=known),
+            )
         return chosen[0]
     return _main_nic(nics)
 
@@ -274,29 +299,30 @@ def _pod_of_owner(cluster: Connection, namespace: str, name: str) -> list[Endpoi
         with suppress(KoError):
             cluster.source.get(SERVICES, namespace, name)
             running.insert(0, Endpoint("service", name, namespace))
-        raise UsageError.of(
-            "lookup_pods_begin",
-            count=count,
-            name=f"{namespace}/{name}-",
-            keys=", ".join(end.key for end in running[:5]) + (", …" if len(running) > 5 else ""),
+        raise UsageError(
+            tr("{count} pods begin with {name}.", count=count, name=f"{namespace}/{name}-"),
+            tr(
+                "Name one: {keys}.",
+                keys=", ".join(end.key for end in running[:5]) + (", …" if len(running) > 5 else ""),
+            ),
         )
     return running or None
 
 
 def _suggestion(cluster: Connection, namespace: str, name: str) -> str:
     """Return what to write instead of a name that is no pod's."""
-    of_service = Phrase.of("tracing.there_service_of_name")
+    of_service = tr("There is a Service of that name: write {written}.")
     with suppress(KoError):
         cluster.source.get(SERVICES, namespace, name)
-        return Phrase(of_service, written=f"svc/{namespace}/{name}")
+        return tr(of_service, written=f"svc/{namespace}/{name}")
     with suppress(KoError):
         cluster.source.get(NODES, "", name)
-        return Phrase.of("tracing.there_node_of_name", written=f"node//{name}")
+        return tr("There is a node of that name: write {written}.", written=f"node//{name}")
     elsewhere = [each for each in listed(cluster, SERVICES) if each.name == name]
     if len(elsewhere) == 1:
-        return Phrase(of_service, written=f"svc/{elsewhere[0].key}")
+        return tr(of_service, written=f"svc/{elsewhere[0].key}")
     if named := listed(cluster, PODS, field_selector=f"metadata.name={name}"):
-        return Phrase.of("tracing.you_mean", near=named[0].key)
+        return tr("Did you mean {near}?", near=named[0].key)
     pods = [pod.name for pod in listed(cluster, PODS, namespace=namespace)]
     import difflib  # seldom needed
 
@@ -304,10 +330,10 @@ def _suggestion(cluster: Connection, namespace: str, name: str) -> str:
     stems = {stem: pod for pod in pods if (stem := pod.rpartition("-")[0])}
     if near := difflib.get_close_matches(name, [*pods, *stems], n=1, cutoff=0.65):
         found = near[0] if near[0] in pods else stems[near[0]]
-        return Phrase.of("tracing.you_mean", near=f"{namespace}/{found}")
+        return tr("Did you mean {near}?", near=f"{namespace}/{found}")
     if "." in name:
-        return Phrase.of("tracing.host_names_not_resolved")
-    return Phrase.of("tracing.write_namespace_pod_node")
+        return tr("Host names are not resolved. Write an IP address, or svc/NAMESPACE/NAME for a Service.")
+    return tr("Write NAMESPACE/POD; a node is node//NAME, a Service svc/NAMESPACE/NAME.")
 
 
 def _pod_of_vm(cluster: Connection, namespace: str, name: str) -> list[Endpoint] | None:

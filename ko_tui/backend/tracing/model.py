@@ -12,6 +12,7 @@ from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.tracing.request import VIEWS, Engine, TraceRequest
 from ko_tui.errors import ClusterError
+from ko_tui.i18n import N_
 from ko_tui.ovn.packet import Packet, split_port
 
 if TYPE_CHECKING:
@@ -237,3 +238,5 @@ class DatapathTrace(Struct):
 
 class TraceFailed(ClusterError):
     """ovn-trace did not give a trace."""
+
+    title = N_("ovn-trace gave no trace")

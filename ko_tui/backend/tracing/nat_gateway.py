@@ -22,11 +22,12 @@ from ko_tui.backend.tracing.bindings import read_bindings
 from ko_tui.backend.tracing.lookup import listed
 from ko_tui.backend.tracing.model import TraceResult
 from ko_tui.backend.tracing.request import TraceRequest
+from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
+from ko_tui.i18n import tr
 from ko_tui.ovn.output.nat_rules import Flow, NatRule, read_rules, read_shared_rules, translating_rule
 from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.ovn.packet import IP_PROTOCOLS, PORT_PROTOCOLS, split_port
-from ko_tui.texts import say
 
 GATEWAYS = {
     "ovn.kubernetes.io/vpc-nat-gw": "VpcNatGateway",
@@ -184,7 +185,9 @@ def pass_gateway(cluster: Connection, result: TraceResult, *, cancel: Cancel | N
         way = _pass(cluster, pod, flow, cancel)
         lost = _why_lost(cluster, kind, way)
     except KoError as error:
-        explained.notes.append(say("gateway.unknown", gateway=pod.key, why=error.what))
+        explained.notes.append(
+            tr("The NAT rules of gateway {gateway} could not be read: {why}", gateway=pod.key, why=error.what)
+        )
         return Passed(pod, flow)
     if lost is not None:
         explained.verdict = Verdict.DROPPED
@@ -193,23 +196,43 @@ def pass_gateway(cluster: Connection, result: TraceResult, *, cancel: Cancel | N
     elif way.inward is not None:
         backends = ", ".join(way.inward.to)
         if len(way.inward.to) > 1:
-            backends = say("gateway.one_of", count=len(way.inward.to), backends=backends)
-        explained.headline = say("gateway.returned", gateway=pod.key, target=target, address=backends)
+            backends = tr("one of {count} backends ({backends})", count=len(way.inward.to), backends=backends)
+        explained.headline = tr(
+            "NAT gateway {gateway} translates {target} to {address} and sends the packet back into the VPC.",
+            gateway=pod.key,
+            target=target,
+            address=backends,
+        )
         sender = way.outward.to[0] if way.outward is not None and way.outward.to else target
         sent = TraceRequest(pod.key, "", packet.protocol, family=packet.family, src_ip=sender)
         ends = map(split_port, way.inward.to)
         back = (replace(sent, destination=end, dst_port=int(inner or number)) for end, inner in ends)
         return replace(way, back=tuple(back))
     elif way.interface == "lo":
-        explained.headline = say("gateway.itself", gateway=pod.key, target=target)
+        explained.headline = tr(
+            "Delivered to NAT gateway {gateway}, which has the address {target}.",
+            gateway=pod.key,
+            target=target,
+        )
     elif way.outward is None:
-        explained.headline = say("gateway.routed", gateway=pod.key, source=source)
-        explained.notes.append(say("gateway.needs_route", source=source))
+        explained.headline = tr(
+            "Sent out by gateway {gateway} without NAT, from {source}.", gateway=pod.key, source=source
+        )
+        explained.notes.append(
+            tr(
+                "Replies arrive only if the external network has a route to {source} through this gateway.",
+                source=source,
+            )
+        )
     else:
-        address = way.outward.to[0] if way.outward.to else say("gateway.own_address")
-        explained.headline = say("gateway.passed", gateway=pod.key, address=address)
+        address = way.outward.to[0] if way.outward.to else tr("of the gateway")
+        explained.headline = tr(
+            "Sent out by NAT gateway {gateway} from the address {address}.", gateway=pod.key, address=address
+        )
         if cluster.live:
-            explained.headline += " " + say("gateway.counted", count=f"{way.outward.packets:,}")
+            explained.headline += " " + tr(
+                "Its rule has counted {count} connections.", count=f"{way.outward.packets:,}"
+            )
     return way
 
 
@@ -220,26 +243,55 @@ def _why_lost(cluster: Connection, kind: str, way: Passed) -> tuple[str, str] | 
         if flow.protocol == "icmp":
             return None
         kind, name = object_of_dnat(cluster, flow) or ("", "")
-        step = say("gateway.rule_lost" if name else "gateway.add_dnat", kind=kind, name=name)
-        return say("gateway.no_dnat", gateway=gateway, target=target), step
+        step = tr(
+            "{kind} {name} covers it, but the gateway lacks its rule: recreate {name}."
+            if name
+            else "Add an IptablesFIPRule or IptablesDnatRule.",
+            kind=kind,
+            name=name,
+        )
+        return tr(
+            "Dropped by NAT gateway {gateway}: it has no DNAT rule for {target} and this port.",
+            gateway=gateway,
+            target=target,
+        ), step
     if not way.forwards:
         six = ":" in target
         step = "gateway.only_ipv4" if six and kind == "VpcNatGateway" else "gateway.recreate"
-        why = say("gateway.no_forwarding", gateway=gateway, family="IPv6" if six else "IPv4")
-        return why, say(step, gateway=gateway)
+        why = tr(
+            "Dropped by gateway {gateway}: forwarding of {family} is off there.",
+            gateway=gateway,
+            family="IPv6" if six else "IPv4",
+        )
+        return why, text_for(step, gateway=gateway)
     if way.interface is None:
-        why = say("gateway.no_route", gateway=gateway, target=target)
-        return why, say("gateway.see_routes", gateway=gateway)
+        why = tr(
+            "Dropped by NAT gateway {gateway}: it has no route to {target}.", gateway=gateway, target=target
+        )
+        return why, tr(
+            "In {gateway}, see ip route, and whether its interface to the physical network is up.",
+            gateway=gateway,
+        )
     if way.outward is not None or ":" in target:
         return None
     if way.inward is not None:
         if not cluster.live:
             return None
-        why = say("gateway.no_hairpin", gateway=gateway, target=target, address=way.inward.to[0])
-        return why, say("gateway.use_inner", address=way.inward.to[0])
+        why = tr(
+            "NAT gateway {gateway} translates {target} to {address} but keeps the source address, so "
+            "the reply bypasses the gateway and the connection fails.",
+            gateway=gateway,
+            target=target,
+            address=way.inward.to[0],
+        )
+        return why, tr("Inside the VPC, connect to {address} directly.", address=way.inward.to[0])
     if kind != "VpcNatGateway":  # its policies may leave addresses as they are
         return None
-    why = say("gateway.no_snat", gateway=gateway, source=source)
+    why = tr(
+        "Lost behind NAT gateway {gateway}: it has no SNAT rule for {source}, so no reply arrives.",
+        gateway=gateway,
+        source=source,
+    )
     return why, _missing_rule(cluster, source)
 
 
@@ -297,5 +349,9 @@ def _missing_rule(cluster: Connection, source: str) -> str:
     for item in cluster.answers.get("snat objects", ask, max_age=MAX_AGE).value:
         cidr = str(item.spec.get("internalCIDR") or "")
         if cidr and ipaddress.ip_address(source) in ipaddress.ip_network(cidr, strict=False):
-            return say("gateway.rule_lost", kind="IptablesSnatRule", name=item.name)
-    return say("gateway.add_rule", source=source)
+            return tr(
+                "{kind} {name} covers it, but the gateway lacks its rule: recreate {name}.",
+                kind="IptablesSnatRule",
+                name=item.name,
+            )
+    return tr("Add an IptablesSnatRule for {source}.", source=source)

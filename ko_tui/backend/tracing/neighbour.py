@@ -14,12 +14,12 @@ from ko_tui.backend.tracing.bindings import nodes_passed, read_bindings
 from ko_tui.backend.tracing.local import at_hand, run_local
 from ko_tui.backend.tracing.model import TraceResult
 from ko_tui.errors import KoError
+from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace
 from ko_tui.ovn.explain.symbolic_packet import UNKNOWN
 from ko_tui.ovn.explain.verdict import main_outcome, next_hop
 from ko_tui.ovn.output.trace_model import Outcome, Verdict
 from ko_tui.ovn.simulate.options import ASSUMED_MAC
-from ko_tui.texts import say
 
 
 def add_path_after_reply(cluster: Connection, result: TraceResult, *, cancel: Cancel | None = None) -> None:
@@ -81,7 +81,20 @@ def _stages_after(
 def _headline(hop: str, resumed: ExplainedTrace, end: Outcome) -> str:
     protocol = "ND" if ":" in hop else "ARP"
     if end.verdict is not Verdict.DELIVERED:
-        return say("headline.dropped_after_reply", hop=hop, protocol=protocol, reason=resumed.reason)
+        return tr(
+            "Waits for the {protocol} reply of next hop {hop}. Assuming that it replies, the packet "
+            "is dropped: {reason}.",
+            hop=hop,
+            protocol=protocol,
+            reason=resumed.reason,
+        )
     packet = resumed.last_packet
     source = packet.get("ip4.src") or packet.get("ip6.src")
-    return say("headline.leaves_after_reply", hop=hop, protocol=protocol, subnet=end.datapath, source=source)
+    return tr(
+        "Leaves to {subnet} with source {source}, assuming that next hop {hop} replies to "
+        "{protocol}. Its MAC address is not known yet.",
+        hop=hop,
+        protocol=protocol,
+        subnet=end.datapath,
+        source=source,
+    )

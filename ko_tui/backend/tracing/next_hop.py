@@ -22,16 +22,19 @@ from ko_tui.backend.source import SUBNETS, NotInSnapshot
 from ko_tui.backend.tracing.bindings import cut_off, read_bindings
 from ko_tui.backend.tracing.lookup import owner_of_address
 from ko_tui.backend.tracing.request import TraceRequest
+from ko_tui.catalog import text_for
 from ko_tui.errors import ClusterError, KoError
+from ko_tui.i18n import N_, tr
 from ko_tui.ovn.packet import BROADCAST, Protocol, link_local_mac, multicast_mac, solicited_mac
 from ko_tui.regex import regex
-from ko_tui.texts import Phrase
 
 _MAC = regex(r"(?:[0-9a-fA-F]{2}:){5}[0-9a-fA-F]{2}")
 
 
 class NoDestinationMac(ClusterError):
     """The destination's MAC address cannot be found, so the sender sends no packet."""
+
+    title = N_("The destination MAC address is not known")
 
     exit_code = 1
     reason = "no_mac"
@@ -45,6 +48,8 @@ class ProbeNotAllowed(NoDestinationMac):
 
 class WrongGateway(NoDestinationMac):
     """The sender's gateway is an address that no port has."""
+
+    title = N_("Wrong gateway")
 
 
 class ChosenMac(Struct, frozen=True):
@@ -84,7 +89,7 @@ def choose_mac(
 
 
 def _chosen(mac: str, why: str, /, *commands: CommandRun, **values: object) -> ChosenMac:
-    return ChosenMac(mac.lower(), Phrase.of(why, **values), commands)
+    return ChosenMac(mac.lower(), text_for(why, **values), commands)
 
 
 def _neighbour(cluster: Connection, source: Endpoint, address: str) -> ChosenMac:
@@ -102,17 +107,25 @@ def _neighbour(cluster: Connection, source: Endpoint, address: str) -> ChosenMac
         if parent is not None:
             why = "tracing.virtual_address_now"
             return _chosen(parent.mac, why, port=parent.name, **where)
-        raise NoDestinationMac.of(
-            "next_hop_port_claimed",
-            address=address,
-            name=virtual.name,
-            parents=", ".join(virtual.parents) or "none",
+        raise NoDestinationMac(
+            tr(
+                "No port has claimed the virtual address {address} ({name}).",
+                address=address,
+                name=virtual.name,
+            ),
+            tr(
+                "Check keepalived in these pods, which may claim it: {parents}.",
+                parents=", ".join(virtual.parents) or "none",
+            ),
         )
     if mac := _learned_mac(cluster, address):
         return _chosen(mac, "tracing.ovn_learned_for_mac", **where)
     if source.vlan and source.vlan != "0":
         return _probe(cluster, source, address)
-    raise NoDestinationMac.of("no_port_on_subnet", **where)
+    raise NoDestinationMac(
+        tr("No port on subnet {switch} ({cidr}) has address {address}.", **where),
+        tr("To trace the packet anyway, add a MAC address after the destination."),
+    )
 
 
 def _gateway(cluster: Connection, source: Endpoint, address: str) -> ChosenMac:
@@ -132,7 +145,14 @@ def _gateway(cluster: Connection, source: Endpoint, address: str) -> ChosenMac:
     name = f"{source.vpc}-{source.switch}"
     router = port_bindings(cluster).gateway(source.lsp, name)
     if router is None:
-        raise NoDestinationMac.of("next_hop_subnet_router", switch=source.switch, name=name)
+        raise NoDestinationMac(
+            tr(
+                "The subnet {switch} has no router port {name}, so packets cannot leave it.",
+                switch=source.switch,
+                name=name,
+            ),
+            tr("Check the Subnet's VPC and kubectl ko nbctl show; or give the gateway's MAC address."),
+        )
     check_gateway(cluster, source, address)
     return _chosen(router.mac, "tracing.another_subnet_packet_goes", name=router.name)
 
@@ -157,8 +177,15 @@ def check_gateway(cluster: Connection, source: Endpoint, address: str) -> None:
     present = [one.partition("/")[0] for one in router.addresses] if router is not None else []
     current = next((one for one in present if (":" in one) == (":" in address)), "")
     if current and gateway not in present and not _spec(cluster, source).get("vlan"):
-        raise WrongGateway.of(
-            "next_hop_uses_gateway", source=source.key, gateway=gateway, switch=source.switch, current=current
+        raise WrongGateway(
+            tr(
+                "{source} uses gateway {gateway}, but the gateway of subnet {switch} is {current}.",
+                source=source.key,
+                gateway=gateway,
+                switch=source.switch,
+                current=current,
+            ),
+            tr("Recreate the pod: it gets the gateway when it starts."),
         )
 
 
@@ -185,14 +212,31 @@ def _probe(cluster: Connection, source: Endpoint, address: str) -> ChosenMac:
     if fault := cut_off(cluster, source, source.node, bindings.way_out(source.lsp), bindings):
         raise NoDestinationMac(fault.text(), fault.next_step())
     if not cluster.live or cluster.options.mode == "strict":
-        raise ProbeNotAllowed.of("next_hop_physical_network", address=address)
+        raise ProbeNotAllowed(
+            tr(
+                "{address} is on a physical network and OVN has not learned its MAC address.", address=address
+            ),
+            tr(
+                "ko-tui sends no ARP request to the physical network. Write the MAC address behind the "
+                "destination: {address} MAC",
+                address=address,
+            ),
+        )
     if is_unasked():
-        raise ProbeNotAllowed.of("next_hop_not_probed", address=address)
+        raise ProbeNotAllowed(
+            tr(
+                "{address} is on a physical network and OVN has not learned its MAC address.", address=address
+            ),
+            tr("Run the trace to send an ARP request, or write the MAC address behind the destination."),
+        )
     ports = switch_ports(cluster, source.node)
     netns = next((port.netns for port in ports.ports if port.lsp == source.lsp), "")
     ends: dict[str, Any] = {"key": source.key, "node": source.node, "address": address}
     if not netns:
-        raise NoDestinationMac.of("network_namespace_of_not_found", **ends)
+        raise NoDestinationMac(
+            tr("The network namespace of {key} was not found on node {node}.", **ends),
+            tr("Give the MAC address of the gateway."),
+        )
     probe = (
         ("arping", "-c", "3", "-C", "1", "-i", "eth0", address)
         if ":" not in address
@@ -203,7 +247,10 @@ def _probe(cluster: Connection, source: Endpoint, address: str) -> ChosenMac:
     )
     macs = list(dict.fromkeys(m.lower() for m in _MAC.findall(run.stdout)))
     if not macs:
-        raise NoDestinationMac.of("not_reply_to_on_physical", **ends)
-    also = Phrase.of("tracing.replied_first_used", count=len(macs)) if len(macs) > 1 else ""
+        raise NoDestinationMac(
+            tr("{address} did not reply to {key} on the physical network.", **ends),
+            tr("Check the physical gateway and the VLAN. To trace anyway, add the gateway's MAC address."),
+        )
+    also = tr(" ({count} replied; the first is used)", count=len(macs)) if len(macs) > 1 else ""
     why = "tracing.replied_to_on_physical"
     return _chosen(macs[0], why, ports.run, run, also=also, **ends)

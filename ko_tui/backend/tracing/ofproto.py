@@ -33,6 +33,7 @@ from ko_tui.backend.tracing.model import DatapathTrace, Finding, NodePass, Step,
 from ko_tui.backend.tracing.request import is_address
 from ko_tui.clock import now
 from ko_tui.errors import ClusterError, KoError
+from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.model import Diagnosis, ExplainedStage
 from ko_tui.ovn.explain.openflow import action_words, openflow_table, release_of_stages
@@ -43,7 +44,6 @@ from ko_tui.ovn.output.trace_model import MISROUTED, UNBOUND, UNCONNECTED, Verdi
 from ko_tui.ovn.packet import IP_PROTOCOLS, PORT_PROTOCOLS, Packet, split_port
 from ko_tui.ovn.versions import DEFAULT, KNOWN
 from ko_tui.regex import regex
-from ko_tui.texts import Phrase, join, say
 
 SECONDS = 30
 CT_PASSES = 8  # passes through conntrack whose state is given
@@ -56,6 +56,8 @@ _STATE = regex(r"\bct_state=([a-z|]+)")
 
 class NoDatapathTrace(ClusterError):
     """The OpenFlow of a node cannot be traced."""
+
+    title = N_("No OpenFlow trace")
 
 
 class NoTraceInTime(NoDatapathTrace):
@@ -71,7 +73,9 @@ def trace_datapath(
     NoDatapathTrace on a saved cluster, ClusterError kinds.
     """
     if not cluster.live:
-        raise NoDatapathTrace.of("ofproto_trace_needs")
+        raise NoDatapathTrace(
+            tr("ofproto/trace needs a live cluster, and this is a snapshot."), tr("Open the live cluster.")
+        )
     return _Tracer(cluster, result, cancel, seconds).run()
 
 
@@ -86,7 +90,9 @@ class _Tracer:
         source = self.result.plan.source
         node = source.name if source.kind == "node" else source.node
         if not node:
-            raise NoDatapathTrace.of("not_on_any_node", key=source.key)
+            raise NoDatapathTrace(
+                tr("{key} is not on any node.", key=source.key), tr("Trace from a running pod.")
+            )
         ports = self._ports(node)
         self._pass(ports, ports.of(source), self.result.plan.packet)
         ways = {"tunnel": self._follow_tunnel, "chosen": self._follow_choice}
@@ -101,7 +107,7 @@ class _Tracer:
         verdict = Verdict.DELIVERED if to_node or explained.arrives else explained.verdict
         unbound = not reasons.isdisjoint((UNBOUND, UNCONNECTED))
         compare(self.trace, explained.stages, verdict, unbound=unbound)
-        advice = say("next.check_ovs")  # that has been done now
+        advice = tr("check the OpenFlow path (--ovs), ")  # that has been done now
         explained.next_steps = [step.replace(advice, "") for step in explained.next_steps]
         if (fault := self._in_pod(ports.of(source))) is not None:
             conclude(explained, fault)
@@ -170,16 +176,16 @@ class _Tracer:
         traced, kind = parse(run.stdout), NoDatapathTrace
         problem: str | None = None
         if run.exit_code != 0 and gave_up(run.stderr):
-            silent, kind = Phrase.of("tracing.ovs_vswitchd_not_respond"), NoTraceInTime
-            problem = Phrase(silent, seconds=self.seconds, stuck=STUCK)
+            silent, kind = tr("ovs-vswitchd did not respond within {seconds} s: {stuck}."), NoTraceInTime
+            problem = tr(silent, seconds=self.seconds, stuck=STUCK)
         elif run.exit_code != 0:
             problem = " ".join((run.stderr or run.stdout).split())
         elif not any(block.rules for block in traced.blocks):
-            problem = traced.problem or Phrase.of("tracing.no_table_looked_up")
+            problem = traced.problem or tr("no table was looked up")
         if problem is not None:
             raise kind(
-                Phrase.of("tracing.ofproto_trace_on_node"),
-                Phrase.of("tracing.try_by_hand"),
+                tr("ofproto/trace on node {node}: {problem}"),
+                tr("Try it by hand: {run}"),
                 node=ports.node,
                 problem=problem,
                 run=run.kubectl(),
@@ -204,26 +210,24 @@ class _Tracer:
         last = node_pass.steps[-1] if node_pass.steps else None
         if node_pass.end == "delivered":
             names = _outputs(node_pass.steps, ports)
-            return (
-                Phrase.of("tracing.sent_out_of", names=", ".join(names[:4]))
-                if names
-                else Phrase.of("tracing.sent_out")
-            )
+            return tr("sent out of {names}", names=", ".join(names[:4])) if names else tr("sent out")
         if node_pass.end == "tunnel":
             to = [
-                f"{a} ({n or Phrase.of('tracing.no_node_of_cluster')})"
-                for a, n in self._tunnel_nodes(traced).items()
+                f"{a} ({n or tr('no node of this cluster')})" for a, n in self._tunnel_nodes(traced).items()
             ]
-            return Phrase.of("tracing.sent_through_tunnel_to", to=", ".join(to[:4]))
+            return tr("sent through the tunnel to {to}", to=", ".join(to[:4]))
         if node_pass.end == "chosen":
-            return Phrase.of("tracing.hash_chooses_bucket_of_group")
+            return tr("a hash chooses the bucket of a group")
         if node_pass.end == "controller":
-            return Phrase.of("tracing.handed_to_ovn_controller")
+            return tr("handed to ovn-controller")
         if node_pass.no_neighbour:
-            return Phrase.of("tracing.dropped_no_mac_address", no_neighbour=node_pass.no_neighbour)
+            return tr(
+                "dropped: no MAC address is known for the tunnel's next hop {no_neighbour}",
+                no_neighbour=node_pass.no_neighbour,
+            )
         if node_pass.end == "dropped" and last is not None:
-            return traced.problem or Phrase.of("tracing.dropped_in_table", table=last.rule.table)
-        return traced.problem or Phrase.of("tracing.goes_on_in_pass")
+            return traced.problem or tr("dropped in table {table}", table=last.rule.table)
+        return traced.problem or tr("it goes on in a pass that was not traced")
 
     # -- going on -------------------------------------------------------------------------------------------------
 
@@ -231,24 +235,28 @@ class _Tracer:
         """Go on at the other end of the tunnel; return why that is impossible."""
         copies = {copy.tunnel.dst: copy for copy in _copies(self.traces[-1]) if copy.tunnel is not None}
         if len(copies) != 1:
-            return Phrase.of("tracing.sent_to_nodes_their", count=len(copies))
+            return tr("It is sent to {count} nodes; their OpenFlow was not traced.", count=len(copies))
         ((address, copy),) = copies.items()
         assert copy.tunnel is not None
         source = copy.tunnel.src or tunnel_address(self.cluster, self.trace.passes[-1].node)
         node = node_of_tunnel(self.cluster, address)
         if not node:
-            return Phrase.of("tracing.tunnel_ends_at_not_chassis", address=address)
+            return tr(
+                "The tunnel ends at {address}, which is not a chassis of this cluster.", address=address
+            )
         try:
             ports = self._ports(node)
             arrives = ports.tunnel_from(source)
             if arrives is None:
-                return Phrase.of("tracing.node_no_tunnel_port", node=node, source=source)
+                return tr(
+                    "Node {node} has no tunnel port for packets from {source}.", node=node, source=source
+                )
             copy = replace(copy, tunnel=replace(copy.tunnel, src=source))
-            why = Phrase.of("tracing.arrives_through_tunnel_from", source=source)
+            why = tr("It arrives through the tunnel from {source}.", source=source)
             self._pass(ports, arrives, copy, why)
         except ClusterError as error:
             self.trace.unread[node] = error
-            return Phrase.of("tracing.node_could_not_queried", node=node, problem=error.what)
+            return tr("Node {node} could not be queried: {problem}", node=node, problem=error.what)
         return ""
 
     def _follow_choice(self) -> str:
@@ -257,9 +265,9 @@ class _Tracer:
         choosing = next((s for s in reversed(last.steps) if any("group:" in a for a in s.rule.actions)), None)
         after = self._chosen_packet(choosing) if choosing is not None else None
         if choosing is None or after is None or last.assumed or len(self.traces) > 1:
-            return Phrase.of("tracing.bucket_of_group_depends")
+            return tr("The bucket of the group depends on a hash of real packets: not followed.")
         to = f"{after.ip_dst}:{after.dst_port}" if after.dst_port else after.ip_dst
-        why = Phrase.of("tracing.switch_chooses_by_hash", to=to)
+        why = tr("The switch chooses by a hash; followed on with the logical trace's choice, {to}.", to=to)
         ports, passed = self._ports(last.node), self.ct_passes
         self.ct_passes = 0
         states = self._states()  # the pass in which the packet is rewritten for the choice is not made
@@ -315,7 +323,7 @@ class _Tracer:
         for part in self.trace.passes:
             if part.end == "dropped" and part.steps and part.ends.startswith("dropped in table"):
                 last = part.steps[-1]
-                part.ends = Phrase.of("tracing.dropped_in", stage=last.stage or part.ends[11:])
+                part.ends = tr("dropped in {stage}", stage=last.stage or part.ends[11:])
 
 
 def delivered_to(node_pass: NodePass, ports: SwitchPorts) -> list[SwitchPort]:
@@ -397,8 +405,11 @@ def name_steps(steps: Sequence[Step], known: Mapping[str, tuple[str, str]], vers
 # fault: ovn-trace keeps the conntrack state after a commit, the switch does not.
 
 _STATES = frozenset({"trk", "new", "est", "rel", "rpl", "inv"})
-_DIFFERS = Phrase.of("tracing.nodes_openflow_differs_from_sb")
-_STALE = Phrase.of("tracing.look_whether_ovn_controller")
+_DIFFERS = tr("The node's OpenFlow differs from the SB database")
+_STALE = tr(
+    "Check in Status whether ovn-controller is connected and up to date there, and read its "
+    "log. The exact flows: kubectl ko ofctl {node} dump-flows br-int table={table}"
+)
 
 
 def compare(
@@ -466,7 +477,7 @@ class _Walk:
             step.fit = "quiet"
             return True
         elif step.logical and any("group:" in action for action in step.rule.actions):
-            step.fit, step.why = "follows", Phrase.of("tracing.logical_trace_given_choice")
+            step.fit, step.why = "follows", tr("The logical trace was given this choice.")
             return True
         elif step.logical and self._is_before(step, expected):
             self._other_flow(part, step, expected, printed=False)
@@ -486,7 +497,7 @@ class _Walk:
 
     def _differ(self, what: str, node: str, table: int) -> None:
         at = min(self.at, len(self.stages) - 1)
-        self.trace.findings.append(Finding(_DIFFERS, what, Phrase(_STALE, node=node, table=table), at))
+        self.trace.findings.append(Finding(_DIFFERS, what, tr(_STALE, node=node, table=table), at))
 
     def _other_flow(
         self, part: NodePass, step: Step, expected: ExplainedStage, *, printed: bool = True
@@ -497,22 +508,25 @@ class _Walk:
         if tracked or self._excused == block:
             step.fit = "follows" if self._excused == block else "other-flow"
             self._excused = block
-            step.why = Phrase.of("tracing.follows_from_conntrack_state")
+            step.why = tr("It follows from the conntrack state before.")
             if tracked:
-                step.why = Phrase.of("tracing.conntrack_state_differs_switch")
+                step.why = tr(
+                    "The conntrack state differs: the switch forgets it with a commit, ovn-trace keeps it."
+                )
             elif block == self._choice:
-                step.why = Phrase.of("tracing.switchs_choice_of_backend")
+                step.why = tr("The switch's choice of a backend was not followed, but the logical trace's.")
             return
-        step.fit, takes = "other-flow", Phrase.of("tracing.one_only_goes_on")
+        step.fit, takes = "other-flow", tr("one that only goes on")
         if printed:
             flow = {"uuid": logical.uuid, "match": logical.match, "priority": logical.priority}
-            takes = Phrase.of("tracing.priority", **flow)
-        step.why = Phrase.of("tracing.logical_trace_takes_flow", takes=takes)
-        what = Phrase.of(
-            "tracing.in_node_takes_flow",
+            takes = tr("{uuid} ({match}, priority {priority})", **flow)
+        step.why = tr("The logical trace takes the flow {takes}.", takes=takes)
+        what = tr(
+            "In {stage} node {node} takes the flow {uuid} ({match}, priority {priority}), the "
+            "logical trace {takes}.",
             stage=step.stage,
             node=part.node,
-            uuid=step.uuid or Phrase.of("tracing.of_no_row"),
+            uuid=step.uuid or tr("of no row"),
             match=step.rule.match,
             priority=step.rule.priority,
             takes=takes,
@@ -525,27 +539,28 @@ class _Walk:
             self._lost = True  # the switch takes another way here than a packet to the backend itself
             return
         step.fit, step.at = "parts", self.at
-        where = step.stage or Phrase.of("tracing.table", table=step.rule.table)
+        where = step.stage or tr("table {table}", table=step.rule.table)
         if step.rule.no_match:
-            here = Phrase.of("tracing.finds_no_flow_in", where=where)
+            here = tr("finds no flow in {where}", where=where)
         elif step.logical:
-            here = Phrase.of("tracing.in_flow", where=where, uuid=step.uuid)
+            here = tr("is in {where} (flow {uuid})", where=where, uuid=step.uuid)
         else:
-            match = step.rule.match or Phrase.of("tracing.any_packet")
-            flow = Phrase.of("tracing.priority_match", match=match, priority=step.rule.priority)
-            gone: str = Phrase.of("tracing.ovn_not_make")
+            match = step.rule.match or tr("any packet")
+            flow = tr("{match}, priority {priority}", match=match, priority=step.rule.priority)
+            gone: str = tr("that OVN did not make")
             if step.uuid:
-                gone = Phrase.of("tracing.whose_row_not_in_southbound", uuid=step.uuid)
-            here = Phrase.of("tracing.takes_flow_of", where=where, gone=gone, flow=flow)
-        step.why = Phrase.of("tracing.logical_trace_in_here", name=expected.stage.name)
-        what = Phrase.of(
-            "tracing.paths_diverge_after_stages",
+                gone = tr("whose row {uuid} is not in the southbound database", uuid=step.uuid)
+            here = tr("takes a flow of {where} {gone} ({flow})", where=where, gone=gone, flow=flow)
+        step.why = tr("The logical trace is in {name} here.", name=expected.stage.name)
+        what = tr(
+            "Paths diverge after {matched} stages: node {node} {here} where the logical trace is in "
+            "{name} of {datapath} (flow {uuid}).",
             matched=self.at,
             node=part.node,
             here=here,
             name=expected.stage.name,
             datapath=expected.datapath,
-            uuid=expected.stage.uuid or Phrase.of("tracing.none"),
+            uuid=expected.stage.uuid or tr("none"),
         )
         self._differ(what, part.node, step.rule.table)
 
@@ -556,14 +571,20 @@ class _Walk:
         if self._parted:
             pass
         elif self._beyond and not flooded:
-            what = Phrase.of("tracing.logical_trace_ends_node", node=last.node)
+            what = tr("the logical trace ends, node {node} goes on", node=last.node)
         elif last.no_neighbour:  # of a userspace switch
-            silent = Phrase.of("tracing.node_no_mac_address", node=last.node, no_neighbour=last.no_neighbour)
-            step = Phrase.of("tracing.check_other_node_and_network")
-            at = min(self.at, len(self.stages) - 1)
-            trace.findings.append(
-                Finding(Phrase.of("tracing.tunnels_next_hop_not_respond"), silent, step, at)
+            silent = tr(
+                "Node {node} has no MAC address for the tunnel's next hop {no_neighbour}: its ARP "
+                "requests are unanswered.",
+                node=last.node,
+                no_neighbour=last.no_neighbour,
             )
+            step = tr(
+                "Check the other node and the network between the nodes. On the node: ovs-appctl "
+                "tnl/neigh/show, and ping the address."
+            )
+            at = min(self.at, len(self.stages) - 1)
+            trace.findings.append(Finding(tr("The tunnel's next hop does not respond"), silent, step, at))
         elif unbound and drops:
             pass
         elif (
@@ -575,22 +596,32 @@ class _Walk:
         ):
             # Behind table 0 the flows of OVN begin: none of them ends there.
             flow = {"match": rule.match, "actions": ",".join(rule.actions)}
-            what = Phrase.of("tracing.made_by_hand", node=last.node, **flow)
-        elif left and (drops or sends):
-            how, there = Phrase.of("tracing.drops") if drops else Phrase.of("tracing.sends_out"), left[0]
-            on = Phrase.of(
-                "tracing.logical_trace_goes_on_in_of", name=there.stage.name, datapath=there.datapath
+            what = tr(
+                "node {node} has a flow that OVN did not make: {match} actions={actions}",
+                node=last.node,
+                **flow,
             )
-            what = Phrase.of("tracing.node_how", node=last.node, how=how, on=on)
+        elif left and (drops or sends):
+            how, there = tr("drops it") if drops else tr("sends it out"), left[0]
+            on = tr(
+                "the logical trace goes on in {name} of {datapath}",
+                name=there.stage.name,
+                datapath=there.datapath,
+            )
+            what = tr("node {node} {how}, {on}", node=last.node, how=how, on=on)
         elif not left and drops and verdict in (Verdict.DELIVERED, Verdict.REPLIED):
-            what = Phrase.of("tracing.logical_trace_delivers_node", node=last.node, ends=last.ends)
+            what = tr(
+                "the logical trace delivers it, node {node} drops it: {ends}", node=last.node, ends=last.ends
+            )
         elif not left and sends and verdict is Verdict.DROPPED:
-            what = Phrase.of("tracing.logical_trace_drops_node", node=last.node, ends=last.ends)
+            what = tr(
+                "the logical trace drops it, node {node} sends it out: {ends}", node=last.node, ends=last.ends
+            )
         if what:
-            what = Phrase.of("tracing.after_stages", matched=self.at, problem=what)
+            what = tr("After {matched} stages {problem}.", matched=self.at, problem=what)
             self._differ(what, last.node, last.steps[-1].rule.table if last.steps else 0)
         if self._lost:
-            trace.notes.append(Phrase.of("tracing.behind_choice_of_backend"))
+            trace.notes.append(tr("Behind the choice of a backend the switch's way could not be followed."))
         trace.agrees = not trace.findings if trace.compared else None
         trace.summary = self._summary(last, flooded=flooded)
 
@@ -598,28 +629,28 @@ class _Walk:
         trace, nodes = self.trace, list(dict.fromkeys(part.node for part in self.trace.passes))
         if trace.findings:
             first = trace.findings[0]
-            return Phrase("{heading}: {problem}", heading=first.title, problem=first.what)
+            return tr("{heading}: {problem}", heading=first.title, problem=first.what)
         if not trace.compared:
-            return Phrase.of("tracing.no_stages_could_compared")
-        summary = Phrase.of(
-            "tracing.openflow_of_agrees_of_stages",
-            who=Phrase.of("tracing.nodes", nodes=join(" and ", nodes))
+            return tr("No stages could be compared.")
+        summary = tr(
+            "OpenFlow of {who} agrees: {compared} of {stages} stages met",
+            who=tr("nodes {nodes}", nodes=join(" and ", nodes))
             if nodes[1:]
-            else Phrase.of("tracing.node", node=nodes[0]),
+            else tr("node {node}", node=nodes[0]),
             compared=trace.compared,
             stages=trace.stages,
         )
         if flooded:
-            summary = Phrase.of("tracing.up_to_where_flooded", summary=summary)
-            trace.notes.append(Phrase.of("tracing.flooded_copies_come_in_any"))
+            summary = tr("{summary}, up to where it is flooded", summary=summary)
+            trace.notes.append(tr("It is flooded: the copies come in any order and are not compared."))
         if self.at < len(self.stages):
             why = {
-                "controller": Phrase.of("tracing.then_ovn_controller_answers"),
-                "tunnel": Phrase.of("tracing.then_in_tunnel"),
-                "chosen": Phrase.of("tracing.then_bucket_of_group"),
-            }.get(last.end, Phrase.of("tracing.rest_could_not_followed"))
-            summary = Phrase("{summary}, {why}", summary=summary, why=why)
-        return Phrase("{summary}.", summary=summary)
+                "controller": tr("then ovn-controller answers"),
+                "tunnel": tr("then it is in the tunnel"),
+                "chosen": tr("then a bucket of a group is chosen"),
+            }.get(last.end, tr("the rest could not be followed"))
+            summary = tr("{summary}, {why}", summary=summary, why=why)
+        return tr("{summary}.", summary=summary)
 
 
 def _direction(stage: str) -> str:

@@ -33,7 +33,9 @@ from ko_tui.backend.tracing.model import Reason, TracePlan
 from ko_tui.backend.tracing.nat_gateway import object_of_dnat, rules_of
 from ko_tui.backend.tracing.next_hop import ChosenMac, NoDestinationMac, choose_mac
 from ko_tui.backend.tracing.request import Engine, TraceRequest, check_request, is_address
+from ko_tui.catalog import text_for
 from ko_tui.errors import KoError, UsageError
+from ko_tui.i18n import N_, tr
 from ko_tui.ovn.output.nat_rules import Flow, translating_rule
 from ko_tui.ovn.ovsdb.rows import Row, many
 from ko_tui.ovn.packet import (
@@ -46,7 +48,6 @@ from ko_tui.ovn.packet import (
     split_port,
     with_port,
 )
-from ko_tui.texts import Phrase, say
 
 NEW_CONNECTION = ("new",) * 4  # every pass through conntrack finds a new connection, as kubectl-ko assumes
 UNKNOWN_MAC = "00:00:00:00:00:00"  # the MAC address of a receiver that cannot be found
@@ -100,9 +101,9 @@ def plan_between(
 ) -> TracePlan:
     """Return the plan for a checked request between known endpoints. Raises as ``make_plan`` does."""
     if not destination.ips:
-        why = destination.traceable or Phrase.of("tracing.no_address")
+        why = destination.traceable or tr("It has no address.")
         raise NotTraceable(
-            "{key}: {why}", Phrase.of("tracing.choose_destination_address"), key=destination.key, why=why
+            tr("{key}: {why}", key=destination.key, why=why), tr("Choose a destination that has an address.")
         )
     if request.any_protocol and destination.kind == "service":  # it does not reply to ping
         first = next((port.protocol for port in service_ports(destination)), request.protocol)
@@ -125,10 +126,10 @@ class _Planner:
 
     def because(self, field: str, value: object, why: str, /, **values: object) -> None:
         """Note why a field has its value."""
-        self.reasons.append(Reason(field, str(value), Phrase.of(why, **values)))
+        self.reasons.append(Reason(field, str(value), text_for(why, **values)))
 
     def warn(self, key: str, **values: object) -> None:
-        self.warnings.append(say(key, **values))
+        self.warnings.append(text_for(key, **values))
 
     def plan(self) -> TracePlan:
         if self.source.kind == "address":
@@ -137,15 +138,15 @@ class _Planner:
         client_port, client_ip = dhcp_client(request, source, destination) or (0, None)
         src_ip, dst_ip = self._addresses(self._family(), client_ip)
         if client_port and not request.src_port:
-            self.because("src port", client_port, "tracing.dhcp_client_sends_from")
+            self.because(N_("src port"), client_port, "tracing.dhcp_client_sends_from")
         port = self._destination_port()
         unknown: NoDestinationMac | None = None
         try:
             chosen = choose_mac(self.cluster, request, source, destination, dst_ip)
         except NoDestinationMac as error:
             unknown, chosen = error, ChosenMac(UNKNOWN_MAC, error.what)
-        self.reasons.append(Reason("dst MAC", chosen.mac, chosen.why))
-        self.reasons.insert(0, Reason("inport", source.lsp, _about_port(source, request)))
+        self.reasons.append(Reason(N_("dst MAC"), chosen.mac, chosen.why))
+        self.reasons.insert(0, Reason(N_("inport"), source.lsp, _about_port(source, request)))
         if request.src_mac and request.src_mac != source.mac:
             self.warn("note.source_mac", mac=request.src_mac, end=source.key, own=source.mac)
         backend = self._backend(dst_ip, port) if request.backend and self._is_balanced(port) else ""
@@ -170,7 +171,7 @@ class _Planner:
             ct=request.ct or NEW_CONNECTION,
         )
         if not request.ct and request.protocol in IP_PROTOCOLS:
-            self.because("conntrack", "new", "tracing.first_packet_of_connection")
+            self.because(N_("conntrack"), "new", "tracing.first_packet_of_connection")
         plan = TracePlan(
             request=request,
             packet=packet,
@@ -198,7 +199,7 @@ class _Planner:
             dst_port=entrance.port or request.dst_port,
             backend="" if taken else request.backend,
         )
-        self.reasons.append(Reason("way in", self.source.lsp, entrance.why))
+        self.reasons.append(Reason(N_("way in"), self.source.lsp, entrance.why))
 
     def _family(self) -> int:
         request, source, destination = self.request, self.source, self.destination
@@ -210,13 +211,16 @@ class _Planner:
             return request.family or ipaddress.ip_address(destination.ips[0]).version
         both = [family for family in (4, 6) if source.ip(family) and destination.ip(family)]
         if not both:
-            raise UsageError.of(
-                "and_share_no_ip",
-                key=destination.key,
-                ips=", ".join(destination.ips) or Phrase.of("tracing.no_address_2"),
+            raise UsageError(
+                tr(
+                    "The sender has no address of the IP family of {key} ({ips}).",
+                    key=destination.key,
+                    ips=", ".join(destination.ips) or tr("no address"),
+                ),
+                tr("Choose endpoints of one family."),
             )
         if len(both) == 2:
-            self.because("IP family", "IPv4", "tracing.both_ipv4_and_ipv6")
+            self.because(N_("IP family"), "IPv4", "tracing.both_ipv4_and_ipv6")
         return both[0]
 
     def _addresses(self, family: int, unconfigured: str | None) -> tuple[str, str]:
@@ -228,31 +232,30 @@ class _Planner:
             src_ip = next((ip for ip in source.ips if within(ip, source.cidr)), src_ip)
         for name, endpoint, ip in (("source", source, src_ip), ("destination", destination, dst_ip)):
             if not ip:
-                raise UsageError.of(
-                    "no_ipv_address",
-                    name=name,
-                    key=endpoint.key,
-                    family=family,
-                    ips=", ".join(endpoint.ips) or Phrase.of("tracing.none"),
+                raise UsageError(
+                    tr("The {name} has no IPv{family} address.", name=name, family=family),
+                    tr("{key} has: {ips}.", key=endpoint.key, ips=", ".join(endpoint.ips) or tr("none")),
                 )
         try:
             version = ipaddress.ip_address(src_ip).version
         except ValueError:
-            raise UsageError.of("plan_source_address", src_ip=src_ip) from None
+            raise UsageError(
+                tr("The source address {src_ip!r} is not an IP address.", src_ip=src_ip)
+            ) from None
         if version != family:
-            what = Phrase.of("tracing.source_address_not_ipv")
+            what = tr("The source address {src_ip} is not IPv{family}.")
             raise UsageError(what, src_ip=src_ip, family=family)
         if request.src_ip and src_ip not in (*source.ips, unconfigured):
-            own = say("join.list").join(source.ips)
+            own = text_for("join.list").join(source.ips)
             key = "note.forwarded" if source.kind == "node" else "note.source_ip"
             self.warn(key, ip=src_ip, end=source.key, own=own)
         if request.src_ip:
-            self.because("src IP", src_ip, "tracing.set_by_request")
+            self.because(N_("src IP"), src_ip, "tracing.set_by_request")
         elif unconfigured:
-            self.because("src IP", src_ip, "tracing.dhcp_discover_sent_from")
+            self.because(N_("src IP"), src_ip, "tracing.dhcp_discover_sent_from")
         else:
-            self.because("src IP", src_ip, "tracing.address_of", key=source.key)
-        self.because("dst IP", dst_ip, "tracing.address_of", key=destination.key)
+            self.because(N_("src IP"), src_ip, "tracing.address_of", key=source.key)
+        self.because(N_("dst IP"), dst_ip, "tracing.address_of", key=destination.key)
         return src_ip, dst_ip
 
     def _is_balanced(self, number: int) -> bool:
@@ -281,36 +284,40 @@ class _Planner:
             return 0
         if request.dst_port:
             if self.destination.kind == "service" and not self._is_balanced(request.dst_port):
-                why, listed = "tracing.not_serve", listed or Phrase.of("tracing.no_ports")
-                self.because("dst port", request.dst_port, why, key=key, ports=listed)
+                why, listed = "tracing.not_serve", listed or tr("no ports")
+                self.because(N_("dst port"), request.dst_port, why, key=key, ports=listed)
             return request.dst_port
         name = request.port_name
         for port in service_ports(self.destination):
             if name and port.name == name:
-                self.because("dst port", port.number, "tracing.names", key=key, port_name=name)
+                self.because(N_("dst port"), port.number, "tracing.names", key=key, port_name=name)
                 return port.number
             if not name and port.protocol is request.protocol:
                 why = "tracing.no_port_named_serves"
-                self.because("dst port", port.number, why, key=key)
+                self.because(N_("dst port"), port.number, why, key=key)
                 return port.number
         raise UsageError(
-            Phrase.of("tracing.no_port_named") if name else Phrase.of("tracing.serves_no_port"),
-            Phrase.of("tracing.ports"),
+            tr("{key} has no port named {port_name!r}.") if name else tr("{key} serves no {protocol} port."),
+            tr("Its ports: {ports}."),
             key=key,
             port_name=name,
             protocol=request.protocol,
-            ports=listed or Phrase.of("tracing.none"),
+            ports=listed or tr("none"),
         )
 
 
 def _about_port(source: Endpoint, request: TraceRequest) -> str:
     if source.kind == "node" and not request.source.startswith("node//"):
-        return Phrase.of("tracing.uses_nodes_network_packet", source=request.source, name=source.name)
+        return tr(
+            "{source} uses its node's network: the packet starts at node {name}.",
+            source=request.source,
+            name=source.name,
+        )
     if source.kind == "vm":
-        return Phrase.of("tracing.kubevirt_vm_port_named", vm=source.vm)
+        return tr("A KubeVirt VM: its port is named after the VM {vm}, not after the pod.", vm=source.vm)
     if source.kind == "attachment":
-        return Phrase.of("tracing.nic_of_network_attachment", provider=source.provider)
-    return Phrase.of("tracing.logical_port_of", key=source.key)
+        return tr("The NIC of the network attachment {provider}.", provider=source.provider)
+    return tr("The logical port of {key}.", key=source.key)
 
 
 # -- The engine: ovn-trace in the pod that leads, or the simulator here --
@@ -328,17 +335,21 @@ def propose_engine(cluster: Connection, threshold: int) -> Proposal:
     ``threshold`` in logical flows, 0 for ovn-trace always. Never raises.
     """
     if not cluster.live:
-        return Proposal("local", None, Phrase.of("tracing.snapshots_always_traced_by_ko"))
+        return Proposal("local", None, tr("Snapshots are always traced by ko-tui."))
     try:
         flows = max_flows(cluster)
     except KoError:
         flows = None
     if flows is None:
-        return Proposal("ovn-trace", None, Phrase.of("tracing.size_of_southbound_database"))
-    size = Phrase.of("tracing.southbound_database_at_most", flows=flows)
+        return Proposal("ovn-trace", None, tr("The size of the southbound database is not known."))
+    size = tr("The southbound database has at most {flows:,} logical flows", flows=flows)
     if not threshold or flows <= threshold:
-        return Proposal("ovn-trace", flows, Phrase("{size}.", size=size))
-    return Proposal("local", flows, Phrase.of("tracing.ovn_trace_would_read", size=size))
+        return Proposal("ovn-trace", flows, tr("{size}.", size=size))
+    return Proposal(
+        "local",
+        flows,
+        tr("{size}; ovn-trace would read them all each time, in the pod that leads.", size=size),
+    )
 
 
 # -- Where a packet from outside of the cluster enters OVN: through the physical network, a NAT gateway or a node --
@@ -381,14 +392,16 @@ class _Outside(Struct, frozen=True):
             return found
         nodes = (node_endpoint(node) for node in self.cluster.source.list(NODES).items)
         if port and any(wanted & {*node.ips} for node in nodes):
-            what = Phrase.of("tracing.no_service_nodeport_for_with_ready")
-            step = Phrase.of("tracing.list_ports_kubectl_get")
+            what = tr("No Service has NodePort {port} for {protocol} with a ready endpoint.")
+            step = tr("List the ports: kubectl get services -A")
         elif self.destination.kind == "address":
-            what = Phrase.of("tracing.not_external_address_of_cluster")
-            step = Phrase.of("tracing.name_eip_address_of_loadbalancer")
+            what = tr("{key} is not an external address of this cluster.")
+            step = tr(
+                "Name an EIP, the address of a LoadBalancer, a pod, or a Service as svc/NAMESPACE/NAME."
+            )
         else:
-            what = Phrase.of("tracing.cannot_reached_from_outside")
-            step = Phrase.of("tracing.give_eip_or_service")
+            what = tr("{key} cannot be reached from outside: it has no external address.")
+            step = tr("Give it an EIP, or a Service of type LoadBalancer or NodePort.")
         raise NotTraceable(what, step, key=key, port=port, protocol=str(self.request.protocol).upper())
 
     def _by_physical_network(self, ports: PortBindings, wanted: set[str]) -> Iterator[Entrance]:
@@ -397,7 +410,7 @@ class _Outside(Struct, frozen=True):
             if (way_in := ports.way_out(port.name)) and port.mac and not port.peer:
                 inside = replace(self.source, lsp=way_in, mac=STRANGER)
                 for address in wanted & set(port.addresses):
-                    why = Phrase.of("tracing.on_physical_network", port=port.name)
+                    why = tr("{port} is on the physical network.", port=port.name)
                     yield Entrance(inside, address, why, port.mac)
 
     def _by_router(self, ports: PortBindings, wanted: set[str]) -> Iterator[Entrance]:
@@ -414,16 +427,22 @@ class _Outside(Struct, frozen=True):
                 if external in wanted or (internal in wanted and row["type"] == "dnat_and_snat"):
                     mac = next(map(str, many(row["external_mac"])), "")
                     is_snat = row["type"] == "snat"
-                    why = Phrase.of(
-                        "tracing.router_has_snat_address" if is_snat else "tracing.router_translates_to"
+                    why = tr(
+                        "{external} is an address of router {router}: SNAT for {address}."
+                        if is_snat
+                        else "Router {router} translates {external} to {address}."
                     )
-                    why = Phrase(why, router=router["name"], external=external, address=internal)
+                    why = tr(why, router=router["name"], external=external, address=internal)
                     yield from (Entrance(inside, external, why, mac or own_mac) for inside, own_mac in gates)
             keys = {*map(str, many(router["load_balancer"]))} if gates else set()
             balancers = self._rows("Load_Balancer", "vips") if keys else {}
             served = (vip for key in keys & balancers.keys() for vip in balancers[key]["vips"] or {})
             for address in wanted & {split_port(vip)[0] for vip in served}:
-                why = Phrase.of("tracing.router_load_balancer_for", router=router["name"], address=address)
+                why = tr(
+                    "Router {router} has a load balancer for {address}.",
+                    router=router["name"],
+                    address=address,
+                )
                 yield from (Entrance(inside, address, why, mac) for inside, mac in gates)
 
     def _rows(self, table: str, *columns: str) -> Mapping[str, Row]:
@@ -436,26 +455,41 @@ class _Outside(Struct, frozen=True):
         for eip in listed(cluster, kube_ovn("iptables-eips")):
             address = next(iter(eip.values("ip v4ip")), "")
             if (six := str(eip.spec.get("v6ip") or "")) and six in wanted:
-                raise NotTraceable.of("plan_ipv_address", address=six, name=eip.name)
+                raise NotTraceable(
+                    tr(
+                        "{address} is the IPv6 address of IptablesEIP {name}, and a VpcNatGateway translates "
+                        "IPv4 only.",
+                        address=six,
+                        name=eip.name,
+                    ),
+                    tr("Use an IPv4 address."),
+                )
             of_gateway = f"ovn.kubernetes.io/vpc-nat-gw=true,app=vpc-nat-gw-{eip.spec.get('natGwDp') or ''}"
             pods = cluster.source.list(PODS, label_selector=of_gateway).items if address in wanted else ()
             for pod in pods[:1]:
                 flow = Flow(self.source.ips[0], address, str(request.protocol), request.dst_port)
                 rule = translating_rule(rules_of(cluster, pod), "PREROUTING", flow)
                 if rule is None:
-                    step = Phrase.of("tracing.add_iptablesfiprule_or_iptablesdnatrule")
+                    step = tr("Add an IptablesFIPRule or IptablesDnatRule.")
                     if asking := object_of_dnat(cluster, flow):
-                        step = Phrase.of("tracing.covers_but_gateway_lacks", kind=asking[0], name=asking[1])
+                        step = tr(
+                            "{kind} {name} covers it, but the gateway lacks its rule: recreate {name}.",
+                            kind=asking[0],
+                            name=asking[1],
+                        )
                     raise NotTraceable(
-                        Phrase.of("tracing.nat_gateway_no_dnat"), step, gateway=pod.key, address=address
+                        tr("NAT gateway {gateway} has no DNAT rule for {address} and this port."),
+                        step,
+                        gateway=pod.key,
+                        address=address,
                     )
                 gateway = replace(next(iter(pod_endpoints(pod))), ips=self.source.ips)
                 chosen = (to for to in rule.to if request.backend in (to, split_port(to)[0]))
                 internal, port = split_port(next(chosen, rule.to[0]))
-                why = Phrase.of(
-                    "tracing.nat_gateway_translates_to"
+                why = tr(
+                    "NAT gateway {gateway} translates {address} to {backends}."
                     if len(rule.to) == 1
-                    else "tracing.nat_gateway_translates_to_one",
+                    else "NAT gateway {gateway} translates {address} to one of {count} backends: {backends}.",
                     gateway=pod.key,
                     address=address,
                     count=len(rule.to),
@@ -489,18 +523,31 @@ class _Outside(Struct, frozen=True):
                 node = nodes[with_endpoint[0]]
             ready = [one for one in ready if one[2] == node.name]
             if not ready:
-                raise NotTraceable.of(
-                    "plan_endpoint_service",
-                    node=node.name,
-                    service=service.key,
-                    nodes=", ".join(dict.fromkeys(with_endpoint)) or "-",
+                raise NotTraceable(
+                    tr(
+                        "{node} has no endpoint of Service {service}, and its externalTrafficPolicy is Local.",
+                        node=node.name,
+                        service=service.key,
+                    ),
+                    tr(
+                        "Send it to a node with an endpoint ({nodes}), or set externalTrafficPolicy to Cluster.",
+                        nodes=", ".join(dict.fromkeys(with_endpoint)) or "-",
+                    ),
                 )
             node = replace(node, ips=self.source.ips)  # the client's address is kept
-        why = Phrase.of("tracing.kube_proxy_on_sends")
         for address, target, _ in sorted(
             ready, key=lambda one: one[0] != split_port(self.request.backend)[0]
         ):
-            yield Entrance(node, address, Phrase(why, node=node.name, service=service.key), port=target)
+            yield Entrance(
+                node,
+                address,
+                tr(
+                    "kube-proxy on {node} sends it to an endpoint of Service {service}.",
+                    node=node.name,
+                    service=service.key,
+                ),
+                port=target,
+            )
 
 
 def _ready_endpoints(cluster: Connection, service: KubeObject, port: str) -> Iterator[tuple[str, int, str]]:

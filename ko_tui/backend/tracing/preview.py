@@ -14,11 +14,11 @@ from ko_tui.backend.tracing.model import TraceFailed, TracePlan, TraceResult
 from ko_tui.backend.tracing.plan import UNKNOWN_MAC, plan_between
 from ko_tui.backend.tracing.request import TraceRequest, is_address
 from ko_tui.backend.tracing.trace import by_all_hops, settled
+from ko_tui.i18n import tr
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.packet import IP_PROTOCOLS
 from ko_tui.ovn.simulate import Options
 from ko_tui.ovn.simulate.simulator import in_network
-from ko_tui.texts import Phrase
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.connection import Connection
@@ -73,7 +73,9 @@ def _simulate(cluster: Connection, plan: TracePlan, connections: Tracker | None)
             simulation = in_network(simulator, simulation, begins=not plan.request.ct) or simulation
     if simulation.failed:
         check_port(simulation.text)
-        raise TraceFailed(simulation.text.strip(), Phrase.of("tracing.datapath_or_port_not_in_these"))
+        raise TraceFailed(
+            simulation.text.strip(), tr("The datapath or the port is not in these southbound contents.")
+        )
     trace = simulation.trace()
     bindings = cluster.answers.peek("port-bindings")
     if bindings is not None and plan.source.node != plan.destination.node:

@@ -29,6 +29,7 @@ from ko_tui.backend.tracing.plan import plan_between
 from ko_tui.backend.tracing.request import TraceRequest, check_request
 from ko_tui.backend.tracing.trace import by_all_hops, plan_reply, settled, trace_way_back
 from ko_tui.errors import KoError, UsageError
+from ko_tui.i18n import Phrase, tr
 from ko_tui.ovn.explain.model import Diagnosis, ObjectRef
 from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.ovn.packet import split_port
@@ -37,7 +38,6 @@ from ko_tui.ovn.simulate.alike import Likeness
 from ko_tui.ovn.simulate.flow_index import Step
 from ko_tui.ovn.simulate.packet_state import Tracker
 from ko_tui.regex import regex
-from ko_tui.texts import Phrase, say, tr
 
 # An address, also before a port, or the name of a pod or port.
 _WORD = regex(r"\d+(?:\.\d+){3}(?![\w./-])|[\w./:@-]*\w")
@@ -139,7 +139,7 @@ class Reachability:
         destination = find_destination(self._cluster, request.destination, request.namespace)
         sources = [end for end in senders(self._endpoints.values(), destination) if is_source(end)]
         if not sources:
-            raise UsageError.of("reach_source_matches")
+            raise UsageError(tr("No source matches."), tr("Choose other sources, or omit them to use all."))
         nodes = {end.node for end in (*sources, destination)}
         ask_switches(self._cluster, nodes)
         doubts = self._doubts(nodes)
@@ -184,7 +184,15 @@ class Reachability:
         """Return the nodes that may not have the latest rules, each with a sentence on it."""
         each = self._cluster.pool.map if self._cluster.live else map
         silent = each(lambda node: silent_controllers(self._cluster, (node,)), nodes)
-        return {node: say("note.silent_controller", node=node) for found in silent for node in found}
+        return {
+            node: tr(
+                "ovn-controller on {node} does not respond or is not connected: the node may not have "
+                "the latest rules yet.",
+                node=node,
+            )
+            for found in silent
+            for node in found
+        }
 
     # -- Sources that the flows treat alike: one is traced for all --
 
@@ -235,7 +243,7 @@ def _renamer(first: Endpoint, other: Endpoint) -> Callable[[Any], Any]:
 
     def renamed(text: Any) -> Any:
         if isinstance(text, Phrase):
-            return Phrase(text.template, **{name: renamed(value) for name, value in text.values.items()})
+            return text.with_values({name: renamed(value) for name, value in text.values.items()})
         return _WORD.sub(lambda found: words.get(found[0], found[0]), text) if isinstance(text, str) else text
 
     return renamed
@@ -359,7 +367,7 @@ class Tracer(Struct):
                 return replace(found, reached=False, why=self.later.text(), key=self.later.key)
             return found
         except NotTraceable as error:  # a new pod, or one that is leaving
-            return Reach(source, None, Phrase.of("tracing.port_not_in_southbound"), key=error.reason)
+            return Reach(source, None, tr("Its port is not in the southbound database."), key=error.reason)
         except TraceFailed as error:
             return Reach(source, None, error.what)
 
@@ -407,7 +415,11 @@ class Tracer(Struct):
 
     def _told(self, end: Diagnosis) -> str:
         """Return a diagnosis as a sentence that is the same for all sources."""
-        return say("reach.leaves", **end.facts) if end.key == "leaves" else end.text()
+        return (
+            tr("Leaves OVN: whether {address} responds is unknown.", **end.facts)
+            if end.key == "leaves"
+            else end.text()
+        )
 
     def _plan(self, source: Endpoint) -> TracePlan:
         way_out = (source.switch, source.gateway)
@@ -495,7 +507,11 @@ class Tracer(Struct):
         if passed is not None or (end is not None and end.verdict is Verdict.LEFT):
             return ""  # what replies there is unknown, or replies through the gateway
         back = trace_way_back(self.cluster, result, known=self.endpoints, run=self._run_reply)
-        return say("reach.lost_reply", reason=back.why) if back is not None and back.why else ""
+        return (
+            tr("Delivered, but the reply is lost: {reason}", reason=back.why)
+            if back is not None and back.why
+            else ""
+        )
 
     def _why_not_delivered(self, result: TraceResult) -> str:
         """Return why a packet did not arrive at its destination; "" when it did."""

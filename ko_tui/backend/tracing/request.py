@@ -15,7 +15,9 @@ from typing import Any, Literal, get_args
 from msgspec import Struct
 from msgspec.structs import replace
 
+from ko_tui.catalog import has_text, text_for
 from ko_tui.errors import UsageError
+from ko_tui.i18n import tr
 from ko_tui.ovn.packet import (
     DEFAULT_TTL,
     MAC,
@@ -27,14 +29,13 @@ from ko_tui.ovn.packet import (
     parse_tcp_flags,
     split_port,
 )
-from ko_tui.texts import Phrase, known
 
 Engine = Literal["ovn-trace", "local", "both"]
 ENGINES: tuple[Engine, ...] = get_args(Engine)
 View = Literal["detailed", "summary", "minimal"]  # the forms in which ovn-trace(8) prints a trace
 VIEWS: tuple[View, ...] = get_args(View)
 GRAMMAR = "SOURCE [->] DESTINATION[:PORT] [MAC] [icmp|tcp|udp|sctp|nd|arp request|arp reply] [PORT] [SETTING=VALUE ...]"
-_EXAMPLE = Phrase.of("tracing.for_example_default_client")
+_EXAMPLE = tr("For example: default/client svc/kube-system/kube-dns udp 53.")
 _PROTOCOL_ALIASES = {"icmp6": "icmp", "ping": "icmp", "nd": "nd-ns", "nd_ns": "nd-ns", "ns": "nd-ns"}
 
 
@@ -97,7 +98,7 @@ class Setting(Struct, frozen=True):
     def words(self, part: str) -> str:
         """Return its ``label``, ``hint`` or ``help``; "" for none."""
         key = f"tracing.setting.{self.name}.{part}"
-        return Phrase.of(key) if known(key) else ""
+        return text_for(key) if has_text(key) else ""
 
     @property
     def option(self) -> str:
@@ -112,18 +113,21 @@ class Setting(Struct, frozen=True):
     def value(self, text: str) -> Any:
         """Return the value that a text stands for. Raises UsageError."""
         if self.choices and text not in self.choices:
-            raise UsageError.of(
-                "request_possible", label=self.words("label"), text=text, choices=", ".join(self.choices)
+            raise UsageError(
+                tr("{label}: {text!r} is not possible.", label=self.words("label"), text=text),
+                tr("Use one of {choices}.", choices=", ".join(self.choices)),
             )
         if self.numbers is None:
             return self.read(text)
         if not text.isdecimal() or len(text) > 9 or int(text) not in self.numbers:
-            raise UsageError.of(
-                "request_number",
-                label=self.words("label"),
-                text=text,
-                low=self.numbers[0],
-                high=self.numbers[-1],
+            raise UsageError(
+                tr(
+                    "{label}: {text!r} is not a number from {low} to {high}.",
+                    label=self.words("label"),
+                    text=text,
+                    low=self.numbers[0],
+                    high=self.numbers[-1],
+                )
             )
         return int(text)
 
@@ -153,9 +157,13 @@ def check_request(request: TraceRequest) -> TraceRequest:
     """Return the request with MAC addresses and conntrack states normalised. Raises UsageError for bad values."""
     unnamed = request.protocol in PORT_PROTOCOLS and not request.dst_port and not request.port_name
     if unnamed and not request.destination.startswith("svc/"):  # a Service brings its own
-        raise UsageError.of("request_needs_destination", protocol=request.protocol)
+        raise UsageError(
+            tr("{protocol} needs a destination port.", protocol=request.protocol), tr("For example: tcp 80.")
+        )
     if request.dst_port and request.dst_port not in PORTS:
-        raise UsageError.of("request_port_number", port=request.dst_port)
+        raise UsageError(
+            tr("{port} is not a port number.", port=request.dst_port), tr("Ports are 1 to 65535.")
+        )
     return with_settings(request, {setting.name: setting.text(request) for setting in SETTINGS})
 
 
@@ -170,7 +178,7 @@ def parse_line(text: str, *, namespace: str = "default") -> TraceRequest:
     try:
         words = shlex.split(text)
     except ValueError as error:
-        raise UsageError(Phrase.of("tracing.line_cannot_split_into"), _EXAMPLE, error=error) from None
+        raise UsageError(tr("The line cannot be split into words: {error}."), _EXAMPLE, error=error) from None
     return parse_words(words, namespace=namespace)
 
 
@@ -187,9 +195,12 @@ def parse_words(words: Sequence[str], *, namespace: str = "default") -> TraceReq
     settings = {name: value for name, sign, value in (w.partition("=") for w in rest) if sign}
     rest = [w for w in rest if "=" not in w]
     if len(rest) == 1 and rest[0].startswith("svc/"):
-        raise UsageError.of("request_missing_source", given=rest[0])
+        raise UsageError(
+            tr("Missing source."),
+            tr("Put it before the destination, such as: default/client {given}", given=rest[0]),
+        )
     if len(rest) < 2:
-        raise UsageError(Phrase.of("tracing.missing_destination_usage", grammar=GRAMMAR), _EXAMPLE)
+        raise UsageError(tr("Missing destination. Usage: {grammar}", grammar=GRAMMAR), _EXAMPLE)
     source, target, *rest = rest
     destination, given = split_port(target)  # an IPv6 address has a port only when it is in brackets
     port, port_name = (int(given), "") if given.isdigit() else (0, given)
@@ -206,7 +217,8 @@ def parse_words(words: Sequence[str], *, namespace: str = "default") -> TraceReq
             port_name = word
     if rest:
         raise UsageError(
-            Phrase.of("tracing.unexpected_argument_usage", rest=" ".join(rest), grammar=GRAMMAR), _EXAMPLE
+            tr("Unexpected argument: {rest}. Usage: {grammar}", rest=" ".join(rest), grammar=GRAMMAR),
+            _EXAMPLE,
         )
     request = TraceRequest(
         source=source,
@@ -237,8 +249,8 @@ def _setting(name: str, value: str) -> tuple[str, str]:
     if field_name in known and value:
         return field_name, value
     raise UsageError(
-        Phrase.of("tracing.given_no_value") if field_name in known else Phrase.of("tracing.unknown_option"),
-        Phrase.of("tracing.known"),
+        tr("{name}= is given no value.") if field_name in known else tr("Unknown option: {name}."),
+        tr("Known are {settings}."),
         name=name,
         settings=", ".join(known.values()),
     )
@@ -251,12 +263,19 @@ def _protocol(words: list[str]) -> tuple[Protocol, list[str]]:
     if name == "arp":
         kind = rest.pop(0).lower() if rest else "request"
         if kind not in ("request", "reply"):
-            raise UsageError.of("request_unknown_arp", kind=kind)
+            raise UsageError(
+                tr("Unknown ARP operation: {kind!r}.", kind=kind), tr("Write arp request or arp reply.")
+            )
         name = f"arp-{kind}"
     try:
         return Protocol(name), rest
     except ValueError:
         if name.isdecimal():
-            raise UsageError.of("request_port_needs", port=name) from None
+            raise UsageError(
+                tr("Port {port} needs a protocol.", port=name),
+                tr("Write tcp {port} or udp {port}.", port=name),
+            ) from None
         known = "icmp, tcp, udp, sctp, arp request, arp reply, nd"
-        raise UsageError.of("request_unknown_protocol", name=name, known=known) from None
+        raise UsageError(
+            tr("Unknown protocol: {name!r}.", name=name), tr("Use one of {known}.", known=known)
+        ) from None

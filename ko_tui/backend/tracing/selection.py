@@ -17,12 +17,12 @@ from ko_tui.backend.cluster.policies import selects
 from ko_tui.backend.objects import KubeObject, Metadata, label_test
 from ko_tui.backend.source import PODS, Cancel, NotFound, NotInSnapshot
 from ko_tui.errors import UsageError
+from ko_tui.i18n import tr
 from ko_tui.regex import regex
-from ko_tui.texts import Phrase
 
 ALL = "*"
 NODES = "node//"
-FORMS = Phrase.of("tracing.write_namespace_pod_namespace")
+FORMS = tr("Write NAMESPACE/POD, NAMESPACE/WORKLOAD, NAMESPACE/LABEL=VALUE, NAMESPACE/* or node//NAME.")
 _LABELS = regex(r"[=!()]")
 
 
@@ -69,12 +69,16 @@ class Selection:
         chosen = [end for end in services.values() if name == end.name or (name == ALL and end.ips)]
         if not chosen:
             near = "".join(difflib.get_close_matches(name, services, 1, 0.65))
-            step = Phrase.of("tracing.you_mean") if near else Phrase.of("tracing.write_svc_namespace_name")
-            what = Phrase.of("tracing.service_not_found_in_namespace")
+            step = (
+                tr("Did you mean {near}?")
+                if near
+                else tr("Write svc/NAMESPACE/NAME; see kubectl get services -A.")
+            )
+            what = tr("Service {name!r} not found in namespace {namespace!r}.")
             raise NotFound(what, step, name=name, namespace=namespace, near=f"svc/{namespace}/{near}")
         if not chosen[0].ips:
-            what = Phrase.of("tracing.no_cluster_ip_headless")
-            raise NotFound(what, Phrase.of("tracing.name_pods_instead"), key=chosen[0].key)
+            what = tr("{key} has no cluster IP: it is headless, or of type ExternalName.")
+            raise NotFound(what, tr("Name its pods instead."), key=chosen[0].key)
         return chosen
 
     def pods_at(self, addresses: Iterable[str]) -> dict[str, Endpoint]:
@@ -114,25 +118,23 @@ class Selection:
     def _select(self, text: str) -> Selected:
         if text == ALL:
             found = Selected(Exactness.ALL, self.pods)
-            return _some(found, Phrase.of("tracing.cluster_no_pod_with_logical"), "")
+            return _some(found, tr("This cluster has no pod with a logical port."), "")
         if text.startswith(NODES):
             name = text.removeprefix(NODES)
             exactness = Exactness.NAMESPACE if name == ALL else Exactness.NAME
             return _some(
                 Selected(exactness, [end for end in self._nodes if name in (ALL, end.name)]),
-                Phrase.of("tracing.node_not_found", name=name),
-                Phrase.of(
-                    "tracing.nodes_known", known=", ".join(sorted(end.name for end in self._nodes)[:5])
-                ),
+                tr("Node {name!r} not found.", name=name),
+                tr("Nodes: {known}.", known=", ".join(sorted(end.name for end in self._nodes)[:5])),
             )
         if text.startswith(("svc/", "service/")):
-            raise UsageError.of("lookup_service_send")
+            raise UsageError(tr("A Service cannot send a packet."), tr("Name one of its pods as the source."))
         namespace, slash, name = text.partition("/")
         if not slash:
             namespace, name = "default", text
         if namespace != ALL and namespace not in self._by_namespace:
             self._check_traceable(text)
-            what = Phrase.of("tracing.namespace_no_running_pod")
+            what = tr("Namespace {name!r} has no running pod.")
             raise NotFound(what, _near(namespace, self._by_namespace), name=namespace)
         among = self.pods if namespace == ALL else self._by_namespace[namespace]
         if name == ALL:
@@ -144,11 +146,14 @@ class Selection:
     def _by_labels(self, selector: str, among: Sequence[Endpoint], text: str) -> Selected:
         objects = self._objects
         if not objects:
-            raise NotInSnapshot.of("selection_file_labels", text=text)
+            raise NotInSnapshot(
+                tr("{text}: this file has no labels of pods.", text=text),
+                tr("Name the pods, or their namespace."),
+            )
         test = label_test(selector)
         chosen = [end for end in among if (pod := objects.get((end.namespace, end.name))) and test(pod)]
-        what = Phrase.of("tracing.no_running_pod_matches", text=text)
-        return _some(Selected(Exactness.LABELS, chosen), what, Phrase.of("tracing.see_kubectl_get_pods"))
+        what = tr("No running pod matches {text}.", text=text)
+        return _some(Selected(Exactness.LABELS, chosen), what, tr("See kubectl get pods --show-labels."))
 
     def _by_name(self, namespace: str, name: str, among: Sequence[Endpoint], text: str) -> Selected:
         """Select one pod or NIC, or the pods of a workload, ``among`` those of a namespace."""
@@ -171,19 +176,24 @@ class Selection:
             return Selected(Exactness.WORKLOAD, owned)
         self._check_traceable(text)
         if text in self._by_namespace:
-            raise UsageError.of("selection_namespace", text=text)
+            raise UsageError(
+                tr("{text} is a namespace.", text=text), tr("Write {text}/* for all of its pods.", text=text)
+            )
         names = {each for end in among for each in (end.short_name, self.workload_of(end))}
         step = _near(name, names, f"{namespace}/")
-        raise NotFound(Phrase.of("tracing.no_running_pod_or_workload"), step, text=text)
+        raise NotFound(tr("No running pod or workload is called {text}."), step, text=text)
 
     def _check_traceable(self, text: str) -> None:
         """Raise the reason when the pod of this name has no logical port of its own."""
         pods = (end for end in self.endpoints if end.kind == "pod" and not _has_port(end))
         end = next((end for end in pods if text in (end.key, self.workload_key(end))), None)
         if end is not None and end.host_network:
-            raise UsageError.of("selection_uses_network", text=text, node=f"{NODES}{end.node}")
+            raise UsageError(
+                tr("{text} uses the network of its node.", text=text),
+                tr("Write {node}.", node=f"{NODES}{end.node}"),
+            )
         if end is not None and end.traceable:
-            raise NotFound.of("selection_check_traceable", text=text, why=end.traceable)
+            raise NotFound(tr("{text}: {why}", text=text, why=end.traceable), tr("Name a running pod."))
 
 
 def grouped(ends: Iterable[Endpoint], key: Callable[[Endpoint], str]) -> list[tuple[str, list[Endpoint]]]:
@@ -201,7 +211,7 @@ def _has_port(end: Endpoint) -> bool:
 def _near(name: str, known: Iterable[str], before: str = "") -> str:
     """Return what a person may have meant, else what can be written."""
     near = difflib.get_close_matches(name, sorted(known), 1, 0.65)
-    return Phrase.of("tracing.you_mean", near=f"{before}{near[0]}") if near else FORMS
+    return tr("Did you mean {near}?", near=f"{before}{near[0]}") if near else FORMS
 
 
 def _some(found: Selected, what: str, step: str) -> Selected:

@@ -20,10 +20,11 @@ from ko_tui.backend.tracing.plan import make_plan
 from ko_tui.backend.tracing.reach import Tracer
 from ko_tui.backend.tracing.request import TraceRequest
 from ko_tui.backend.tracing.trace import run_trace, trace_way_back
+from ko_tui.catalog import text_for
 from ko_tui.errors import KoError, UsageError
+from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import EndpointRemark
 from ko_tui.ovn.output.trace_model import Verdict
-from ko_tui.texts import say
 
 NAMED = 3  # endpoints in a sentence
 MOST = 5
@@ -74,11 +75,12 @@ def with_endpoint(
 
 def _check_chosen(plan: TracePlan, endpoints: Sequence[str]) -> None:
     if endpoints and plan.lb_dst and host_of(plan.lb_dst) not in map(host_of, endpoints):
-        raise UsageError.of(
-            "reach_endpoint",
-            backend=plan.lb_dst,
-            end=plan.destination.key,
-            endpoints=", ".join(endpoints[:MOST]) + (", …" if len(endpoints) > MOST else ""),
+        raise UsageError(
+            tr("{backend} is not an endpoint of {end}.", backend=plan.lb_dst, end=plan.destination.key),
+            tr(
+                "Its endpoints: {endpoints}.",
+                endpoints=", ".join(endpoints[:MOST]) + (", …" if len(endpoints) > MOST else ""),
+            ),
         )
 
 
@@ -138,9 +140,9 @@ def _summarize(cluster: Connection, result: TraceResult, service: str, count: in
         _add_failures(cluster, result)
     if responding:
         named = _named(cluster, result.plan, responding)
-        explained.notes.append(EndpointRemark(say("endpoints.well", endpoints=named)))
+        explained.notes.append(EndpointRemark(text_for("endpoints.well", endpoints=named)))
     facts = {"end": service, "traced": len(reasons), "count": count, "respond": len(responding)}
-    explained.headline = say(f"endpoints.{'traced' if len(reasons) < count else key}", **facts)
+    explained.headline = text_for(f"endpoints.{'traced' if len(reasons) < count else key}", **facts)
 
 
 def _add_failures(cluster: Connection, result: TraceResult) -> None:
@@ -151,11 +153,14 @@ def _add_failures(cluster: Connection, result: TraceResult) -> None:
         if reason:
             hosts.setdefault(reason, []).append(host_of(endpoint))
     if explained.arrives:  # its reply is lost
-        explained.next_steps = [say("next.endpoint")]
-    second = say("note.second_packet")
+        explained.next_steps = [text_for("next.endpoint")]
+    second = tr(
+        "The first packet arrives and the connection opens. The trace shows the second packet, "
+        "which has the endpoint's address before the ACLs."
+    )
     explained.notes = [note for note in explained.notes if isinstance(note, EndpointRemark) or note == second]
     explained.cause = "\n".join(
-        say("endpoints.lost", endpoint=_named(cluster, result.plan, hosts[reason]), why=reason)
+        text_for("endpoints.lost", endpoint=_named(cluster, result.plan, hosts[reason]), why=reason)
         for reason in list(hosts)[:NAMED]
     )
     explained.verdict = Verdict.PARTLY
@@ -169,8 +174,8 @@ def _named(cluster: Connection, plan: TracePlan, endpoints: Sequence[str]) -> st
         owner = None if host in pods else owner_of_address(cluster, host)
         pod = owner.key if owner is not None else pods.get(host)
         names.append(f"{host} ({pod})" if pod else host)
-    names += [say("more", count=len(endpoints) - NAMED)] if len(endpoints) > NAMED else []
-    return say("join.list").join(names)
+    names += [tr("and {count} more", count=len(endpoints) - NAMED)] if len(endpoints) > NAMED else []
+    return text_for("join.list").join(names)
 
 
 def _to(cluster: Connection, request: TraceRequest, endpoint: str, cancel: Cancel | None) -> TraceResult:
@@ -178,9 +183,9 @@ def _to(cluster: Connection, request: TraceRequest, endpoint: str, cancel: Cance
     plan = make_plan(cluster, replace(request, backend=endpoint))
     result = run_trace(cluster, replace(plan, through_balancer=True), cancel=cancel)
     explained = result.explained
-    requested = say("end.backend", backend=plan.lb_dst)
+    requested = text_for("end.backend", backend=plan.lb_dst)
     notes = [note for note in explained.notes if note != requested and not isinstance(note, EndpointRemark)]
-    explained.notes = [EndpointRemark(say("endpoints.shown", endpoint=endpoint)), *notes]
+    explained.notes = [EndpointRemark(text_for("endpoints.shown", endpoint=endpoint)), *notes]
     return replace(result, plan=replace(result.plan, request=request))
 
 

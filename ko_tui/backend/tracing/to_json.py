@@ -10,8 +10,8 @@ from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.source import SourceInfo
 from ko_tui.backend.tracing.ends import LOST_REPLY, reason_key
 from ko_tui.backend.tracing.model import DatapathTrace, TraceResult
+from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import fields_of, to_json
-from ko_tui.texts import say
 
 
 def trace_json(result: TraceResult, info: SourceInfo | None, taken_at: float) -> dict[str, Any]:
@@ -46,7 +46,7 @@ def trace_json(result: TraceResult, info: SourceInfo | None, taken_at: float) ->
         }
     if way_back is not None:
         if lost:
-            document["headline"] = say("reach.lost_reply", reason=lost)
+            document["headline"] = tr("Delivered, but the reply is lost: {reason}", reason=lost)
         document["answer"] = {
             "comes_back": not way_back.why,
             "why": way_back.why,

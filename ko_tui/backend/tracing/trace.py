@@ -8,7 +8,6 @@ import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import Any
 
 from msgspec.structs import replace
 
@@ -50,7 +49,9 @@ from ko_tui.backend.tracing.nat_gateway import pass_gateway
 from ko_tui.backend.tracing.next_hop import NoDestinationMac, WrongGateway
 from ko_tui.backend.tracing.plan import ask_nodes, make_plan, plan_between
 from ko_tui.backend.tracing.request import VIEWS, TraceRequest, View, check_request
+from ko_tui.catalog import text_for
 from ko_tui.errors import ClusterError, KoError, UsageError
+from ko_tui.i18n import N_, join, tr
 from ko_tui.ovn.explain.model import Diagnosis, Remark
 from ko_tui.ovn.explain.symbolic_packet import UNKNOWN
 from ko_tui.ovn.explain.trace import explain_trace
@@ -60,11 +61,10 @@ from ko_tui.ovn.output.trace_model import REMOTE, Outcome, Trace, Verdict, state
 from ko_tui.ovn.packet import IP_PROTOCOLS, Protocol, split_port
 from ko_tui.ovn.simulate.packet_state import Tracker
 from ko_tui.regex import regex
-from ko_tui.texts import Phrase, join, say
 
 TRACE_SECONDS = 120  # ovn-trace reads the whole southbound database each time; it has no limit of its own
 MARGIN = 10  # seconds more for the exec itself
-CUT_OFF = Phrase.of("tracing.remaining_server_lost_quorum")
+CUT_OFF = tr("The remaining server has lost quorum and rejects ovn-trace, so ko-tui traced on its data.")
 OUT_OF_MEMORY = 137  # 128 and SIGKILL: of the kernel, or of timeout(1) when the time is up as well
 _KILLED = (124, OUT_OF_MEMORY)  # timeout(1)
 _SELECT = regex(r"\bselect\((?:values=\()?([\d=, ]+)\)")  # of a next hop (ovn-sb(5))
@@ -102,9 +102,16 @@ def run_trace(
     bindings = read_bindings(cluster)
     explained.nodes = nodes_passed(cluster, explained, plan.packet.inport, bindings)
     if explained.nodes or not plan.source.node:  # the way to the gateway is told, or the packet comes by it
-        explained.notes = [note for note in explained.notes if note != say("note.gateway")]
+        explained.notes = [note for note in explained.notes if note != text_for("note.gateway")]
     explained.notes[:0] = [
-        *(say("note.silent_controller", node=node) for node in silent_controllers(cluster, nodes))
+        *(
+            tr(
+                "ovn-controller on {node} does not respond or is not connected: the node may not have "
+                "the latest rules yet.",
+                node=node,
+            )
+            for node in silent_controllers(cluster, nodes)
+        )
     ]
     end = explained.end
     decides = end is not None and end.verdict is not None
@@ -137,10 +144,10 @@ def run_trace(
         steps += next_steps(there, explained, names, partial(_masquerades, cluster))
     if found.thing is not None and found.thing.uuid:  # a northbound row, which no Kubernetes object describes
         at = len(steps) if plan.destination.kind in ("address", "node") else 0
-        steps.insert(at, say("next.row", table=found.thing.kind, uuid=found.thing.uuid))
+        steps.insert(at, text_for("next.row", table=found.thing.kind, uuid=found.thing.uuid))
     elif found.thing is not None and explained.verdict is Verdict.DROPPED and not plan.request.ct:
         words = (shlex.quote(word) for word in shlex.split(plan.request.line()) if word != "->")
-        steps.append(say("next.fix", words=join(" ", words)))
+        steps.append(text_for("next.fix", words=join(" ", words)))
     explained.next_steps = [*map(cluster.options.aimed_within, steps)]
     passed = pass_gateway(cluster, result, cancel=cancel)
     return _sent_back(cluster, result, passed.back[0], cancel) if passed and passed.back else result
@@ -160,7 +167,7 @@ def _sent_back(
         explained.headline += f" {error.what}"
         explained.next_steps = []
         return result
-    way_in = Reason("way in", gateway.lsp, explained.headline)
+    way_in = Reason(N_("way in"), gateway.lsp, explained.headline)
     rest = run_trace(cluster, replace(plan, reasons=(way_in, *plan.reasons)), cancel=cancel)
     return replace(result, continued=Continuation(rest.explained.headline, rest))
 
@@ -208,7 +215,12 @@ def _run(
             if cluster.read_ahead is None:
                 made = simulated_alike(cluster, plan, lambda: detailed, ports, cancel)
             else:
-                notes.append(say("note.unchecked"))
+                notes.append(
+                    tr(
+                        "ovn-trace can be wrong for this packet. It was not checked: the SB database is too "
+                        "large, or strict read-only mode is on."
+                    )
+                )
     explained = made.explained if made else explain(cluster, plan, trace, ports, notes, corrected=False)
     explained.notes += [] if leader.certain else [leader.why]
     result = TraceResult(
@@ -260,23 +272,47 @@ def check_trace(trace: Trace, run: CommandRun) -> None:
     ovn-trace reports errors on standard output with status 0, and may abort on a signal.
     """
     stderr = " ".join(run.stderr.split())[-400:]
-    by_hand = Phrase.of("tracing.try_by_hand", run=run.kubectl())
+    by_hand = tr("Try it by hand: {run}", run=run.kubectl())
     seconds = run.duration_ms / 1000
-    facts: dict[str, Any] = {"seconds": seconds, "trace_seconds": TRACE_SECONDS, "pod": run.pod}
     if run.exit_code in _KILLED:
         in_time = run.exit_code == OUT_OF_MEMORY and run.duration_ms < TRACE_SECONDS * 1000
-        raise TraceFailed.of("ovn_trace_killed_signal" if in_time else "ovn_trace_not_finish", **facts)
+        if in_time:
+            raise TraceFailed(
+                tr(
+                    "ovn-trace was killed (signal 9) after {seconds:.0f} s in {pod}, most "
+                    "likely by the container's memory limit.",
+                    seconds=seconds,
+                    pod=run.pod,
+                ),
+                tr(
+                    "It loads the whole southbound database, and its memory grows without "
+                    "limit in a routing loop. --engine local traces in ko-tui and stops at "
+                    "a loop."
+                ),
+            )
+        raise TraceFailed(
+            tr(
+                "ovn-trace did not finish within {trace_seconds} s in {pod}.",
+                trace_seconds=TRACE_SECONDS,
+                pod=run.pod,
+            ),
+            tr("It loads the whole southbound database each time: on a large cluster use --engine local."),
+        )
     if run.exit_code not in (0, None):
         status = run.exit_code or 0
-        signal = Phrase.of("tracing.signal", status=status - 128) if status > 128 else ""
-        what = Phrase.of(
-            "tracing.ovn_trace_ended_with_status", status=status, signal=signal, pod=run.pod, stderr_=stderr
+        signal = tr(" (signal {status})", status=status - 128) if status > 128 else ""
+        what = tr(
+            "ovn-trace ended with status {status}{signal} in {pod}: {stderr_}",
+            status=status,
+            signal=signal,
+            pod=run.pod,
+            stderr_=stderr,
         )
         raise TraceFailed(what, by_hand)
     if not any(True for _ in trace.stages()):
-        words = "; ".join(trace.errors) or stderr or Phrase.of("tracing.printed_nothing")
+        words = "; ".join(trace.errors) or stderr or tr("it printed nothing")
         check_port(words)
-        raise TraceFailed(Phrase.of("tracing.ovn_trace_in", pod=run.pod, words=words), by_hand)
+        raise TraceFailed(tr("ovn-trace in {pod}: {words}", pod=run.pod, words=words), by_hand)
 
 
 # -- The packet that tells whether there is a connection --
@@ -294,7 +330,9 @@ def by_all_hops(result: TraceResult, run: Callable[[TracePlan], TraceResult]) ->
     worst = replace(worst, plan=replace(worst.plan, request=plan.request))
     explained, arriving = worst.explained, sum(one.explained.arrives for one in made)
     if arriving in (0, len(made)):
-        explained.notes.append(Remark(say("note.all_hops", count=len(made))))
+        explained.notes.append(
+            Remark(tr("The route has {count} ECMP next hops; the trace shows one.", count=len(made)))
+        )
         return worst
     verdict = Verdict.PARTLY if explained.verdict is Verdict.DROPPED else Verdict.UNKNOWN
     facts = {
@@ -316,7 +354,15 @@ def settled(result: TraceResult, trace_again: Callable[..., TraceResult]) -> Tra
     plan = result.plan
     if not plan.request.ct and (states := states_for_answer(result.explained.trace)):
         result = trace_again(replace(plan, packet=replace(plan.packet, ct=states), commands=result.commands))
-        result.explained.notes.insert(0, Remark(say("note.own_answer")))
+        result.explained.notes.insert(
+            0,
+            Remark(
+                tr(
+                    "OVN's own reply belongs to the connection of the request, so a later request of the "
+                    "same ping was traced (conntrack est, then est,rpl)."
+                )
+            ),
+        )
     explained, plan = result.explained, result.plan
     outcome = main_outcome(explained.trace)
     if outcome is None or outcome.reason != "affinity":
@@ -340,7 +386,7 @@ def settled(result: TraceResult, trace_again: Callable[..., TraceResult]) -> Tra
         replace(plan, packet=repeated, destination=end_there, lb_dst="", commands=result.commands)
     )
     endpoint = f"[{address}]:{port}" if ":" in address else f"{address}:{port}"
-    again.explained.notes.insert(0, Remark(say("note.affinity", endpoint=endpoint)))
+    again.explained.notes.insert(0, Remark(text_for("note.affinity", endpoint=endpoint)))
     return replace(again, balanced=service_endpoints(result))
 
 
@@ -357,7 +403,13 @@ def _second_if_lost(result: TraceResult, trace_again: Callable[..., TraceResult]
     second = trace_again(plan, connections=result.connections)
     if second.explained.verdict is not Verdict.DROPPED:
         return result
-    second.explained.notes.insert(0, say("note.second_packet"))
+    second.explained.notes.insert(
+        0,
+        tr(
+            "The first packet arrives and the connection opens. The trace shows the second packet, "
+            "which has the endpoint's address before the ACLs."
+        ),
+    )
     return replace(second, balanced=service_endpoints(result))
 
 
@@ -378,11 +430,22 @@ def reply_request(
     ends = result.explained.outcomes
     port = next((o.port for o in ends if o.verdict is Verdict.DELIVERED and o.port and not o.port_type), "")
     if not port:
-        raise UsageError.of("trace_reply_packet")
+        raise UsageError(
+            tr("No reply to trace: the packet was not delivered to a port of this cluster."),
+            tr("Trace a packet that arrives first."),
+        )
     if packet.protocol not in IP_PROTOCOLS:
-        raise UsageError.of("trace_arp_neighbour")
+        raise UsageError(
+            tr("ARP and neighbour solicitations have no conntrack reply."), tr("Trace the other way instead.")
+        )
     if port == packet.inport:
-        raise UsageError.of("trace_packet_returned")
+        raise UsageError(
+            tr(
+                "The packet returned to its sender (hairpin). Each node learns the hairpin reply flows "
+                "from real traffic; a logical trace does not see them."
+            ),
+            tr("Trace the same Service from another pod; on the node, ofproto/trace shows the learned flow."),
+        )
     address = last.get(f"ip{packet.family}.dst", "")
 
     def candidates() -> Iterator[Endpoint | None]:
@@ -394,7 +457,9 @@ def reply_request(
 
     responder = next((end for end in candidates() if end is not None and end.lsp == port), None)
     if responder is None:
-        raise UsageError.of("trace_pod_vm", port=port)
+        raise UsageError(
+            tr("No pod, VM or node with the port {port} is known.", port=port), tr("Refresh the pod list.")
+        )
     # A node that only hands the packet on is not the one that replies: the reply comes in by it, from outside.
     other = responder.kind == "node" and address != responder.ip(packet.family)
     return TraceRequest(
@@ -466,8 +531,8 @@ def trace_way_back(
         return None  # the router asks for the MAC address of its next hop outside first
     why = why_lost(back, result)
     if not why and result.explained.next_steps and plan.source.kind in ("pod", "vm"):
-        ovs = "" if result.datapath is not None else say("next.check_ovs")
-        step = say("next.answered", pod=plan.source.key, ovs=ovs)
+        ovs = "" if result.datapath is not None else tr("check the OpenFlow path (--ovs), ")
+        step = text_for("next.answered", pod=plan.source.key, ovs=ovs)
         result.explained.next_steps[-1] = cluster.options.aimed_within(step)
     return WayBack(back, why)
 
@@ -497,8 +562,8 @@ def why_lost(back: TraceResult, result: TraceResult) -> str:
     family = result.plan.packet.family
     source, target = (reply.last_packet.get(f"ip{family}.{side}", "") for side in ("src", "dst"))
     if target in result.plan.source.ips:
-        return say("way_back.same_address", port=port, address=target)
-    return say("way_back.elsewhere", port=port, source=source)
+        return tr("it goes to {port}, which also has the address {address}", port=port, address=target)
+    return tr("it leaves by {port} with the source address {source}", port=port, source=source)
 
 
 # -- On in the other cluster, where a packet leaves by a transit switch (OVN interconnection) --
@@ -519,20 +584,22 @@ def continue_trace(
     end = main_outcome(explained.trace)
     if end is None or end.reason != REMOTE or result.plan.packet.protocol not in IP_PROTOCOLS:
         return result
-    told = [note for note in explained.notes if note != say("note.remote")]
+    told = [note for note in explained.notes if note != text_for("note.remote")]
     name = other.info.label
     try:
         there = run_trace(other, _plan_there(other, result, end), cancel=cancel)
     except KoError as error:
-        explained.notes = [say("transit.stopped", cluster=name, why=error.what), *told]
+        explained.notes = [tr("Not traced in cluster {cluster}. {why}", cluster=name, why=error.what), *told]
         explained.next_steps = [error.next_step] if error.next_step else []
         return result
-    told = [note for note in told if not there.explained.nodes or note != say("note.gateway")]
+    told = [note for note in told if not there.explained.nodes or note != text_for("note.gateway")]
     explained.notes = told
-    packet = there.plan.packet
-    answer = say("note.answer", end=packet.ip_src, address=packet.ip_dst)  # told already
-    there.explained.notes = [note for note in there.explained.notes if note != answer]
-    headline = say("transit.passed", way=explained.headline, cluster=name, headline=there.explained.headline)
+    headline = tr(
+        "{way} In cluster {cluster}: {headline}",
+        way=explained.headline,
+        cluster=name,
+        headline=there.explained.headline,
+    )
     return replace(
         result,
         continued=Continuation(headline, _placed(there, name)),
@@ -595,7 +662,10 @@ def _plan_there(other: Connection, result: TraceResult, end: Outcome) -> TracePl
         """Return a field of the packet at its last table."""
         text = last.packet.get(field, str(value))
         if text == UNKNOWN:
-            raise ClusterError(say("transit.unknown", field=field), say("transit.use_local"))
+            raise ClusterError(
+                tr("The trace does not show the {field} with which the packet leaves.", field=field),
+                tr("Trace it with --engine local."),
+            )
         return text
 
     ip, protocol = f"ip{sent.family}", sent.protocol
@@ -634,11 +704,15 @@ def _plan_there(other: Connection, result: TraceResult, end: Outcome) -> TracePl
 def _check_port(other: Connection, end: Outcome) -> None:
     """Raise ClusterError unless the port by which the packet leaves belongs to the ``other`` cluster."""
     port, zone = port_bindings(other).ports.get(end.port), remote_zone(end)
-    right = say("transit.name_zone", zone=zone) if zone else say("transit.name_other")
+    right = (
+        tr("Name the context of availability zone {zone}: --continue-in CONTEXT", zone=zone)
+        if zone
+        else tr("Name the context of the cluster where the packet goes: --continue-in CONTEXT")
+    )
     if port is None and all(one.name != end.datapath for one in datapaths(other).value):
-        raise ClusterError(say("transit.no_switch", switch=end.datapath), right)
+        raise ClusterError(tr("It has no transit switch {switch}.", switch=end.datapath), right)
     if port is None:
-        missing = say("transit.no_port", switch=end.datapath, port=end.port)
-        raise ClusterError(missing, say("transit.check_ic"))
+        missing = tr("Its transit switch {switch} has no port {port}.", switch=end.datapath, port=end.port)
+        raise ClusterError(missing, tr("Check that ovn-ic runs in both clusters."))
     if port.type == "remote":
-        raise ClusterError(say("transit.other_zone", port=end.port), right)
+        raise ClusterError(tr("Port {port} is in another zone.", port=end.port), right)

@@ -33,6 +33,7 @@ from ko_tui.backend.what_if.changed_flows import (
 )
 from ko_tui.backend.what_if.networks import GATEWAY_RULES
 from ko_tui.errors import KoError
+from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.file import Database
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.ovn.packet import DEFAULT_SOURCE_PORT, PORT_PROTOCOLS, TCP_SYN, Packet, Protocol, split_port
@@ -410,7 +411,7 @@ class CopiedSource:
         key = f"{namespace}/{name}" if namespace else name
         found = self._changed.get((resource, key), missing := KubeObject())
         if found is None:
-            raise NotFound.of("source_snapshot_holds", plural=resource.plural, where=key)
+            raise NotFound(tr("The snapshot holds no {plural} {where}.", plural=resource.plural, where=key))
         return self._objects.get(resource, namespace, name) if found is missing else found
 
     def database(self, name: str) -> Database:
@@ -418,7 +419,13 @@ class CopiedSource:
         return self._databases[name]
 
     def _not_here(self, *_: Any, **__: Any) -> NoReturn:
-        raise NotInSnapshot.of("state_past" if self._info.taken_at else "state_copy_databases")
+        if self._info.taken_at:
+            raise NotInSnapshot(
+                tr("Only OVN's databases are recorded for an earlier time."),
+                tr("Type :at to return to now."),
+                title=tr("Not recorded"),
+            )
+        raise NotInSnapshot(tr("A copy of the databases runs no commands."))
 
     exec = logs = watch = create = patch = delete = _not_here
 

@@ -15,10 +15,11 @@ from ko_tui.backend.cluster.connection import Connection
 from ko_tui.backend.cluster.policies import KINDS, content_of
 from ko_tui.backend.source import NAMESPACES, ApiUnavailable, NotFound, NotInSnapshot
 from ko_tui.backend.what_if.manifests import Manifest, Unsupported
+from ko_tui.catalog import text_for
 from ko_tui.data_files import load_toml
 from ko_tui.errors import ClusterError, UsageError
+from ko_tui.i18n import N_, tr
 from ko_tui.regex import regex
-from ko_tui.texts import Phrase
 
 Item = Mapping[str, Any]
 Known = Callable[[str], Mapping[str, Item] | None]
@@ -30,12 +31,17 @@ LISTS = {"addresses": "address", "cidrs": "cidr"}
 class Refused(UsageError):
     """An object that would not take effect."""
 
+    title = N_("No connection changes")
+
     manifest: Manifest
 
 
 def _refused(by: str, manifest: Manifest, problem: str) -> Refused:
     thing = f"{manifest.kind} {manifest.key}"
-    error = Refused.of("refused", by=Phrase.of(f"what_if.by.{by}"), thing=thing, problem=problem)
+    error = Refused(
+        tr("{by} refuses {thing}: {problem}.", by=text_for(f"what_if.by.{by}"), thing=thing, problem=problem),
+        tr("Correct the file. What was applied before stays in effect."),
+    )
     error.manifest = manifest
     return error
 
@@ -73,7 +79,10 @@ def check_fields(manifest: Manifest) -> None:
         for path, item in (found for place in known["at"] for found in _places(tree, place, "")):
             if unknown := sorted(item.keys() - known["fields"]):
                 thing, fields = f"{manifest.kind} {manifest.key}", ", ".join(known["fields"])
-                raise Unsupported.of("unknown_field", thing=thing, path=f"{path}.{unknown[0]}", fields=fields)
+                raise Unsupported(
+                    tr("Unknown field in {thing}: {path}.", thing=thing, path=f"{path}.{unknown[0]}"),
+                    tr("Check its spelling. what-if can apply these fields there: {fields}.", fields=fields),
+                )
 
 
 def check_by_server(cluster: Connection, manifests: Sequence[Manifest]) -> list[str]:
@@ -93,7 +102,7 @@ def check_by_server(cluster: Connection, manifests: Sequence[Manifest]) -> list[
             may = False
         except ClusterError as error:
             raise _refused("api", manifest, error.what) from None
-        notes += [] if may else [Phrase.of("what_if.unchecked", thing=thing)]
+        notes += [] if may else [tr("{thing} was not checked by the API server.", thing=thing)]
     return notes
 
 
@@ -152,14 +161,14 @@ def _problem(known: Known, manifest: Manifest, limit: Item, path: str, item: Ite
 
 def _say(name: str, path: str, value: object, wanted: Any) -> str:
     if name == "form":
-        wanted = Phrase.of(f"what_if.form.{wanted}")
+        wanted = text_for(f"what_if.form.{wanted}")
     elif isinstance(wanted, list):
         wanted = ("-" if name == "range" else ", ").join(
             str(one).lower() if isinstance(one, bool) else str(one) for one in wanted
         )
     if isinstance(value, str) and (value.isdecimal() or value in ("true", "false")):
         value = f'"{value}"'  # its quotes may be the mistake
-    return Phrase.of(f"what_if.limit.{name}", path=path, value=value, wanted=wanted)
+    return text_for(f"what_if.limit.{name}", path=path, value=value, wanted=wanted)
 
 
 def _is_form(value: object, form: str) -> bool:

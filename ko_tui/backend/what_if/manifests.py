@@ -11,19 +11,21 @@ from msgspec.structs import replace
 
 from ko_tui.backend.objects import KubeObject
 from ko_tui.errors import KoError, UsageError
-from ko_tui.texts import Phrase
+from ko_tui.i18n import N_, tr
 from ko_tui.yaml_reader import YAMLError, read_yaml
 
 
 class Unsupported(KoError):
     """A kind or a field whose effect on the databases is not known here: nothing is tried without it."""
 
+    title = N_("Not supported")
+
     exit_code = 2
 
 
 def cannot_apply(part: str) -> Unsupported:
     """Return the error for a kind or a field, named by its path."""
-    return Unsupported.of("manifests_what_apply", part=part)
+    return Unsupported(tr("what-if cannot apply {part}.", part=part), tr("No comparison was made."))
 
 
 class Manifest(Struct, frozen=True):
@@ -63,17 +65,21 @@ def read_manifests(text: str, name: str, namespace: str) -> list[Manifest]:
         documents = read_yaml(text, name)
     except YAMLError as error:
         where = getattr(error, "problem_mark", None)
-        raise UsageError.of(
-            "not_yaml",
-            name=name,
-            problem=getattr(error, "problem", None) or "unexpected content",
-            line=where.line + 1 if where else 1,
+        raise UsageError(
+            tr(
+                "{name} is not valid YAML: {problem}.",
+                name=name,
+                problem=getattr(error, "problem", None) or N_("unexpected content"),
+            ),
+            tr("See line {line}.", line=where.line + 1 if where else 1),
         ) from None
     found = [
         _manifest(each, name, namespace) for document in documents if document for each in _items(document)
     ]
     if not found:
-        raise UsageError.of("manifests_holds_object", name=name)
+        raise UsageError(
+            tr("{name} holds no object.", name=name), tr("Give a file that kubectl apply takes.")
+        )
     return found
 
 
@@ -84,8 +90,8 @@ def read_text(path: str) -> str:
     try:
         return sys.stdin.read() if path == "-" else Path(path).read_text(encoding="utf-8")
     except (OSError, UnicodeError) as error:
-        reason = getattr(error, "strerror", None) or Phrase.of("what_if.not_utf_text")
-        raise UsageError.of("manifests_read", path=path, reason=reason) from None
+        reason = getattr(error, "strerror", None) or tr("it is not UTF-8 text")
+        raise UsageError(tr("{path} cannot be read: {reason}.", path=path, reason=reason)) from None
 
 
 def _items(document: Any) -> Iterator[Any]:
@@ -99,9 +105,14 @@ def _manifest(content: Any, name: str, namespace: str) -> Manifest:
     metadata = content.get("metadata") if isinstance(content, dict) else None
     spec = content.get("spec") or {} if isinstance(content, dict) else None
     if not isinstance(metadata, dict) or not metadata.get("name") or not content.get("kind"):
-        raise UsageError.of("not_a_manifest", name=name)
+        raise UsageError(
+            tr("{name} is not a Kubernetes manifest.", name=name),
+            tr("Each object needs kind and metadata.name."),
+        )
     if not isinstance(spec, dict):
-        raise UsageError.of("manifests_spec_mapping", name=name, thing=metadata["name"])
+        raise UsageError(
+            tr("{name}: the spec of {thing} is not a mapping.", name=name, thing=metadata["name"])
+        )
     namespaced = content["kind"] in ("NetworkPolicy", "Service", "Pod")
     return Manifest(
         str(content["kind"]),

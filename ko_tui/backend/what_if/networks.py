@@ -24,9 +24,9 @@ from ko_tui.backend.what_if.manifests import Manifest, Unsupported, cannot_apply
 from ko_tui.backend.what_if.northbound import DENY_ALL, VENDOR, Acl, Direction, Transaction, dhcp_matches
 from ko_tui.backend.what_if.policies import note_selected
 from ko_tui.errors import KoError
+from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.rows import Row, many
 from ko_tui.ovn.packet import with_port
-from ko_tui.texts import Phrase
 
 # -- Security groups --
 
@@ -44,7 +44,7 @@ def missing(cluster: Connection, kind: str, *keys: str) -> list[str]:
     present = set(keys)
     with suppress(KoError):
         present = {one.key for one in cluster.source.list(KINDS[kind]).items} if keys else present
-    return [Phrase.of("what_if.missing", kind=kind, name=key) for key in keys if key not in present]
+    return [tr("{kind} {name} does not exist.", kind=kind, name=key) for key in keys if key not in present]
 
 
 def put_security_group(_: Connection, group: Manifest, to: Transaction) -> None:
@@ -69,7 +69,12 @@ def put_security_group(_: Connection, group: Manifest, to: Transaction) -> None:
         for number, rule in enumerate(group.spec.get(side) or []):
             if (protocol := rule.get("protocol") or "all") not in ("all", "tcp", "udp", "icmp"):
                 to.notes.append(
-                    Phrase.of("what_if.all_protocols", path=f"spec.{side}[{number}]", protocol=protocol)
+                    tr(
+                        "{path} has the protocol {protocol}, not tcp, udp or icmp: the rule applies to all "
+                        "protocols and ports.",
+                        path=f"spec.{side}[{number}]",
+                        protocol=protocol,
+                    )
                 )
             priority = _highest(to) - int(rule.get("priority") or 0)
             action = {"allow": "allow-related", "pass": "pass"}.get(rule.get("policy"), "drop")
@@ -81,7 +86,7 @@ def put_security_group(_: Connection, group: Manifest, to: Transaction) -> None:
         own = [ip for ip in addresses if (":" in ip) is is_six]
         to.put_address_set(f"{name}.associated.{version}", own, {"sg": group.name})
     if not ports:
-        to.notes.append(Phrase.of("what_if.group_without_pods", name=group.name))
+        to.notes.append(tr("No pod has SecurityGroup {name}.", name=group.name))
     ids = {"type": "security_group", "sg": group.name}
     to.put_port_group(name, [row["name"] for row in ports], acls, ids)
     _put_deny_all(to, added=name)
@@ -179,7 +184,10 @@ def merged(cluster: Connection, manifest: Manifest, kind: Resource, fields: Sequ
         old = cluster.source.get(kind, manifest.namespace, manifest.name)
     except NotFound:
         if fields:
-            raise Unsupported.of("what_if_new_object", kind=manifest.kind, name=manifest.key) from None
+            raise Unsupported(
+                tr("{kind} {name} does not exist yet.", kind=manifest.kind, name=manifest.key),
+                tr("what-if can only change existing ones."),
+            ) from None
         return manifest
     last = json.loads(old.annotations.get(LAST_APPLIED, "{}"))
     given = last.get("spec") or {}  # what is applied again keeps the defaults that the server has added
@@ -242,7 +250,9 @@ def _put_gateway(cluster: Connection, subnet: Manifest, cidrs: Sequence[str], to
     if spec.get("gatewayType") != "centralized" or spec.get("vlan") or spec.get("vpc") != DEFAULT_VPC:
         raise cannot_apply(f"Subnet {subnet.name}: spec.gatewayType")
     if not nodes:
-        to.notes.append(Phrase.of("what_if.no_gateway_node", name=subnet.name))
+        to.notes.append(
+            tr("No gateway node of Subnet {name} is ready. Its routes stay as they are.", name=subnet.name)
+        )
         return
     active = [node for node in nodes if node.name == subnet.old.status.get("activateGateway")]
     nodes = nodes if spec.get("enableEcmp") else active or nodes[:1]
@@ -291,7 +301,13 @@ def put_vpc(cluster: Connection, vpc: Manifest, to: Transaction) -> None:
     for route in vpc.spec.get("staticRoutes") or []:
         known = route in (vpc.old.spec.get("staticRoutes") or ()) or (hop := route["nextHopIP"]) in owned
         if not known and not any(within(hop, each["localConnectIP"]) for each in peerings):
-            to.notes.append(Phrase.of("what_if.no_next_hop", hop=hop))
+            to.notes.append(
+                tr(
+                    "No port has the next hop {hop}. Its packets are lost unless a device replies to ARP or "
+                    "NDP for it.",
+                    hop=hop,
+                )
+            )
     (router,) = (row for row in to.database.table("Logical_Router").rows() if row["name"] == vpc.name)
     for column, field, name, columns, key in (
         ("static_routes", "staticRoutes", "Static_Route", _static_route, ("policy", "ip_prefix", "route_table")),
@@ -382,14 +398,27 @@ def _note_translated(cluster: Connection, rule: Manifest, to: Transaction) -> No
     ]
     note_selected(rule, ends, inside, to)
     if not rule.status["ready"]:
-        to.notes.append(Phrase.of("what_if.not_ready", kind="IptablesEIP", name=rule.spec["eip"]))
+        to.notes.append(
+            tr(
+                "{kind} {name} is not ready, so its rules have no effect.",
+                kind="IptablesEIP",
+                name=rule.spec["eip"],
+            )
+        )
 
 
 def put_nat_rule(cluster: Connection, rule: Manifest, to: Transaction) -> None:
     """Write an OvnFip, OvnSnatRule or OvnDnatRule; the others have no row. Raises Unsupported for one in use."""
     spec, get = rule.spec, cluster.source.get
     if rule.old.status.get("ready") and spec != rule.old.spec:
-        raise Unsupported.of("nat_in_use", kind=rule.kind, name=rule.name)
+        raise Unsupported(
+            tr(
+                "Kube-OVN does not apply changes to {kind} {name} while it is ready.",
+                kind=rule.kind,
+                name=rule.name,
+            ),
+            tr("Delete it and create it again."),
+        )
     if rule.kind in GATEWAY_RULES:
         _note_translated(cluster, rule, to)
     if rule.old.status.get("ready") or rule.kind not in NAT_RULES:

@@ -8,10 +8,10 @@ from typing import Any, Literal
 from msgspec import Struct
 
 from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.i18n import tr
 from ko_tui.ovn.language.match import ExpressionError, parse
 from ko_tui.ovn.ovsdb.file import Database
 from ko_tui.ovn.ovsdb.rows import Row
-from ko_tui.texts import Phrase
 
 Direction = Literal["to-lport", "from-lport"]
 Reference = tuple[str, str]  # ("uuid", U), or ("named-uuid", NAME) within a transaction
@@ -59,7 +59,14 @@ class Transaction:
         try:
             parse(match)
         except ExpressionError as error:
-            self.notes.append(Phrase.of("what_if.ignored_match", path=path, match=match, problem=error))
+            self.notes.append(
+                tr(
+                    "OVN ignores {path}, whose match it cannot read: {match}. {problem}",
+                    path=path,
+                    match=match,
+                    problem=error,
+                )
+            )
 
     def change(self, table: str, where: Mapping[str, str], row: Mapping[str, Any]) -> None:
         """Set columns of the rows with these values."""

@@ -28,9 +28,9 @@ from ko_tui.backend.operations.temporary_objects import CONTAINER, TemporaryObje
 from ko_tui.backend.source import PODS, Cancel, PodRef
 from ko_tui.backend.what_if.northbound import Transaction
 from ko_tui.errors import KoError, UsageError
+from ko_tui.i18n import N_, tr
 from ko_tui.ovn.ovsdb.file import Database as Contents
 from ko_tui.ovn.ovsdb.file import loads, read_log
-from ko_tui.texts import Phrase
 
 DATABASES: tuple[Database, ...] = ("nb", "sb")
 SCHEMAS = Path("/usr/share/ovn")
@@ -70,11 +70,15 @@ ovn-northd --ovnnb-db=unix:"$0"/db.sock --ovnsb-db=unix:"$0"/db.sock --unixctl="
 class MissingPrograms(KoError):
     """OVN's own programs are not on this machine."""
 
+    title = N_("OVN is not installed here")
+
     exit_code = 2
 
 
 class CopyFailed(KoError):
     """A program that works on the copy failed."""
+
+    title = N_("The change cannot be simulated")
 
 
 class OvnCopy:
@@ -124,21 +128,23 @@ class OvnCopy:
         status, message = self._nbctl(("--wait=sb", "--", *words))
         if status:
             message = message.strip().removeprefix("ovn-nbctl: ")
-            raise UsageError.of("ovn_copy_nbctl", message=message)
+            raise UsageError(tr("ovn-nbctl: {message}", message=message), tr("See ovn-nbctl(8)."))
 
     def settle(self) -> None:
         """Wait until ovn-northd has written the flows. Raises CopyFailed."""
         status, message = self._nbctl(("--wait=sb", "sync"))
         if status:
-            raise CopyFailed.of(
-                "northd_unfinished", message=message.strip() or Phrase.of("what_if.no_message")
+            raise CopyFailed(
+                tr("ovn-northd did not finish: {message}", message=message.strip() or tr("no message"))
             )
 
     def transact(self, operations: Iterable[dict[str, Any]]) -> None:
         """Carry out operations on the northbound database in one transaction (RFC 7047, section 4.1.3)."""
         results = self._transact([SCHEMA["nb"], *operations])
         if failed := next((result for result in results if result and result.get("error")), None):
-            raise CopyFailed.of("ovn_copy_northbound_database", error=json.dumps(failed))
+            raise CopyFailed(
+                tr("The northbound database refused the change: {error}", error=json.dumps(failed))
+            )
 
     def restore(self, database: Contents) -> None:
         """Undo all changes of the northbound database since it had these contents."""
@@ -149,7 +155,13 @@ class OvnCopy:
     def _begin(self) -> None:
         missing = [name for name in PROGRAMS if not shutil.which(name, path=self._environment["PATH"])]
         if missing:
-            raise MissingPrograms.of("programs_missing", missing=", ".join(missing))
+            raise MissingPrograms(
+                tr("Not found: {missing}.", missing=", ".join(missing)),
+                tr(
+                    "Run apt install ovn-central or dnf install ovn-central, or use ko-tui --allow-write "
+                    "what-if --pod."
+                ),
+            )
         self._directory = Path(tempfile.mkdtemp(prefix="ko-tui-what-if-"))
         self._environment |= {f"{name}_RUNDIR": str(self._directory) for name in ("OVN", "OVS")}
         self._servers = subprocess.Popen(
@@ -169,7 +181,7 @@ class OvnCopy:
         deadline = time.monotonic() + START_SECONDS
         while not _listens(self._directory / "db.sock"):
             if self._servers.poll() is not None or time.monotonic() > deadline:
-                raise CopyFailed.of("ovn_copy_ovsdb_server")
+                raise CopyFailed(tr("ovsdb-server cannot serve the copied databases."))
             time.sleep(0.02)
         self._start_next(self._servers)
 
@@ -192,12 +204,14 @@ class OvnCopy:
         command = ["ovsdb-tool", "convert", str(path), str(schema)]
         run = self._program(command)
         if run.returncode:
-            raise CopyFailed.of("conversion_failed", name=path.name, message=run.stderr.strip())
+            raise CopyFailed(
+                tr("{name} cannot be converted: {message}", name=path.name, message=run.stderr.strip())
+            )
 
     def _transact(self, parameters: list[Any]) -> list[Any]:
         reply = _ask(self._directory / "db.sock", {"method": "transact", "params": parameters, "id": 0})
         if reply.get("error"):
-            raise CopyFailed.of("ovn_copy_northbound_database", error=reply["error"])
+            raise CopyFailed(tr("The northbound database refused the change: {error}", error=reply["error"]))
         return reply.get("result") or []
 
     def _nbctl(self, words: Sequence[str]) -> tuple[int, str]:
@@ -238,7 +252,11 @@ def copy_database(
         cluster.source.copy_database(name, target)  # type: ignore[attr-defined]  # only saved clusters have it
     target.seek(0)
     if target.read(len(STANDALONE)) != STANDALONE:
-        raise CopyFailed.of("member_file", exit_code=2, database=SCHEMA[name])
+        raise CopyFailed(
+            tr("The copy of {database} is the file of a cluster member.", database=SCHEMA[name]),
+            tr("Save the cluster with ko-tui snapshot save."),
+            exit_code=2,
+        )
     target.seek(0, os.SEEK_END)
 
 
@@ -258,7 +276,7 @@ def _ask(path: Path, request: dict[str, Any]) -> dict[str, Any]:
         while True:
             part = connection.recv(1 << 20)
             if not part:
-                raise CopyFailed.of("ovn_copy_ovsdb_server_closed")
+                raise CopyFailed(tr("ovsdb-server closed the connection."))
             received += part.decode()
             try:
                 reply: dict[str, Any] = decoder.raw_decode(received)[0]
@@ -319,7 +337,7 @@ class PodCopy(OvnCopy):
     def _transact(self, parameters: list[Any]) -> list[Any]:
         text = json.dumps(parameters).encode()
         if len(text) > MAX_CHANGE:
-            raise CopyFailed.of("ovn_copy_change_too")
+            raise CopyFailed(tr("The change is too large for the pod."), tr("Install OVN on this machine."))
         # The size is given because before Kubernetes 1.30 the end of the input cannot be told.
         script = 'exec ovsdb-client transact unix:"$0"/db.sock "$(head -c "$1")"'
         results: list[Any] = json.loads(
@@ -332,7 +350,7 @@ class PodCopy(OvnCopy):
         received, where = bytearray(), f"unix:{self._place}/db.sock"
         words = ("ovsdb-client", "-t", "120", "backup", where, SCHEMA[name])
         check(self._run(*words, on_stdout=received.extend, max_output=MAX_BYTES))
-        return loads(bytes(received), Phrase.of("what_if.copy_of", database=SCHEMA[name]))
+        return loads(bytes(received), tr("the copy of {database}", database=SCHEMA[name]))
 
 
 def ovn_image(cluster: Connection) -> str:
@@ -341,4 +359,6 @@ def ovn_image(cluster: Connection) -> str:
         for container in pod.spec.get("containers") or []:
             if container.get("image"):
                 return str(container["image"])
-    raise CopyFailed.of("ovn_copy_central_pod")
+    raise CopyFailed(
+        tr("No ovn-central pod shows which image has ovn-northd."), tr("Install OVN on this machine.")
+    )

@@ -15,7 +15,8 @@ from ko_tui.backend.source import NAMESPACES, NODES, PODS, SUBNETS
 from ko_tui.backend.tracing.label_selectors import selector_words
 from ko_tui.backend.what_if.manifests import Manifest, Unsupported, cannot_apply
 from ko_tui.backend.what_if.northbound import DENY_ALL, TIERED, Acl, Direction, Transaction, dhcp_matches
-from ko_tui.texts import Phrase
+from ko_tui.catalog import text_for
+from ko_tui.i18n import tr
 
 ALLOW, DROP = 2001, 2000
 NAMED = 3  # pods in a note
@@ -66,13 +67,13 @@ class Workloads:
         """Return as ``pods`` does, and note when there are none."""
         found = self.pods(selector, namespaces, own)
         if not found and (labels := "; ".join(filter(None, map(selector_words, (selector, namespaces))))):
-            self._notes.append(Phrase.of("what_if.no_peers", labels=labels))
+            self._notes.append(tr("A peer selects no pod ({labels}).", labels=labels))
         return found
 
     def port(self, namespace: str, name: str) -> int | None:
         """Return the number of a named port; None, with a note, when no container has it."""
         found = self.named_ports(namespace).get(name)
-        self._notes += [] if found else [Phrase.of("what_if.no_named_port", name=name)]
+        self._notes += [] if found else [tr("No pod has a port named {name}.", name=name)]
         return found
 
     def named_ports(self, namespace: str) -> dict[str, int]:
@@ -161,7 +162,9 @@ def put_network_policy(cluster: Connection, policy: Manifest, to: Transaction) -
     to.put_port_group(group, [end.lsp for end in chosen], acls, {kind: key})
     note_selected(policy, chosen, policy.spec.get("podSelector"), to)
     if names := ", ".join(end.key for end in to.members(DENY_ALL, chosen)[:NAMED]):
-        to.notes.append(Phrase.of("what_if.groups_decide", names=names))
+        to.notes.append(
+            tr("No effect on pods with a security group, which decides first: {names}.", names=names)
+        )
 
 
 def note_selected(policy: Manifest, ends: Sequence[Endpoint], selector: Any, to: Transaction) -> None:
@@ -170,7 +173,7 @@ def note_selected(policy: Manifest, ends: Sequence[Endpoint], selector: Any, to:
     facts = {"thing": f"{policy.kind} {policy.key}", "count": len(ends), "labels": labels}
     names = [end.key for end in ends[:NAMED]] + ["..."] * (len(ends) > NAMED)
     none = "what_if.selects_none" if facts["labels"] else "what_if.no_pods"
-    to.notes.append(Phrase.of("what_if.selected" if ends else none, names=", ".join(names), **facts))
+    to.notes.append(text_for("what_if.selected" if ends else none, names=", ".join(names), **facts))
 
 
 def delete_policy(policy: Manifest, to: Transaction) -> None:
@@ -289,9 +292,12 @@ def _port_matches(ports: Sequence[Mapping[str, Any]], workloads: Workloads, name
 def put_admin_policy(cluster: Connection, policy: Manifest, to: Transaction) -> None:
     """Write a policy of the whole cluster, new or changed. Raises Unsupported."""
     if to.release < TIERED:
-        raise Unsupported.of("policies_needs_kube", kind=policy.kind)
+        raise Unsupported(tr("{kind} needs Kube-OVN 1.13 or later.", kind=policy.kind))
     if _is_ignored(cluster):
-        raise Unsupported.of("kind_ignored", kind=policy.kind)
+        raise Unsupported(
+            tr("kube-ovn-controller ignores {kind}.", kind=policy.kind),
+            tr("Start it with --enable-anp=true."),
+        )
     baseline = policy.kind == "BaselineAdminNetworkPolicy" or policy.spec.get("tier") == "Baseline"
     workloads = Workloads(cluster, to.notes)
     delete_policy(policy, to)

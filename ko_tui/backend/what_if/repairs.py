@@ -43,11 +43,12 @@ from ko_tui.backend.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.what_if.policies import Workloads
 from ko_tui.backend.what_if.selections import wide_selections
 from ko_tui.backend.what_if.trial import applying
+from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
+from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.ovn.packet import DEFAULT_SOURCE_PORT, Protocol
-from ko_tui.texts import Phrase, say
 
 MOST = 3  # repairs that are offered
 TRIED = 10  # changes that are tried
@@ -127,7 +128,12 @@ def find_repairs(
                 waiting += more if len(edits) < TOGETHER else ()
                 if now.reached or (leaves and now.key in LEAVING and not more):
                     result = compare(before, after, senders(inventory.endpoints), on_progress)
-                    result.notes += [Phrase.of("what_if.leaves", end=destination.key)] * leaves
+                    result.notes += [
+                        tr(
+                            "The packets then leave the cluster. Whether {end} responds is unknown.",
+                            end=destination.key,
+                        )
+                    ] * leaves
                     result.notes += _pinned(edits.values(), (source, destination))
                     others = _others(after.cluster, result, source, destination, request)
                     made = [*edits.values()]
@@ -146,7 +152,11 @@ def _pinned(edits: Iterable[Edit], ends: Sequence[Endpoint]) -> list[str]:
     """Return a note on each pod whose address the edits add."""
     before, after = (" ".join(texts) for texts in zip(*(edit.texts() for edit in edits), strict=True))
     named = (end for end in ends if end.uid and any(after.count(ip) > before.count(ip) for ip in end.ips))
-    return [Phrase.of("what_if.repair.pod_address", name=end.key) for end in named if end.kind == "pod"]
+    return [
+        tr("It names the address of {name}, which may change when the pod is recreated.", name=end.key)
+        for end in named
+        if end.kind == "pod"
+    ]
 
 
 def _next_steps(cluster: Connection, request: TraceRequest) -> Sequence[str]:
@@ -155,7 +165,7 @@ def _next_steps(cluster: Connection, request: TraceRequest) -> Sequence[str]:
         steps = trace_whole_path(cluster, None, make_plan(cluster, request)).whole.next_steps
     except KoError as error:
         steps = [error.next_step]
-    own = say("next.fix", words="").partition("ko-tui")[0]
+    own = text_for("next.fix", words="").partition("ko-tui")[0]
     return [step for step in steps if step and not step.startswith((own, "--"))]
 
 

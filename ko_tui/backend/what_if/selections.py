@@ -9,7 +9,7 @@ from ko_tui.backend.cluster.policies import WIDE
 from ko_tui.backend.tracing.cause import SIDES, Spec, policy_words
 from ko_tui.backend.tracing.label_selectors import selector_words
 from ko_tui.backend.what_if.edits import Edit
-from ko_tui.texts import Phrase
+from ko_tui.i18n import tr
 
 
 def wide_selections(edits: Iterable[Edit]) -> list[str]:
@@ -26,7 +26,11 @@ def _policy(edit: Edit) -> Iterator[str]:
                 words = policy_words(
                     edit.kind, {direction: [rule], "policyTypes": [direction]}, edit.thing.namespace
                 )
-                yield Phrase.of("what_if.repair.selects_peers", name=str(edit), rule=words[1][0])
+                yield tr(
+                    "{name} then allows {rule}. This includes every future pod that matches.",
+                    name=str(edit),
+                    rule=words[1][0],
+                )
     yield from _subject(edit)
 
 
@@ -37,9 +41,9 @@ def _subject(edit: Edit) -> Iterator[str]:
         return
     if "subject" in spec or selector_words(spec.get("podSelector")):
         pods = policy_words(edit.kind, spec, edit.thing.namespace)[0].strip()
-        yield Phrase.of("what_if.repair.selects_subject", name=str(edit), pods=pods)
+        yield tr("{name} applies to {pods}, including future pods.", name=str(edit), pods=pods)
     else:
-        yield Phrase.of("what_if.repair.selects_namespace", name=str(edit))
+        yield tr("{name} applies to all pods in its namespace, including future pods.", name=str(edit))
 
 
 def _new_permissions(old: Sequence[Spec], new: Sequence[Spec], side: str) -> Iterator[Spec]:
@@ -69,7 +73,7 @@ def _subnet(edit: Edit) -> Iterator[str]:
     old = edit.thing.spec
     egress = any(acl["direction"] == "from-lport" for acl in _added(old, edit.changed.spec, "acls"))
     if egress or _added(old, edit.changed.spec, "allowSubnets"):
-        yield Phrase.of("what_if.repair.selects_network", name=str(edit))
+        yield tr("The change applies to all pods in {name}, including future pods.", name=str(edit))
 
 
 def _vpc(edit: Edit) -> Iterator[str]:
@@ -77,7 +81,7 @@ def _vpc(edit: Edit) -> Iterator[str]:
     old = edit.thing.spec
     removed = any(_added(edit.changed.spec, old, field) for field in ("staticRoutes", "policyRoutes"))
     if removed or _added(old, edit.changed.spec, "staticRoutes"):
-        yield Phrase.of("what_if.repair.selects_network", name=str(edit))
+        yield tr("The change applies to all pods in {name}, including future pods.", name=str(edit))
 
 
 def _service(edit: Edit) -> Iterator[str]:
@@ -85,7 +89,11 @@ def _service(edit: Edit) -> Iterator[str]:
     selector = edit.changed.spec.get("selector") or {}
     if len(selector) < len(edit.thing.spec.get("selector") or {}):
         labels = selector_words({"matchLabels": selector})
-        yield Phrase.of("what_if.repair.selects_endpoints", name=str(edit), labels=labels)
+        yield tr(
+            "{name} then selects all pods with {labels}, including future pods.",
+            name=str(edit),
+            labels=labels,
+        )
 
 
 _RULES: dict[str, Callable[[Edit], Iterator[str]]] = {

@@ -35,10 +35,10 @@ from ko_tui.backend.what_if.northbound import Transaction
 from ko_tui.backend.what_if.ovn_copy import DATABASES, OvnCopy
 from ko_tui.backend.what_if.policies import delete_policy, put_admin_policy, put_network_policy
 from ko_tui.backend.what_if.services import affected_by, put_pod, put_service
+from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.file import UNREADABLE
 from ko_tui.ovn.simulate.southbound import release_key, release_of
 from ko_tui.regex import regex
-from ko_tui.texts import Phrase
 
 OnChanged = Callable[[Connection], None]
 NEWEST = (99, 0)
@@ -132,7 +132,14 @@ def applying(
         passes = any(one.get("row", {}).get("action") == "pass" for one in transaction.operations)
         northd = release_of(copy.database("sb")) if passes else ""
         if northd and release_key(northd) < TIERS:
-            raise Unsupported.of("northd_without_tiers", northd=northd, name=manifest.key)
+            raise Unsupported(
+                tr(
+                    "This machine runs ovn-northd {northd}, which does not know the action Pass of {name}.",
+                    northd=northd,
+                    name=manifest.key,
+                ),
+                tr("Use --pod: it runs the ovn-northd of the cluster."),
+            )
         copy.transact(transaction.operations)
         return transaction.notes
 
@@ -205,4 +212,10 @@ def _release_notes(cluster: Connection, used: str) -> list[str]:
     own = str((rows[0]["options"] or {}).get("northd_internal_version", "")).split("-")[0] if rows else ""
     if not own or not used or own.split(".")[:2] == used.split(".")[:2]:
         return []
-    return [Phrase.of("what_if.flows_those_of_ovn", used=used, own=own)]
+    return [
+        tr(
+            "The flows are those of ovn-northd {used}; the cluster runs {own}. --pod uses its own.",
+            used=used,
+            own=own,
+        )
+    ]

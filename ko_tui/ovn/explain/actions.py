@@ -9,6 +9,8 @@ from __future__ import annotations
 import re
 from functools import lru_cache
 
+from ko_tui.catalog import find_text, text_for
+from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import meaning_of, pipeline_of, register_family, stage_at
 from ko_tui.ovn.explain.match import Context, capital, owner_words, port_words, value_words
 from ko_tui.ovn.explain.model import Sentence
@@ -16,7 +18,6 @@ from ko_tui.ovn.language.actions import LATEST, Action, Assign, Call, Endpoint, 
 from ko_tui.ovn.language.match import Constant, FieldRef, StringConstant, Value
 from ko_tui.ovn.versions import OvnVersion
 from ko_tui.regex import regex
-from ko_tui.texts import say, text_of
 
 SHOWN_BACKENDS = 6
 """Endpoints that are named; of more the first few and the number."""
@@ -55,7 +56,7 @@ def action_sentence(action: Action, context: Context) -> Sentence:
         children = [action_sentence(inner, context) for inner in action.actions]
     text = _text(action, context)
     if text is None:
-        return Sentence(say("raw", text=str(action)), str(action), children)
+        return Sentence(tr("{text} (not recognised)", text=str(action)), str(action), children)
     return Sentence(capital(text), str(action), children)
 
 
@@ -67,7 +68,7 @@ def _text(action: Action, context: Context) -> str | None:
             return _assign(field, value, context)
         case Exchange(left, right):
             first, second = context.title(str(left)), context.title(str(right))
-            return say("do.swap", first=first, second=second)
+            return text_for("do.swap", first=first, second=second)
         case Call():
             return _call(action, context)
     return None
@@ -75,63 +76,71 @@ def _text(action: Action, context: Context) -> str | None:
 
 def _next(action: Next, context: Context) -> str:
     if action.table is None and action.pipeline is None:
-        return say("do.next")
+        return text_for("do.next")
     pipeline = pipeline_of(context.stage)
     if action.pipeline and pipeline:
         pipeline = f"{pipeline.partition('_')[0]}_{action.pipeline}"
     table = "" if action.table is None else str(action.table)
     name = stage_at(context.version, pipeline, action.table) if action.table is not None else ""
-    table = say("field.register", title=table, name=name) if name else table
+    table = text_for("field.register", title=table, name=name) if name else table
     if action.pipeline:
-        return say("do.next_pipeline", pipeline=action.pipeline, table=table)
-    return say("do.next_table", table=table)
+        return tr(
+            "continue in the {pipeline} pipeline, at table {table}", pipeline=action.pipeline, table=table
+        )
+    return tr("continue to table {table}", table=table)
 
 
 def _assign(field: FieldRef, value: Value | FieldRef, context: Context) -> str:
     name = str(field)
     if isinstance(value, FieldRef):
         if name == "outport" and str(value) == "inport":
-            return say("do.turn_round")
+            return tr("choose the input port as output port: the packet goes back")
         if context.kind(name) == "bool":
             source, into = context.plain(str(value)), context.plain(name)
-            return say("do.copy_note", source=source, from_name=value, field=into, name=name)
-        return say("do.copy", source=context.title(str(value)), field=context.title(name))
+            return tr(
+                "copy {from_name} ({source}) to {name} ({field})",
+                source=source,
+                from_name=value,
+                field=into,
+                name=name,
+            )
+        return text_for("do.copy", source=context.title(str(value)), field=context.title(name))
     if name == "outport" and isinstance(value, StringConstant):
         return outport_words(value.value, context)
     if isinstance(value, Constant) and value.value in (0, 1) and context.kind(name) == "bool":
         fact = context.fact(name, bool(value.value))
         if context.register(name) is not None:
-            return say("do.note" if value.value else "do.no_note", fact=fact, name=name)
-        return say("do.flag", text=fact)
+            return text_for("do.note" if value.value else "do.no_note", fact=fact, name=name)
+        return text_for("do.flag", text=fact)
     shown = value_words(value, name, context)
     if shown in _NOTHING and register_family(name):
-        return say("do.clear", name=name)
-    return say("do.set", field=context.title(name), value=shown)
+        return text_for("do.clear", name=name)
+    return text_for("do.set", field=context.title(name), value=shown)
 
 
 def outport_words(port: str, context: Context) -> str:
     """Return the sentence for ``outport = port``; a multicast group is described by what it reaches."""
     if not port:
-        return say("do.no_outport")
+        return tr("clear the output port")
     if port.startswith("_MC_"):
-        meaning = text_of(f"group.{port}") or say("group._MC_other")
-        return say("do.outport_group", group=port, meaning=meaning)
-    return say("do.outport", port=port_words(port, context))
+        meaning = find_text(f"group.{port}") or tr("a multicast group")
+        return tr("choose the group {group} as output: {meaning}", group=port, meaning=meaning)
+    return text_for("do.outport", port=port_words(port, context))
 
 
 def _call(action: Call, context: Context) -> str | None:
     name, given = action.name, action.arguments
-    if text_of(f"act.{name}"):  # with the arguments in its blanks
-        return say(
+    if find_text(f"act.{name}"):  # with the arguments in its blanks
+        return text_for(
             f"act.{name}", **{"name": "-"} | {key: _value(each, context) for key, each in given.items()}
         )
     match name:
         case "ct_next" if given:
-            return say("do.ct_next_zone", zone=given["zone"].upper())
+            return tr("look up the connection in conntrack ({zone} zone)", zone=given["zone"].upper())
         case "ct_next":
-            return say("do.ct_next")
+            return text_for("do.ct_next")
         case "ct_commit_to_zone":
-            return say("do.ct_zone", zone=given["zone"].upper())
+            return text_for("do.ct_zone", zone=given["zone"].upper())
         case "ct_commit":
             return _commit(action, context)
         case "ct_dnat" | "ct_snat" | "ct_dnat_in_czone" | "ct_snat_in_czone":
@@ -141,12 +150,12 @@ def _call(action: Call, context: Context) -> str | None:
         case "arp":
             asked = {str(each.field): each.value for each in action.actions if isinstance(each, Assign)}
             if isinstance(target := asked.get("arp.tpa"), FieldRef):
-                return say("do.arp", target=context.title(str(target)))
+                return text_for("do.arp", target=context.title(str(target)))
     known = meaning_of("actions", name)
     if known is None:
         return None
     if action.actions:
-        return say("do.block", title=known.title)
+        return text_for("do.block", title=known.title)
     arguments = [_argument(action, key, context) for key in given]
     if isinstance(action, Result):
         return _result(action, arguments, context)
@@ -164,7 +173,7 @@ def _argument(action: Call, name: str, context: Context) -> str:
     if isinstance(value, FieldRef):
         return context.title(str(value))
     if name == "childports":
-        return say("join.list").join(port.value for port in value)
+        return text_for("join.list").join(port.value for port in value)
     if name == "event":
         return str(value.value)
     return f"{name} {value}" if LATEST[action.name].equals else f"{value}{_UNITS.get(name, '')}"
@@ -172,8 +181,8 @@ def _argument(action: Call, name: str, context: Context) -> str:
 
 def _titled(title: str, arguments: list[str], phrase: str = "do.call_with") -> str:
     if not arguments:
-        return say("do.call", title=title)
-    return say(phrase, title=title, arguments=say("join.list").join(arguments))
+        return text_for("do.call", title=title)
+    return text_for(phrase, title=title, arguments=text_for("join.list").join(arguments))
 
 
 def _result(action: Result, arguments: list[str], context: Context) -> str:
@@ -183,24 +192,28 @@ def _result(action: Result, arguments: list[str], context: Context) -> str:
     title = known.title if known else action.name
     if action.name == "select":
         members = action.arguments["members"].weights
-        listed = say("join.list").join(f"{member}={weight}" for member, weight in members)
-        return say("do.select", field=context.title(field), count=len(members), values=listed)
+        listed = text_for("join.list").join(f"{member}={weight}" for member, weight in members)
+        return text_for("do.select", field=context.title(field), count=len(members), values=listed)
     if action.name in _LOOKED_UP:
-        return say("do.set_to", field=context.title(field), value=title)
+        return tr("set the {field} to the {value}", field=context.title(field), value=title)
     if action.name in ("get_fdb", "get_remote_fdb"):
-        return say("do.get_port", field=context.title(field), mac=arguments[0])
+        return tr(
+            "set the {field} to the port where the {mac} was learned",
+            field=context.title(field),
+            mac=arguments[0],
+        )
     question = _titled(title, arguments, "do.ask_with")
     if context.register(field) is not None:
-        return say("do.result", title=context.plain(field), name=field, question=question)
-    return say("do.result_plain", title=context.title(field), question=question)
+        return text_for("do.result", title=context.plain(field), name=field, question=question)
+    return tr("set the {title}: {question}", title=context.title(field), question=question)
 
 
 def _commit(action: Call, context: Context) -> str:
     parts = [_mark(inner, context) for inner in action.actions]
     parts += [_assign(FieldRef(name), value, context) for name, value in action.arguments.items()]
     if not parts:
-        return say("do.ct_commit")
-    return say("do.ct_commit_with", text=say("join.list").join(parts))
+        return text_for("do.ct_commit")
+    return tr("commit the connection to conntrack, with: {text}", text=text_for("join.list").join(parts))
 
 
 def _mark(action: Action, context: Context) -> str:
@@ -216,29 +229,41 @@ def _nat(action: Call) -> str:
     given = action.arguments
     source = action.name.startswith("ct_snat")
     if not given:
-        return say("do.unsnat" if source else "do.undnat")
-    return say("do.snat" if source else "do.dnat", address=":".join(map(str, given.values())))
+        return tr(
+            "translate the source back if the connection is known"
+            if source
+            else "translate the destination if the connection is known"
+        )
+    return text_for("do.snat" if source else "do.dnat", address=":".join(map(str, given.values())))
 
 
 def _load_balance(action: Call, context: Context) -> str:
     given = action.arguments
     backends: tuple[Endpoint, ...] = given.get("backends", ())
     if not backends:
-        return say("do.ct_lb")
+        return text_for("do.ct_lb")
     owners = context.names.addresses
     named = [f"{each}{owner_words(owners.get(str(each.address)))}" for each in backends[:SHOWN_BACKENDS]]
     if len(backends) > SHOWN_BACKENDS:
-        named.append(say("more", count=len(backends) - SHOWN_BACKENDS))
-    listed = say("join.list").join(named)
+        named.append(tr("and {count} more", count=len(backends) - SHOWN_BACKENDS))
+    listed = text_for("join.list").join(named)
     if len(backends) == 1:
-        text = say("do.ct_lb_one", backends=listed)
+        text = tr("rewrite the destination to the only endpoint {backends}", backends=listed)
     else:
-        text = say("do.ct_lb_pick", count=len(backends), backends=listed)
+        text = tr(
+            "pick one of {count} endpoints ({backends}) and rewrite the destination",
+            count=len(backends),
+            backends=listed,
+        )
     if "hash_fields" in given:
         names = given["hash_fields"].value.split(",")
         fields = [context.plain(_HASHED.sub(_field_name, name)) for name in names]
-        text = say("do.ct_lb_hash", text=text, fields=say("join.list").join(fields))
+        text = tr(
+            "{text}; packets with the same {fields} always get the same one",
+            text=text,
+            fields=text_for("join.list").join(fields),
+        )
     for flag in ("skip_snat", "force_snat"):
         if flag in given:
-            text = say("do.ct_lb_flag", text=text, flag=say(f"do.{flag}"))
+            text = tr("{text}; {flag}", text=text, flag=text_for(f"do.{flag}"))
     return text

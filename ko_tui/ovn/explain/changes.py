@@ -12,13 +12,14 @@ from typing import NamedTuple
 import msgspec
 from msgspec import Struct, field
 
+from ko_tui.catalog import text_for
+from ko_tui.i18n import join, tr
 from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.explain.objects import HINT, NbRow, NbRows, describe, port_object, said
 from ko_tui.ovn.ovsdb.file import Database
 from ko_tui.ovn.ovsdb.history import History, Transaction
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.regex import regex
-from ko_tui.texts import Phrase, join
 
 TOGETHER = 2.0
 """Seconds within which Kube-OVN deletes and writes again what belongs to an object."""
@@ -58,7 +59,7 @@ class Change(Struct):
     thing: ObjectRef
     commands: list[str]  # of ovn-nbctl, when it was changed by hand
     rows: frozenset[str] = frozenset()  # the first digits of their UUIDs, as flows name them
-    parts: list[Phrase] = field(default_factory=list)
+    parts: list[str] = field(default_factory=list)
     writer: str = ""  # the program that changed the object in Kubernetes
 
     @property
@@ -175,7 +176,7 @@ def moves(south: History, port: str = "") -> list[Change]:
                 last[uuid], name = row["chassis"], row["logical_port"]
                 if old and new and old != new and port in ("", name):
                     thing = port_object(name) or ObjectRef(table, name)
-                    parts = [Phrase.of("changes.moved", old=old, new=new)]
+                    parts = [tr("moved from {old} to {new}", old=old, new=new)]
                     found.append(Change(0, 0, transaction.time, thing, [], parts=parts))
     return found[::-1]
 
@@ -189,7 +190,7 @@ def learned(south: History) -> list[Change]:
             old, row = (each.table(table).get(uuid) or {"mac": ""} for each in (before, database))
             if row["mac"] not in ("", old["mac"]):
                 key = "changes.relearned" if old["mac"] else "changes.learned"
-                parts = [Phrase.of(key, port=row["logical_port"], old=old["mac"], new=row["mac"])]
+                parts = [text_for(key, port=row["logical_port"], old=old["mac"], new=row["mac"])]
                 found.append(Change(0, 0, transaction.time, ObjectRef(table, row["ip"]), [], parts=parts))
     return found[::-1]
 
@@ -296,13 +297,13 @@ def _columns(row: NbRow, reference: ObjectRef) -> Iterator[Fact]:
 def _place(row: NbRow) -> str:
     """Return where an ACL applies: ``ingress rule 1``, ``egress``."""
     direction = "ingress" if row.text("direction") == "to-lport" else "egress"
-    return _rule(row.text("match"), direction) or Phrase.of(f"changes.place.{direction}")
+    return _rule(row.text("match"), direction) or text_for(f"changes.place.{direction}")
 
 
 def _rule(text: str, direction: str = "") -> str:
     found = _RULE.search(text)
     direction = direction or ("egress" if ".egress." in text else "ingress")
-    return Phrase.of(f"changes.place.{direction}_rule", number=int(found[1]) + 1) if found else ""
+    return text_for(f"changes.place.{direction}_rule", number=int(found[1]) + 1) if found else ""
 
 
 def traffic(match: str, blocked: bool = False) -> str:
@@ -318,10 +319,10 @@ def traffic(match: str, blocked: bool = False) -> str:
                 f"{found[2].upper()} {found[1]}-{found[3]}".replace(f" {found[3]}-{found[3]}", f" {found[3]}")
             )
         elif found := _ADDRESS.fullmatch(part):
-            others.append(Phrase.of(f"changes.end.{found[1]}", address=found[2]))
+            others.append(text_for(f"changes.end.{found[1]}", address=found[2]))
         else:
             others.append(part)
-    return join(" ", (*ports, *others)) or Phrase.of("changes.other" if blocked else "changes.all")
+    return join(" ", (*ports, *others)) or tr("other traffic" if blocked else "all traffic")
 
 
 def _closed(one: _Open | None) -> Iterable[Change]:
@@ -343,5 +344,5 @@ def _closed(one: _Open | None) -> Iterable[Change]:
     for (form, about), (old, new) in sorted(values.items(), key=lambda each: each[0][0] != "object"):
         kind = "other" if old and new else "new" if new else "gone"
         words = {"about": about, "old": join(", ", old), "new": join(", ", new)}
-        change.parts.append(Phrase.of(f"changes.fact.{form}.{kind}", **words))
+        change.parts.append(text_for(f"changes.fact.{form}.{kind}", **words))
     return (change,)

@@ -13,10 +13,11 @@ from typing import Any, Literal
 
 from msgspec import Struct
 
+from ko_tui.catalog import text_for
+from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace, fields_of
 from ko_tui.ovn.explain.symbolic_packet import UNKNOWN
 from ko_tui.ovn.output.trace_model import Verdict
-from ko_tui.texts import say
 
 Side = Literal["a", "b"]
 RowKind = Literal["sentence", "group", "alike", "stage", "a", "b"]
@@ -116,10 +117,10 @@ def rows(comparison: Comparison) -> Iterator[Row]:
     """Yield the comparison in lines: in one sentence where the packets part, then each difference with both flows."""
     parts = comparison.parts
     if parts is None:
-        yield Row("sentence", say("compare.same", count=len(comparison.pairs)))
+        yield Row("sentence", tr("Same path: {count} stages match.", count=len(comparison.pairs)))
         return
     where = {"stage": parts.stage.stage.name, "datapath": parts.stage.datapath}
-    yield Row("sentence", say("compare.parts", **where))
+    yield Row("sentence", tr("Paths diverge at {datapath} / {stage}.", **where))
     ended = {"a": comparison.a.stages[-1:], "b": comparison.b.stages[-1:]}
     group: tuple[str, list[str]] = ("", [])
     alike = 0
@@ -127,7 +128,7 @@ def rows(comparison: Comparison) -> Iterator[Row]:
         current = _group(pair, group)
         if current != group or not pair.same:
             if alike:
-                yield Row("alike", say("compare.alike", count=alike))
+                yield Row("alike", tr("{count} alike", count=alike))
             alike = 0
         if current != group:
             yield Row("group", f"{' | '.join(current[1])}  {current[0]}")
@@ -141,10 +142,10 @@ def rows(comparison: Comparison) -> Iterator[Row]:
         alone: Side | None = "b" if pair.a in ended["a"] else "a" if pair.b in ended["b"] else None
         rest = comparison.pairs[at + 1 :]
         if alone is not None and rest and all(getattr(later, alone) is not None for later in rest):
-            yield Row(alone, say("compare.goes_on", count=len(rest)))
+            yield Row(alone, tr("has {count} more stages", count=len(rest)))
             return
     if alike:
-        yield Row("alike", say("compare.alike", count=alike))
+        yield Row("alike", tr("{count} alike", count=alike))
 
 
 def _group(pair: Pair, before: tuple[str, list[str]]) -> tuple[str, list[str]]:
@@ -158,11 +159,11 @@ def _group(pair: Pair, before: tuple[str, list[str]]) -> tuple[str, list[str]]:
 
 def _side(stage: ExplainedStage | None) -> str:
     if stage is None:
-        return say("compare.absent")
+        return text_for("compare.absent")
     if stage.stage.no_match or stage.stage.priority is None:
-        return say("compare.no_flow")
-    done = say("join.list").join(a.text for a in stage.actions if not a.source.startswith("next"))
-    flow = say("compare.flow", priority=stage.stage.priority, match=stage.stage.match)
+        return tr("no flow matches: an implicit drop")
+    done = text_for("join.list").join(a.text for a in stage.actions if not a.source.startswith("next"))
+    flow = tr("priority {priority}, {match}", priority=stage.stage.priority, match=stage.stage.match)
     return f"{flow}: {done}" if done else flow
 
 

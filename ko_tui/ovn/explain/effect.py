@@ -9,6 +9,8 @@ from collections.abc import Callable, Sequence
 
 from msgspec import Struct
 
+from ko_tui.catalog import text_for
+from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import section_text
 from ko_tui.ovn.explain.dataflow import registers_set
 from ko_tui.ovn.explain.labels import address_label, port_label
@@ -19,7 +21,6 @@ from ko_tui.ovn.explain.verdict import acl_use, known_value, reason_text
 from ko_tui.ovn.output.trace_model import Outcome, Verdict
 from ko_tui.ovn.packet import split_port, with_port
 from ko_tui.regex import regex
-from ko_tui.texts import say
 
 NEXT_HOP = ("reg0", "xxreg0")
 ROUTING_STAGES = ("lr_in_ip_routing", "lr_in_ip_routing_ecmp", "lr_in_policy", "lr_in_policy_ecmp")
@@ -69,11 +70,11 @@ def sets_next_hop(stage: ExplainedStage) -> bool:
 
 
 def _effect(key: str, weight: Weight, /, **facts: object) -> StageEffect:
-    return StageEffect(key, say(f"effect.{key}", **facts), weight)
+    return StageEffect(key, text_for(f"effect.{key}", **facts), weight)
 
 
 def _rewrite(key: str, weight: Weight, /, **facts: object) -> StageEffect:
-    return StageEffect(key, say(f"effect.{key}", **facts), weight, "rewrite")
+    return StageEffect(key, text_for(f"effect.{key}", **facts), weight, "rewrite")
 
 
 def _end(visit: _Visit) -> StageEffect | None:
@@ -85,7 +86,7 @@ def _end(visit: _Visit) -> StageEffect | None:
     if outcome.reason == "resolve":
         hop = known_value(visit.explained.packet, NEXT_HOP) or UNKNOWN
         key = "waits_for_nd" if ":" in hop else "waits_for_arp"
-        return StageEffect(key, say(f"effect.{key}", hop=hop), Weight.MAJOR, "doubt")
+        return StageEffect(key, text_for(f"effect.{key}", hop=hop), Weight.MAJOR, "doubt")
     reason = reason_text(outcome, [visit.explained], visit.names)
     dropped = outcome.verdict is Verdict.DROPPED
     return StageEffect(outcome.reason, reason, Weight.MAJOR, "drop" if dropped else "doubt")
@@ -119,7 +120,7 @@ def _translation(visit: _Visit) -> StageEffect | None:
 def _named_endpoint(endpoint: str, names: Names) -> str:
     """Return ``web-1:8080`` for the address and port of a pod."""
     if UNKNOWN in endpoint:
-        return say("hop.some_endpoint")
+        return tr("one of its endpoints")
     address, port = split_port(endpoint)
     owner = names.addresses.get(address)
     return with_port(owner.name, port) if owner is not None else endpoint
@@ -163,11 +164,11 @@ def _acl_owner(stage: ExplainedStage) -> str:
     if owner is not None:
         return f"{owner.kind} {owner.path}"
     if tier := admin_tier(stage.stage.match):
-        return say(f"effect.owner.tier{tier}")
+        return text_for(f"effect.owner.tier{tier}")
     use = acl_use(stage.stage)
     if use in ("acl_node_allow", "acl_gateway", "acl_subnet_allow", "acl_private_subnet", "acl_east_west"):
-        return say(f"effect.owner.{use}")
-    return say("effect.owner.priority", priority=(stage.stage.priority or ACL_OFFSET) - ACL_OFFSET)
+        return text_for(f"effect.owner.{use}")
+    return text_for("effect.owner.priority", priority=(stage.stage.priority or ACL_OFFSET) - ACL_OFFSET)
 
 
 def _acl_hints(visit: _Visit) -> StageEffect | None:
@@ -193,9 +194,9 @@ def _route(visit: _Visit) -> StageEffect | None:
         return None
     side, prefix = route.groups()
     if side == "src":
-        prefix = say("effect.source_route", prefix=prefix)
+        prefix = tr("from {prefix}", prefix=prefix)
     elif prefix.endswith("/0"):
-        prefix = say("effect.default_route")
+        prefix = tr("default route")
     if visit.runs("reg0 = ip4.dst", "xxreg0 = ip6.dst"):
         return _rewrite("connected", Weight.MAJOR, prefix=prefix)
     if hop := visit.wrote(*NEXT_HOP):
@@ -285,10 +286,10 @@ def _registers(visit: _Visit) -> StageEffect | None:
         return None
     shown = [register for register in registers if register.value != "0"] or registers[:1]
     texts = [
-        register.fact or say("effect.register", title=register.title, value=register.shown)
+        register.fact or text_for("effect.register", title=register.title, value=register.shown)
         for register in shown
     ]
-    return StageEffect("registers", say("effect.separator").join(texts), Weight.DETAIL)
+    return StageEffect("registers", text_for("effect.separator").join(texts), Weight.DETAIL)
 
 
 def _other(visit: _Visit) -> StageEffect:

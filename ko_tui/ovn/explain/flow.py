@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from ko_tui.errors import reason_of
+from ko_tui.i18n import tr
 from ko_tui.ovn.explain.actions import action_sentences, parsed_actions
 from ko_tui.ovn.explain.catalogue import infer_version, meaning_of, purpose_text
 from ko_tui.ovn.explain.match import Context, match_objects, match_sentence, show
@@ -21,7 +22,6 @@ from ko_tui.ovn.output.trace_model import Stage
 from ko_tui.ovn.ovsdb.rows import many, value
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
 from ko_tui.regex import regex
-from ko_tui.texts import say
 
 # -- Logical flows as ovn-sbctl list prints them --
 
@@ -148,8 +148,8 @@ def explain_flow(
     tree = parsed(match, version)
     return ExplainedFlow(
         stage=stage,
-        title=text.title if text else say("stage.unknown"),
-        purpose=purpose_text(text) if text else say("stage.unknown_purpose"),
+        title=text.title if text else tr("unknown table"),
+        purpose=purpose_text(text) if text else tr("Unknown table: its flow is shown as it is."),
         known=text is not None,
         priority=priority,
         use=purpose_of(Stage(0, stage, match=match, priority=priority)),

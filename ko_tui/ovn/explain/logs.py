@@ -11,11 +11,12 @@ from pathlib import Path
 from msgspec import Struct
 from msgspec.structs import replace
 
+from ko_tui.catalog import has_text, text_for
 from ko_tui.data_files import load_toml
+from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import ExplainedState
 from ko_tui.ovn.output.sections import LOG_LINE
 from ko_tui.regex import regex
-from ko_tui.texts import Phrase, known, say, tr
 
 NAMED = 3  # objects of one kind of message that are named
 LONGEST = 2000  # characters of a message that are read
@@ -46,16 +47,16 @@ class Message(Struct):
         """Return what it means and what to do; the second is "" when there is nothing to do."""
         facts = {name: value[:QUOTED] for name, value in (self.values | {"text": self.text}).items()}
         key = f"logs.{self.key}"
-        step = Phrase.of(f"{key}.next", **facts) if known(f"{key}.next") else ""
-        return Phrase.of(f"{key}.means" if self.key else "logs.unknown", **facts), step
+        step = text_for(f"{key}.next", **facts) if has_text(f"{key}.next") else ""
+        return text_for(f"{key}.means" if self.key else "logs.unknown", **facts), step
 
     def explained(self) -> list[str]:
         """Return a line each for weight and meaning, other objects, next step and source, where there are any."""
         means, step = map(tr, self.words())
         others = _some([one for one in self.objects if one not in self.values.values()])
         below = {"also": others, "step": step, "source": self.source}
-        head = say(f"logs.{'weight' if self.key else 'plain'}.{self.weight}", means=means)
-        return [head, *(say(f"logs.{part}", text=text) for part, text in below.items() if text)]
+        head = text_for(f"logs.{'weight' if self.key else 'plain'}.{self.weight}", means=means)
+        return [head, *(text_for(f"logs.{part}", text=text) for part, text in below.items() if text)]
 
 
 def messages(texts: Iterable[str]) -> Iterator[Message]:
@@ -106,14 +107,14 @@ def explain_log(text: str | Iterable[str]) -> ExplainedState:
     kinds = grouped(map(noted, messages([text] if isinstance(text, str) else text)))
     first, *_, last = sorted(time for kind in kinds for time in (kind.first, kind.last) if time) or ("", "")
     facts = {"count": sum(kind.count for kind in kinds), "first": first, "last": last, "kinds": len(kinds)}
-    state = ExplainedState("log", say("logs.summary" if first else "logs.untimed", **facts))
+    state = ExplainedState("log", text_for("logs.summary" if first else "logs.untimed", **facts))
     for kind in (kind for kind in kinds if kind.key or kind.weight != "info"):
         span = dict.fromkeys(time[-8 if first[:-8] == last[:-8] else 0 :] for time in (kind.first, kind.last))
         where = f"{'-'.join(span)} {kind.module}".lstrip()
-        entry = say("logs.entry", count=kind.count, where=where, text="\n".join(kind.explained()))
+        entry = text_for("logs.entry", count=kind.count, where=where, text="\n".join(kind.explained()))
         (state.rows if kind.weight == "info" else state.problems).append(entry)
     if released := [port for port, key in reversed(ports.items()) if key == "released"]:
-        state.problems.append(say("logs.released_last", ports=_some(released)))
+        state.problems.append(text_for("logs.released_last", ports=_some(released)))
     return state
 
 

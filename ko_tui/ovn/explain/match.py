@@ -15,6 +15,8 @@ from functools import cache
 
 from msgspec import Struct, field
 
+from ko_tui.catalog import find_text, text_for
+from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import meaning_of, register_family
 from ko_tui.ovn.explain.model import ObjectRef, Sentence
 from ko_tui.ovn.explain.objects import Names, said
@@ -43,7 +45,6 @@ from ko_tui.ovn.language.symbols import table
 from ko_tui.ovn.packet import CT_STATES, TCP_FLAGS, TRANSPORTS, with_port
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
 from ko_tui.regex import regex
-from ko_tui.texts import say, text_of
 
 INLINE = 220
 """Characters up to which several clauses stay in one line."""
@@ -96,11 +97,11 @@ class Context(Struct):
         """Return a field's name for a sentence: a register's own name is added in parentheses."""
         title = self.plain(name)
         if title != name:
-            return say("field.register", title=title, name=name) if self.register(name) else title
+            return text_for("field.register", title=title, name=name) if self.register(name) else title
         whole, bracket, bits = name.partition("[")
         if known := meaning_of("fields", whole):
             if register_family(whole):
-                return say("field.unnamed", title=known.title, name=name)
+                return text_for("field.unnamed", title=known.title, name=name)
             return f"{known.title}{bracket}{bits}"
         return name
 
@@ -125,7 +126,7 @@ def match_sentence(match: str | Expression, context: Context) -> Sentence:
     """Explain the match. Text that is not valid in OVN's language stays as it is, and is marked so."""
     tree = parsed(match, context.version) if isinstance(match, str) else match
     if tree is None:
-        return Sentence(say("raw", text=match), str(match))
+        return Sentence(tr("{text} (not recognised)", text=match), str(match))
     sentence = _told(tree, context)
     return Sentence(capital(sentence.text), str(match), sentence.children)
 
@@ -139,36 +140,36 @@ def _told(tree: Expression, context: Context, *, negated: bool = False) -> Sente
     source = str(Not(tree) if negated else tree)
     match tree:
         case Boolean(value):
-            return Sentence(say("match.every" if value is not negated else "match.none"), source)
+            return Sentence(text_for("match.every" if value is not negated else "match.none"), source)
         case FieldRef():
             return Sentence(_bit(tree, not negated, context), source)
         case Compare():
             return Sentence(_compare(tree.negated if negated else tree, context), source)
         case Range():
             text = _range(tree, context)
-            return Sentence(say("match.not", text=text) if negated else text, source)
+            return Sentence(text_for("match.not", text=text) if negated else text, source)
         case ChassisResident(port):
             key = "match.not_resident" if negated else "match.resident"
-            return Sentence(say(key, port=port_words(port, context)), source)
+            return Sentence(text_for(key, port=port_words(port, context)), source)
         case Not(term):
             return _told(term, context, negated=not negated)
         case And():
             parts, how = _clauses(tree, context), "all"
         case Or():
             parts, how = [_told(term, context) for term in tree.terms], "any"
-    return Sentence(say(f"match.not_{how}"), source, parts) if negated else _joined(parts, how, source)
+    return Sentence(text_for(f"match.not_{how}"), source, parts) if negated else _joined(parts, how, source)
 
 
 def _joined(parts: list[Sentence], how: str, source: str) -> Sentence:
     if len(parts) == 1:
         return parts[0]
     nested = any(part.children for part in parts)
-    texts = [say("join.group", text=part.text) if part.children else part.text for part in parts]
-    last = say("join.and" if how == "all" else "join.or", text=texts[-1])
-    text = say("join.clause").join(texts[:-1]) + last
+    texts = [text_for("join.group", text=part.text) if part.children else part.text for part in parts]
+    last = tr(" and {text}" if how == "all" else " or {text}", text=texts[-1])
+    text = text_for("join.clause").join(texts[:-1]) + last
     depth = any(child.children for part in parts for child in part.children)
     if len(text) > INLINE or depth or (nested and how == "any"):
-        text = say(f"match.{how}")
+        text = text_for(f"match.{how}")
     return Sentence(text, source, parts)
 
 
@@ -219,7 +220,7 @@ def _endpoint(
         protocol, _, port_side = port.field.name.partition(".")
         if protocol in TRANSPORTS and port_side == side and port.field.low is None:
             address = str(term.value)
-            text = say(
+            text = text_for(
                 f"match.endpoint.{side}", endpoint=with_port(address, port.value), protocol=protocol.upper()
             )
             return other, Sentence(
@@ -234,7 +235,7 @@ def _bit(ref: FieldRef, expected: bool, context: Context) -> str:
     if fact := context.fact(name, expected):
         return fact
     key = "match.not_zero" if expected else "match.zero"
-    return say(key, field=context.title(name))
+    return text_for(key, field=context.title(name))
 
 
 def _compare(term: Compare, context: Context) -> str:
@@ -246,34 +247,34 @@ def _compare(term: Compare, context: Context) -> str:
         return _flags(term.value, name, context)
     title = context.title(name)
     if term.op not in ("==", "!="):
-        return say(f"match.{term.op}", field=title, value=value_words(term.values[0], name, context))
+        return text_for(f"match.{term.op}", field=title, value=value_words(term.values[0], name, context))
     no = "not_" if term.op == "!=" else ""
     values = term.values
     shown_values = [value_words(value, name, context) for value in values[:NAMED_VALUES]]
     if len(values) > NAMED_VALUES:
-        shown_values.append(say("more", count=len(values) - NAMED_VALUES))
-    text = say("join.list").join(shown_values)
+        shown_values.append(tr("and {count} more", count=len(values) - NAMED_VALUES))
+    text = text_for("join.list").join(shown_values)
     if isinstance(term.value, ConstantSet) and len(values) > 1:
-        return say(f"match.{no}one_of", field=title, values=text)
+        return text_for(f"match.{no}one_of", field=title, values=text)
     if isinstance(values[0], AddressSet | PortGroup):
-        return say(f"match.{no}in_group", field=title, group=text)
+        return text_for(f"match.{no}in_group", field=title, group=text)
     if isinstance(values[0], Constant) and values[0].mask is not None:
         if values[0].mask == 0:
-            return say(f"match.{no}anything", field=title)
-        return say(f"match.{no}in", field=title, value=text)
-    return say(f"match.{no}is", field=title, value=text)
+            return text_for(f"match.{no}anything", field=title)
+        return text_for(f"match.{no}in", field=title, value=text)
+    return text_for(f"match.{no}is", field=title, value=text)
 
 
 def _flags(value: Constant, name: str, context: Context) -> str:
     """Explain which of a field's flags are set, and which are not."""
     kind, title = context.kind(name), context.title(name)
     if value.mask is None:
-        return say("match.flags", field=title, flags=show(kind, str(value.value)))
+        return text_for("match.flags", field=title, flags=show(kind, str(value.value)))
     flags = {"match.flags_set": value.value, "match.flags_clear": value.mask & ~value.value}
-    parts = [say(k, field=title, flags=show(kind, str(v))) for k, v in flags.items() if v]
+    parts = [text_for(k, field=title, flags=show(kind, str(v))) for k, v in flags.items() if v]
     if not parts:
-        return say("match.anything", field=title)
-    return parts[0] + "".join(say("join.and", text=text) for text in parts[1:])
+        return text_for("match.anything", field=title)
+    return parts[0] + "".join(tr(" and {text}", text=text) for text in parts[1:])
 
 
 def _range(term: Range, context: Context) -> str:
@@ -285,8 +286,8 @@ def _range(term: Range, context: Context) -> str:
         high = Constant(high.value - 1)
     if str(low) == str(high) and isinstance(low, Constant):  # Kube-OVN writes a single port as a range
         value = value_words(low, name, context)
-        return say("match.is", field=context.title(name), value=value)
-    return say(
+        return text_for("match.is", field=context.title(name), value=value)
+    return text_for(
         "match.between",
         field=context.title(name),
         low=value_words(low, name, context),
@@ -299,18 +300,18 @@ def value_words(value: Value, name: str, context: Context) -> str:
     match value:
         case StringConstant(text):
             if name == "outport" and text == "none":  # what get_fdb gives for an unknown MAC
-                return say("value.none")
+                return tr("none")
             return port_words(text, context) if text and name in ("inport", "outport") else f'"{text}"'
         case PortGroup(group):
-            return say("port_group", name=group) + owner_words(context.names.port_group(group))
+            return tr("port group {name}", name=group) + owner_words(context.names.port_group(group))
         case AddressSet(group):
             if own := _OWN_SETS.search(group):
-                return say(f"own_set.{own[0]}")
+                return text_for(f"own_set.{own[0]}")
             behind = value.port_group
             if behind:
                 owner = context.names.port_group(behind[0])
-                return say("group_addresses", name=behind[0]) + owner_words(owner)
-            return say("address_set", name=group) + owner_words(context.names.address_set(group))
+                return tr("the addresses of port group {name}", name=behind[0]) + owner_words(owner)
+            return tr("address set {name}", name=group) + owner_words(context.names.address_set(group))
         case Constant():
             text = str(value)
             shown = show(context.kind(name), text) if value.mask is None else text
@@ -324,7 +325,7 @@ def port_words(name: str, context: Context) -> str:
 
 def owner_words(reference: ObjectRef | None) -> str:
     """Return the object behind a name or address, in parentheses; "" when it is not known."""
-    return say("known", what=said(reference)) if reference else ""
+    return text_for("known", what=said(reference)) if reference else ""
 
 
 # -- Objects that a match names: port groups, address sets, addresses --
@@ -384,14 +385,16 @@ def _bool(value: str) -> str:
     bit = number(value)
     if bit not in (0, 1):
         return value
-    return say("value.yes" if bit else "value.no")
+    return tr("yes" if bit else "no")
 
 
 def _named(kind: str) -> Callable[[str], str]:
     def formatter(value: str) -> str:
         key = number(value)
-        text = None if key is None else PROTOCOLS.get(key) if kind == "protocol" else text_of(f"{kind}.{key}")
-        return f"{key}{say('known', what=text)}" if text else value
+        text = (
+            None if key is None else PROTOCOLS.get(key) if kind == "protocol" else find_text(f"{kind}.{key}")
+        )
+        return f"{key}{text_for('known', what=text)}" if text else value
 
     return formatter
 
@@ -402,7 +405,7 @@ def _bits(names: tuple[str, ...]) -> Callable[[str], str]:
         if bits is None or bits < 0 or bits >= 1 << 32:
             return value
         flags = [name for bit, name in enumerate(names) if bits >> bit & 1]
-        return "|".join(flags) if flags else say("value.none")
+        return "|".join(flags) if flags else tr("none")
 
     return formatter
 
@@ -411,8 +414,8 @@ def _hints(value: str) -> str:
     bits = number(value)
     if bits is None or not 0 <= bits < 16:
         return value
-    hints = [say(f"hint.{bit}") for bit in range(4) if bits >> bit & 1]
-    return say("join.list").join(hints) if hints else say("value.none")
+    hints = [text_for(f"hint.{bit}") for bit in range(4) if bits >> bit & 1]
+    return text_for("join.list").join(hints) if hints else tr("none")
 
 
 def _spelled(shape: Format, width: int) -> Callable[[str], str]:
@@ -464,8 +467,8 @@ def state_flags(text: str) -> dict[str, bool] | None:
 def state_words(flags: dict[str, bool]) -> str:
     """Return the flags of a ct_state in words: ``reply direction, established connection``."""
     titles = {name: field.title for name in flags if (field := meaning_of("fields", f"ct.{name}"))}
-    return say("join.list").join(
-        titles[name] if is_set else say("not", text=titles[name])
+    return text_for("join.list").join(
+        titles[name] if is_set else tr("not {text}", text=titles[name])
         for name, is_set in flags.items()
         if name != "trk" or not is_set or len(flags) == 1  # any other flag implies it
     )

@@ -11,8 +11,9 @@ from typing import Any, Literal
 
 from msgspec import Struct, field
 
+from ko_tui.catalog import find_text, text_for
+from ko_tui.i18n import current_language
 from ko_tui.ovn.output.trace_model import Block, Outcome, Stage, Trace, Verdict
-from ko_tui.texts import say, spoken, text_of
 
 
 class RegisterValue(Struct):
@@ -133,7 +134,7 @@ class Diagnosis(Struct, frozen=True):
 
     def text(self) -> str:
         """Return the diagnosis as a sentence."""
-        return say(f"end.{self.key}", **self.facts)
+        return text_for(f"end.{self.key}", **self.facts)
 
     def note(self) -> str:
         """Return the diagnosis as a note on a trace. That a packet is a reply casts no doubt."""
@@ -142,7 +143,7 @@ class Diagnosis(Struct, frozen=True):
     def next_step(self) -> str:
         """Return what to do about it, "" where only the rest of the trace tells."""
         key = "next.route_get" if self.by_kernel else f"next.{self.key}"
-        return say(key, **self.facts) if text_of(key) else ""
+        return text_for(key, **self.facts) if find_text(key) else ""
 
     @property
     def by_kernel(self) -> bool:
@@ -225,7 +226,7 @@ def to_json(explained: ExplainedTrace, commands: Sequence[Mapping[str, Any]] = (
     return {
         "schema": SCHEMA,
         "ovn_version": explained.version,
-        "language": spoken(),
+        "language": current_language(),
         "verdict": str(explained.verdict),
         **fields_of(explained, "headline cause decided"),
         "outputs": explained.trace.outputs,

@@ -9,6 +9,8 @@ from functools import cache
 from msgspec import Struct
 from msgspec.structs import replace
 
+from ko_tui.catalog import find_text, text_for
+from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import meaning_of, place_of, section_text, shared, stage_at
 from ko_tui.ovn.explain.match import state_flags, state_words
 from ko_tui.ovn.output.datapath_flows import DEEPEST
@@ -18,7 +20,6 @@ from ko_tui.ovn.output.ofproto_trace import OfRule, read_tunnel
 from ko_tui.ovn.packet import TRANSPORTS, split_actions
 from ko_tui.ovn.versions import DEFAULT, KNOWN, OvnVersion
 from ko_tui.regex import regex
-from ko_tui.texts import say, text_of
 
 _METADATA = regex(r"\bmetadata=(\w+)")
 
@@ -88,7 +89,7 @@ def openflow_table(
     ``router`` tells the kind of datapath when it is known.
     """
     if version is None:
-        return OpenFlowTable(number, say("openflow.unknown_release"), known=False)
+        return OpenFlowTable(number, tr("unknown: this OVN release has other tables"), known=False)
     kinds = ("router",) if router else ("switch", "router") if router is None else ("switch",)
     numbers = table_keys(version)
     key = numbers.get(number)
@@ -100,7 +101,7 @@ def openflow_table(
                 stages = tuple(name for name in names if name)
                 if stages:
                     return OpenFlowTable(number, _stage_titles(stages), stages)
-        return OpenFlowTable(number, say("openflow.unknown"), (), known=False)
+        return OpenFlowTable(number, text_for("openflow.unknown"), (), known=False)
     return OpenFlowTable(number, section_text("oftables", key) or key, key=key)
 
 
@@ -109,7 +110,7 @@ def _stage_titles(stages: tuple[str, ...]) -> str:
     for stage in stages:
         text = meaning_of("stages", stage)
         titles.append(f"{stage}: {text.title}" if text else stage)
-    return titles[0] + "".join(say("join.or", text=title) for title in titles[1:])
+    return titles[0] + "".join(tr(" or {text}", text=title) for title in titles[1:])
 
 
 @cache
@@ -142,7 +143,7 @@ def explain_openflow(
     routers = _routers(lines, version) if version is not None else {}
     for line in lines:
         if isinstance(line, OfRule) and line.bridge not in _OF_OVN:
-            table = OpenFlowTable(line.table, say("openflow.other_bridge", bridge=line.bridge))
+            table = OpenFlowTable(line.table, text_for("openflow.other_bridge", bridge=line.bridge))
             yield ExplainedOpenFlow(table, line.priority, "", line.raw.strip())
             continue
         # A flow without a cookie is ovn-controller's own: no southbound row is behind it.
@@ -201,7 +202,7 @@ def action_words(
         inner = rest.removesuffix(")")
         if name in ("clone", "check_pkt_len", "gt", "le") and bracket and depth < DEEPEST:
             parts = action_words(inner, nodes, ports, depth + 1)
-            found += parts if name == "check_pkt_len" else [say(name, text=p) for p in parts]
+            found += parts if name == "check_pkt_len" else [text_for(name, text=p) for p in parts]
         elif name == "tnl_push" or word.startswith("set(tunnel("):
             in_tunnel = True
             found.append(_tunnel(word, nodes or {}))
@@ -216,40 +217,47 @@ def _tunnel(word: str, nodes: Mapping[str, str]) -> str:
     tunnel = read_tunnel(word)
     number = int(tunnel.key, 0)
     if node := nodes.get(tunnel.dst):
-        return say("tunnel_node", address=tunnel.dst, node=node, number=number)
-    return say("tunnel", address=tunnel.dst, number=number)
+        return tr(
+            "send it through the tunnel to {address} of node {node} (datapath key {number})",
+            address=tunnel.dst,
+            node=node,
+            number=number,
+        )
+    return tr(
+        "send it through the tunnel to {address} (datapath key {number})", address=tunnel.dst, number=number
+    )
 
 
 def _one(word: str, name: str, inner: str, ports: Mapping[str, str]) -> str:
     if word in _PLAIN:
-        return say(word)
+        return text_for(word)
     if name == "ct":
         return _conntrack(inner)
     if name == "recirc":
-        return say("recirc", number=inner)
+        return tr("and recirculate it as {number}", number=inner)
     if name in ("hash", "tnl_pop"):
-        return say(name)
+        return text_for(name)
     if name == "sample" and "controller(" in inner:
-        return say("join.list").join(action_words(inner.partition("actions(")[2].removesuffix(")")))
+        return text_for("join.list").join(action_words(inner.partition("actions(")[2].removesuffix(")")))
     if name == "sample" or "flow_sample(" in inner:
-        return say("sample")
+        return tr("send a sample to a collector")
     if name == "meter":
-        return say("meter", number=inner)
+        return tr("limit the rate (meter {number})", number=inner)
     if name == "userspace":
-        return say("controller" if "controller(" in inner else "userspace")
+        return tr("hand it to ovn-controller" if "controller(" in inner else "handle it in userspace")
     if name == "push_vlan":
         tag = re.search(r"vid=(\d+)", inner)
-        return say("push_vlan", tag=tag[1] if tag else inner)
+        return tr("add VLAN tag {tag}", tag=tag[1] if tag else inner)
     if name == "set":
         group, _, values = inner.partition("(")
         changed = []
         for part in split_actions(values.removesuffix(")")):
             field, _, value = part.partition("=")
             layer = "port." if group in TRANSPORTS else "" if group.startswith("ipv") else f"{group}."
-            changed.append(f"{text_of(f'field.{layer}{field}') or f'{group} {field}'} {value}")
-        return say("set", fields=say("join.list").join(changed))
+            changed.append(f"{find_text(f'field.{layer}{field}') or f'{group} {field}'} {value}")
+        return tr("set {fields}", fields=text_for("join.list").join(changed))
     if re.fullmatch(r"[\w.-]+", word):
-        return say("output", port=ports.get(word, word))
+        return tr("send it out of port {port}", port=ports.get(word, word))
     return word
 
 
@@ -260,9 +268,14 @@ def _conntrack(inner: str) -> str:
     if "commit" in parts or "force_commit" in parts:
         target = re.search(r"\((src|dst)=([^)]*)\)", nat)
         if target is not None:
-            return say(f"commit_{target[1]}", zone=zone, target=target[2])
-        return say("commit", zone=zone)
-    return say("track_nat" if nat else "track", zone=zone)
+            return text_for(f"commit_{target[1]}", zone=zone, target=target[2])
+        return tr("commit its connection to conntrack zone {zone}", zone=zone)
+    return tr(
+        "look its connection up in conntrack zone {zone}, and apply its NAT"
+        if nat
+        else "look its connection up in conntrack zone {zone}",
+        zone=zone,
+    )
 
 
 # -- The OVN release that made the flows of br-int --
@@ -400,18 +413,18 @@ _NAMESPACE = regex(r"^[NO]XM_(?:OF|NX)_")
 def match_words(match: str, logical: bool = True) -> str:
     """Return whom a flow is for; ``logical`` where registers and metadata have OVN's meaning."""
     parts = [part.partition("=") for part in split_actions(match.replace(" ", ""))]
-    protocols = (text_of(f"of.protocol.{name}") for name, sign, _ in parts if not sign)
+    protocols = (find_text(f"of.protocol.{name}") for name, sign, _ in parts if not sign)
     protocol = next(filter(None, protocols), "")
     fields = {name: value for name, sign, value in parts if sign}
     known = [name for name in _PHRASES if name in fields and (logical or name not in _LOGICAL)]
-    said = [say(f"of.{_PHRASES[name]}", value=_value(name, fields[name])) for name in known]
+    said = [text_for(f"of.{_PHRASES[name]}", value=_value(name, fields[name])) for name in known]
     rest = [f"{name}={value}" for name, value in fields.items() if name not in known]
     if rest:
-        said.append(say("of.with", value=say("join.list").join(rest)))
+        said.append(text_for("of.with", value=text_for("join.list").join(rest)))
     if not protocol and not said:
-        return say("of.every")
-    head = say("of.packets", protocol=protocol) if protocol else say("of.any_packets")
-    return say("of.join").join([head, *said])
+        return text_for("of.every")
+    head = text_for("of.packets", protocol=protocol) if protocol else tr("packets")
+    return text_for("of.join").join([head, *said])
 
 
 def flow_action_words(actions: str, logical: bool = True) -> list[str]:
@@ -428,13 +441,13 @@ def _actions(actions: list[str], logical: bool, depth: int = 0) -> Iterator[str]
     for action in actions:
         name = action.partition("(")[0].partition(":")[0]
         if key := _NAMES["actions"].get(action):
-            yield say(f"of.{key}")
+            yield text_for(f"of.{key}")
         elif found := _TO_TABLE.match(action):
-            yield say("of.table", value=found["table"] or found["goto"])
+            yield text_for("of.table", value=found["table"] or found["goto"])
         elif found := _OUTPUT.match(action):
-            yield say("output", port=(found["port"] or found["number"]).strip('"'))
+            yield tr("send it out of port {port}", port=(found["port"] or found["number"]).strip('"'))
         elif name.lower() == "controller":
-            yield say("controller")
+            yield tr("hand it to ovn-controller")
         elif found := _SET.match(action) or _MOD.match(action):
             yield _change(
                 found["field"], found["value"], "" if "->" not in action else found["bits"], logical
@@ -443,40 +456,42 @@ def _actions(actions: list[str], logical: bool, depth: int = 0) -> Iterator[str]
             yield from _tracking(action)
         elif name == "clone" and depth < DEEPEST:
             inner = split_actions(action.partition("(")[2].removesuffix(")"))
-            yield say("clone", text=say("join.list").join(_actions(inner, logical, depth + 1)))
+            yield tr(
+                "on a copy: {text}", text=text_for("join.list").join(_actions(inner, logical, depth + 1))
+            )
         elif name == "learn" and (table := re.search(r"\btable=(\d+)", action)):
             age = re.search(r"\b(?:idle|hard)_timeout=(\d+)", action)
-            yield say("of.learn_age" if age else "of.learn", table=table[1], age=age[1] if age else 0)
+            yield text_for("of.learn_age" if age else "of.learn", table=table[1], age=age[1] if age else 0)
         elif found := _CONJUNCTION.match(action):
-            yield say("of.conjunction", **found.groupdict())
+            yield text_for("of.conjunction", **found.groupdict())
         elif found := _WITH_NUMBER.match(action):
-            yield say(f"of.{found['name'] or 'meter'}", value=found["value"] or found["meter"])
+            yield text_for(f"of.{found['name'] or 'meter'}", value=found["value"] or found["meter"])
         elif found := _WITH_FIELD.match(action):
             key = found["name"] or ("move" if found["to"] else "output_field" if found["port"] else "larger")
             field = _field(found["field"] or found["from"] or found["port"] or found["flag"])
-            yield say(f"of.{key}", field=field, to=_field(found["to"] or ""), size=found["size"])
+            yield text_for(f"of.{key}", field=field, to=_field(found["to"] or ""), size=found["size"])
         elif name == "bundle":
             members = action.partition("members:")[2].removesuffix(")").replace('"', "")
-            yield say("of.bundle", value=members.replace(",", say("join.list")))
+            yield text_for("of.bundle", value=members.replace(",", text_for("join.list")))
         elif name == "push_vlan":
-            yield say("of.push_vlan")
+            yield text_for("of.push_vlan")
         elif name == "sample":
-            yield say("sample")
+            yield tr("send a sample to a collector")
         else:
             yield action
 
 
 def _tracking(action: str) -> Iterator[str]:
     parts = split_actions(action.partition("(")[2].removesuffix(")"))
-    yield say("of.commit" if "commit" in parts or "force_commit" in parts else "of.track")
+    yield text_for("of.commit" if "commit" in parts or "force_commit" in parts else "of.track")
     if nat := next((part for part in parts if part.startswith("nat")), ""):
         target = re.search(r"\((src|dst)=([^,)]*)", nat)
         if target is not None:
-            yield say("of.set_from" if target[1] == "src" else "of.set_to", value=target[2])
+            yield text_for("of.set_from" if target[1] == "src" else "of.set_to", value=target[2])
         elif "commit" not in parts:
-            yield say("of.nat")
+            yield text_for("of.nat")
     if table := next((part for part in parts if part.startswith("table=")), ""):
-        yield say("of.table", value=table.removeprefix("table="))
+        yield text_for("of.table", value=table.removeprefix("table="))
 
 
 def _change(field: str, value: str, bits: str | None, logical: bool) -> str:
@@ -487,12 +502,12 @@ def _change(field: str, value: str, bits: str | None, logical: bool) -> str:
             value = str(int(masked["value"], 0) >> first)
             bits = f"{first}..{last}" if first != last else str(first)
     if name in ("nw_tos", "ip_dscp") and (number := _NUMBER.match(value)):
-        return say("of.dscp", value=int(number[0], 0) >> (2 if name == "nw_tos" else 0))
+        return text_for("of.dscp", value=int(number[0], 0) >> (2 if name == "nw_tos" else 0))
     if logical and name in _LOGICAL and not bits:
-        return say(f"of.set_{_PHRASES[name]}", value=_value(name, value))
+        return text_for(f"of.set_{_PHRASES[name]}", value=_value(name, value))
     if name in ("dl_src", "dl_dst", "nw_src", "nw_dst", "ipv6_src", "ipv6_dst", "dl_vlan") and not bits:
-        return say(f"of.set_{_PHRASES[name]}", value=value)
-    return say("of.set", field=f"{name}[{bits}]" if bits else name, value=value)
+        return text_for(f"of.set_{_PHRASES[name]}", value=value)
+    return text_for("of.set", field=f"{name}[{bits}]" if bits else name, value=value)
 
 
 def _value(name: str, value: str) -> str:

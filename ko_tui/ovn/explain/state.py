@@ -17,6 +17,8 @@ from typing import TypeVar
 
 from msgspec.structs import replace
 
+from ko_tui.catalog import text_for
+from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import meaning_of, section_text, shared
 from ko_tui.ovn.explain.flow import listed_rows
 from ko_tui.ovn.explain.logs import explain_log
@@ -31,7 +33,6 @@ from ko_tui.ovn.output.nat_rules import MAX_JUMPS, NatRule, read_listed_rules, r
 from ko_tui.ovn.output.sections import Section, sections
 from ko_tui.ovn.packet import flow_words, with_port
 from ko_tui.regex import regex
-from ko_tui.texts import say
 
 Network = IPv4Network | IPv6Network
 SILENT_ELECTION_TIMERS = 2
@@ -60,7 +61,7 @@ def explain_state(text: str, kind: str = "", command: str = "") -> ExplainedStat
     explained = KINDS[kind](text if kind == "log" else dedent(text)) if kind else None
     if explained is not None:
         explained.kind = explained.kind or kind
-        unknown = set(map(say, _ABSENT)) if _PARTLY.search(command) else ()
+        unknown = set(map(text_for, _ABSENT)) if _PARTLY.search(command) else ()
         explained.problems = [problem for problem in explained.problems if problem not in unknown]
     return explained
 
@@ -69,7 +70,7 @@ def _told(
     kind: str, things: Sequence[object], problems: list[str], rows: list[str], **values: object
 ) -> ExplainedState | None:
     """Return the state with its ``summary`` phrase, which counts the things; None when there are none."""
-    summary = say(f"{kind}.summary", count=len(things), **values)
+    summary = text_for(f"{kind}.summary", count=len(things), **values)
     return ExplainedState("", summary, problems, rows) if things else None
 
 
@@ -87,7 +88,7 @@ def _shared(pairs: Iterable[tuple[K, V]]) -> Iterator[tuple[K, list[V]]]:
 
 def _purpose(key: str | None) -> str:
     """Return what Kube-OVN uses a priority for, to be put behind a row; "" when it has no fixed use."""
-    return say("purpose", text=section_text("purposes", key)) if key else ""
+    return text_for("purpose", text=section_text("purposes", key)) if key else ""
 
 
 # -- Raft ---------------------------------------------------------------------------------------------------
@@ -99,27 +100,35 @@ def _cluster_status(text: str) -> ExplainedState | None:
         return None
     members = len(status.servers)
     role = "leader" if status.is_leader else "follower" if status.leader_nick else "no_leader"
-    summary = say(f"raft.{role}", status, count=members, leader=status.leader_nick)
+    summary = text_for(f"raft.{role}", status, count=members, leader=status.leader_nick)
     silent = [server for server in status.peers if _is_silent(server, status)]
     problems = []
     if status.status not in ("cluster member", ""):
-        problems.append(say("raft.status", status))
+        problems.append(text_for("raft.status", status))
     nicks = [(server.address, status.nick if server.is_self else server.nick) for server in status.servers]
-    problems += [say("raft.twice", nicks=same, address=address) for address, same in _shared(nicks)]
+    problems += [
+        tr(
+            "Members {nicks} have one address, {address}: only one of them exists. The others are "
+            "stale and still count for quorum; remove them (cluster/kick).",
+            nicks=same,
+            address=address,
+        )
+        for address, same in _shared(nicks)
+    ]
     for server in silent:
         key = "raft.never" if server.last_message_ms is None else "raft.silent"
-        problems.append(say(key, server, age=_age(server.last_message_ms or 0)))
+        problems.append(text_for(key, server, age=_age(server.last_message_ms or 0)))
     alive = members - len(silent)
     if silent and alive < quorum(members):
-        problems.append(say("raft.quorum_lost", alive=alive, count=members))
+        problems.append(tr("Quorum is lost: {alive} of {count} members respond.", alive=alive, count=members))
     elif silent and alive == quorum(members):
-        problems.append(say("raft.no_margin"))
+        problems.append(tr("If one more member fails, quorum is lost."))
     if status.not_applied or status.not_committed:
-        problems.append(say("raft.waiting", status))
+        problems.append(text_for("raft.waiting", status))
     election = status.election_won_ms if status.is_leader else status.election_started_ms
     if election is not None and election < RECENT_ELECTION_MS:
         reason = f" ({status.election_reason})" if status.election_reason else ""
-        problems.append(say("raft.election", age=_age(election), reason=reason))
+        problems.append(text_for("raft.election", age=_age(election), reason=reason))
     rows = [_raft_row(server, status) for server in status.servers]
     return ExplainedState("", summary, problems, rows)
 
@@ -140,16 +149,16 @@ def _raft_row(server: RaftServer, status: RaftStatus) -> str:
     if not status.leader_nick:  # candidates, and members whose role is unknown
         row = f"{nick}: {server.address}"
     else:
-        row = say(f"raft.row_{role}", nick=nick, address=server.address)
-    return row + (say("raft.behind", count=behind) if behind > 0 and not server.is_self else "")
+        row = text_for(f"raft.row_{role}", nick=nick, address=server.address)
+    return row + (text_for("raft.behind", count=behind) if behind > 0 and not server.is_self else "")
 
 
 def _age(milliseconds: int) -> str:
     seconds = milliseconds / 1000
     for unit, size in (("days", 86400), ("hours", 3600), ("minutes", 60)):
         if seconds >= 2 * size:
-            return say(f"age.{unit}", count=round(seconds / size))
-    return say("age.seconds", count=round(seconds))
+            return text_for(f"age.{unit}", count=round(seconds / size))
+    return text_for("age.seconds", count=round(seconds))
 
 
 # -- show ---------------------------------------------------------------------------------------------------
@@ -160,7 +169,7 @@ def _nb_show(text: str) -> ExplainedState:
     switches = [one for one in top if one.kind == "switch"]
     routers = [one for one in top if one.kind == "router"]
     ports = [(one, port) for one in top for port in one.of("port")]
-    summary = say("nb.summary", switches=len(switches), routers=len(routers), ports=len(ports))
+    summary = text_for("nb.summary", switches=len(switches), routers=len(routers), ports=len(ports))
     problems: list[str] = []
     macs = {port.name: port.strings("mac") for one, port in ports if one.kind == "router"}
     for switch in switches:  # of two ports with one address, whichever answers ARP first gets the packets
@@ -172,20 +181,36 @@ def _nb_show(text: str) -> ExplainedState:
         owners = (
             (word, port.name) for port, word in words_of if word not in ("unknown", "dynamic", "router")
         )
-        problems += [say("nb.shared", address=a, ports=p, switch=switch.name) for a, p in _shared(owners)]
+        problems += [
+            text_for("nb.shared", address=a, ports=p, switch=switch.name) for a, p in _shared(owners)
+        ]
     router_ports = {port.name for one, port in ports if one.kind == "router"}
     peers = [(switch, port, port.fields.get("router-port", "")) for switch, port in ports if routers]
     problems += [
-        say("nb.no_peer", port=port.name, switch=switch.name, peer=peer)
+        tr(
+            "Port {port} of switch {switch} has no peer: router port {peer} does not exist.",
+            port=port.name,
+            switch=switch.name,
+            peer=peer,
+        )
         for switch, port, peer in peers
         if peer and peer not in router_ports
     ]
     for router in routers:
         nats = [nat for nat in router.of("nat") if "dnat" in nat.fields.get("type", "")]
         external = Counter(address for nat in nats for address in nat.strings("external ip")[:1])
-        problems += [say("nat.twice", address=address, count=n) for address, n in external.items() if n > 1]
+        problems += [
+            tr(
+                "External address {address} is used by {count} rules for inbound traffic. Only one of "
+                "them applies.",
+                address=address,
+                count=n,
+            )
+            for address, n in external.items()
+            if n > 1
+        ]
         problems += _overlapping_ports(router)
-    rows = [say(f"nb.{one.kind}", one, count=len(one.of("port"))) for one in top if one.kind != "port"]
+    rows = [text_for(f"nb.{one.kind}", one, count=len(one.of("port"))) for one in top if one.kind != "port"]
     return ExplainedState("", summary, problems, rows)
 
 
@@ -194,7 +219,13 @@ def _overlapping_ports(router: listings.Entity) -> Iterator[str]:
     networks = [(name, network) for name, text in texts if (network := _network(text)) is not None]
     for (name, network), (other, second) in combinations(networks, 2):
         if name != other and network.version == second.version and network.overlaps(second):
-            yield say("nb.overlap", router=router.name, first=name, second=other, network=network)
+            yield tr(
+                "Router {router}: the networks of {first} and {second} overlap ({network}).",
+                router=router.name,
+                first=name,
+                second=other,
+                network=network,
+            )
 
 
 @lru_cache(4096)
@@ -210,15 +241,34 @@ def _sb_show(text: str) -> ExplainedState:
     ports = sum(len(one.of("Port_Binding")) for one in chassis)
     tunnels = [(one, [ip for encap in one.of("Encap") for ip in encap.strings("ip")]) for one in chassis]
     hosts = ((host, one.name) for one in chassis if (host := one.fields.get("hostname", "").strip('"')))
-    problems = [say("sb.same_host", host=host, chassis=same) for host, same in _shared(hosts)]
+    problems = [
+        tr("Host {host} has more than one chassis: {chassis}. One of them is stale.", host=host, chassis=same)
+        for host, same in _shared(hosts)
+    ]
     ends = ((address, one.name) for one, addresses in tunnels for address in addresses)
-    problems += [say("sb.same_tunnel", address=address, chassis=same) for address, same in _shared(ends)]
-    problems += [say("sb.no_tunnel", chassis=_host(one)) for one in chassis if not one.of("Encap")]
+    problems += [
+        tr(
+            "Tunnel address {address} belongs to more than one chassis: {chassis}.",
+            address=address,
+            chassis=same,
+        )
+        for address, same in _shared(ends)
+    ]
+    problems += [
+        tr("Chassis {chassis} has no tunnel address.", chassis=_host(one))
+        for one in chassis
+        if not one.of("Encap")
+    ]
     rows = [
-        say("sb.chassis", host=_host(one), count=len(one.of("Port_Binding")), addresses=addresses)
+        tr(
+            "{host} ({addresses}): ports {count}",
+            host=_host(one),
+            count=len(one.of("Port_Binding")),
+            addresses=addresses,
+        )
         for one, addresses in tunnels
     ]
-    return ExplainedState("", say("sb.summary", count=len(chassis), ports=ports), problems, rows)
+    return ExplainedState("", text_for("sb.summary", count=len(chassis), ports=ports), problems, rows)
 
 
 def _host(chassis: listings.Entity) -> str:
@@ -232,33 +282,50 @@ def _ovs_show(text: str) -> ExplainedState:
     ports = [(bridge, port) for bridge in (cut, *bridges) for port in bridge.of("Port")]
     interfaces = [(bridge, one) for bridge, port in ports for one in port.of("Interface")]
     tunnels = [(one.name, one, address) for _, one in interfaces if (address := one.option("remote_ip"))]
-    summary = say("ovs.summary", bridges=len(bridges), ports=len(interfaces), tunnels=len(tunnels))
+    summary = text_for("ovs.summary", bridges=len(bridges), ports=len(interfaces), tunnels=len(tunnels))
     problems = [
-        say("ovs.error", port=one.name, bridge=bridge.name, error=error.strip('"'))
+        tr(
+            "Interface {port} of {bridge} failed: {error}",
+            port=one.name,
+            bridge=bridge.name,
+            error=error.strip('"'),
+        )
         for bridge, one in interfaces
         if (error := one.fields.get("error"))
     ]
     problems += [
-        say("ovs.tunnel_down", port=name, address=address, reason=one.option("diagnostic"))
+        tr(
+            "Tunnel {port} to {address} is down (BFD: {reason}).",
+            port=name,
+            address=address,
+            reason=one.option("diagnostic"),
+        )
         for name, one, address in tunnels
         if one.option("state") == "down"
     ]
     same = Counter(address for _, _, address in tunnels if address != "flow")
-    problems += [say("ovs.same_tunnel", address=address, count=n) for address, n in same.items() if n > 1]
+    problems += [
+        tr("{count} tunnels lead to the same address, {address}.", address=address, count=n)
+        for address, n in same.items()
+        if n > 1
+    ]
     if bridges and not any(bridge.name == "br-int" for bridge in bridges):
-        problems.append(say("ovs.no_br_int"))
+        problems.append(text_for("ovs.no_br_int"))
     elif "ovs_version" in text and "Port ovn0" in text.replace('"', "") and not tunnels:
-        problems.append(say("ovs.no_tunnel"))
+        problems.append(text_for("ovs.no_tunnel"))
     targets = [
         one for owner in top for one in ([owner] if owner.kind == "Manager" else owner.of("Controller"))
     ]
     problems += [
-        say("ovs.not_connected", kind=one.kind, target=one.name)
+        tr("{kind} {target} is not connected.", kind=one.kind, target=one.name)
         for one in targets
         if "is_connected" not in one.fields and not one.name.startswith("p")
     ]
-    rows = [say("ovs.bridge", bridge, count=len(bridge.of("Port"))) for bridge in bridges]
-    rows += [say("ovs.tunnel", port=name, address=address) for name, _, address in tunnels]
+    rows = [
+        tr("bridge {name}: ports {count}", name=bridge.name, count=len(bridge.of("Port")))
+        for bridge in bridges
+    ]
+    rows += [tr("tunnel {port} to {address}", port=name, address=address) for name, _, address in tunnels]
     return ExplainedState("", summary, problems, rows)
 
 
@@ -302,7 +369,7 @@ def _shadowed(
             same = group(above) == group(rule) and _covers(above.match, rule.match)
             if same and effect(above) != effect(rule):
                 key = f"{kind}.same_priority" if above.priority == rule.priority else f"{kind}.hidden"
-                yield say(key, rule, other=above.match, above=above.priority)
+                yield text_for(key, rule, other=above.match, above=above.priority)
                 break
 
 
@@ -313,8 +380,8 @@ def _policies(text: str) -> ExplainedState | None:
     of_kube_ovn = {"policy_subnet", "policy_node"} <= set(purposes)  # every default VPC has both
     rows = []
     for policy, purpose in zip(policies, purposes, strict=True):
-        row = say(f"policy.{policy.action}", policy, next_hops=policy.next_hops)
-        row += say("policy.mark", policy) if policy.mark else ""
+        row = text_for(f"policy.{policy.action}", policy, next_hops=policy.next_hops)
+        row += text_for("policy.mark", policy) if policy.mark else ""
         rows.append(row + (_purpose(purpose) if of_kube_ovn else ""))
     return _told("policy", policies, list(problems), rows)
 
@@ -325,18 +392,24 @@ def _routes(text: str) -> ExplainedState | None:
     for route in routes:
         same[route.table, route.prefix, route.by].append(route)
     problems = [
-        say("route.two_hops", prefix=prefix, hops=[route.next_hop for route in hops])
+        tr(
+            "Route {prefix} has next hops {hops} without ECMP. Which one applies is undefined.",
+            prefix=prefix,
+            hops=[route.next_hop for route in hops],
+        )
         for (_, prefix, _), hops in same.items()
         if len({route.next_hop for route in hops}) > 1 and not all(route.ecmp for route in hops)
     ]
     is_whole = " Routes\n" in text and all(route.by == "dst-ip" for route in routes)
     if is_whole and not any(route.prefix in ("0.0.0.0/0", "::/0") for route in routes):
-        problems.append(say("route.no_default"))
+        problems.append(text_for("route.no_default"))
     rows = []
     for route in routes:
-        table = say("route.table", name=route.table) if route.table else ""
-        row = say(f"route.{'discard' if route.next_hop == 'discard' else route.by}", route, table=table)
-        rows.append(row + "".join(say(f"route.{key}", route) for key in _ROUTE_PARTS if getattr(route, key)))
+        table = text_for("route.table", name=route.table) if route.table else ""
+        row = text_for(f"route.{'discard' if route.next_hop == 'discard' else route.by}", route, table=table)
+        rows.append(
+            row + "".join(text_for(f"route.{key}", route) for key in _ROUTE_PARTS if getattr(route, key))
+        )
     return _told("route", routes, problems, rows)
 
 
@@ -347,16 +420,33 @@ def _nat(text: str) -> ExplainedState:
     rules = listings.parse_nat(text)
     inward = (rule for rule in rules if rule.type != "snat")
     taken = Counter((rule.external_ip, rule.external_port, rule.only) for rule in inward)
-    problems = [say("nat.twice", address=ip, count=n) for (ip, _, _), n in taken.items() if n > 1]
+    problems = [
+        tr(
+            "External address {address} is used by {count} rules for inbound traffic. Only one of "
+            "them applies.",
+            address=ip,
+            count=n,
+        )
+        for (ip, _, _), n in taken.items()
+        if n > 1
+    ]
     outward = ((rule.logical_ip, rule.external_ip) for rule in rules if rule.type != "dnat" and not rule.only)
-    problems += [say("nat.two_sources", address=ip, external=sorted(ips)) for ip, ips in _shared(outward)]
+    problems += [
+        tr(
+            "{address} has more than one address for outbound traffic: {external}. Which one applies "
+            "is undefined.",
+            address=ip,
+            external=sorted(ips),
+        )
+        for ip, ips in _shared(outward)
+    ]
     rows = [
-        say(f"nat.{rule.type}", rule, port=f":{rule.external_port}" if rule.external_port else "")
-        + (say("nat.distributed", rule) if rule.logical_port else "")
-        + (say("purpose", text=" ".join(rule.only.split())) if rule.only else "")
+        text_for(f"nat.{rule.type}", rule, port=f":{rule.external_port}" if rule.external_port else "")
+        + (text_for("nat.distributed", rule) if rule.logical_port else "")
+        + (text_for("purpose", text=" ".join(rule.only.split())) if rule.only else "")
         for rule in rules
     ]
-    return ExplainedState("", say("nat.summary", count=len(rules)), problems, rows)
+    return ExplainedState("", text_for("nat.summary", count=len(rules)), problems, rows)
 
 
 def _acls(text: str) -> ExplainedState | None:
@@ -367,8 +457,8 @@ def _acls(text: str) -> ExplainedState | None:
     highest = {acl.direction: acl.priority for acl in sorted(allowing, key=lambda acl: acl.priority)}
     for acl in (acl for acl in acls if not _allows(acl) and acl.priority > highest.get(acl.direction, -1)):
         others = (one for one in allowing if one.direction != acl.direction and _covers(one.match, acl.match))
-        problems += [say(f"acl.only.{one.direction}", acl, other=one.priority) for one in others][:1]
-    rows = [*map(_acl_row, acls), *([say("acl.both")] if allowing else ())]
+        problems += [text_for(f"acl.only.{one.direction}", acl, other=one.priority) for one in others][:1]
+    rows = [*map(_acl_row, acls), *([text_for("acl.both")] if allowing else ())]
     return _told("acl", acls, problems, rows, allow=len(allowing), refuse=len(acls) - len(allowing))
 
 
@@ -377,15 +467,15 @@ def _allows(acl: listings.Acl) -> bool:
 
 
 def _acl_row(acl: listings.Acl) -> str:
-    row = say("acl.row", acl, direction=say(f"acl.{acl.direction}"))
-    row += say("acl.after_lb") if acl.after_lb else ""
-    row += say("acl.tier", acl) if acl.tier else ""
+    row = text_for("acl.row", acl, direction=text_for(f"acl.{acl.direction}"))
+    row += text_for("acl.after_lb") if acl.after_lb else ""
+    row += text_for("acl.tier", acl) if acl.tier else ""
     if acl.logged:
-        row += say("acl.logged" if acl.log_name else "acl.logged_unnamed", name=acl.log_name)
+        row += text_for("acl.logged" if acl.log_name else "acl.logged_unnamed", name=acl.log_name)
     if "@ovn.sg." not in acl.match:
         return row
     if (number := group_rule_priority(acl.priority)) is not None:
-        return row + say("purpose", text=say("acl.group_rule", number=number))
+        return row + text_for("purpose", text=tr("security group rule with priority {number}", number=number))
     return row + _purpose(acl_purpose(acl.priority))
 
 
@@ -407,20 +497,39 @@ def _qos(text: str) -> ExplainedState | None:
     )
     rows = []
     for rule in rules:
-        does = [say(f"qos.{name}", value=value) for name, value in rule.sets.items()]
-        rows.append(say("qos.row", rule, direction=say(f"acl.{rule.direction}"), does=does))
+        does = [text_for(f"qos.{name}", value=value) for name, value in rule.sets.items()]
+        rows.append(text_for("qos.row", rule, direction=text_for(f"acl.{rule.direction}"), does=does))
     return _told("qos", rules, list(problems), rows)
 
 
 def _vips(text: str) -> ExplainedState | None:
     vips = listings.parse_vips(text)
-    problems = [say("vip.empty", vip).strip() for vip in vips if not vip.backends]
+    problems = [
+        tr(
+            "{protocol} {vip} has no backend: the Service has no ready endpoints.",
+            protocol=vip.protocol,
+            vip=vip.vip,
+        ).strip()
+        for vip in vips
+        if not vip.backends
+    ]
     owners = _shared(((vip.protocol, vip.vip), vip.balancer) for vip in vips)
     problems += [
-        say("vip.twice", vip=vip, protocol=protocol, balancers=sorted(balancers)).strip()
+        tr(
+            "{protocol} {vip} is in more than one load balancer: {balancers}.",
+            vip=vip,
+            protocol=protocol,
+            balancers=sorted(balancers),
+        ).strip()
         for (protocol, vip), balancers in owners
     ]
-    rows = [say("vip.row", vip).strip() for vip in vips if vip.backends]
+    rows = [
+        tr(
+            "{protocol} {vip} -> {backends}", protocol=vip.protocol, vip=vip.vip, backends=vip.backends
+        ).strip()
+        for vip in vips
+        if vip.backends
+    ]
     return _told("vip", vips, problems, rows, balancers=len({vip.balancer for vip in vips}))
 
 
@@ -429,15 +538,15 @@ _BACKEND = regex(r"\bnat\(dst=([^,)]+)\)")
 
 def _groups(text: str) -> ExplainedState | None:
     groups = listings.parse_groups(text)
-    problems = [say("group.empty", group) for group in groups if not group.buckets]
+    problems = [text_for("group.empty", group) for group in groups if not group.buckets]
     rows = []
     for group in sorted((group for group in groups if group.buckets), key=lambda group: group.id):
         backends = [found[1] for bucket in group.buckets if (found := _BACKEND.search(bucket))]
         if len(backends) == len(group.buckets):
-            rows.append(say("group.balanced", group, backends=backends))
+            rows.append(text_for("group.balanced", group, backends=backends))
             continue
-        does = (say("join.list").join(flow_action_words(bucket)) for bucket in group.buckets)
-        rows.append(say("group.row", group, buckets=say("group.or").join(does)))
+        does = (text_for("join.list").join(flow_action_words(bucket)) for bucket in group.buckets)
+        rows.append(text_for("group.row", group, buckets=text_for("group.or").join(does)))
     return _told("group", groups, problems, rows)
 
 
@@ -447,26 +556,26 @@ def _groups(text: str) -> ExplainedState | None:
 def _connections(text: str) -> ExplainedState | None:
     connections = list(parse_connections(text))
     blocked = (one for one in connections if one.zone and one.mark & BLOCKED_MARK)
-    problems = [say("ct.blocked", way=_way(one.original, one.protocol)) for one in blocked]
+    problems = [text_for("ct.blocked", way=_way(one.original, one.protocol)) for one in blocked]
     ends = [(one.protocol, one.zone, one.original.source, one.original.destination) for one in connections]
     translated = {end for end, one in zip(ends, connections, strict=True) if one.source_nat}
     problems += [
-        say("ct.kept", one.original, way=_way(one.original, one.protocol))
+        text_for("ct.kept", one.original, way=_way(one.original, one.protocol))
         for end, one in zip(ends, connections, strict=True)
         if end in translated and not one.source_nat and one.state in ("UNREPLIED", "SYN_SENT")
     ]
     if unanswered := sum(one.state == "SYN_SENT" for one in connections):
-        problems.append(say("ct.unanswered", count=unanswered))
+        problems.append(tr("TCP connections without a reply (SYN_SENT): {count}.", count=unanswered))
     return _told("ct", connections, problems, [_connection_row(one) for one in connections])
 
 
 def _connection_row(one: Connection) -> str:
-    parts = [say("ct.row", one, way=_way(one.original, one.protocol))]
+    parts = [text_for("ct.row", one, way=_way(one.original, one.protocol))]
     for key, end in (("ct.dnat", one.destination_nat), ("ct.snat", one.source_nat)):
         if end is not None and end[0]:
-            parts.append(say(key, address=with_port(*end)))
+            parts.append(text_for(key, address=with_port(*end)))
     if one.state:
-        parts.append(say("ct.state", one))
+        parts.append(text_for("ct.state", one))
     return "; ".join(parts)
 
 
@@ -487,9 +596,9 @@ def _acl_log(text: str) -> ExplainedState:
         (entry["verdict"], entry["name"], flow_words(entry["flow"], source_port=False)) for entry in logged
     )
     refused = sum(n for (verdict, _, _), n in counts.items() if verdict in ("drop", "reject"))
-    summary = say("log.summary", count=sum(counts.values()), refused=refused)
+    summary = text_for("log.summary", count=sum(counts.values()), refused=refused)
     rows = [
-        say("log.row", count=n, verdict=verdict, name=name, way=way)
+        tr("{count} x {verdict} by {name}: {way}", count=n, verdict=verdict, name=name, way=way)
         for (verdict, name, way), n in counts.most_common()
     ]
     return ExplainedState("acl_log", summary, [], rows)
@@ -518,8 +627,8 @@ def _sandbox(text: str) -> ExplainedState:
     for line in filter(_SANDBOX.search, text.splitlines()):
         error, pod = _CNI_ERROR.search(line), _OF_POD.search(line)
         errors[error[0] if error else "other", pod[1] if pod else "NAMESPACE/POD"] = None
-    rows = [say(f"sandbox.{error.replace(' ', '_')}", pod=pod) for error, pod in errors]
-    return ExplainedState("", say("sandbox.summary", count=len(errors)), [], rows)
+    rows = [text_for(f"sandbox.{error.replace(' ', '_')}", pod=pod) for error, pod in errors]
+    return ExplainedState("", text_for("sandbox.summary", count=len(errors)), [], rows)
 
 
 # -- ct_state -------------------------------------------------------------------------------------------------
@@ -535,13 +644,15 @@ def _ct_state(text: str) -> ExplainedState | None:
     if given is None or not flags:
         return None
     problems = [
-        say("ct_state.impossible", one=one, other=other)
+        tr("{one} and {other} are never set together.", one=one, other=other)
         for one, other in _CONTRADICTIONS
         if flags.get(one) and flags.get(other)
     ]
     if flags.get("trk") is False and any(flags.values()):
-        problems.append(say("ct_state.untracked"))
-    summary = say("ct_state.summary", value=given[1] or given[2], text=state_words(flags))
+        problems.append(
+            tr("Without trk no other flag is set: the packet has not passed the connection tracker.")
+        )
+    summary = text_for("ct_state.summary", value=given[1] or given[2], text=state_words(flags))
     fields = [(name, meaning_of("fields", f"ct.{name}"), is_set) for name, is_set in flags.items()]
     rows = [f"{name}: {field.yes if is_set else field.no}" for name, field, is_set in fields if field]
     return ExplainedState("", summary, problems, rows)
@@ -557,7 +668,7 @@ def _records(text: str) -> ExplainedState | None:
         if rows and all(row.keys() >= {*columns.split()} for row in rows):
             return explain_state("\n".join(_as_listed(form, defaultdict(str, row)) for row in rows), kind)
     problems = [
-        say(f"records.{key}", **row)
+        text_for(f"records.{key}", **row)
         for row in rows
         for key, cells in shared("records")["problems"].items()
         if all(name in row and re.fullmatch(form, row[name]) for name, form in cells.items())
@@ -601,14 +712,34 @@ def iptables(text: str) -> ExplainedState:
     translating = [rule for rule in rules if rule.target in ("SNAT", "DNAT", "MASQUERADE")]
     refusing = [rule for rule in rules if rule.target in ("DROP", "REJECT")]
     outward = [rule for rule in translating if rule.target != "DNAT"]
-    problems = [say("host.legacy")] if "-legacy tables present" in text else []
+    problems = (
+        [
+            tr(
+                "iptables-legacy has rules too, which this output does not show. List them: "
+                "iptables-legacy-save"
+            )
+        ]
+        if "-legacy tables present" in text
+        else []
+    )
     if "POSTROUTING" in text and not outward and ("*nat" in text or "*mangle" not in text):
-        problems.append(say("host.no_snat"))
+        problems.append(text_for("host.no_snat"))
     problems += [_rule(rule, callers) for rule in refusing if rule.packets]
     rows = [_rule(rule, callers) for rule in (*translating, *(one for one in refusing if not one.packets))]
-    rows += [say("host.policy", chain=chain) for chain in _POLICY_DROPS.findall(text)]
-    rows += [say("host.only")] if outward and "SHARED_SNAT" in text else []
-    summary = say("host.nat", refusing=len(refusing), translating=len(translating))
+    rows += [
+        tr("chain {chain}: packets that no rule accepts are dropped", chain=chain)
+        for chain in _POLICY_DROPS.findall(text)
+    ]
+    rows += (
+        [tr("Other sources are not translated: they get no replies from outside.")]
+        if outward and "SHARED_SNAT" in text
+        else []
+    )
+    summary = tr(
+        "Firewall rules: {translating} translate addresses, {refusing} refuse packets.",
+        refusing=len(refusing),
+        translating=len(translating),
+    )
     return ExplainedState("", summary, problems, list(dict.fromkeys(rows)))
 
 
@@ -619,12 +750,14 @@ def _rule(rule: NatRule, callers: Mapping[str, NatRule]) -> str:
         if caller := callers.get(chain):
             match, chain = {**caller.matches, **match}, caller.chain
     protocol, port = match.pop("-p", ""), match.pop("--dport", "")
-    source, target = (match.pop(option, "").removesuffix("/32") or say("host.any") for option in ("-s", "-d"))
+    source, target = (
+        match.pop(option, "").removesuffix("/32") or text_for("host.any") for option in ("-s", "-d")
+    )
     packets = f"{protocol} port {port}" if port else protocol
-    text = say(f"host.rule.{rule.target}", rule, what=packets, source=source, destination=target)
+    text = text_for(f"host.rule.{rule.target}", rule, what=packets, source=source, destination=target)
     more = " ".join(" ".join(f"{name} {value}" for name, value in match.items()).split())
-    count = say("host.counted", rule) if rule.packets else ""
-    return text.strip() + (say("purpose", text=more) if more else "") + count
+    count = tr("; packets: {packets}", packets=rule.packets) if rule.packets else ""
+    return text.strip() + (text_for("purpose", text=more) if more else "") + count
 
 
 _OLD_ROUTE = regex(r"^(\S+) +(\S+) +([\d.]+) +(\S+)(?: +[\d-]+){3} +(\S+).*", re.MULTILINE)  # route(8)
@@ -639,14 +772,14 @@ def _as_ip_route(row: re.Match[str]) -> str:
 def routes(text: str) -> ExplainedState | None:
     """Explain ``ip route`` or ``route -n``; the kernel's own table ``local`` is left out."""
     found = _ROUTE.findall(_OLD_ROUTE.sub(_as_ip_route, text))
-    problems = [] if any(prefix == "default" for _, prefix, _ in found) else [say("host.no_default")]
+    problems = [] if any(prefix == "default" for _, prefix, _ in found) else [text_for("host.no_default")]
     rows = []
     for refused, prefix, rest in found:
         hops, devices, tables = (re.findall(rf" {word} (\S+)", rest) for word in ("via", "dev", "table"))
         key = "host.no_way" if refused else "host.route" if hops else "host.direct"
-        table = say("route.table", name=tables) if tables else ""
-        rows.append(say(key, prefix=prefix, hop=hops, device=devices) + table)
-        problems += [say("host.device_down", name=name) for name in devices if " linkdown" in rest]
+        table = text_for("route.table", name=tables) if tables else ""
+        rows.append(text_for(key, prefix=prefix, hop=hops, device=devices) + table)
+        problems += [tr("Device {name} is down.", name=name) for name in devices if " linkdown" in rest]
     return _told("host.routes", rows, list(dict.fromkeys(problems)), rows)
 
 
@@ -654,7 +787,9 @@ def rules(text: str) -> ExplainedState | None:
     """Explain ``ip rule``."""
     found = re.findall(r"^(\d+):\s+(.*?)(?: lookup (\S+)(.*))?$", text, re.MULTILINE)
     rows = [
-        say("host.rule_row", priority=at, match=match, table=table) + rest if table else f"{at}: {match}"
+        tr("{priority}: {match}: table {table}", priority=at, match=match, table=table) + rest
+        if table
+        else f"{at}: {match}"
         for at, match, table, rest in found
     ]
     return _told("host.rules", rows, [], rows)
@@ -664,9 +799,15 @@ def neighbours(text: str) -> ExplainedState | None:
     """Explain ``ip neigh``: who did not reply to ARP or neighbour discovery comes first."""
     found = re.findall(r"^(\S+) dev (\S+) +(?:lladdr (\S+) )?.*?([A-Z]+)$", text, re.MULTILINE)
     problems = [
-        say("host.silent", address=ip, device=at) for ip, at, _, state in found if state in _NO_ANSWER
+        tr("{address} does not reply to ARP or neighbour discovery on {device}.", address=ip, device=at)
+        for ip, at, _, state in found
+        if state in _NO_ANSWER
     ]
-    rows = [say("host.neighbour", address=ip, device=at, mac=mac) for ip, at, mac, _ in found if mac]
+    rows = [
+        tr("{address} has {mac} on {device}", address=ip, device=at, mac=mac)
+        for ip, at, mac, _ in found
+        if mac
+    ]
     return _told("host.neighbours", found, problems, rows)
 
 
@@ -676,8 +817,8 @@ def devices(text: str) -> ExplainedState | None:
     for name, flags, mtu, rest in _DEVICE.findall(text):
         addresses = re.findall(r"\binet6? (\S+)", rest)
         if ("UP" not in flags.split(",") or "NO-CARRIER" in flags) and name not in _ALWAYS_DOWN:
-            problems.append(say("host.device_down", name=name))
-        rows.append(say("host.device", name=name, mtu=mtu, addresses=addresses or ["-"]))
+            problems.append(tr("Device {name} is down.", name=name))
+        rows.append(tr("{name}: MTU {mtu}, {addresses}", name=name, mtu=mtu, addresses=addresses or ["-"]))
     return _told("host.devices", rows, problems, rows)
 
 
@@ -694,7 +835,12 @@ def contradictions(outputs: Iterable[Section]) -> Iterator[str]:
     for _, _, _, rest in (one for one in _DEVICE.findall(texts["devices"]) if one[0] == "ovn0"):
         for mac, address in re.findall(r'"([\da-f:]{17}) ([\d.]+)', texts["nb_show"].lower()):
             if f"inet {address}/" in rest and "link/ether" in rest and mac not in rest:
-                yield say("host.other_mac", address=address, mac=mac)
+                yield tr(
+                    "OVN sends packets for {address} to MAC {mac}, but ovn0 has another: the node drops "
+                    "them. Restart kube-ovn-cni on that node.",
+                    address=address,
+                    mac=mac,
+                )
     nat, node = texts["iptables"], texts["devices"] + texts["host_routes"]
     if "SHARED_SNAT" in nat and "net1" in node and "net2" not in node:  # then eth0 is in the VPC
         rules = read_rules(nat) or read_listed_rules(nat)
@@ -702,7 +848,14 @@ def contradictions(outputs: Iterable[Section]) -> Iterator[str]:
         for network in dict.fromkeys(str(_network(a or b)) for a, b in _INNER.findall(node)):
             if not any(_within(network, source) for source in sources):
                 inside = [source for source in sources if _within(source, network)]
-                yield say("host.snat_part" if inside else "host.no_snat_for", network=network, parts=inside)
+                yield tr(
+                    "No SNAT rule for {network}, only for {parts}: its other pods get no replies from outside."
+                    if inside
+                    else "No SNAT rule for {network}: its pods get no replies from outside. Create an "
+                    "IptablesSnatRule.",
+                    network=network,
+                    parts=inside,
+                )
 
 
 KINDS: dict[str, Callable[[str], ExplainedState | None]] = {

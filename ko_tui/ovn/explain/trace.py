@@ -9,6 +9,8 @@ from itertools import islice
 
 from msgspec import Struct, field
 
+from ko_tui.catalog import text_for
+from ko_tui.i18n import tr
 from ko_tui.ovn.explain import symbolic_packet, verdict
 from ko_tui.ovn.explain.actions import action_sentences, parsed_actions
 from ko_tui.ovn.explain.branches import Step, following, steps
@@ -44,7 +46,6 @@ from ko_tui.ovn.output.trace_model import (
 from ko_tui.ovn.packet import read_flow
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
 from ko_tui.regex import regex
-from ko_tui.texts import say
 
 # -- Assumptions of ovn-trace (ovn-trace(8)) --
 
@@ -88,31 +89,59 @@ def notes(trace: Trace, stages: list[ExplainedStage], names: Names) -> list[str]
     """What a reader should know before he trusts the verdict, the weightiest first."""
     found: list[str] = []
     if trace.verdict is not Verdict.UNKNOWN:
-        found += [say("note.error", message=error) for error in trace.errors[:3]]
+        found += [text_for("note.error", message=error) for error in trace.errors[:3]]
     found += skipped_flows(trace)
     if missing := [step.stage.name for step in stages if _has_no_openflow(step.stage)]:
         all_missing = len(missing) == len(stages)
-        listed = say("join.list").join(dict.fromkeys(missing))
-        found.append(say("note.no_openflow_at_all" if all_missing else "note.no_openflow", stages=listed))
+        listed = text_for("join.list").join(dict.fromkeys(missing))
+        found.append(
+            tr(
+                "This node has no OpenFlow flows for this path: none of its pods use it, or "
+                "ovn-controller does not run."
+                if all_missing
+                else "This node has no OpenFlow flow for {stages}: it drops the packet there. Check "
+                "ovn-controller on the node.",
+                stages=listed,
+            )
+        )
     if answered := states_for_answer(trace):
         options = " ".join(f"--ct={state}" for state in answered)
-        found.append(say("note.answer_as_new", options=options))
+        found.append(
+            tr(
+                "OVN's own reply was dropped because the trace treats it as a new connection. It belongs "
+                "to the connection of the request, which the rules allow: trace with {options}.",
+                options=options,
+            )
+        )
     ends = {end.reason for end in trace.outcomes}
-    found += [say(f"note.{reason}") for reason in (GATEWAY_SNAT, IMPOSSIBLE_STATE, REMOTE) if reason in ends]
+    found += [
+        text_for(f"note.{reason}") for reason in (GATEWAY_SNAT, IMPOSSIBLE_STATE, REMOTE) if reason in ends
+    ]
     if trace.verdict is not Verdict.UNKNOWN and any(end.reason == UNFINISHED for end in trace.outcomes):
-        found.append(say("note.partial"))
+        found.append(text_for("note.partial"))
     if cut := sum(not made.stage.no_match and made.stage.priority is None for made in stages):
-        found.append(say("note.cut_lines", count=cut))
+        found.append(
+            tr(
+                "{count} lines are cut off at the right, so matches are incomplete: copy the output from "
+                "a file or a wider window.",
+                count=cut,
+            )
+        )
     if _begins_late(trace):
-        found.append(say("note.headless"))
+        found.append(tr("The beginning of the trace is missing, so the original packet is unknown."))
     drops = [outcome for outcome in trace.outcomes if outcome.verdict is Verdict.DROPPED]
     if trace.verdict is not Verdict.DROPPED and drops:
-        found.append(say("note.drops", reasons=_reasons(drops, stages, names)))
+        found.append(text_for("note.drops", reasons=_reasons(drops, stages, names)))
     for stage in stages:
         found += _of_stage(stage)
     unknown = dict.fromkeys(stage.stage.name for stage in stages if not stage.known)
     if unknown:
-        found.append(say("note.unknown_stages", names=say("join.list").join(unknown)))
+        found.append(
+            tr(
+                "Unknown tables ({names}): they are of an older, newer or patched OVN.",
+                names=text_for("join.list").join(unknown),
+            )
+        )
     return list(dict.fromkeys(found))
 
 
@@ -128,7 +157,7 @@ def skipped_flows(trace: Trace) -> list[str]:
     """What follows from flows that ovn-trace left out: of no effect, or about this packet."""
     if not trace.skipped:
         return []
-    found = [say("note.skipped", count=len(trace.skipped))]
+    found = [text_for("note.skipped", count=len(trace.skipped))]
     protocol, fields = read_flow(trace.flow)
     port = fields.get(f"{protocol.removesuffix('6')}_dst", "")
     about = [
@@ -140,11 +169,23 @@ def skipped_flows(trace: Trace) -> list[str]:
         )
     ]
     if about and port:
-        found.append(say("note.skipped_port", protocol=protocol, port=port, match=about[0]))
+        found.append(
+            tr(
+                "A skipped flow is for this packet's port ({protocol} {port}), so the result may be "
+                "wrong: {match}",
+                protocol=protocol,
+                port=port,
+                match=about[0],
+            )
+        )
     elif template := next((text for text, _ in trace.skipped if "^" in text), ""):
-        found.append(say("note.skipped_template", match=template))
+        found.append(
+            tr("Nodes fill in template variables (^...) and do use such a flow: {match}", match=template)
+        )
     if unknown_set := next((text for text, why in trace.skipped if "expecting address set name" in why), ""):
-        found.append(say("note.skipped_set", match=unknown_set))
+        found.append(
+            tr("A rule has no effect, because its address set does not exist: {match}", match=unknown_set)
+        )
     return found
 
 
@@ -160,8 +201,8 @@ def _reasons(drops: list[Outcome], stages: list[ExplainedStage], names: Names) -
         (drop.stage.name if drop.stage else drop.datapath, verdict.reason_text(drop, stages, names))
         for drop in drops
     )
-    return say("join.list").join(
-        say("note.drops_one", count=count, stage=stage, reason=reason)
+    return text_for("join.list").join(
+        tr("{count} in {stage} ({reason})", count=count, stage=stage, reason=reason)
         for (stage, reason), count in counts.most_common()
     )
 
@@ -177,15 +218,15 @@ def _of_stage(stage: ExplainedStage) -> list[str]:
         count = text.partition("backends=")[2].partition(";")[0].count(",") + 1
         backend = verdict.known_value(stage.packet, ("ip4.dst", "ip6.dst"))
         key = "note.random_backend" if backend else "note.random_backend_unknown"
-        made.append(EndpointRemark(say(key, count=count, backend=backend)))
-    made += [say("note.limit", rate=limit[1]) for text in actions if (limit := _LIMIT.match(text))]
+        made.append(EndpointRemark(text_for(key, count=count, backend=backend)))
+    made += [text_for("note.limit", rate=limit[1]) for text in actions if (limit := _LIMIT.match(text))]
     notes = {
         "random_choice": "note.random_choice",
         "default_ct": "note.default_ct",
         "chassisredirect": "note.gateway",
     }
     return made + [
-        say(note) for key, note in notes.items() if section_text("assumptions", key) in stage.assumptions
+        text_for(note) for key, note in notes.items() if section_text("assumptions", key) in stage.assumptions
     ]
 
 
@@ -288,12 +329,16 @@ def _stage(step: Step, stage: Stage, at: int, work: _Work) -> ExplainedStage:
         depth=step.branch.indent // COLUMNS,
         datapath=block.datapath if block else "",
         pipeline=block.pipeline if block else "",
-        title=text.title if text else say("stage.unknown"),
-        purpose="" if not work.words else purpose_text(text) if text else say("stage.unknown_purpose"),
+        title=text.title if text else tr("unknown table"),
+        purpose=""
+        if not work.words
+        else purpose_text(text)
+        if text
+        else tr("Unknown table: its flow is shown as it is."),
         known=text is not None,
     )
     if stage.no_match:
-        explained.match = Sentence(say("stage.no_match"), "")
+        explained.match = Sentence(tr("No flow matched: the packet is dropped here."), "")
         explained.packet = packet.view()
         explained.packet_before = packet.view()
         return explained
@@ -342,7 +387,7 @@ def _stage(step: Step, stage: Stage, at: int, work: _Work) -> ExplainedStage:
             written.extend(symbolic_packet.apply_text(packet, line.text))
             _assume(explained, line_assumption(line.text))
     if key := _passes_acls(stage):
-        explained.actions.insert(0, Sentence(say(key), ""))
+        explained.actions.insert(0, Sentence(text_for(key), ""))
     explained.packet = packet.view()
     explained.changed = learned + [n for n in dict.fromkeys(written) if before.read(n) != packet.read(n)]
     if work.words:
@@ -357,7 +402,7 @@ def _stage(step: Step, stage: Stage, at: int, work: _Work) -> ExplainedStage:
 def _answer(sentence: Sentence, value: str) -> None:
     """Add to a question what the packet's further way tells of its answer."""
     if value in ("0", "1"):
-        sentence.text = say("answer.yes" if value == "1" else "answer.no", text=sentence.text)
+        sentence.text = tr("{text}: yes" if value == "1" else "{text}: no", text=sentence.text)
 
 
 def _passes_acls(stage: Stage) -> str:

@@ -5,6 +5,8 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping, Sequence
 
+from ko_tui.catalog import text_for
+from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import section_text
 from ko_tui.ovn.explain.labels import object_label
 from ko_tui.ovn.explain.model import ExplainedStage, Hop
@@ -33,7 +35,6 @@ from ko_tui.ovn.output.trace_model import (
     Verdict,
 )
 from ko_tui.regex import regex
-from ko_tui.texts import say
 
 _PORT_GROUP = regex(r"\b(in|out)port == @([A-Za-z0-9._]+)")
 _EVERY_IP = regex(r"(?:^|&& )\(?ip\)?$")  # the whole match of a private subnet's default drop
@@ -70,14 +71,16 @@ def reason_text(outcome: Outcome, stages: Sequence[ExplainedStage], names: Names
         return text
     if key == "acl_default" and outcome.stage is not None:  # each of the three sets of ACLs has its own
         name = outcome.stage.name
-        return say(f"reason.default_{'lb' if 'after_lb' in name else 'out' if '_out_' in name else 'in'}")
+        return text_for(
+            f"reason.default_{'lb' if 'after_lb' in name else 'out' if '_out_' in name else 'in'}"
+        )
     if key in NOT_IN_TEXT:
-        return say(f"reason.{key}", port=_port(outcome.port, names))
+        return text_for(f"reason.{key}", port=_port(outcome.port, names))
     packet = packet_at(outcome, stages)
     if exact := _exact(key, outcome.pipeline, packet):
         values = {blank: known_value(packet, fields) for blank, fields in _BLANKS[exact].items()}
         if all(values.values()):
-            return say(f"reason.{exact}", **values)
+            return text_for(f"reason.{exact}", **values)
     return section_text("outcomes", key) or key
 
 
@@ -106,23 +109,23 @@ def _refusal(outcome: Outcome, names: Names) -> str:
     group = port_group(stage.match)
     owner = names.port_group(group[1]) if group else None
     if purpose == "acl_private_subnet":
-        return say("reason.acl_private_subnet", subnet=outcome.datapath)
+        return text_for("reason.acl_private_subnet", subnet=outcome.datapath)
     if rule := _named_rule(stage):
         return rule
     if group and (tier := admin_tier(stage.match)) and owner and owner.kind in ("", "NetworkPolicy"):
-        return say("reason.acl_policy", name=f"{_TIER_KINDS[tier]} ({say('port_group', name=group[1])})")
+        return tr("{name} denies it", name=f"{_TIER_KINDS[tier]} ({tr('port group {name}', name=group[1])})")
     if owner is None:
         return ""
     if owner.kind.endswith("NetworkPolicy") and owner.kind != "NetworkPolicy":
-        return say("reason.acl_policy", name=f"{owner.kind} {owner.name}")
+        return tr("{name} denies it", name=f"{owner.kind} {owner.name}")
     if purpose == "acl_np_drop" and owner.kind == "NetworkPolicy":
-        return say("reason.acl_np_drop", name=owner.path)
+        return text_for("reason.acl_np_drop", name=owner.path)
     if owner.kind == "SecurityGroup" and purpose == "acl_sg_deny_all":
-        return say("reason.acl_sg_deny_all")
+        return text_for("reason.acl_sg_deny_all")
     if owner.kind == "SecurityGroup":
         number = group_rule_priority(stage.priority - ACL_OFFSET) if stage.priority is not None else None
         key = "reason.acl_sg_rule" if number is None else "reason.acl_sg_rule_priority"
-        return say(key, name=owner.name, number=number)
+        return text_for(key, name=owner.name, number=number)
     return ""
 
 
@@ -130,17 +133,25 @@ def _named_rule(stage: Stage) -> str:
     """The policy, and its rule, that the logged name of an ACL tells; "" when it is of no known form."""
     found = next(filter(None, map(_LOG_NAME.search, stage.actions)), None)
     if found and (isolated := _DEFAULT_DENY.match(found[1])):
-        return say("reason.acl_namespace", namespace=isolated["new"] or isolated["old"])
+        return tr(
+            "no NetworkPolicy of namespace {namespace} allows it",
+            namespace=isolated["new"] or isolated["old"],
+        )
     policy = acl_name_object(found[1]) if found else None
     if policy is None:
         return ""
     name = f"{policy.namespace}/{policy.name}" if policy.namespace else policy.name
     if policy.kind == "NetworkPolicy":
-        return say("reason.acl_np_drop", name=name)
+        return text_for("reason.acl_np_drop", name=name)
     direction, _, number = policy.detail.partition(" ")
     if direction and number:
-        return say("reason.acl_policy_rule", name=f"{policy.kind} {name}", direction=direction, number=number)
-    return say("reason.acl_policy", name=f"{policy.kind} {name}")
+        return tr(
+            "{direction} rule {number} of {name} denies it",
+            name=f"{policy.kind} {name}",
+            direction=direction,
+            number=number,
+        )
+    return tr("{name} denies it", name=f"{policy.kind} {name}")
 
 
 def port_group(match: str) -> tuple[str, str] | None:
@@ -190,25 +201,25 @@ def headline(trace: Trace, outcome: Outcome | None, decided: Stage | None, reaso
     if outcome is None:
         if trace.errors:
             key = "headline.no_port" if "not specify ingress port" in trace.errors[0] else "headline.error"
-            return say(key, message=trace.errors[0])
+            return text_for(key, message=trace.errors[0])
         alone = trace.flow and not any(isinstance(node, Block | Stage) for node in trace.children)
-        return say("headline.packet_alone" if alone else "headline.unknown")
+        return text_for("headline.packet_alone" if alone else "headline.unknown")
     match outcome.verdict:
         case Verdict.DELIVERED:
             ports = [_port(port, names) for port in dict.fromkeys(trace.outputs)]
             shown = ports[:SHOWN_PORTS]
             if len(ports) > SHOWN_PORTS:
-                shown.append(say("more", count=len(ports) - SHOWN_PORTS))
-            listed = say("join.list").join(shown)
+                shown.append(tr("and {count} more", count=len(ports) - SHOWN_PORTS))
+            listed = text_for("join.list").join(shown)
             if len(ports) == 1:
-                return say("headline.delivered", ports=listed)
-            return say("headline.delivered_many", count=len(ports), ports=listed)
+                return text_for("headline.delivered", ports=listed)
+            return tr("Delivered to {count} ports: {ports}.", count=len(ports), ports=listed)
         case Verdict.REPLIED:
             if outcome.port:
-                return say("headline.replied_to", port=_port(outcome.port, names), reason=reason)
-            return say("headline.replied", reason=reason)
+                return tr("OVN answered {port}: {reason}.", port=_port(outcome.port, names), reason=reason)
+            return text_for("headline.replied", reason=reason)
         case Verdict.CONTROLLER:
-            return say("headline.controller", reason=reason)
+            return text_for("headline.controller", reason=reason)
         case Verdict.DROPPED:
             place = outcome.datapath
             if outcome.reason in NOT_IN_TEXT or not (decided or outcome.port or place):
@@ -220,24 +231,26 @@ def headline(trace: Trace, outcome: Outcome | None, decided: Stage | None, reaso
             else:
                 key = "rejected" if outcome.reason == "reject" else "dropped"
             facts = {"datapath": place, "port": _port(outcome.port, names), "stage": decided and decided.name}
-            return say(f"headline.{key}", reason=reason, **facts)
+            return text_for(f"headline.{key}", reason=reason, **facts)
     if outcome.reason == REMOTE:
         if not outcome.datapath:
-            return say("headline.remote_bare", port=outcome.port)
+            return tr(
+                "Leaves by {port} for another availability zone (OVN interconnection).", port=outcome.port
+            )
         zone = remote_zone(outcome)
         key = "headline.remote_zone" if zone else "headline.remote"
-        return say(key, datapath=outcome.datapath, port=outcome.port, zone=zone)
+        return text_for(key, datapath=outcome.datapath, port=outcome.port, zone=zone)
     if outcome.reason == IMPOSSIBLE_STATE:
-        return say("headline.impossible_state")
+        return text_for("headline.impossible_state")
     if outcome.reason in (GATEWAY_SNAT, NO_PORT):
-        return say(f"headline.{outcome.reason}", datapath=outcome.datapath)
+        return text_for(f"headline.{outcome.reason}", datapath=outcome.datapath)
     if outcome.reason == UNFINISHED:
         if outcome.stage is None:
-            return say("note.partial")
-        return say("headline.unfinished", datapath=outcome.datapath, stage=outcome.stage.name)
+            return text_for("note.partial")
+        return text_for("headline.unfinished", datapath=outcome.datapath, stage=outcome.stage.name)
     if trace.errors:
-        return say("headline.error", message=trace.errors[0])
-    return say("headline.unknown")
+        return text_for("headline.error", message=trace.errors[0])
+    return text_for("headline.unknown")
 
 
 def remote_zone(outcome: Outcome) -> str:
@@ -253,9 +266,9 @@ def deciding_flow(outcome: Outcome | None, decided: Stage | None) -> str:
     if decided is None or decided.no_match or decided.priority is None:
         return ""
     key = "headline.decided" if decided.uuid else "headline.decided_short"
-    text = say(key, match=decided.match, priority=decided.priority, uuid=decided.uuid)
+    text = text_for(key, match=decided.match, priority=decided.priority, uuid=decided.uuid)
     purpose = purpose_of(decided)
-    return say("headline.purpose", text=text, purpose=purpose) if purpose else text
+    return text_for("headline.purpose", text=text, purpose=purpose) if purpose else text
 
 
 def purpose_of(stage: Stage) -> str:
@@ -303,7 +316,7 @@ def _port(name: str, names: Names) -> str:
     if label := object_label(names.ports.get(name)):
         return label
     owner = names.port(name)
-    return name + (say("known", what=said(owner)) if owner else "")
+    return name + (text_for("known", what=said(owner)) if owner else "")
 
 
 # -- Ports, switches and routers on the path --
@@ -320,7 +333,7 @@ def enter_block(hops: list[Hop], block: Block) -> None:
         first = next((child.name for child in block.children if isinstance(child, Stage)), "")
         hops.append(Hop("router" if first.startswith("lr_") else "switch", block.datapath))
     elif block.kind == "multicast" and _copies(block) > 1:
-        _note(hops, say("hop.flood", count=_copies(block)))
+        _note(hops, tr("copied to {count} ports", count=_copies(block)))
 
 
 def _copies(block: Block) -> int:
@@ -336,20 +349,20 @@ def note_change(hops: list[Hop], before: RunningPacket, after: RunningPacket, st
         old, new = before.endpoint(side), after.endpoint(side)
         if old and new and old != new:
             key = "hop.lb" if stage.name.startswith(("ls_in_lb", "ls_in_pre_stateful")) else plain
-            new = say("hop.some_endpoint") if UNKNOWN in new else new
-            _note(hops, say(key, before=old, after=new))
+            new = tr("one of its endpoints") if UNKNOWN in new else new
+            _note(hops, text_for(key, before=old, after=new))
     if stage.name in ("lr_in_ip_routing", "lr_in_policy", "lr_in_ip_routing_ecmp", "lr_in_policy_ecmp"):
         for register in ("reg0", "xxreg0"):
             if register in after.registers and before.registers.get(register) != after.registers[register]:
                 key = "hop.policy" if stage.name.startswith("lr_in_policy") else "hop.route"
                 if key == "hop.policy":
-                    overruled = say("hop.route", address=before.registers.get(register, ""))
+                    overruled = text_for("hop.route", address=before.registers.get(register, ""))
                     hops[-1].note = "; ".join(part for part in hops[-1].note.split("; ") if part != overruled)
-                _note(hops, say(key, address=after.registers[register]))
+                _note(hops, text_for(key, address=after.registers[register]))
     if stage.name == "ls_in_hairpin":
-        _note(hops, say("hop.hairpin"))
+        _note(hops, tr("hairpin: the client is also the endpoint"))
     if stage.name == "lr_in_gw_redirect" and before.read("outport") != after.read("outport"):
-        _note(hops, say("hop.gateway"))
+        _note(hops, tr("by the gateway node"))
 
 
 def leave_trail(
@@ -364,14 +377,14 @@ def leave_trail(
     match outcome.verdict:
         case Verdict.DELIVERED:
             notes = [outcome.port_type] if outcome.port_type else []
-            notes += [say("hop.others", count=others)] if others else []
+            notes += [tr("and {count} more", count=others)] if others else []
             hops.append(Hop("port", outcome.port, "; ".join(notes)))
         case Verdict.DROPPED:
             where = decided.name if decided else outcome.datapath
             where = outcome.port if outcome.reason in NOT_IN_TEXT else where
-            hops.append(Hop("drop", where, say("hop.drop", reason=reason)))
+            hops.append(Hop("drop", where, tr("dropped: {reason}", reason=reason)))
         case Verdict.REPLIED:
-            hops.append(Hop("reply", outcome.port, say("hop.reply", reason=reason)))
+            hops.append(Hop("reply", outcome.port, tr("{reason}", reason=reason)))
         case Verdict.CONTROLLER:
             hops.append(Hop("controller", outcome.datapath, reason))
     return hops

@@ -15,11 +15,11 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ko_tui.data_files import load_toml
+from ko_tui.i18n import tr
 from ko_tui.ovn.language import lexer, match, symbols
 from ko_tui.ovn.language.symbols import Symbol
 from ko_tui.ovn.versions import DEFAULT, KNOWN, OvnVersion
 from ko_tui.regex import regex
-from ko_tui.texts import Phrase
 
 ANY = range(129)
 """The widths that fields can have."""
@@ -40,16 +40,18 @@ class ArgumentReader(match.TokenReader):
         start = self.at
         symbol, field, width = operand = self.field()
         if symbol.kind == "predicate":
-            self.fail(Phrase.of("language.predicate_not_field", field=field), start)
+            self.fail(tr("{field} is a predicate, not a field", field=field), start)
         if width not in widths:
             self.fail(
-                Phrase.of(
-                    "language.not_fit_here", field=field, note=f"has {width} bits" if width else "is a string"
+                tr(
+                    "{field} {note}: it does not fit here",
+                    field=field,
+                    note=f"has {width} bits" if width else "is a string",
                 ),
                 start,
             )
         if write and symbol.scope not in (self.scope, "any"):
-            self.fail(Phrase.of("language.cannot_assigned_here", field=field), start)
+            self.fail(tr("{field} cannot be assigned here", field=field), start)
         return operand
 
 
@@ -132,7 +134,7 @@ def number(lowest: int, highest: int) -> Kind:
             or token.mask is not None
             or not lowest <= token.value <= highest
         ):
-            reader.unexpected(Phrase.of("language.number_from_to", lowest=lowest, highest=highest))
+            reader.unexpected(tr("a number from {lowest} to {highest}", lowest=lowest, highest=highest))
         reader.at += 1
         return token.value
 
@@ -153,7 +155,7 @@ def word(*choices: str, kind: str = lexer.ID) -> Kind:
     def parse(reader: ArgumentReader) -> str | match.StringConstant:
         value = cast(str, reader.values[reader.at])
         if reader.kinds[reader.at] != kind or (choices and value not in choices):
-            reader.unexpected(" or ".join(choices) or Phrase.of("language.string_in_quotes"))
+            reader.unexpected(" or ".join(choices) or tr("a string in quotes"))
         reader.at += 1
         return match.StringConstant(value) if kind == lexer.STRING else value
 
@@ -183,7 +185,7 @@ def numbers(reader: ArgumentReader) -> match.Value | match.ConstantSet:
     value = reader.constants()
     for each in value.values if isinstance(value, match.ConstantSet) else (value,):
         if not isinstance(each, match.Constant):
-            reader.fail(Phrase.of("language.not_number_or_address", each=each), at)
+            reader.fail(tr("{each} is not a number or an address", each=each), at)
     return value
 
 
@@ -191,7 +193,7 @@ def address(reader: ArgumentReader, families: Sequence[str] = (lexer.IPV4, lexer
     """Parse an IPv4 or IPv6 address."""
     token = reader.values[reader.at]
     if not isinstance(token, lexer.Number) or token.format not in families or token.mask is not None:
-        reader.unexpected(Phrase.of("language.ip_address") if len(families) > 1 else "an IPv4 address")
+        reader.unexpected(tr("an IP address") if len(families) > 1 else "an IPv4 address")
     return cast(match.Constant, reader.constant())
 
 
@@ -227,7 +229,7 @@ def members(reader: ArgumentReader) -> Members:
         weights.append((member, number(1, 65535)(reader) if reader.accept("=") else 100))
         reader.accept(",")
     if len(weights) < 2:
-        reader.unexpected(Phrase.of("language.second_member"))
+        reader.unexpected(tr("a second member"))
     return Members(tuple(weights))
 
 
@@ -304,7 +306,7 @@ class Form(Struct, frozen=True):
             while not reader.accept(")"):
                 name = str(reader.values[reader.at])
                 if reader.kinds[reader.at] != lexer.ID or name not in self.kinds:
-                    reader.unexpected(Phrase.of("language.name_of_argument"))
+                    reader.unexpected(tr("the name of an argument"))
                 reader.at += 1
                 if self.kinds[name] is not flag:
                     reader.expect("=")
@@ -554,7 +556,7 @@ class ActionReader(ArgumentReader):
     def statement(self) -> Action:
         """Parse one action with its semicolon."""
         if self.kinds[self.at] != lexer.ID:
-            self.unexpected(Phrase.of("language.action"))
+            self.unexpected(tr("an action"))
         assigns = self.kinds[self.at + 1] in ("=", "<->", "[")
         action = self._assignment() if assigns else self._call()
         self.expect(";")
@@ -586,13 +588,13 @@ class ActionReader(ArgumentReader):
             name += "--"
         form = self.forms.get(name)
         if form is None or form.results is not None:
-            self.fail(Phrase.of("language.not_action_of_ovn", name=name), start)
+            self.fail(tr("{name} is not an action of this OVN version", name=name), start)
         if name == "next":
             return self._next(form)
         if name == "drop":
             before, after = self.kinds[start - 1 : start], self.kinds[self.at + 1 : self.at + 2]
             if before not in ([], ["{"]) or after not in ([], [lexer.END], ["}"]):
-                self.fail(Phrase.of("language.drop_stands_alone_nothing"), start)
+                self.fail(tr("drop; stands alone: nothing can come before or after it"), start)
         if form.has_block and self.kinds[self.at] == "{":
             return Call(name, actions=self._block(name))
         if form.is_word and not (form.kinds and self.kinds[self.at] == "("):
@@ -603,7 +605,7 @@ class ActionReader(ArgumentReader):
     def _block(self, name: str) -> tuple[Action, ...]:
         """Parse ``{ actions }``."""
         if self.depth >= MAX_DEPTH:
-            self.fail(Phrase.of("language.actions_nested_deeper_than", limit=MAX_DEPTH))
+            self.fail(tr("actions are nested deeper than {limit}", limit=MAX_DEPTH))
         self.at += 1
         outer = self.scope
         self.depth += 1
@@ -623,12 +625,12 @@ class ActionReader(ArgumentReader):
                 action = Next(None, number(0, 255)(self))
                 self.expect(")")
             elif self.kinds[self.at] == ")":
-                self.unexpected(Phrase.of("language.table_or_pipeline"))
+                self.unexpected(tr("a table or a pipeline"))
             else:
                 action = Next(**form.read(self))
         pipeline, table = action.target(*self.place)
         if self.strict and table >= self.lengths[pipeline]:
-            self.fail(Phrase.of("language.next_cannot_go_beyond", last=self.lengths[pipeline] - 1), start)
+            self.fail(tr("next cannot go beyond table {last}", last=self.lengths[pipeline] - 1), start)
         return action
 
     def _assignment(self) -> Action:
@@ -644,11 +646,11 @@ class ActionReader(ArgumentReader):
             if form is None or form.results is None or self.kinds[at + 1] != "(":
                 return Assign(field, self.operand((width,))[1])
             if width not in form.results:
-                self.fail(Phrase.of("language.result_of_not_fit", name=name, field=field), start)
+                self.fail(tr("the result of {name} does not fit into {field}", name=name, field=field), start)
             self.at += 2
             return Result(name, form.read(self), field=field)
         value = self.constant()
         if isinstance(value, match.AddressSet | match.PortGroup):
-            self.fail(Phrase.of("language.set_cannot_assigned"), at)
+            self.fail(tr("a set cannot be assigned"), at)
         self.check_type(symbol, (value,), at)
         return Assign(field, value)

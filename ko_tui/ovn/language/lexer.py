@@ -14,8 +14,8 @@ from functools import lru_cache
 
 from msgspec import Struct
 
+from ko_tui.i18n import tr
 from ko_tui.regex import regex
-from ko_tui.texts import Phrase
 
 END, ID, STRING, INTEGER, ADDRESS_SET, PORT_GROUP, TEMPLATE, ERROR = (
     "end",
@@ -56,7 +56,7 @@ class LanguageError(ValueError):
     """Text that is not in the language: ``message`` says what, ``offset`` (characters) says where."""
 
     def __init__(self, message: str, offset: int) -> None:
-        super().__init__(Phrase.of("language.at_offset", message=message, offset=offset))
+        super().__init__(tr("{message} (at offset {offset})", message=message, offset=offset))
         self.message = message
         self.offset = offset
 
@@ -141,22 +141,22 @@ def _after_error(text: str, at: int) -> int:
 def _complaint(text: str, at: int) -> str:
     char = text[at]
     if char == '"':
-        return Phrase.of("language.string_no_closing_quote")
+        return tr("this string has no closing quote")
     if char in "$@^":
-        return Phrase.of("language.needs_name_after", char=char)
+        return tr("{char} needs a name after it", char=char)
     if char in "&|":
-        return Phrase.of("language.single_no_meaning_here", char=char)
+        return tr("a single {char} has no meaning here: write {char}{char}", char=char)
     if char == "/":
         if text.startswith("/*", at):
-            return Phrase.of("language.comment_no_end_on_line")
-        return Phrase.of("language.stands_only_between_value")
+            return tr("this comment has no end on its line")
+        return tr("/ stands only between a value and its mask, or begins a comment")
     if char == ".":
-        return Phrase.of("language.single_stands_only_inside")
+        return tr("a single . stands only inside a name or a number")
     if char.isascii() and char.isprintable():
-        return Phrase.of("language.character_no_meaning_here", char=char)
+        return tr("the character {char} has no meaning here", char=char)
     if "\udc80" <= char <= "\udcff":  # how Python reads bytes that are no UTF-8
-        return Phrase.of("language.byte_not_utf", code=ord(char) & 255)
-    return Phrase.of("language.character_not_allowed_here", code=ord(char))
+        return tr("the byte 0x{code:02X} is not UTF-8", code=ord(char) & 255)
+    return tr("the character U+{code:04X} is not allowed here", code=ord(char))
 
 
 def integer(text: str, slash: str | None = None) -> Number | str:
@@ -166,7 +166,7 @@ def integer(text: str, slash: str | None = None) -> Number | str:
         return number
     mask = _plain(slash[1:])
     if isinstance(mask, str):
-        return mask if slash != "/" else Phrase.of("language.mask_must_follow")
+        return mask if slash != "/" else tr("a mask must follow the /")
     shape = number.format
     if shape is mask.format:
         bits = mask.value
@@ -177,7 +177,7 @@ def integer(text: str, slash: str | None = None) -> Number | str:
     elif shape is DECIMAL and mask.format is HEXADECIMAL and number.value == 0:
         shape, bits = HEXADECIMAL, mask.value
     else:
-        return Phrase.of("language.value_and_mask_not_written")
+        return tr("value and mask are not written the same way, or the prefix length is too large")
     return Number(number.value & bits, shape, bits)
 
 
@@ -197,9 +197,9 @@ def prefix_mask(length: int, width: int) -> int:
 def _plain(text: str) -> Number | str:
     if text.isdigit():
         if text[0] == "0" and len(text) > 1:
-            return Phrase.of("language.decimal_number_cannot_begin")
+            return tr("a decimal number cannot begin with 0")
         if len(text) > 20 or (value := int(text)) >= 1 << 64:
-            return Phrase.of("language.decimal_number_must_less")
+            return tr("a decimal number must be less than 2**64")
         return Number(value, DECIMAL)
     if len(text) == 17 and _ETHERNET.match(text):
         if text[2::3] == ":::::" and "x" not in text and "X" not in text:
@@ -211,11 +211,11 @@ def _plain(text: str) -> Number | str:
     if text[:2] in ("0x", "0X"):
         digits = text[2:].lstrip("0")
         if len(text) == 2:
-            return Phrase.of("language.hexadecimal_digits_must_follow")
+            return tr("hexadecimal digits must follow 0x")
         if digits.strip("0123456789abcdefABCDEF"):
-            return Phrase.of("language.hexadecimal_number_holds_something")
+            return tr("this hexadecimal number holds something other than hexadecimal digits")
         if len(digits) > 256:
-            return Phrase.of("language.hexadecimal_number_cannot_more")
+            return tr("a hexadecimal number cannot have more than 1024 bits")
         return Number(int(digits or "0", 16), HEXADECIMAL)
     if 0 < len(text) < 46:
         try:
@@ -224,7 +224,7 @@ def _plain(text: str) -> Number | str:
             return Number(int.from_bytes(socket.inet_pton(socket.AF_INET6, text), "big"), IPV6)
         except (OSError, ValueError):  # a NUL is a ValueError
             pass
-    return Phrase.of("language.no_number_and_no_address")
+    return tr("this is neither a number nor an address")
 
 
 def unescape(text: str) -> tuple[str, str]:
@@ -251,7 +251,7 @@ def unescape(text: str) -> tuple[str, str]:
         elif escape[1] in _PLAIN:
             out.append(_PLAIN[escape[1]])
         else:
-            return ERROR, Phrase.of("language.no_escape_of_string", escape=escape[1])
+            return ERROR, tr("\\{escape} is not a valid escape in a string", escape=escape[1])
     out.append(text[position:])
     return STRING, "".join(out)
 

@@ -18,10 +18,11 @@ from typing import Literal, NoReturn, TypeVar, cast
 
 from msgspec import Struct
 
+from ko_tui.catalog import text_for
+from ko_tui.i18n import tr
 from ko_tui.ovn.language import lexer, symbols
 from ko_tui.ovn.language.symbols import Symbol, SymbolTable
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
-from ko_tui.texts import Phrase
 
 T = TypeVar("T")
 Operator = Literal["==", "!=", "<", "<=", ">", ">="]
@@ -314,11 +315,11 @@ class TokenReader:
         """Raise: something else than ``expected`` is here."""
         at = self.at
         if self.kinds[at] == lexer.END:
-            self.fail(Phrase.of("language.missing_at_end", expected=expected))
+            self.fail(tr("{expected} is missing at the end", expected=expected))
         actual = self.text[self.starts[at] : self.ends[at]]
         if len(actual) > 40:
             actual = actual[:37] + "..."
-        self.fail(Phrase.of("language.stands_where_expected", actual=actual, expected=expected))
+        self.fail(tr("{actual} stands where {expected} was expected", actual=actual, expected=expected))
 
     def accept(self, kind: str) -> bool:
         """Go past the present token when it is of ``kind``."""
@@ -349,7 +350,7 @@ class TokenReader:
             or number.mask is not None
             or number.value > 0x7FFFFFFF
         ):
-            self.unexpected(Phrase.of(expected))
+            self.unexpected(text_for(expected))
         self.at += 1
         return number.value
 
@@ -359,8 +360,8 @@ class TokenReader:
         symbol = self.symbols.get(cast(str, self.values[at])) if self.kinds[at] == lexer.ID else None
         if symbol is None:
             if self.kinds[at] == lexer.ID:
-                self.fail(Phrase.of("language.not_field_of_ovn", values=self.values[at]))
-            self.unexpected(Phrase.of("language.field"))
+                self.fail(tr("{values} is not a field of this OVN version", values=self.values[at]))
+            self.unexpected(tr("a field"))
         self.at = at + 1
         return symbol
 
@@ -373,21 +374,27 @@ class TokenReader:
             return symbol, FieldRef(symbol.name), width
         self.at += 1
         if not width:
-            self.fail(Phrase.of("language.string_no_bits_to_choose", name=symbol.name), start)
+            self.fail(tr("{name} is a string: it has no bits to choose", name=symbol.name), start)
         low = high = self.small_integer("language.bit_number")
         if self.accept(".."):
             high = self.small_integer("language.bit_number")
         self.expect("]")
         if low > high:
-            self.fail(Phrase.of("language.bits_run_backwards", low=low, high=high), start)
+            self.fail(tr("the bits {low}..{high} run backwards", low=low, high=high), start)
         if high >= width:
             self.fail(
-                Phrase.of("language.bits_there_no_bit", name=symbol.name, width=width, high=high), start
+                tr(
+                    "{name} has {width} bits: bit {high} does not exist",
+                    name=symbol.name,
+                    width=width,
+                    high=high,
+                ),
+                start,
             )
         if high - low + 1 == width:
             return symbol, FieldRef(symbol.name), width
         if symbol.level == "nominal":
-            self.fail(Phrase.of("language.nominal_can_only_used", name=symbol.name), start)
+            self.fail(tr("{name} is nominal: it can only be used as a whole", name=symbol.name), start)
         return symbol, FieldRef(symbol.name, low, high), high - low + 1
 
     def constant(self) -> Value:
@@ -405,9 +412,9 @@ class TokenReader:
         elif kind == lexer.PORT_GROUP:
             constant = PortGroup(cast(str, value))
         elif kind == lexer.TEMPLATE:
-            self.fail(Phrase.of("language.template_not_filled_in", value=value))
+            self.fail(tr("the template ^{value} was not filled in", value=value))
         else:
-            self.unexpected(Phrase.of("language.constant"))
+            self.unexpected(tr("a constant"))
         self.at = at + 1
         return constant
 
@@ -422,7 +429,7 @@ class TokenReader:
             at = self.at
             value = self.constant()
             if isinstance(value, StringConstant | PortGroup) is not textual:
-                self.fail(Phrase.of("language.set_holds_either_numbers"), at)
+                self.fail(tr("a set holds either numbers or strings, not both"), at)
             values.append(value)
             self.accept(",")
         return ConstantSet(tuple(values))
@@ -433,13 +440,19 @@ class TokenReader:
         for value in values:
             if isinstance(value, StringConstant | PortGroup):
                 if width:
-                    self.fail(Phrase.of("language.number_and_cannot_compared", name=symbol.name), at)
+                    self.fail(
+                        tr("{name} is a number and cannot be compared with a string", name=symbol.name), at
+                    )
             elif not width:
-                self.fail(Phrase.of("language.string_and_cannot_compared", name=symbol.name), at)
+                self.fail(tr("{name} is a string and cannot be compared with a number", name=symbol.name), at)
             elif isinstance(value, Constant) and value.width > width:
                 needed, name = value.width, symbol.name
-                text = Phrase.of(
-                    "language.needs_bits_but", value=value, width=needed, name=name, available=width
+                text = tr(
+                    "{value} needs {width} bits but {name} has {available}",
+                    value=value,
+                    width=needed,
+                    name=name,
+                    available=width,
                 )
                 self.fail(text, at)
 
@@ -468,7 +481,7 @@ class ExpressionReader(TokenReader):
             self.at += 1
             term = self.term()
         if self.kinds[self.at] in ("&&", "||"):
-            self.fail(Phrase.of("language.and_or_need_parentheses"))
+            self.fail(tr("&& and || together need parentheses"))
         return family(tuple(terms))
 
     def term(self) -> Expression:
@@ -482,7 +495,7 @@ class ExpressionReader(TokenReader):
             inner = self.group() if atomic else self.simple()
             self.negated = not self.negated
             if not atomic and isinstance(inner, Compare | Range):
-                self.fail(Phrase.of("language.what_negates_needs_parentheses"), start)
+                self.fail(tr("what ! negates needs parentheses"), start)
             return Not(inner)
         if kind == "(":
             return self.group()
@@ -491,7 +504,7 @@ class ExpressionReader(TokenReader):
     def group(self) -> Expression:
         """Parse an expression in parentheses."""
         if self.depth >= MAX_PARENTHESES:
-            self.fail(Phrase.of("language.parentheses_nested_deeper_than", limit=MAX_PARENTHESES))
+            self.fail(tr("parentheses are nested deeper than {limit}", limit=MAX_PARENTHESES))
         self.at += 1
         self.depth += 1
         inner = self.expression()
@@ -515,20 +528,27 @@ class ExpressionReader(TokenReader):
             value = self.constants()
             return self.compare(symbol, field, cast(Operator, op), value, at, value_at)
         if not bits or op == "=":
-            self.unexpected(Phrase.of("language.comparison_operator"))
+            self.unexpected(tr("a comparison operator"))
         if bits > 1 and not self.negated:
-            self.fail(Phrase.of("language.bits_write_to_test", field=field, bits=bits), at)
+            self.fail(
+                tr(
+                    "{field} has {bits} bits: write {field} != 0 to test that it is not 0",
+                    field=field,
+                    bits=bits,
+                ),
+                at,
+            )
         if symbol.kind == "predicate" and symbol.level == "nominal" and self.negated:
-            self.fail(Phrase.of("language.nominal_cannot_negated", field=field), at)
+            self.fail(tr("{field} is nominal: it cannot be negated", field=field), at)
         return field
 
     def function(self) -> Expression:
         """Parse ``is_chassis_resident("port")``, the only function."""
         if self.values[self.at] != "is_chassis_resident":
-            self.fail(Phrase.of("language.there_no_function", values=self.values[self.at]))
+            self.fail(tr("unknown function: {values}", values=self.values[self.at]))
         self.at += 2
         if self.kinds[self.at] != lexer.STRING:
-            self.unexpected(Phrase.of("language.ports_name_in_quotes"))
+            self.unexpected(tr("a port's name in quotes"))
         port = cast(str, self.values[self.at])
         self.at += 1
         self.expect(")")
@@ -543,7 +563,7 @@ class ExpressionReader(TokenReader):
             number = self.values[at]
             if isinstance(number, lexer.Number) and number in _TRUTHS:
                 return Boolean(number.value == 1)
-            self.unexpected(Phrase.of("language.comparison_operator"))
+            self.unexpected(tr("a comparison operator"))
         self.at += 1
         symbol, field, _ = self.field()
         turned = cast(Operator, _TURNED[op])
@@ -554,7 +574,7 @@ class ExpressionReader(TokenReader):
         second_at = self.at
         second = self.constants()
         if op[0] not in "<>" or second_op[0] != op[0]:
-            self.fail(Phrase.of("language.range_form_low_field"), at)
+            self.fail(tr("a range has the form low < field < high, with < or <= (or both reversed)"), at)
         self.compare(symbol, field, turned, first, at, at)
         self.compare(symbol, field, cast(Operator, second_op), second, at, second_at)
         low, high = cast(Value, first), cast(Value, second)
@@ -577,29 +597,37 @@ class ExpressionReader(TokenReader):
         equality = op == "==" or op == "!="
         if not equality:
             if isinstance(value, ConstantSet):
-                self.fail(Phrase.of("language.set_can_only_compared"), value_at)
+                self.fail(tr("a set can only be compared with == or !="), value_at)
             if symbol.level != "ordinal":
                 self.fail(
-                    Phrase.of("language.can_only_compared_with_or", name=symbol.name, level=symbol.level), at
+                    tr(
+                        "{name} is {level}: it can only be compared with == or !=",
+                        name=symbol.name,
+                        level=symbol.level,
+                    ),
+                    at,
                 )
             if isinstance(value, Constant) and value.mask is not None:
-                self.fail(Phrase.of("language.masked_value_can_only_compared"), value_at)
+                self.fail(
+                    tr("a masked value can only be compared with == or !=; compare some bits instead"),
+                    value_at,
+                )
         if symbol.level == "nominal":
             if symbol.kind == "predicate":
                 for each in values:
                     if not isinstance(each, Constant):
                         continue
                     if not (each.value & 1) ^ (op == "!=") ^ self.negated:
-                        self.fail(Phrase.of("language.nominal_cannot_negated_name", name=symbol.name), at)
+                        self.fail(tr("{name} is nominal: it cannot be negated", name=symbol.name), at)
             elif op != ("!=" if self.negated else "=="):
-                self.fail(Phrase.of("language.nominal_can_only_tested", name=symbol.name), at)
+                self.fail(tr("{name} is nominal: it can only be tested for equality", name=symbol.name), at)
         return Compare(field, op, value)
 
     def whole(self) -> Expression:
         """Parse the whole text as one expression."""
         tree = self.expression()
         if self.kinds[self.at] != lexer.END:
-            self.unexpected(Phrase.of("language.end"))
+            self.unexpected(tr("the end"))
         return tree
 
 

@@ -7,8 +7,9 @@ from typing import Literal
 
 from msgspec import Struct
 
+from ko_tui.catalog import has_text, text_for
+from ko_tui.i18n import tr
 from ko_tui.regex import regex
-from ko_tui.texts import Phrase, known
 
 # -- Why a daemon did not respond --
 
@@ -20,15 +21,15 @@ _NOT_RUNNING = regex(
     r"|failed to open socket \((?:Connection refused|No such file or directory)\)"
     r"|is not a bridge or a socket"
 )
-NOT_RUNNING = Phrase.of("tools.not_running")
-STUCK = Phrase.of("tools.stuck")
+NOT_RUNNING = tr("not running")
+STUCK = tr("it runs, and is stuck or very busy")
 ALARM = "Alarm clock"  # printed by the tools of OVN and Open vSwitch when their --timeout ends them
 
 
-def daemon_of(tool: str) -> Phrase:
+def daemon_of(tool: str) -> str:
     """Return who responds to a tool: ``ovs-vswitchd`` for ``ovs-ofctl``."""
     key = f"tools.daemon.{tool}"
-    return Phrase.of(key if known(key) else "tools.daemon.other")
+    return text_for(key if has_text(key) else "tools.daemon.other")
 
 
 def gave_up(stderr: str) -> bool:
@@ -40,11 +41,11 @@ def why_silent(stdout: str, stderr: str) -> str:
     """Return why a daemon did not respond, in one line; ``no answer`` when there is no output."""
     lines = [line.strip() for line in (stderr.strip() or stdout.strip()).splitlines() if line.strip()]
     if not lines:
-        return Phrase.of("tools.no_answer")
+        return tr("no answer")
     if any(map(gave_up, lines)):
-        return Phrase.of("tools.no_answer_in_time", why=STUCK)
+        return tr("no answer in time: {why}", why=STUCK)
     words = _PREFIX.sub("", lines[-1])
-    return Phrase("{state}: {words}", state=NOT_RUNNING, words=words) if _NOT_RUNNING.search(words) else words
+    return tr("{state}: {words}", state=NOT_RUNNING, words=words) if _NOT_RUNNING.search(words) else words
 
 
 Kind = Literal["clustered", "standalone", "unknown cluster", "silent", "unreadable"]

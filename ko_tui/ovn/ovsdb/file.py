@@ -18,9 +18,9 @@ from typing import Any, BinaryIO, Literal, NamedTuple, TypeVar
 import msgspec
 
 from ko_tui.errors import KoError, reason_of
+from ko_tui.i18n import N_, tr
 from ko_tui.ovn.ovsdb.rows import Column, columns_of, many
 from ko_tui.regex import regex
-from ko_tui.texts import Phrase
 
 # -- Records of an OVSDB file --
 
@@ -36,6 +36,8 @@ Magic = Literal["JSON", "CLUSTER"]
 
 class DatabaseFileError(KoError):
     """A database file that cannot be read: not one, cut short, or damaged."""
+
+    title = N_("The database file cannot be read")
 
     exit_code = 2
 
@@ -55,27 +57,42 @@ def records(stream: BinaryIO, name: str) -> Iterator[tuple[Magic, bytes]]:
         fields = _HEADER.fullmatch(header)
         if fields is None:
             if count == 0:
-                raise DatabaseFileError.of("file_ovsdb", name=name)
+                raise DatabaseFileError(
+                    tr("{name} is not an OVSDB file.", name=name),
+                    tr("Give a backup of the northbound or southbound database, or a .kosnap file."),
+                )
             if not header.endswith(b"\n") and len(header) < HEADER_LIMIT:
                 break  # a header that was being written when the server stopped
-            raise _damaged(name, Phrase.of("ovsdb.there_no_record_header", position=position))
+            raise _damaged(name, tr("the record header at byte {position} is missing", position=position))
         length = int(fields[2])
         if length > MAX_RECORD:
-            raise _damaged(name, Phrase.of("ovsdb.record_at_byte_claims", position=position, length=length))
+            raise _damaged(
+                name,
+                tr("the record at byte {position} claims {length} bytes", position=position, length=length),
+            )
         body = stream.read(length)
         if len(body) < length:
             if count < 2:
-                raise DatabaseFileError.of(
-                    "file_cut_off", name=name, position=position, count=len(body), length=length
+                raise DatabaseFileError(
+                    tr(
+                        "{name} is cut off: its record at byte {position} has {count} of {length} bytes.",
+                        name=name,
+                        position=position,
+                        count=len(body),
+                        length=length,
+                    ),
+                    tr("Copy the file again."),
                 )
             break
         if hashlib.sha1(body, usedforsecurity=False).hexdigest().encode() != fields[3]:
-            raise _damaged(name, Phrase.of("ovsdb.checksum_of_record_at_byte", position=position))
+            raise _damaged(
+                name, tr("the checksum of the record at byte {position} is wrong", position=position)
+            )
         position += len(header) + length
         count += 1
         yield ("JSON" if fields[1] == b"JSON" else "CLUSTER"), body
     if count == 0:
-        raise DatabaseFileError.of("file_empty", name=name)
+        raise DatabaseFileError(tr("{name} is empty.", name=name), tr("Copy the file again."))
 
 
 def missing_end(path: Path) -> str:
@@ -93,14 +110,22 @@ def missing_end(path: Path) -> str:
             if end > size:
                 if whole < 2:
                     return ""  # nothing can be read
-                return Phrase.of("ovsdb.cut_off_ends_within", name=path.name, size=size)
+                return tr(
+                    "{name} is cut off: it ends within a record, at byte {size}. The latest changes are "
+                    "missing, perhaps whole rows. Copy the file again.",
+                    name=path.name,
+                    size=size,
+                )
             stream.seek(end)
             position, whole = end, whole + 1
     return ""
 
 
 def _damaged(name: str, what: str) -> DatabaseFileError:
-    return DatabaseFileError.of("file_damaged_2", name=name, problem=what)
+    return DatabaseFileError(
+        tr("{name} is damaged: {problem}.", name=name, problem=what),
+        tr("Copy the file again, or take another backup."),
+    )
 
 
 Row = dict[str, Any]
@@ -229,7 +254,14 @@ class Table:
             raise self._invalid(uuid, error) from None
 
     def _invalid(self, uuid: str, error: Exception) -> DatabaseFileError:
-        return DatabaseFileError.of("file_row_table", uuid=uuid[:8], name=self.name, error=reason_of(error))
+        return DatabaseFileError(
+            tr(
+                "Row {uuid} of table {name} cannot be read: {error}.",
+                uuid=uuid[:8],
+                name=self.name,
+                error=reason_of(error),
+            )
+        )
 
 
 class Database:
@@ -302,7 +334,9 @@ def load(path: Path) -> Database:
         with path.open("rb") as stream:
             return read(stream, path.name)
     except OSError as error:
-        raise DatabaseFileError.of("file_opened", name=path.name, strerror=error.strerror) from None
+        raise DatabaseFileError(
+            tr("{name} cannot be opened: {strerror}.", name=path.name, strerror=error.strerror)
+        ) from None
 
 
 def load_database(path: str | Path) -> Database:
@@ -316,7 +350,7 @@ def load_database(path: str | Path) -> Database:
         with zipfile.ZipFile(path) as archive, archive.open(SAVED_SOUTHBOUND) as stream:
             return read(stream, path.name)  # type: ignore[arg-type]  # a BinaryIO in all but name
     except KeyError:
-        raise DatabaseFileError.of("file_southbound_database", name=path.name) from None
+        raise DatabaseFileError(tr("{name} has no southbound database.", name=path.name)) from None
     except (OSError, zipfile.BadZipFile, zlib.error) as error:
         raise _damaged(path.name, str(error)) from None
 
@@ -352,7 +386,10 @@ def read_log(stream: BinaryIO, name: str) -> tuple[Database, list[_Entry]]:
         replaced = max((place for place, entry in enumerate(entries) if entry.schema), default=0)
         schema = schema or (entries[replaced].schema if entries else None)
         if schema is None:
-            raise DatabaseFileError.of("file_holds_data", name=name)
+            raise DatabaseFileError(
+                tr("{name} holds no data: its server has not joined a cluster yet.", name=name),
+                tr("Take the file of a server that has joined."),
+            )
         empty = Database(name, "", {}).converted(schema)
         return empty, [entry for entry in entries[replaced:] if bytes(entry.data) != _NULL]
 
@@ -363,7 +400,9 @@ def _valid(name: str) -> Iterator[None]:
     try:
         yield
     except UNREADABLE as error:
-        raise DatabaseFileError.of("file_holds_invalid", name=name, error=reason_of(error)) from None
+        raise DatabaseFileError(
+            tr("{name} holds an invalid record: {error}.", name=name, error=reason_of(error))
+        ) from None
 
 
 class _Entry(NamedTuple):

@@ -11,9 +11,9 @@ from typing import Any
 from msgspec import Struct
 
 from ko_tui.errors import UsageError
+from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.rows import Column, Row, many
 from ko_tui.regex import regex
-from ko_tui.texts import Phrase
 
 UUID = regex(r"[0-9A-Fa-f]{8}(?:-[0-9A-Fa-f]{4}){3}-[0-9A-Fa-f]{12}")
 UUID_COLUMN = Column(name="_uuid", shape="scalar", key="uuid")
@@ -116,9 +116,16 @@ def column_named(name: str, types: Mapping[str, Column], table: str) -> Column:
     """Return the column that ``name`` or its beginning stands for. Raises UsageError."""
     found = match_name(name, types)
     if len(found) > 1:
-        raise UsageError.of("query_matches_several", name=name, table=table, columns=", ".join(found))
+        raise UsageError(
+            tr(
+                "{name!r} matches several columns of table {table}: {columns}.",
+                name=name,
+                table=table,
+                columns=", ".join(found),
+            )
+        )
     if not found:
-        raise UsageError.of("query_table_column", name=table, unknown=name)
+        raise UsageError(tr("Table {name} has no column {unknown!r}.", name=table, unknown=name))
     return types[found[0]]
 
 
@@ -196,8 +203,14 @@ def parse_condition(text: str, types: Mapping[str, Column], table: str) -> Condi
         column, key = _column_and_key(name, word, types, table)
         wanted = _read_datum(value, Column(column.name, "set", column.value) if key is not None else column)
     except ValueError as error:
-        raise UsageError.of(
-            "query_invalid_condition", text=text, table=table, problem=error.args[0]
+        raise UsageError(
+            tr(
+                "Invalid condition on table {table}: {text!r}: {problem}.",
+                table=table,
+                text=text,
+                problem=error.args[0],
+            ),
+            tr("Write COLUMN[:KEY]=VALUE; a value with special characters in double quotes."),
         ) from None
     return Condition(column, key, operator, wanted)
 
@@ -208,12 +221,20 @@ def split_key(text: str, types: Mapping[str, Column], table: str) -> tuple[Colum
         name, word = _groups(re.compile(_KEY, re.DOTALL), text)
         return _column_and_key(name, word, types, table)
     except ValueError as error:
-        raise UsageError.of("query_invalid_column", text=text, table=table, problem=error.args[0]) from None
+        raise UsageError(
+            tr(
+                "Invalid column of table {table}: {text!r}: {problem}.",
+                table=table,
+                text=text,
+                problem=error.args[0],
+            ),
+            tr("Write COLUMN[:KEY]."),
+        ) from None
 
 
 def _groups(pattern: re.Pattern[str], text: str) -> Sequence[Any]:
     if (match := pattern.fullmatch(text)) is None:
-        raise ValueError(Phrase.of("ovsdb.invalid_syntax"))
+        raise ValueError(tr("invalid syntax"))
     return match.groups()
 
 
@@ -222,7 +243,7 @@ def _column_and_key(
 ) -> tuple[Column, Any]:
     column = column_named(_unescaped(name), types, table)
     if word is not None and column.shape != "map":
-        raise ValueError(Phrase.of("ovsdb.column_no_keys", column=column.name))
+        raise ValueError(tr("column {column} has no keys", column=column.name))
     return column, None if word is None else _atom(word, column.key)
 
 
@@ -246,7 +267,7 @@ def _atom(word: str, kind: str) -> Any:
     with suppress(ValueError):
         if kind == "string" and isinstance(text := json.loads(word, strict=False), str):
             return text
-    raise ValueError(Phrase.of("ovsdb.not_valid", word=word, kind=kind))
+    raise ValueError(tr("{word!r} is not a valid {kind}", word=word, kind=kind))
 
 
 def _read_datum(text: str, column: Column) -> Datum:
@@ -263,14 +284,16 @@ def _read_datum(text: str, column: Column) -> Datum:
     pairs.sort(key=lambda pair: pair[0])
     keys = tuple(key for key, _ in pairs)
     if len(set(keys)) < len(keys):
-        raise ValueError(Phrase.of("ovsdb.duplicate_value"))
+        raise ValueError(tr("duplicate value"))
     least = 1 if column.shape == "scalar" else column.least
     if len(keys) < least or (len(keys) > 1 and column.shape in ("scalar", "optional")):
-        raise ValueError(Phrase.of("ovsdb.column_not_hold_values", column=column.name, count=len(keys)))
+        raise ValueError(
+            tr("column {column} does not hold {count} values", column=column.name, count=len(keys))
+        )
     if column.choices and (other := [key for key in keys if key not in column.choices]):
         if isinstance(column.choices, range):
             low, high = column.choices[0], column.choices[-1]
-            raise ValueError(Phrase.of("ovsdb.not_between_and", key=other[0], low=low, high=high))
+            raise ValueError(tr("{key} is not between {low} and {high}", key=other[0], low=low, high=high))
         choices = ", ".join(map(str, column.choices))
-        raise ValueError(Phrase.of("ovsdb.not_one_of", key=other[0], choices=choices))
+        raise ValueError(tr("{key!r} is not one of {choices}", key=other[0], choices=choices))
     return len(keys), keys, tuple(value for _, value in pairs) if is_map else ()

@@ -13,7 +13,7 @@ import msgspec
 from msgspec import Struct
 
 from ko_tui.errors import ClusterError
-from ko_tui.texts import Phrase
+from ko_tui.i18n import tr
 
 Row = dict[str, Any]
 
@@ -41,7 +41,7 @@ def parse_table(text: str | bytes) -> list[Row]:
         try:
             table = _decoder.decode(line)
         except msgspec.DecodeError as error:
-            raise NotATable(Phrase.of("ovsdb.in", error=error, line=line[:80])) from error
+            raise NotATable(tr("{error} in {line!r}", error=error, line=line[:80])) from error
         rows += [dict(zip(table.headings, map(value, cells), strict=True)) for cells in table.data]
     return rows
 
@@ -108,7 +108,11 @@ def _changes(line: bytes) -> Iterator[Change]:
                 raise ValueError(f"action {action}")
     except (msgspec.MsgspecError, ValueError, IndexError, TypeError) as error:
         shown = line[:80].decode("utf-8", "replace")
-        raise ClusterError.of("rows_unexpected_output", shown=shown) from error
+        raise ClusterError(
+            tr("Unexpected output of ovsdb-client: {shown}", shown=shown),
+            tr("Check its log in that pod."),
+            title=tr("The southbound database cannot be followed"),
+        ) from error
 
 
 # -- The schema and the values of columns (RFC 7047, sections 3.2 and 5.1) --

@@ -8,6 +8,7 @@ from typing import Any
 
 from msgspec import Struct
 
+from ko_tui.i18n import tr
 from ko_tui.ovn.explain.match import PROTOCOLS, form_of
 from ko_tui.ovn.language.lexer import Format, format_value, ip4, ip6, mac, parse_number
 from ko_tui.ovn.language.match import (
@@ -33,7 +34,6 @@ from ko_tui.ovn.simulate.microflow import MicroflowError as MicroflowError  # wh
 from ko_tui.ovn.simulate.microflow import packet_of, read
 from ko_tui.ovn.simulate.packet_state import EMPTY, Eth, Proto, State, ct_text, place_of
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
-from ko_tui.texts import say
 
 FAMILIES = {Eth.IP: "IPv4", Eth.IPV6: "IPv6", Eth.ARP: "ARP"}
 MEMBERS = 20
@@ -64,7 +64,7 @@ class Clause(Struct, frozen=True):
             return self.note
         if self.packet.startswith(NONE):
             return self.packet.removeprefix(NONE)
-        return say("clause.is" if self.is_kind else "clause.has", what=self.packet)
+        return tr("the packet is {what}" if self.is_kind else "the packet has {what}", what=self.packet)
 
 
 class View(Struct, dict=True):
@@ -122,7 +122,7 @@ def _values(term: Expression, view: View) -> tuple[str, bool]:
             values.append((ref, value))
     if not values:
         return (
-            (f"{NONE}{say('clause.is', what=what)}", False)
+            (f"{NONE}{tr('the packet is {what}', what=what)}", False)
             if absent
             else (what, True)
             if kinds
@@ -132,10 +132,10 @@ def _values(term: Expression, view: View) -> tuple[str, bool]:
         values[0][1] if len(values) + len(absent) + kinds == 1 else ", ".join(f"{r} = {v}" for r, v in values)
     )
     if absent:
-        missing = say("clause.and_no").join(map(str, absent))
-        words = say("clause.but_no", values=words, fields=missing, what=what)
+        missing = tr(" and no ").join(map(str, absent))
+        words = tr("{values}, but no {fields}: it is {what}", values=words, fields=missing, what=what)
     elif kinds:
-        words = say("clause.and_is", values=words, what=what)
+        words = tr("{values}, and is {what}", values=words, what=what)
     return words, False
 
 
@@ -148,9 +148,9 @@ def shown(ref: FieldRef, view: View, shape: Format | None = None) -> str:
     if place is None:
         return ""
     if symbol.prerequisites and not view.scopes[1].predicate(symbol.prerequisites)(view.state):
-        return f"{NONE}{say('clause.is', what=summary(view))}"
+        return f"{NONE}{tr('the packet is {what}', what=summary(view))}"
     if view.known is not None and view.known.get(place.key, 0) & place.mask != place.mask:
-        return say("clause.not_said")
+        return tr("unspecified")
     return _spelled(ref, place.read(view.state), symbol.width == 0, shape, view)
 
 
@@ -182,13 +182,13 @@ def summary(view: View, *, tag: bool = False) -> str:
         if not known:
             return kind
         if tci & VLAN_PRESENT:
-            return say("kind.tagged", kind=kind, vlan=tci & 0xFFF)
-        return say("kind.untagged", kind=kind)
+            return tr("{kind} in VLAN {vlan}", kind=kind, vlan=tci & 0xFFF)
+        return tr("{kind} without a VLAN tag", kind=kind)
     state = view.state
     if view.known is not None and not view.known.get("eth.type"):
-        return say("kind.not_said")
+        return tr("of unspecified type")
     ether = state["eth.type"]
-    family = FAMILIES.get(ether) or say("kind.ethernet", type=f"{ether:#x}")
+    family = FAMILIES.get(ether) or tr("of Ethernet type {type}", type=f"{ether:#x}")
     if ether not in (Eth.IP, Eth.IPV6):
         return family
     if view.known is not None and not view.known.get("nw_proto"):
@@ -196,7 +196,7 @@ def summary(view: View, *, tag: bool = False) -> str:
     proto = state["nw_proto"]
     if proto == Proto.ICMPV6 and ether == Eth.IPV6:
         return PROTOCOLS[proto]
-    return f"{family} {PROTOCOLS.get(proto) or say('kind.protocol', number=proto)}"
+    return f"{family} {PROTOCOLS.get(proto) or tr('protocol {number}', number=proto)}"
 
 
 def _membership(term: Expression, view: View) -> tuple[str, tuple[str, ...]]:
@@ -211,17 +211,22 @@ def _membership(term: Expression, view: View) -> tuple[str, tuple[str, ...]]:
     else:
         return "", ()
     if members is None:
-        return say("set.unknown", set=value), ()
+        return tr("{set} is not in the database", set=value), ()
     inside = judge(Compare(term.field, "==", term.value), view)
     packet = shown(term.field, view)
     if packet.startswith(NONE):
         return "", members[:MEMBERS]
     size = (
-        say("set.many", count=len(members))
+        tr("which has {count} members", count=len(members))
         if len(members) > 1
-        else say("set.one" if members else "set.empty")
+        else tr("which has 1 member" if members else "which is empty")
     )
-    return say("set.in" if inside else "set.not_in", value=packet, set=value, size=size), members[:MEMBERS]
+    return tr(
+        "{value} is in {set}, {size}" if inside else "{value} is not in {set}, {size}",
+        value=packet,
+        set=value,
+        size=size,
+    ), members[:MEMBERS]
 
 
 @cache

@@ -11,6 +11,8 @@ from typing import NamedTuple
 
 from msgspec import Struct
 
+from ko_tui.catalog import find_text, text_for
+from ko_tui.i18n import tr
 from ko_tui.ovn.explain.match import PROTOCOLS
 from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.explain.objects import NbRows, find_owner, object_behind
@@ -25,7 +27,6 @@ from ko_tui.ovn.simulate.packet_state import Eth, Proto, State
 from ko_tui.ovn.simulate.simulator import Simulation, Simulator
 from ko_tui.ovn.simulate.southbound import AllowedAddresses
 from ko_tui.regex import regex
-from ko_tui.texts import say, text_of
 
 LOOKED_AT = 300
 """Flows of a stage that are judged in full; of more, those that come nearest by their fixed bits."""
@@ -62,19 +63,25 @@ class NearMiss(Struct, frozen=True):
     def sentence(self) -> str:
         """Return what the packet would need to match, in one sentence without its full stop."""
         if self.outranked:
-            return say("miss.as_likely" if self.same_priority else "miss.outranked")
+            return tr(
+                "it also matches, with the same priority: a node may use either flow"
+                if self.same_priority
+                else "it also matches, but has lower priority"
+            )
         # What northd noted of the connection speaks only where nothing else does.
         failed = [c for c in self.failed if not _HINT.fullmatch(c.text)]
         if not failed and self.failed:
-            return say("miss.connection")
+            return tr("it is for connections in another state")
         required: dict[str, list[str]] = {}  # what the packet is or has -> what is asked for instead
         for clause in failed:
             required.setdefault(clause.sentence(), []).extend([] if clause.note else [clause.text])
         parts = [
-            say("miss.asks", text=say("miss.and").join(texts), packet=packet) if texts else packet
+            tr("it requires {text}; {packet}", text=tr(" and ").join(texts), packet=packet)
+            if texts
+            else packet
             for packet, texts in required.items()
         ]
-        return say("miss.join").join(parts) or say("miss.unknown")
+        return text_for("miss.join").join(parts) or tr("it requires a value that is unknown")
 
 
 def view_of(stage: Stage, step: Step) -> View:
@@ -194,17 +201,19 @@ def rule_words(match: str) -> str:
     rule = _SET.search(match)
     if rule is None:
         return ""
-    return say(f"rule.{rule[1]}", number=int(rule[2]) + 1, ports=_ports(match))
+    return text_for(f"rule.{rule[1]}", number=int(rule[2]) + 1, ports=_ports(match))
 
 
 def _ports(match: str) -> str:
     ports = [f"{p.upper()} {_listed(n)}" for p, n in _ONE.findall(match)]
     ports += [
-        say("rule.range", protocol=p.upper(), low=low, high=high) if low != high else f"{p.upper()} {low}"
+        text_for("rule.range", protocol=p.upper(), low=low, high=high)
+        if low != high
+        else f"{p.upper()} {low}"
         for low, p, high in _RANGE.findall(match)
     ]
     ports = ports or [p.upper() for p in dict.fromkeys(_WHOLE.findall(match))]
-    return say("allowed.and").join(dict.fromkeys(ports)) or say("rule.every_port")
+    return tr(" and ").join(dict.fromkeys(ports)) or tr("every port")
 
 
 def _listed(numbers: str) -> str:
@@ -269,12 +278,12 @@ class _Sentence:
         }.get(self.reason)
         if make is not None:
             return make()
-        known = text_of(f"drop.{self.reason}")
+        known = find_text(f"drop.{self.reason}")
         flow, state = self.step.flow, self.state
         incoming = self.step.pipeline == "ingress"
-        return say(
+        return text_for(
             f"drop.{self.reason if known else 'implicit' if flow is None else 'explicit'}",
-            stage=self.step.visited.name or say("stage.number", table=self.step.table),
+            stage=self.step.visited.name or tr("table {table}", table=self.step.table),
             place=self.place,
             packet=self.packet(),
             flow=self.flow(flow) if flow is not None else "",
@@ -298,13 +307,13 @@ class _Sentence:
     def flow(self, flow: Flow) -> str:
         named = self.name_of(flow)
         key = "flow.named" if named else "flow"
-        return say(key, name=named, priority=flow.priority, match=_own_match(flow))
+        return text_for(key, name=named, priority=flow.priority, match=_own_match(flow))
 
     def near(self, kind: str = "plain", fits: Callable[[NearMiss], bool] = lambda _: True) -> str:
         """Return the nearest flow that ``fits`` and what it requires, as the end of a sentence."""
         for miss in self.nearest:
             if fits(miss) and not miss.outranked and miss.failed:
-                return say(f"near.{kind}", flow=self.flow(miss.flow), why=miss.sentence())
+                return text_for(f"near.{kind}", flow=self.flow(miss.flow), why=miss.sentence())
         return ""
 
     # -- stages -------------------------------------------------------------------------------------------------
@@ -315,17 +324,30 @@ class _Sentence:
         port = self.step.datapath.ports.get(key)
         ether = mac(self.state["eth.src" if incoming else "eth.dst"])
         values = {
-            "port": port.friendly if port else say("port_security.the_port"),
-            "which": say("which.source" if incoming else "which.destination"),
+            "port": port.friendly if port else tr("the port"),
+            "which": tr("source" if incoming else "destination"),
             "mac": ether,
         }
         if port is not None and port.security:
-            values["allowed"] = say("allowed.and").join(map(_entry, port.security[:4]))
+            values["allowed"] = tr(" and ").join(map(_entry, port.security[:4]))
             if not any(mac(a.mac) == ether for a in port.security):
-                return say("port_security.mac", **values)
-            return say("port_security.address", address=self._address(incoming), **values)
+                return tr(
+                    "Port security of {port} does not allow the {which} MAC {mac}; it allows {allowed}.",
+                    **values,
+                )
+            return tr(
+                "Port security of {port} does not allow the {which} address {address} with MAC {mac}; it "
+                "allows {allowed}.",
+                address=self._address(incoming),
+                **values,
+            )
         of_port = self.near("plain", lambda m: m.distance < OTHERS and bool(m.flow.actions))
-        return say("port_security.unknown", packet=self.packet(), near=of_port, **values)
+        return tr(
+            "Port security of {port} does not allow {packet} ({which} MAC {mac}){near}.",
+            packet=self.packet(),
+            near=of_port,
+            **values,
+        )
 
     def _near_by_reason(self) -> str:
         """Return the nearest flow that would have let the packet pass, where that tells something."""
@@ -349,27 +371,32 @@ class _Sentence:
         allows = self.near("allows", lambda m: _allows(m.flow) and _is_acl(m) and self._first(m))
         flow = self.step.flow
         if flow is None:
-            return say("acl.none", switch=self.place, packet=self.packet(), near=allows)
+            return text_for("acl.none", switch=self.place, packet=self.packet(), near=allows)
         if flow.priority in (65532, 65533) and "ct." in flow.match:
             blocked = "ct_mark.blocked" in flow.match or "ct_label.blocked" in flow.match
             reason = "invalid" if "ct.inv" in flow.match else "blocked" if blocked else "state"
-            return say("acl.conntrack", packet=self.packet(), reason=say(f"acl.{reason}"))
+            return text_for("acl.conntrack", packet=self.packet(), reason=text_for(f"acl.{reason}"))
         if flow.priority <= 1:
-            return say("acl.none", switch=self.place, packet=self.packet(), near=allows)
+            return text_for("acl.none", switch=self.place, packet=self.packet(), near=allows)
         if (named := self.name_of(flow)).startswith(KIND):
             packet = describe(self.state, self._named)
-            return say("acl.no_rule", policy=named, packet=packet, near=self._nearest_rule() or allows)
+            return text_for("acl.no_rule", policy=named, packet=packet, near=self._nearest_rule() or allows)
         if named == GROUPS_DENY:
             port = self.view.port_name(self.state["inport" if self.step.pipeline == "ingress" else "outport"])
             packet = describe(self.state, self._named)
-            return say("acl.no_group", port=port, packet=packet, near=self._nearest_group_rule() or allows)
-        return say("acl.denied", packet=self.packet(), flow=self.flow(flow), near=allows)
+            return tr(
+                "No security group of {port} allows {packet}{near}.",
+                port=port,
+                packet=packet,
+                near=self._nearest_group_rule() or allows,
+            )
+        return text_for("acl.denied", packet=self.packet(), flow=self.flow(flow), near=allows)
 
     def _nearest_group_rule(self) -> str:
         """Return the nearest rule of a security group of this port, and why it does not match."""
         for miss, named in self._allowing(GROUP):
             ports = "ICMP" if "icmp" in miss.flow.match else _ports(miss.flow.match)
-            return say("near.group", group=named, ports=ports, why=miss.sentence())
+            return text_for("near.group", group=named, ports=ports, why=miss.sentence())
         return ""
 
     def _nearest_rule(self) -> str:
@@ -378,7 +405,7 @@ class _Sentence:
             if rule := rule_words(miss.flow.match):
                 own = self.step.flow is not None and named == self.name_of(self.step.flow)
                 key = "near.own_rule" if own else "near.rule"
-                return say(key, policy=named, rule=rule, why=miss.sentence())
+                return text_for(key, policy=named, rule=rule, why=miss.sentence())
         return ""
 
     def _allowing(self, kind: str) -> Iterator[tuple[NearMiss, str]]:
@@ -405,21 +432,31 @@ class _Sentence:
         state = self.state  # an ARP request or a neighbour solicitation, or the answer
         asks = state["nw_proto"] == 1 if state["eth.type"] == Eth.ARP else state["tp_src"] == 135
         key = "neighbour.request" if asks else "neighbour.reply"
-        return say(key, place=self.place, packet=self.packet(), port=port)
+        return text_for(key, place=self.place, packet=self.packet(), port=port)
 
     def loopback(self) -> str:
         """Return that the packet was sent on, but only to where it came from."""
         flooded = self.step.flow is not None and '"_MC_' in self.step.flow.actions_text
         port, ether = self.view.port_name(self.state["inport"]), mac(self.state["eth.dst"])
         key = "switch.only_port" if flooded else "switch.same_port"
-        return say(key, switch=self.place, mac=ether, port=port, packet=self.packet())
+        return text_for(key, switch=self.place, mac=ether, port=port, packet=self.packet())
 
     def unknown_mac(self) -> str:
         ether = mac(self.state["eth.dst"])
         owner = self._port_with(ether)
         if owner:
-            return say("switch.not_up", port=owner, switch=self.place, mac=ether)
-        return say("switch.unknown_mac", switch=self.place, mac=ether)
+            return tr(
+                "Port {port} of switch {switch} has MAC {mac}, but no flow leads to it: Port {port} is "
+                "disabled, or it is not up yet.",
+                port=owner,
+                switch=self.place,
+                mac=ether,
+            )
+        return tr(
+            "Switch {switch} has no port with MAC {mac}, and none of its ports accepts unknown MACs.",
+            switch=self.place,
+            mac=ether,
+        )
 
     def _port_with(self, address: str) -> str:
         """Return the switch's port whose Port_Binding has this MAC, whatever the flows say; "" for none."""
@@ -447,23 +484,25 @@ def describe(state: State, name: Callable[[str], str] = str) -> str:
     kind, proto, fields = state["eth.type"], state["nw_proto"], fields_of(state)
     if kind == Eth.ARP:
         asked = proto == 1
-        return say(
+        return text_for(
             f"packet.arp_{'request' if asked else 'reply'}", address=fields["arp.tpa" if asked else "arp.spa"]
         )
     family = {Eth.IP: "ip4", Eth.IPV6: "ip6"}.get(kind, "eth")
     source, to = fields[f"{family}.src"], fields[f"{family}.dst"]
     if family == "eth":
-        return say("packet.ethernet", type=f"{kind:#x}", source=source, to=to)
-    proto_name = PROTOCOLS.get(proto) or say("protocol.other", number=proto)
+        return tr("Ethernet type {type} from {source} to {to}", type=f"{kind:#x}", source=source, to=to)
+    proto_name = PROTOCOLS.get(proto) or tr("IP protocol {number}", number=proto)
     port = f" {state['tp_dst']}" if proto in (Proto.TCP, Proto.UDP, Proto.SCTP) else ""
-    return say("packet.ip", protocol=f"{proto_name}{port}", source=name(source), to=name(to))
+    return tr(
+        "{protocol} from {source} to {to}", protocol=f"{proto_name}{port}", source=name(source), to=name(to)
+    )
 
 
 def _entry(allowed: AllowedAddresses) -> str:
     addresses = [ip4(a) for a in sorted(allowed.ipv4)] + [ip6(a) for a in sorted(allowed.ipv6)]
     if not addresses:
-        return say("allowed.any", mac=mac(allowed.mac))
-    return say("allowed.with", mac=mac(allowed.mac), addresses=", ".join(addresses))
+        return tr("{mac} with any address", mac=mac(allowed.mac))
+    return tr("{mac} with {addresses}", mac=mac(allowed.mac), addresses=", ".join(addresses))
 
 
 def _own_match(flow: Flow) -> str:

@@ -7,6 +7,7 @@ import re
 from msgspec import Struct, field
 
 from ko_tui.errors import UsageError
+from ko_tui.i18n import tr
 from ko_tui.ovn.packet import CT_STATES
 from ko_tui.ovn.simulate.packet_state import Ct, Tracker
 from ko_tui.ovn.simulate.southbound import V4_MAPPED, parse_vip
@@ -79,7 +80,10 @@ def choices(options: Options) -> Choices:
     if options.lb_dst:
         vip = parse_vip(options.lb_dst)
         if vip is None or vip.port > 0xFFFF:
-            raise UsageError.of("options_invalid_address", lb_dst=options.lb_dst)
+            raise UsageError(
+                tr("Invalid address: {lb_dst}.", lb_dst=options.lb_dst),
+                tr("Write 10.0.0.1:80 or [fd00::1]:80."),
+            )
         choices.lb_family, choices.lb_port = vip.family, vip.port
         choices.lb_address = vip.address ^ V4_MAPPED if vip.family == 4 else vip.address
     return choices
@@ -90,6 +94,9 @@ def ct_state(text: str) -> int:
     state = Ct.TRK
     for word in filter(None, re.split("[, ]+", text)):
         if word not in CT_STATES:
-            raise UsageError.of("options_unknown_connection", word=word, ct_bits=", ".join(CT_STATES))
+            raise UsageError(
+                tr("Unknown connection tracking state: {word}.", word=word),
+                tr("Use {ct_bits}.", ct_bits=", ".join(CT_STATES)),
+            )
         state |= 1 << CT_STATES.index(word)
     return state

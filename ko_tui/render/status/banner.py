@@ -7,16 +7,16 @@ from typing import NamedTuple
 
 from rich.cells import cell_len
 
+from ko_tui.i18n import tr
 from ko_tui.render.lines import UNICODE, cut, glyphs, padded, wrapped
 from ko_tui.render.status.signs import sign
 from ko_tui.text import one_line
-from ko_tui.texts import Phrase, tr
 
 WORDS = {
-    "ok": Phrase("HEALTHY"),
-    "warning": Phrase("WARNING"),
-    "critical": Phrase("CRITICAL"),
-    "unknown": Phrase("UNKNOWN"),
+    "ok": tr("HEALTHY"),
+    "warning": tr("WARNING"),
+    "critical": tr("CRITICAL"),
+    "unknown": tr("UNKNOWN"),
 }
 MARGIN = "  "
 LARGE_HEIGHT = 5

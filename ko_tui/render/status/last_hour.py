@@ -10,13 +10,13 @@ from msgspec.structs import replace
 from rich.cells import cell_len
 
 from ko_tui.backend.health.components import extended
+from ko_tui.i18n import tr
 from ko_tui.render.changes import change_line, moment_text
 from ko_tui.render.lines import BLANK, Line, Piece, glyphs, padded
 from ko_tui.render.status.problems import clock
 from ko_tui.render.status.signs import RANKS, fitted, sign
 from ko_tui.render.status.watch import HOUR, Span
 from ko_tui.text import one_line
-from ko_tui.texts import tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.health.model import Timeline

@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
+from ko_tui.i18n import tr
 from ko_tui.render.lines import Line
 from ko_tui.render.status import last_hour, problems, tiles
 from ko_tui.render.status.banner import Headline
 from ko_tui.render.status.signs import signed
 from ko_tui.render.status.watch import Watch
-from ko_tui.texts import tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.health.overview import Overview, RecentChanges

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from rich.cells import cell_len
 
 from ko_tui.backend.operations.model import Check, Severity
+from ko_tui.i18n import plural, tr
 from ko_tui.render.connectivity import NAMED, summary, told
 from ko_tui.render.health import finding_parts, since
 from ko_tui.render.lines import BLANK, Line, Piece, named, padded, wrapped
@@ -16,7 +17,6 @@ from ko_tui.render.status.banner import Headline
 from ko_tui.render.status.signs import RANKS, fitted, sign, worst
 from ko_tui.render.status.watch import HOUR, Watch
 from ko_tui.text import one_line
-from ko_tui.texts import Phrase, plural, tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.dns_check import DnsCheck
@@ -94,11 +94,9 @@ def _findings(health: Health) -> Iterator[ListedProblem]:
         is_port = finding.key.startswith("port.") and finding.object
         yield ListedProblem(finding, command=f"why {finding.object}" if is_port else "")
     for names, why in health.not_read:
-        yield ListedProblem(
-            Check(Severity.UNKNOWN, UNREAD, Phrase("Could not read: {names}", names=names), why)
-        )
+        yield ListedProblem(Check(Severity.UNKNOWN, UNREAD, tr("Could not read: {names}", names=names), why))
     if health.not_asked:
-        title = Phrase("The nodes of a large cluster are not queried")
+        title = tr("The nodes of a large cluster are not queried")
         yield ListedProblem(Check(Severity.INFO, "node.not_asked", title, health.not_asked))
 
 
@@ -141,12 +139,12 @@ def _dns(dns: DnsCheck, age: str) -> Iterator[ListedProblem]:
     first = dns.failures[pods[0]]
     title = plural(len(pods), "{name} cannot reach DNS", "{count:,} pods cannot reach DNS", name=pods[0])
     if len(pods) == dns.traced:
-        title = Phrase("No pod can reach DNS")
+        title = tr("No pod can reach DNS")
     evidence = tr("{name}: {text}", name=named(pods, 3), text=tr(first.title))
     check = Check(dns_state(dns), DNS, title, evidence, next_step=first.next_step, object=pods[0])
     if age:
-        title = Phrase("{problem} (checked {age})", problem=title, age=age)
-        step = Phrase("Press 2: Pods checks it again.")
+        title = tr("{problem} (checked {age})", problem=title, age=age)
+        step = tr("Press 2: Pods checks it again.")
         check = Check(Severity.UNKNOWN, DNS, title, evidence, next_step=step, object=pods[0])
     yield ListedProblem(check, command=f"trace {pods[0]} {dns.service} udp 53")
 
@@ -160,13 +158,13 @@ def tests_check(results: Sequence[ConnectivityResult]) -> Check:
         for result in results
         if result.passed is False
     ]
-    title = Phrase("Network tests: {text}", text=summary(results))
+    title = tr("Network tests: {text}", text=summary(results))
     return Check(severity, TESTS, title, " ".join(broken[:NAMED]))
 
 
 def failed_tests_check(error: KoError) -> Check:
     """Return the check of network tests that could not be run."""
-    title = Phrase("Network tests: {text}", text=error.what)
+    title = tr("Network tests: {text}", text=error.what)
     return Check(Severity.UNKNOWN, TESTS, title, next_step=error.next_step)
 
 
@@ -179,18 +177,18 @@ def headline_of(assessment: Assessment, *, old: bool = False) -> Headline:
     else:
         headline = Headline(state, first.check.title, _note(first, assessment))
     if old:
-        reason = Phrase("No new result since {time}", time=clock(assessment.overview.time))
-        return Headline("unknown", reason, Phrase("last result: {text}", text=headline.reason))
+        reason = tr("No new result since {time}", time=clock(assessment.overview.time))
+        return Headline("unknown", reason, tr("last result: {text}", text=headline.reason))
     return headline
 
 
 def _without_problem(assessment: Assessment) -> Headline:
     health = assessment.overview.health
     if assessment.state != "ok":
-        return Headline("unknown", health.headline if health is not None else Phrase("not recorded"))
+        return Headline("unknown", health.headline if health is not None else tr("not recorded"))
     dns = assessment.overview.dns
     is_checked = dns is not None and dns.value.traced and not assessment.dns_age
-    return Headline("ok", Phrase("No problems found"), "" if is_checked else Phrase("DNS not checked"))
+    return Headline("ok", tr("No problems found"), "" if is_checked else tr("DNS not checked"))
 
 
 def _note(first: ListedProblem, assessment: Assessment) -> str:

@@ -14,12 +14,12 @@ from rich.cells import cell_len
 
 from ko_tui.backend.health.findings import NB_CFG_LAG
 from ko_tui.backend.health.findings_databases import is_led, is_unknown, leads
+from ko_tui.i18n import plural, tr
 from ko_tui.render.health import DAY, counts, short_name, since, sparkline
 from ko_tui.render.lines import BLANK, Line, Piece, cut, glyphs, padded
 from ko_tui.render.status.problems import DNS, EMPTY, TESTS, Assessment, clock, dns_state, empty_services
 from ko_tui.render.status.signs import RANKS, fitted, sign, signed, worst
 from ko_tui.text import one_line
-from ko_tui.texts import Phrase, plural, tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.pods import Database
@@ -293,7 +293,7 @@ def _ports(health: Health) -> Line:
 def _services(health: Health, assessment: Assessment) -> Line:
     if count := len(_stale_services(health)):
         return signed("warning", tr(plural(count, "{count:,} stale Service", "{count:,} stale Svcs")))
-    if Phrase.of("health.load_balancers") in health.unread:
+    if tr("load balancers") in health.unread:
         return signed("unknown", tr("Services unread"))
     if count := len(empty_services(health)):
         state = worst(entry.check.severity for entry in assessment.entries if entry.check.key == EMPTY)

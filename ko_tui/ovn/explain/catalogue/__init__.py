@@ -14,9 +14,10 @@ from typing import Any, Literal
 
 from msgspec import Struct
 
+from ko_tui.catalog import read_entry, text_for
 from ko_tui.data_files import load_toml
+from ko_tui.i18n import current_language
 from ko_tui.ovn.versions import DEFAULT, KNOWN, OvnVersion
-from ko_tui.texts import read, say, spoken
 
 _HERE = Path(__file__).parent
 
@@ -45,7 +46,7 @@ class Meaning(Struct, frozen=True):
 
 def meaning_of(section: Literal["stages", "registers", "fields", "actions"], name: str) -> Meaning | None:
     """Return what OVN's ``name`` means, None for an unknown one. Numbered registers are known by their family."""
-    return _meaning(section, name, spoken())
+    return _meaning(section, name, current_language())
 
 
 @lru_cache(4096)
@@ -63,9 +64,9 @@ def register_family(name: str) -> str:
 def purpose_text(stage: Meaning) -> str:
     """Return a stage's texts as one paragraph, each part with its label."""
     parts = [
-        say(f"label.{key}", text=getattr(stage, key)) for key in ("reads", "sets", "kube_ovn", "trouble")
+        text_for(f"label.{key}", text=getattr(stage, key)) for key in ("reads", "sets", "kube_ovn", "trouble")
     ]
-    return say("join.sentence").join([stage.decides, *parts])
+    return ("" if current_language() == "zh" else " ").join([stage.decides, *parts])
 
 
 def section_text(section: str, key: str) -> str | None:
@@ -75,8 +76,7 @@ def section_text(section: str, key: str) -> str | None:
 
 
 def _entry(section: str, key: str) -> Any:
-    entry = read(spoken(), f"ovn/{section}").get(key)
-    return read("en", f"ovn/{section}").get(key) if entry is None else entry
+    return read_entry(f"ovn/{section}", key)
 
 
 @cache
