@@ -9,7 +9,7 @@ import os
 import sys
 from threading import Thread
 
-from ko_tui.backend.kubernetes.client import open_live
+from ko_tui.backend.kube.client import open_live
 from ko_tui.backend.source import PODS, PodRef
 
 if __name__ == "__main__":

@@ -5,8 +5,8 @@ from __future__ import annotations
 import itertools
 import time
 
+from ko_tui.backend.reach.connectivity import check_connectivity, parse_tests
 from ko_tui.backend.session import SessionOptions, open_session
-from ko_tui.backend.tracing.connectivity import check_connectivity, parse_tests
 
 TESTS, GOAL = 1000, 10.0
 

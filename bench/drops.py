@@ -12,9 +12,9 @@ from threading import Thread
 from typing import Any
 
 from bench._terminal import Pty
-from ko_tui.backend.drops import Drops, look, read_node
-from ko_tui.backend.kubernetes.client import LiveSource
-from ko_tui.backend.kubernetes.kubeconfig import load
+from ko_tui.backend.drops.counters import Drops, look, read_node
+from ko_tui.backend.kube.client import LiveSource
+from ko_tui.backend.kube.kubeconfig import load
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.source import Cancel
 from tests.lab.places import LabFailed, until
@@ -199,7 +199,7 @@ def many_nodes(recorded: str) -> None:
 
 
 def main() -> None:
-    from ko_tui.backend.policy.tables import ALL_FLOWS, DROPPING
+    from ko_tui.backend.guard.tables import ALL_FLOWS, DROPPING
 
     with RunningLab() as lab:
         session = open_session(SessionOptions(kubeconfig=str(lab.kubeconfig), context="admin"))

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import time
 
-from ko_tui.backend.kubernetes.client import LiveSource
-from ko_tui.backend.kubernetes.kubeconfig import load
+from ko_tui.backend.finding import Check, Level
+from ko_tui.backend.kube.client import LiveSource
+from ko_tui.backend.kube.kubeconfig import load
 from ko_tui.backend.operations.env_check import SECONDS, env_check
-from ko_tui.backend.operations.model import Check, Level
 from ko_tui.backend.session import Session, SessionOptions
 from tests.lab.scale import ScaleLab, node_name
 

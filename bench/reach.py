@@ -17,9 +17,9 @@ from msgspec.structs import replace
 
 from bench.simulate import line, resident
 from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.reach.reachability import FEW, Reachability
 from ko_tui.backend.session import Session, SessionOptions, open_session
-from ko_tui.backend.tracing.reach import FEW, Reachability
-from ko_tui.backend.tracing.request import parse_words
+from ko_tui.backend.trace.request import parse_words
 
 SOURCES = 2000
 MODEL = "default/multi-peer"  # the pod that all others are like

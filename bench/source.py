@@ -15,8 +15,8 @@ from pathlib import Path
 
 import urllib3
 
-from ko_tui.backend.kubernetes.client import open_live
-from ko_tui.backend.kubernetes.kubeconfig import load
+from ko_tui.backend.kube.client import open_live
+from ko_tui.backend.kube.kubeconfig import load
 from ko_tui.backend.source import PODS, PodRef
 from tests.lab.handle import ApiOnlyLab
 

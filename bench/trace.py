@@ -22,7 +22,7 @@ from pathlib import Path
 
 from ko_tui.backend.cluster.pods import role_command
 from ko_tui.backend.session import Session, SessionOptions, open_session
-from ko_tui.backend.tracing.request import parse_line
+from ko_tui.backend.trace.request import parse_line
 from tests.lab.cluster import why_unavailable
 from tests.lab.running import RunningLab
 

@@ -31,14 +31,14 @@ from textual.scrollbar import ScrollBar
 from textual.theme import Theme
 
 from ko_tui.config import ANSI, Settings, load, theme_of
-from ko_tui.data_files import load_toml
-from ko_tui.history import History
 from ko_tui.i18n import N_, pick_language, set_language, tr
-from ko_tui.keyboard import KeyboardDriver, KeyOrder
 from ko_tui.render.lines import use_glyphs
 from ko_tui.screens.questions import NO_WIDGET, SessionHolder, widgets_may_be_gone
 from ko_tui.screens.registry import MODES, every_command, palette_rows
-from ko_tui.timing import Timing
+from ko_tui.screens.timing import Timing
+from ko_tui.terminal.driver import KeyboardDriver, KeyOrder
+from ko_tui.util.data_files import load_toml
+from ko_tui.widgets.input_history import History
 from ko_tui.widgets.scroll_bar import ThinBar
 
 if TYPE_CHECKING:
@@ -157,7 +157,7 @@ class KoTuiApp(App[int], inherit_bindings=False):
     def on_mount(self) -> None:
         self.theme_changed_signal.subscribe(self, self._keep_theme)
         if self.settings.keys:
-            from ko_tui.commands import textual_keymap
+            from ko_tui.widgets.commands import textual_keymap
 
             self.set_keymap(textual_keymap(self.settings.keys))
             self.set_timer(1.0, self._tell_key_troubles)
@@ -210,7 +210,7 @@ class KoTuiApp(App[int], inherit_bindings=False):
 
     def copy(self, text: str) -> str:
         """Copy a text through the terminal and to a file; return what was done, in words."""
-        from ko_tui.terminal import copy
+        from ko_tui.terminal.clipboard import copy
 
         sequence, words = copy(text, self.settings.clipboard)
         if sequence and self._driver is not None:
@@ -263,7 +263,7 @@ class KoTuiApp(App[int], inherit_bindings=False):
 
     def _tell_key_troubles(self) -> None:
         """Warn of wrong ``[keys]``, after the first paint: this imports every screen."""
-        from ko_tui.commands import keymap_problems
+        from ko_tui.widgets.commands import keymap_problems
 
         for words in keymap_problems(self.settings.keys, every_command())[:MOST_TROUBLES]:
             self.notify(tr(words), severity="warning", markup=False, timeout=15)

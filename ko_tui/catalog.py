@@ -12,8 +12,8 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
-from ko_tui.data_files import load_toml
 from ko_tui.i18n import Phrase, current_language, translate
+from ko_tui.util.data_files import load_toml
 
 DIRECTORY = Path(__file__).with_name("texts")
 _UNPREFIXED = "explain"

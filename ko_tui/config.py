@@ -9,9 +9,9 @@ from types import SimpleNamespace
 from typing import Annotated, Any, get_args, get_type_hints
 
 from ko_tui.errors import UsageError, reason_of
-from ko_tui.files import xdg_path
 from ko_tui.i18n import N_, tr
-from ko_tui.text import shallow
+from ko_tui.util.escaping import shallow
+from ko_tui.util.files import xdg_path
 
 ANSI = "ansi-dark"
 FEW_COLOURS = frozenset(

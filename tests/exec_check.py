@@ -17,8 +17,8 @@ import pytest
 import re2
 
 from ko_tui.backend.cluster.runner import Runner
-from ko_tui.backend.kubernetes.exec import Request, limited
-from ko_tui.backend.policy import ALLOW_WRITE, READ_ONLY, Mode, check_argv
+from ko_tui.backend.guard.check import ALLOW_WRITE, READ_ONLY, Mode, check_argv
+from ko_tui.backend.kube.exec import Request, limited
 from ko_tui.backend.source import ExecResult, PodRef, Source, program
 
 DEPLOY = Path(__file__).parent.parent / "deploy"

@@ -14,7 +14,7 @@ import msgspec
 
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
-from ko_tui.regex import regex
+from ko_tui.util.regex import regex
 
 
 class OwnerReference(msgspec.Struct, frozen=True, gc=False):

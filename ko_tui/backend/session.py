@@ -15,10 +15,10 @@ from ko_tui.backend.cluster.unasked import unasked
 from ko_tui.backend.source import Cancel, Source
 
 if TYPE_CHECKING:
-    from ko_tui.backend.flows import Datapath
-    from ko_tui.backend.tracing.connectivity import ConnectivityResult
-    from ko_tui.backend.tracing.model import DatapathTrace, TracePlan, TraceResult, WayBack
-    from ko_tui.backend.tracing.request import TraceRequest, View
+    from ko_tui.backend.flows.logical import Datapath
+    from ko_tui.backend.reach.connectivity import ConnectivityResult
+    from ko_tui.backend.trace.model import DatapathTrace, TracePlan, TraceResult, WayBack
+    from ko_tui.backend.trace.request import TraceRequest, View
     from ko_tui.ovn.explain.model import ObjectRef
     from ko_tui.ovn.output.lflow_list import FlowStore
     from ko_tui.ovn.simulate.packet_state import Tracker
@@ -44,7 +44,7 @@ class Session(Connection):
 
     def plan(self, request: TraceRequest) -> TracePlan:
         """Resolve a request to a packet and commands, with reasons. Raises UsageError or ClusterError kinds."""
-        from ko_tui.backend.tracing.plan import make_plan
+        from ko_tui.backend.trace.plan import make_plan
 
         return make_plan(self, request)
 
@@ -60,7 +60,7 @@ class Session(Connection):
 
         Raises ClusterError kinds; a dropped packet is a result.
         """
-        from ko_tui.backend.tracing.whole import trace_whole_path
+        from ko_tui.backend.trace.whole import trace_whole_path
 
         return trace_whole_path(self, self.other, plan, cancel=cancel, connections=connections)
 
@@ -69,7 +69,7 @@ class Session(Connection):
 
         Raises ClusterError kinds: on a saved cluster, or when the source has no port on its node.
         """
-        from ko_tui.backend.tracing.ofproto import trace_datapath
+        from ko_tui.backend.trace.ofproto import trace_datapath
 
         return trace_datapath(self, result, cancel=cancel)
 
@@ -77,7 +77,7 @@ class Session(Connection):
         self, result: TraceResult, *, views: tuple[View, ...] = (), cancel: Cancel | None = None
     ) -> TraceResult:
         """Trace the reply of a delivered packet. Raises UsageError when there is none."""
-        from ko_tui.backend.tracing.trace import reply_request, trace_reply
+        from ko_tui.backend.trace.run import reply_request, trace_reply
 
         if self.other is None or not any(part.cluster for part in result.parts):
             plan = self.plan(replace(reply_request(self, result), views=views))
@@ -87,7 +87,7 @@ class Session(Connection):
 
     def way_back(self, result: TraceResult, *, cancel: Cancel | None = None) -> WayBack | None:
         """Trace the reply of a delivered packet; return None where it cannot be judged."""
-        from ko_tui.backend.tracing.trace import trace_way_back, way_back_between
+        from ko_tui.backend.trace.run import trace_way_back, way_back_between
 
         if self.other is not None and any(part.cluster for part in result.parts):
             return way_back_between(self, self.other, result, cancel=cancel)
@@ -95,13 +95,13 @@ class Session(Connection):
 
     def objects(self, uuids: Sequence[str], *, cancel: Cancel | None = None) -> dict[str, ObjectRef]:
         """Return the object behind each logical flow that has one, by the flow's UUID (first eight digits)."""
-        from ko_tui.backend.flows import flow_objects
+        from ko_tui.backend.flows.logical import flow_objects
 
         return flow_objects(self, uuids, cancel=cancel)
 
     def datapaths(self, *, refresh: bool = False) -> Answer[list[Datapath]]:
         """Return every logical switch and router."""
-        from ko_tui.backend.flows import datapaths
+        from ko_tui.backend.flows.logical import datapaths
 
         return datapaths(self, 0.0 if refresh else 60.0)
 
@@ -114,7 +114,7 @@ class Session(Connection):
         on_progress: Callable[[int], None] = lambda _: None,
     ) -> Answer[FlowStore]:
         """Return the logical flows of one datapath (name or UUID), of all for ."""
-        from ko_tui.backend.flows import load_flows
+        from ko_tui.backend.flows.logical import load_flows
 
         ask = lambda: load_flows(self, datapath, cancel=cancel, on_progress=on_progress)  # noqa: E731
         return self.answers.get(("flows", datapath), ask, max_age=0.0 if refresh else 300.0)
@@ -124,7 +124,7 @@ class Session(Connection):
 
         Raises UsageError when the file is wrong, and ClusterError kinds.
         """
-        from ko_tui.backend.tracing.connectivity import WatchedTests
+        from ko_tui.backend.reach.connectivity import WatchedTests
 
         watched = self.answers.get(
             ("network tests", path), lambda: WatchedTests(path), max_age=math.inf
@@ -148,7 +148,7 @@ def in_context(options: SessionOptions, context: str) -> SessionOptions:
     """Return the options for another context. From the cluster of ``continue_in``, traces go on in the first one."""
     back = ""
     if context == options.continue_in:
-        from ko_tui.backend.kubernetes.kubeconfig import load
+        from ko_tui.backend.kube.kubeconfig import load
 
         back = options.context or load(options.kubeconfig or None).current
     return replace(options, context=context, continue_in=back or options.continue_in)
@@ -177,8 +177,8 @@ def _open_one(options: SessionOptions) -> Session:
         from ko_tui.backend.snapshot.source import demo_path, open_snapshot
 
         return Session(open_snapshot(options.snapshot or demo_path()), options)
-    from ko_tui.backend.kubernetes.client import open_live
-    from ko_tui.backend.kubernetes.kubeconfig import Impersonation
+    from ko_tui.backend.kube.client import open_live
+    from ko_tui.backend.kube.kubeconfig import Impersonation
 
     impersonate = (
         Impersonation(options.as_user, options.as_groups, options.as_uid)

@@ -31,9 +31,9 @@ from ko_tui.cli.options import (
     read_options,
 )
 from ko_tui.errors import KoError, PolicyRefusal, UsageError
-from ko_tui.files import any_journal
 from ko_tui.i18n import ENGLISH, current_language, pick_language, set_language, tr
-from ko_tui.text import visible
+from ko_tui.util.escaping import visible
+from ko_tui.util.files import any_journal
 
 NO_ROOM = frozenset({errno.ENOSPC, errno.EDQUOT, errno.EFBIG})
 UNASKED = SimpleNamespace(
@@ -94,7 +94,7 @@ def unexpected(error: Exception) -> int:
     """Report a defect of ko-tui itself, or input that is nested too deeply: its details go to a file."""
     import traceback
 
-    from ko_tui.files import private_folder, state_path
+    from ko_tui.util.files import private_folder, state_path
 
     path = state_path() / "crash.log"
     try:
@@ -207,7 +207,7 @@ def _screen_options(arguments: list[str]) -> Any:
 
 def _has_cluster(options: list[str]) -> bool:
     """Return whether a live cluster is configured, and no saved one named."""
-    from ko_tui.backend.kubernetes.kubeconfig import load
+    from ko_tui.backend.kube.kubeconfig import load
 
     if any(option.startswith(("--demo", "--snapshot")) for option in options):
         return False
@@ -237,7 +237,7 @@ def _word(word: str, before: list[str], after: list[str]) -> int:
     if args is None:
         return 0
     from ko_tui.backend.cluster.runner import AuditLog
-    from ko_tui.backend.kubernetes.cancel import Silence
+    from ko_tui.backend.kube.cancel import Silence
 
     AuditLog.told = Silence.told = note
     note_unused_namespace(args)

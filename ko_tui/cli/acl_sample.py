@@ -10,10 +10,10 @@ from ko_tui.cli.options import opened, refuse_saved, refuse_strict
 from ko_tui.cli.signals import cancelled_by_signals
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import N_, tr
-from ko_tui.text import json_text, visible
+from ko_tui.util.escaping import json_text, visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.dropped_packets import AclSample
+    from ko_tui.backend.drops.sampling import AclSample
     from ko_tui.backend.session import Session
 
 SUMMARY = """Tell which ACL and NetworkPolicy a sample comes from (decode), or list the samples of a node as they come
@@ -27,7 +27,7 @@ OPTIONS = {
 
 
 def run(args: argparse.Namespace) -> int:
-    from ko_tui.backend.dropped_packets import decode_acl_sample, listen_to_acls
+    from ko_tui.backend.drops.sampling import decode_acl_sample, listen_to_acls
 
     if args.action == "decode":
         if not args.number:

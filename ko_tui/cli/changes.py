@@ -21,8 +21,8 @@ OPTIONS = {
 
 
 def run(args: argparse.Namespace) -> int:
-    from ko_tui.backend.history import changes_since, in_namespace, present
-    from ko_tui.backend.when import effect
+    from ko_tui.backend.history.connection_history import effect
+    from ko_tui.backend.history.database_log import changes_since, in_namespace, present
     from ko_tui.cli.output import print_result
     from ko_tui.render.changes import changes_json, changes_lines
 

@@ -10,8 +10,8 @@ from pathlib import Path
 from ko_tui.cli.messages import counter, note
 from ko_tui.cli.options import opened
 from ko_tui.cli.signals import cancelled_by_signals
-from ko_tui.files import check_free, writable, write_file
 from ko_tui.i18n import tr
+from ko_tui.util.files import check_free, writable, write_file
 
 SUMMARY = """Check who can connect to what, and who cannot, against a file of tests. Every path is simulated: no packet
 is sent and no pod is created. Exit status 0: all paths are as expected; 1: some are not; 3: some are unknown."""
@@ -26,7 +26,7 @@ OPTIONS = {
 
 
 def run(args: argparse.Namespace) -> int:
-    from ko_tui.backend.tracing.connectivity import check_connectivity, read_tests
+    from ko_tui.backend.reach.connectivity import check_connectivity, read_tests
     from ko_tui.cli.output import exit_status, print_result
     from ko_tui.render.connectivity import connectivity_json, connectivity_lines, junit_xml
 
@@ -50,7 +50,7 @@ def run(args: argparse.Namespace) -> int:
 
 def write(args: argparse.Namespace, path: Path) -> int:
     """Write tests that describe the current state."""
-    from ko_tui.backend.tracing.baseline import baseline
+    from ko_tui.backend.reach.baseline import baseline
     from ko_tui.render.connectivity import tests_text
 
     check_free(path, force=args.force)

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 from ko_tui.cli.messages import confirm, note
 from ko_tui.cli.options import opened
 from ko_tui.i18n import N_, tr
-from ko_tui.text import visible
+from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
     from ko_tui.backend.session import Session

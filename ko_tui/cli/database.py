@@ -15,17 +15,17 @@ from ko_tui.cli.messages import confirm, note, progress
 from ko_tui.cli.options import ONE_OF, Options, opened, refuse_read_only, refuse_saved
 from ko_tui.cli.output import exit_status, layout_width, print_lines
 from ko_tui.errors import UsageError
-from ko_tui.files import output_path
 from ko_tui.i18n import tr
-from ko_tui.render.health import finding_lines
 from ko_tui.render.report import member_lines
-from ko_tui.text import visible
+from ko_tui.render.status.health import finding_lines
+from ko_tui.util.escaping import visible
+from ko_tui.util.files import output_path
 
 if TYPE_CHECKING:
     import argparse
 
+    from ko_tui.backend.finding import Check
     from ko_tui.backend.operations.members import Member
-    from ko_tui.backend.operations.model import Check
     from ko_tui.backend.session import Session
 
 
@@ -115,8 +115,8 @@ def _is_well(member: Member) -> bool | None:
 def _raft_findings(session: Session, members: dict[Database, list[Member]]) -> list[Check]:
     """Return what is wrong with these databases as ``ko-tui status`` finds it, such as a lost quorum."""
     from ko_tui.backend.cluster.pods import CENTRAL
-    from ko_tui.backend.health.findings_databases import raft
-    from ko_tui.backend.health.model import Health
+    from ko_tui.backend.status.findings_databases import raft
+    from ko_tui.backend.status.model import Health
 
     health = Health(time.time(), session.namespace, members=members)
     health.central_namespace = next((pod.namespace for pod in session.app_pods(CENTRAL)), session.namespace)

@@ -25,7 +25,7 @@ OPTIONS = {
 
 
 def run(args: argparse.Namespace) -> int:
-    from ko_tui.backend.health.diagnose import check_targets, diagnose, diagnose_creating, plan_probe
+    from ko_tui.backend.status.diagnose import check_targets, diagnose, diagnose_creating, plan_probe
 
     if args.scope != "all" and not args.target:
         raise UsageError(

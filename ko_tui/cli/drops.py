@@ -10,16 +10,16 @@ from typing import TYPE_CHECKING
 from ko_tui.cli.messages import confirm, note, note_left
 from ko_tui.cli.options import CONFIRMED, opened, refuse_read_only, refuse_saved
 from ko_tui.cli.signals import cancelled_by_signals
-from ko_tui.clock import now
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
-from ko_tui.text import json_text, visible
+from ko_tui.util.clock import now
+from ko_tui.util.escaping import json_text, visible
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from ko_tui.backend.dropped_packets import DroppedPacket
-    from ko_tui.backend.drops import Drops
+    from ko_tui.backend.drops.counters import Drops
+    from ko_tui.backend.drops.sampling import DroppedPacket
 
 SUMMARY = """Count dropped packets on every node, and name the rule and the object behind each drop. Without --once or
 --for the table is refreshed until Ctrl-C. Exit status 0: no drops; 1: drops; 3: a node could not be read. Routine
@@ -45,7 +45,7 @@ def run(args: argparse.Namespace) -> int:
         return run_packets(args)
     if args.node:
         raise UsageError(tr("--node needs --packets."), tr("Without --packets all nodes are read."))
-    from ko_tui.backend.drops import look
+    from ko_tui.backend.drops.counters import look
 
     if args.once and args.span:
         raise UsageError(
@@ -114,7 +114,7 @@ def show(drops: Drops, args: argparse.Namespace) -> None:
 
 def run_packets(args: argparse.Namespace) -> int:
     """List dropped packets as they come, until Ctrl-C or for the time of --for."""
-    from ko_tui.backend.dropped_packets import MAX_SECONDS, watch_packets
+    from ko_tui.backend.drops.sampling import MAX_SECONDS, watch_packets
     from ko_tui.backend.operations.temporary_objects import plan_sampling
     from ko_tui.render.drops import PacketLines
 

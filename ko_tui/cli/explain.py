@@ -185,7 +185,7 @@ def _text(text: str, args: argparse.Namespace, version: OvnVersion | None) -> in
 
     known = Known(version, width=layout_width())
     if args.demo or args.snapshot:
-        from ko_tui.backend.flows import known_of
+        from ko_tui.backend.flows.logical import known_of
 
         with opened(args) as session:
             release, names, objects = known_of(session, text)

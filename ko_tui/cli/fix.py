@@ -27,8 +27,8 @@ OPTIONS: Options = {
 
 
 def run(args: argparse.Namespace) -> int:
-    from ko_tui.backend.tracing.lookup import find_destination
-    from ko_tui.backend.tracing.request import check_request, parse_line
+    from ko_tui.backend.trace.lookup import find_destination
+    from ko_tui.backend.trace.request import check_request, parse_line
     from ko_tui.backend.what_if.repairs import find_repairs, repairs_json
     from ko_tui.cli.output import print_json, print_lines
     from ko_tui.cli.what_if import copy_for

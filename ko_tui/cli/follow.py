@@ -16,8 +16,8 @@ from ko_tui.i18n import tr
 if TYPE_CHECKING:
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
-    from ko_tui.backend.tracing.model import TraceResult
-    from ko_tui.backend.tracing.request import TraceRequest
+    from ko_tui.backend.trace.model import TraceResult
+    from ko_tui.backend.trace.request import TraceRequest
 
 SUMMARY = """Count the real packets of a connection wherever they pass, and name the place where they are lost.
 The arguments are those of trace. Exit status 0: packets arrive; 1: packets are lost or refused; 3: none was seen,
@@ -33,8 +33,8 @@ OPTIONS = {
 def trace_to_follow(session: Session, request: TraceRequest, cancel: Cancel) -> TraceResult:
     """Return the trace of the packets to follow; without stages where they cannot be traced."""
     from ko_tui.backend.follow.model import ANY_MAC
-    from ko_tui.backend.tracing.model import TraceResult
-    from ko_tui.backend.tracing.next_hop import NoDestinationMac
+    from ko_tui.backend.trace.model import TraceResult
+    from ko_tui.backend.trace.next_hop import NoDestinationMac
     from ko_tui.ovn.explain.model import ExplainedTrace
     from ko_tui.ovn.output.trace_model import Trace, Verdict
 
@@ -50,7 +50,7 @@ def trace_to_follow(session: Session, request: TraceRequest, cancel: Cancel) -> 
 
 def run(args: argparse.Namespace) -> int:
     from ko_tui.backend.follow.packets import follow, need_sender
-    from ko_tui.backend.tracing.request import check_request, parse_words
+    from ko_tui.backend.trace.request import check_request, parse_words
     from ko_tui.cli.output import print_result
     from ko_tui.render.follow import follow_lines
 

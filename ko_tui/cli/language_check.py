@@ -16,7 +16,7 @@ from ko_tui.ovn.language.actions import Pipeline, printed
 from ko_tui.ovn.language.lexer import LanguageError
 from ko_tui.ovn.language.match import ExpressionError, parse
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
-from ko_tui.text import json_text, visible
+from ko_tui.util.escaping import json_text, visible
 
 _AROUND = 60
 """Characters shown before and after the place of an error."""

@@ -8,8 +8,8 @@ import time
 from ko_tui.cli.messages import note
 from ko_tui.cli.options import opened, refuse_saved, refuse_strict
 from ko_tui.cli.signals import cancelled_by_signals
-from ko_tui.files import check_free, output_path, replace_file, writable
 from ko_tui.i18n import N_, tr
+from ko_tui.util.files import check_free, output_path, replace_file, writable
 
 SUMMARY = (
     "Collect the logs and the state of every node into one archive, and list what could not be collected."

@@ -14,7 +14,7 @@ OPTIONS = {"--json": "print JSON"}
 
 
 def run(args: argparse.Namespace) -> int:
-    from ko_tui.backend.network_map import network_map
+    from ko_tui.backend.inventory.network_map import network_map
     from ko_tui.cli.output import layout_width, print_result
     from ko_tui.render.network_map import map_lines
 

@@ -16,12 +16,12 @@ from typing import Any, NamedTuple
 
 from ko_tui import __version__
 from ko_tui.cli.options import GLOBAL, read_options
-from ko_tui.data_files import load_toml
 from ko_tui.errors import UsageError
-from ko_tui.files import own_program
 from ko_tui.i18n import tr
-from ko_tui.regex import regex
-from ko_tui.text import json_text
+from ko_tui.util.data_files import load_toml
+from ko_tui.util.escaping import json_text
+from ko_tui.util.files import own_program
+from ko_tui.util.regex import regex
 
 SUMMARY = """Answer assistants over standard input and output, by the Model Context Protocol (MCP). Read-only: no tool
 changes the cluster. Needs the extra mcp: pip install 'ko-tui[mcp]'"""

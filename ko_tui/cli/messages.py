@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable
 
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import N_, tr
-from ko_tui.text import visible
+from ko_tui.util.escaping import visible
 
 
 def note(text: str) -> None:

@@ -10,10 +10,10 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from ko_tui.cli.messages import agreed, note
-from ko_tui.data_files import load_toml
 from ko_tui.errors import PolicyRefusal, UsageError
 from ko_tui.i18n import N_, current_language, tr
-from ko_tui.regex import regex
+from ko_tui.util.data_files import load_toml
+from ko_tui.util.regex import regex
 
 if TYPE_CHECKING:
     import argparse
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.cluster.endpoints import Endpoint
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Source
-    from ko_tui.backend.tracing.request import TraceRequest
+    from ko_tui.backend.trace.request import TraceRequest
 
 
 WRITE = tr("Start it with --allow-write.")
@@ -172,8 +172,8 @@ def opened(args: argparse.Namespace) -> Iterator[Session]:
     try:
         with interruptible(session):
             if getattr(args, "at", ""):
-                from ko_tui.backend.history import both_pasts, present
-                from ko_tui.backend.when import session_at
+                from ko_tui.backend.history.connection_history import session_at
+                from ko_tui.backend.history.database_log import both_pasts, present
                 from ko_tui.render.changes import clock_notes, moment_text
 
                 with closing(session_at(session, args.at)) as earlier:
@@ -262,7 +262,7 @@ def note_unused_namespace(args: argparse.Namespace) -> None:
 def note_ping(session: Session, request: TraceRequest, end: Endpoint) -> None:
     """Tell that a ping is traced because no port was given, and how to give one: the first that ``end`` serves."""
     if request.any_protocol and end.kind != "service":
-        from ko_tui.backend.tracing.lookup import allowed_ports, first_port
+        from ko_tui.backend.trace.lookup import allowed_ports, first_port
 
         found = first_port(end, {}) or first_port(end, allowed_ports(session) if end.lsp else {})
         port = " ".join(map(str, found or ("tcp", 80)))

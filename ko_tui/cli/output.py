@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING
 
 from ko_tui.i18n import tr
 from ko_tui.render.lines import Line, Tone, folded, in_ascii, plain, plain_terminal
-from ko_tui.text import json_text, visible
+from ko_tui.util.escaping import json_text, visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.operations.model import Report
+    from ko_tui.backend.finding import Report
     from ko_tui.ovn.explain.model import ExplainedTrace
 
 
@@ -106,7 +106,7 @@ def print_report(
     report: Report, *, as_json: bool = False, everything: bool = False, in_order: bool = False
 ) -> int:
     """Print a report. Return the exit status: 0 nothing failed, 1 something failed, 3 not everything answered."""
-    from ko_tui.backend.operations.model import Severity
+    from ko_tui.backend.finding import Severity
     from ko_tui.render.report import report_lines
 
     if as_json:

@@ -27,8 +27,8 @@ OPTIONS: Options = {
 def run(args: argparse.Namespace) -> int:
     from msgspec.structs import asdict
 
-    from ko_tui.backend.operations.model import PASSED, Check, Severity
-    from ko_tui.backend.port_states import groups_of, read_states
+    from ko_tui.backend.finding import PASSED, Check, Severity
+    from ko_tui.backend.inventory.port_states import groups_of, read_states
     from ko_tui.cli.output import exit_status, print_result
     from ko_tui.render.endpoint import state_lines, state_rank
 

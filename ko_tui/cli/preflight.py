@@ -7,7 +7,7 @@ import argparse
 from ko_tui.cli.options import opened
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
-from ko_tui.text import visible
+from ko_tui.util.escaping import visible
 
 SUMMARY = "Check what your user is allowed to do, and list which parts of ko-tui work."
 MARKS = {True: "yes", False: "no ", None: "?  "}
@@ -17,7 +17,7 @@ OPTIONS = {"--json": ""}
 def run(args: argparse.Namespace) -> int:
     """0 when everything that reading needs is allowed, 1 when something is not, 3 when that is not known."""
     from ko_tui.backend.cluster.runner import audit_path
-    from ko_tui.backend.policy.rbac import preflight
+    from ko_tui.backend.guard.rbac import preflight
     from ko_tui.cli.output import exit_status, print_json
 
     with opened(args) as session:

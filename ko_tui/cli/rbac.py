@@ -7,7 +7,7 @@ import sys
 import textwrap
 
 from ko_tui.backend.cluster.options import kube_ovn_namespace
-from ko_tui.backend.policy.tables import FIXED, PINGER, PINGER_OPTIONS
+from ko_tui.backend.guard.tables import FIXED, PINGER, PINGER_OPTIONS
 from ko_tui.cli.options import ONE_OF, Options
 
 SUMMARY = (
@@ -26,7 +26,7 @@ OPTIONS: Options = {
 
 def run(args: argparse.Namespace) -> int:
     if args.explain:
-        from ko_tui.backend.policy import listing
+        from ko_tui.backend.guard.check import listing
 
         for tool, commands in listing().items():
             print(textwrap.fill(" ".join(commands), 100, initial_indent=f"{tool}: ", subsequent_indent="    ",
@@ -35,7 +35,7 @@ def run(args: argparse.Namespace) -> int:
         print("\n".join(f"    {' '.join(entry.words)}" for entry in FIXED))
         print(f"    {PINGER} {' '.join(PINGER_OPTIONS)}")
         return 0
-    from ko_tui.backend.policy.rbac import Profile, document
+    from ko_tui.backend.guard.rbac import Profile, document
 
     profile: Profile = "operator" if args.operator else "capture" if args.capture else "read-only"
     namespace = kube_ovn_namespace(args) or "kube-system"

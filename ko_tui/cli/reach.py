@@ -37,7 +37,7 @@ def run(args: argparse.Namespace) -> int:
 
 def _to_all(args: argparse.Namespace) -> int:
     """Print the table of Services."""
-    from ko_tui.backend.tracing.grid import Column, grid_json, reach_grid, targets
+    from ko_tui.backend.reach.grid import Column, grid_json, reach_grid, targets
     from ko_tui.cli.output import layout_width, print_json, print_lines
     from ko_tui.render.grid import grid_csv, grid_html, grid_lines, reason_lines
 
@@ -71,9 +71,9 @@ def _to_all(args: argparse.Namespace) -> int:
 
 
 def _to_one(args: argparse.Namespace) -> int:
-    from ko_tui.backend.tracing.lookup import find_destination
-    from ko_tui.backend.tracing.reach import reach, reach_json
-    from ko_tui.backend.tracing.request import check_request, parse_words
+    from ko_tui.backend.reach.reachability import reach, reach_json
+    from ko_tui.backend.trace.lookup import find_destination
+    from ko_tui.backend.trace.request import check_request, parse_words
     from ko_tui.cli.output import exit_status, print_result
     from ko_tui.render.report import reach_lines
 

@@ -8,7 +8,7 @@ from ko_tui.cli.messages import confirm, note
 from ko_tui.cli.options import opened, refuse_read_only, refuse_saved
 from ko_tui.cli.signals import cancelled_by_signals
 from ko_tui.i18n import tr
-from ko_tui.text import visible
+from ko_tui.util.escaping import visible
 
 SUMMARY = "Restart the components of Kube-OVN in order. Stops at the first that does not become ready."
 TARGET = "kube-ovn"

@@ -17,7 +17,7 @@ from ko_tui.cli.messages import note, progress
 from ko_tui.i18n import tr
 
 if TYPE_CHECKING:
-    from ko_tui.backend.operations.model import Check, OnChecks
+    from ko_tui.backend.finding import Check, OnChecks
     from ko_tui.backend.session import Session
 
 
@@ -115,7 +115,7 @@ def unwinding() -> Iterator[None]:
 @contextlib.contextmanager
 def interruptible(session: Session) -> Iterator[None]:
     """Let a signal end the session's calls to the cluster, except those that clean up; a second Ctrl-C ends all."""
-    from ko_tui.backend.kubernetes.cancel import Abort
+    from ko_tui.backend.kube.cancel import Abort
 
     entry = session, Cancel()
     _sessions.append(entry)
@@ -152,7 +152,7 @@ def cancelled_by_signals(word: str) -> Iterator[Cancel]:
 @contextlib.contextmanager
 def looking() -> Iterator[tuple[OnChecks, Cancel]]:
     """``on_checks`` for an operation, and the cancel that signals set. The line of progress goes at the end."""
-    from ko_tui.backend.operations.model import PASSED
+    from ko_tui.backend.finding import PASSED
 
     places: set[str] = set()
     count, ill, lock = 0, 0, threading.Lock()

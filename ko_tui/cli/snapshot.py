@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING
 
 from ko_tui.cli.messages import progress
 from ko_tui.cli.options import opened, warn_of_file
-from ko_tui.files import check_free
 from ko_tui.i18n import N_, tr
-from ko_tui.text import visible
+from ko_tui.util.escaping import visible
+from ko_tui.util.files import check_free
 
 if TYPE_CHECKING:
     from ko_tui.backend.snapshot.source import Manifest

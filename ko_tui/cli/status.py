@@ -6,13 +6,13 @@ import argparse
 import sys
 import time
 
-from ko_tui.backend.health.model import Health
+from ko_tui.backend.status.model import Health
 from ko_tui.cli.options import opened
 from ko_tui.cli.output import UNFOLDED, print_lines, terminal_size
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
-from ko_tui.render.health import health_lines
-from ko_tui.text import json_text, visible
+from ko_tui.render.status.health import health_lines
+from ko_tui.util.escaping import json_text, visible
 
 SUMMARY = """Show the health of the control plane: findings first, then databases, northd, components and nodes.
 Exit status as for monitoring plugins: 0 healthy, 1 warning, 2 critical, 3 unknown (not everything could be read)."""
@@ -27,7 +27,7 @@ OPTIONS = {
 
 
 def run(args: argparse.Namespace) -> int:
-    from ko_tui.backend.health.collect import collect
+    from ko_tui.backend.status.collect import collect
 
     with opened(args) as session:
         while True:

@@ -11,14 +11,15 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import IO
 
-from ko_tui.backend import capture, pcap
+from ko_tui.backend.capture import pcap
+from ko_tui.backend.capture import tcpdump as capture
 from ko_tui.cli.messages import note
 from ko_tui.cli.options import Options, opened, refuse_saved, refuse_strict
 from ko_tui.cli.signals import cancelled_by_signals
 from ko_tui.errors import PolicyRefusal, UsageError
-from ko_tui.files import check_free
 from ko_tui.i18n import tr
-from ko_tui.text import visible
+from ko_tui.util.escaping import visible
+from ko_tui.util.files import check_free
 
 # -- Captured packets on standard output: a line each, or a pcap stream for another program --
 
@@ -213,7 +214,7 @@ OPTIONS: Options = {
 
 
 def run(args: argparse.Namespace) -> int:
-    from ko_tui.backend.tracing.lookup import find_endpoint
+    from ko_tui.backend.trace.lookup import find_endpoint
 
     refuse_saved(args, "tcpdump")
     refuse_strict(args, "A capture reads the payload of packets")

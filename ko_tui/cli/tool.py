@@ -13,7 +13,7 @@ from ko_tui.cli.messages import confirm, note
 from ko_tui.cli.options import opened
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
-from ko_tui.text import visible
+from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
     import argparse
@@ -35,7 +35,7 @@ OPTIONS = {"words ...": ""}
 def tool_help(word: str, usual: str) -> str:
     """Return what ``ko-tui WORD --help`` prints: how it is called, what runs read-only, and the ``usual`` options."""
     from ko_tui.backend.cluster.tools import TOOLS
-    from ko_tui.backend.policy import listing
+    from ko_tui.backend.guard.check import listing
 
     tool = TOOLS[word]
     node, indent = "NODE " if tool.place == "node" else "", " " * 4

@@ -10,17 +10,17 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from ko_tui.backend.tracing.request import SETTINGS, VIEWS
+from ko_tui.backend.trace.request import SETTINGS, VIEWS
 from ko_tui.cli.options import AT, CONTINUE_IN, Options, note_ping, opened
 from ko_tui.errors import ClusterError, KoError, UsageError
 from ko_tui.i18n import tr
-from ko_tui.text import visible
+from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.connection import Connection
     from ko_tui.backend.session import Session
-    from ko_tui.backend.tracing.model import DatapathTrace, TracePlan, TraceResult, WayBack
-    from ko_tui.backend.tracing.request import Setting, TraceRequest
+    from ko_tui.backend.trace.model import DatapathTrace, TracePlan, TraceResult, WayBack
+    from ko_tui.backend.trace.request import Setting, TraceRequest
 
 
 SUMMARY = """Trace a packet through OVN and explain every stage.
@@ -29,8 +29,8 @@ Exit status 0: delivered, or leaves OVN; 1: dropped, reply lost, or a difference
 2: invalid request; 3: unknown, or a cluster error."""
 TOOL = "ovn-trace"
 LATER = (
-    "ko_tui.backend.tracing.plan",
-    "ko_tui.backend.tracing.whole",
+    "ko_tui.backend.trace.plan",
+    "ko_tui.backend.trace.whole",
     "ko_tui.cli.output",
     "ko_tui.render.trace",
 )
@@ -108,13 +108,13 @@ def run(args: argparse.Namespace) -> int:
 
         return run_offline(args)
     from ko_tui.backend.cluster.southbound import read_ahead
-    from ko_tui.backend.tracing.request import check_request
+    from ko_tui.backend.trace.request import check_request
 
     request = replace(request_of(args), views=views)
     check_request(request)
     with opened(args) as session:
         if session.live and not args.plan:
-            import_module("ko_tui.backend.kubernetes.lists")  # what sends the first request comes first
+            import_module("ko_tui.backend.kube.lists")  # what sends the first request comes first
             session.read_ahead = session.pool.submit(read_ahead, session)
             session.pool.submit(lambda: [*map(import_module, LATER)])
         session.explains = bool(args.verbose or args.objects or args.json or args.compare or args.format)
@@ -153,7 +153,7 @@ def run(args: argparse.Namespace) -> int:
 
 def _by_nodes(datapath: DatapathTrace, result: TraceResult) -> DatapathTrace:
     """Return the trace of the nodes' OpenFlow. Where it differs from the logical trace, it decides the verdict."""
-    from ko_tui.backend.tracing.ends import conclude
+    from ko_tui.backend.diagnosis.endpoints import conclude
     from ko_tui.ovn.explain.model import Diagnosis
     from ko_tui.ovn.output.trace_model import Verdict
 
@@ -193,7 +193,7 @@ def _print_plan(session: Session, plan: TracePlan) -> None:
 
 
 def _compared(args: argparse.Namespace, session: Session, result: TraceResult) -> int:
-    from ko_tui.backend.tracing.request import parse_other
+    from ko_tui.backend.trace.request import parse_other
     from ko_tui.cli.output import print_comparison
 
     own = result.plan.request
@@ -205,7 +205,7 @@ def _compared(args: argparse.Namespace, session: Session, result: TraceResult) -
 
 def request_of(args: argparse.Namespace) -> TraceRequest:
     """The request that the arguments make. Raises UsageError."""
-    from ko_tui.backend.tracing.request import GRAMMAR, parse_line, parse_words, with_settings
+    from ko_tui.backend.trace.request import GRAMMAR, parse_line, parse_words, with_settings
 
     if not args.words:
         raise UsageError(
@@ -236,12 +236,12 @@ def show(args: argparse.Namespace, session: Session, result: TraceResult) -> int
     elif args.raw or args.format == "ovn-trace":
         _print_raw(result, [part.explained.trace.text for part in result.parts])
     elif args.json or args.format == "json":
-        from ko_tui.backend.tracing.to_json import trace_json
+        from ko_tui.backend.trace.to_json import trace_json
 
         result = replace(result, way_back=_way_back(args, session, result))
         made = trace_json(result, session.info, time.time())
         if args.why_not:
-            from ko_tui.backend.tracing.local import replayed, why_not_json
+            from ko_tui.backend.trace.local import replayed, why_not_json
 
             with replayed(*_decided(session, result)) as replay:
                 made["why_not"] = why_not_json(replay)
@@ -290,7 +290,7 @@ def _print(args: argparse.Namespace, session: Session, result: TraceResult) -> T
         more = tr("-v also prints the {count} stages and the commands.", count=len(explained.stages))
         print_lines([[(more, "dim")]])
     if args.why_not:
-        from ko_tui.backend.tracing.local import replayed
+        from ko_tui.backend.trace.local import replayed
         from ko_tui.render.flow import why_not_lines
 
         with replayed(*_decided(session, result)) as replay:

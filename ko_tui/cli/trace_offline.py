@@ -15,7 +15,7 @@ from ko_tui.cli.options import opened, warn_of_file
 from ko_tui.errors import KoError, UsageError, reason_of
 from ko_tui.i18n import tr
 from ko_tui.ovn.output.trace_model import Trace, Verdict
-from ko_tui.text import json_text, shallow
+from ko_tui.util.escaping import json_text, shallow
 
 if TYPE_CHECKING:
     from ko_tui.ovn.explain.objects import NbRows
@@ -78,7 +78,7 @@ def _one(simulator: Simulator, args: argparse.Namespace, options: Options, north
     if made.failed:
         raise UsageError(made.text.strip(), tr("Write the packet as ovn-trace(8) takes it."))
 
-    from ko_tui.backend.tracing.local import Replay, correction_notes, equal_priority_notes, why_not_json
+    from ko_tui.backend.trace.local import Replay, correction_notes, equal_priority_notes, why_not_json
     from ko_tui.cli.output import layout_width, print_result
     from ko_tui.ovn.explain.model import to_json
     from ko_tui.ovn.explain.trace import explain_trace

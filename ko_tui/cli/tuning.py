@@ -10,7 +10,7 @@ from ko_tui.cli.options import opened, refuse_read_only, refuse_saved, refuse_st
 from ko_tui.cli.output import print_report
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
-from ko_tui.text import visible
+from ko_tui.util.escaping import visible
 
 SUMMARY = """Check the performance settings of each node. The kernel modules of Kube-OVN 1.10 to 1.12 (install-fastpath
 and others) are offered only on those releases; commands that need Docker are printed, not run."""

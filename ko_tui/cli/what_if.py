@@ -17,8 +17,8 @@ from ko_tui.i18n import N_, tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.connection import Connection
+    from ko_tui.backend.reach.connectivity import ConnectivityResult
     from ko_tui.backend.session import Session
-    from ko_tui.backend.tracing.connectivity import ConnectivityResult
     from ko_tui.backend.what_if.ovn_copy import OvnCopy
     from ko_tui.backend.what_if.trial import Applied
 
@@ -49,7 +49,7 @@ OPTIONS = {
 
 
 def run(args: argparse.Namespace) -> int:
-    from ko_tui.backend.tracing.connectivity import check_connectivity, read_tests
+    from ko_tui.backend.reach.connectivity import check_connectivity, read_tests
     from ko_tui.backend.what_if.comparison import Comparison, comparison_json
     from ko_tui.backend.what_if.limits import Refused
     from ko_tui.backend.what_if.manifests import read_manifests, read_text

@@ -18,9 +18,9 @@ OPTIONS = {
 
 
 def run(args: argparse.Namespace) -> int:
-    from ko_tui.backend.history import present
-    from ko_tui.backend.tracing.request import parse_words
-    from ko_tui.backend.when import fate
+    from ko_tui.backend.history.connection_history import fate
+    from ko_tui.backend.history.database_log import present
+    from ko_tui.backend.trace.request import parse_words
     from ko_tui.cli.output import exit_status, print_result
     from ko_tui.render.changes import fate_json, fate_lines, moment_text
     from ko_tui.render.lines import BLANK

@@ -13,7 +13,7 @@ OPTIONS = {"text ADDRESS": "an IPv4, IPv6 or MAC address, or a name", "--json": 
 
 
 def run(args: argparse.Namespace) -> int:
-    from ko_tui.backend.owners import whose
+    from ko_tui.backend.inventory.whois import whose
     from ko_tui.cli.messages import note
     from ko_tui.cli.output import exit_status, print_result
     from ko_tui.render.endpoint import whose_lines

@@ -15,7 +15,7 @@ from msgspec import Struct
 
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
-from ko_tui.regex import regex
+from ko_tui.util.regex import regex
 
 
 class Protocol(StrEnum):

@@ -11,7 +11,7 @@ from rich.cells import cell_len
 
 from ko_tui.render.columns import Column, cells, lay_out
 from ko_tui.render.lines import Line, Piece, cut, glyphs, wrapped
-from ko_tui.text import one_line
+from ko_tui.util.escaping import one_line
 
 T = TypeVar("T")
 

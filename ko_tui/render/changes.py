@@ -11,12 +11,12 @@ from ko_tui.catalog import text_for
 from ko_tui.i18n import N_, join, plural, tr
 from ko_tui.render.lines import BLANK, Line, Tone, text_lines
 from ko_tui.render.what_if import comparison_lines
-from ko_tui.text import one_line, utc_time
+from ko_tui.util.escaping import one_line, utc_time
 
 if TYPE_CHECKING:
-    from ko_tui.backend.history import Past
+    from ko_tui.backend.history.connection_history import Fate, Turn
+    from ko_tui.backend.history.database_log import Past
     from ko_tui.backend.what_if.comparison import Comparison
-    from ko_tui.backend.when import Fate, Turn
     from ko_tui.ovn.explain.changes import Change, Changes
 
 LONGEST = 120  # characters of a command

@@ -7,11 +7,11 @@ from typing import TYPE_CHECKING, Any
 
 from ko_tui.i18n import plural, tr
 from ko_tui.render.lines import BLANK, Line, Piece, Tone, glyphs, named, text_lines, with_unknown
-from ko_tui.text import json_text, one_line, visible
+from ko_tui.util.escaping import json_text, one_line, visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.tracing.baseline import Baseline
-    from ko_tui.backend.tracing.connectivity import CheckedPath, ConnectivityResult
+    from ko_tui.backend.reach.baseline import Baseline
+    from ko_tui.backend.reach.connectivity import CheckedPath, ConnectivityResult
 
 NAMED = 6  # sources that are named in a group
 

@@ -26,14 +26,14 @@ from ko_tui.render.lines import (
     text_lines,
     warnings,
 )
-from ko_tui.text import one_line, visible
+from ko_tui.util.escaping import one_line, visible
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
     from ko_tui.backend.cluster.endpoints import Endpoint
-    from ko_tui.backend.dropped_packets import DroppedPacket
-    from ko_tui.backend.drops import Drop, DropDetails, Drops
+    from ko_tui.backend.drops.counters import Drop, DropDetails, Drops
+    from ko_tui.backend.drops.sampling import DroppedPacket
 
 HEADINGS = ("RATE", N_("TOTAL"), "NODE", N_("WHERE"), "RULE", N_("OBJECT"), "AGE")
 PODS, NODES = 8, 3  # that are named
@@ -156,7 +156,7 @@ def drops_lines(drops: Drops, *, everything: bool = False, new_only: bool = Fals
 
     With ``new_only`` rules that have dropped nothing since the last look are left out.
     """
-    from ko_tui.backend.drops import failure_words
+    from ko_tui.backend.drops.counters import failure_words
 
     rows = [drop for drop in drops.rows if drop.new or not new_only]
     shown = [drop for drop in rows if everything or not drop.routine]
@@ -201,7 +201,7 @@ MOST_WIDTH = 48  # of a column of names
 
 def _time(packet: DroppedPacket) -> str:
     """Return the node's time in the zone of this machine."""
-    from ko_tui.backend.pcap import clock
+    from ko_tui.backend.capture.pcap import clock
 
     return clock(packet.time)[:12]
 

@@ -8,13 +8,13 @@ from typing import TYPE_CHECKING, Any
 from ko_tui.catalog import text_for
 from ko_tui.i18n import N_, join, tr
 from ko_tui.render.lines import BLANK, Line, Piece, Tone, glyphs, padded, table_lines, text_lines, warnings
-from ko_tui.text import one_line
+from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.endpoints import Endpoint
     from ko_tui.backend.cluster.policies import RelatedObject
-    from ko_tui.backend.operations.model import Check
-    from ko_tui.backend.owners import Owner, Whose
+    from ko_tui.backend.finding import Check
+    from ko_tui.backend.inventory.whois import Owner, Whose
 
 
 _TITLES = {

@@ -30,7 +30,7 @@ from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.ovn.packet import flow_words, read_flow
 from ko_tui.ovn.versions import KNOWN, OvnVersion
 from ko_tui.render.lines import BLANK, Line, glyphs, plain, points, text_lines, warnings
-from ko_tui.text import visible
+from ko_tui.util.escaping import visible
 
 
 class Known(Struct, frozen=True):

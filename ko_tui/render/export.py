@@ -20,11 +20,11 @@ from ko_tui.render.trace import (
     verdict_sentences,
     way_back_words,
 )
-from ko_tui.text import json_text, visible
+from ko_tui.util.escaping import json_text, visible
 
 if TYPE_CHECKING:
     from ko_tui.backend.source import SourceInfo
-    from ko_tui.backend.tracing.model import TraceResult
+    from ko_tui.backend.trace.model import TraceResult
 
 
 FORMS = {".txt": "text", ".md": "markdown", ".json": "json", ".html": "html"}
@@ -43,7 +43,7 @@ def export(result: TraceResult, form: str, info: SourceInfo | None, taken_at: fl
     ``taken_at`` is time.time() seconds.
     """
     if form == "json":
-        from ko_tui.backend.tracing.to_json import trace_json
+        from ko_tui.backend.trace.to_json import trace_json
 
         return json_text(trace_json(result, info, taken_at), indent=2) + "\n"
     origin = origin_words(result, info.label if info is not None else "", taken_at)

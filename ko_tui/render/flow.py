@@ -8,13 +8,13 @@ from typing import TYPE_CHECKING, Any
 
 from ko_tui.catalog import text_for
 from ko_tui.i18n import tr
-from ko_tui.regex import regex
 from ko_tui.render.highlight import code_line, highlight
 from ko_tui.render.lines import BLANK, Line, Piece, Tone, glyphs, section, text_lines, warnings
-from ko_tui.text import one_line, visible
+from ko_tui.util.escaping import one_line, visible
+from ko_tui.util.regex import regex
 
 if TYPE_CHECKING:
-    from ko_tui.backend.tracing.local import Replay
+    from ko_tui.backend.trace.local import Replay
     from ko_tui.ovn.explain.model import (
         ExplainedFlow,
         ExplainedStage,

@@ -9,10 +9,10 @@ from rich.cells import cell_len
 
 from ko_tui.backend.cluster.endpoints import within
 from ko_tui.backend.follow.segments import arrived_count
-from ko_tui.backend.tracing.request import is_address
+from ko_tui.backend.trace.request import is_address
 from ko_tui.i18n import tr
 from ko_tui.render.lines import BLANK, Line, Piece, glyphs, padded, spaced, text_lines, warnings
-from ko_tui.text import one_line, visible
+from ko_tui.util.escaping import one_line, visible
 
 if TYPE_CHECKING:
     from ko_tui.backend.follow.model import Followed, Loss, Place

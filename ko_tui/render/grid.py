@@ -13,10 +13,10 @@ from rich.cells import cell_len
 from ko_tui.i18n import tr
 from ko_tui.render.lines import BLANK, Line, Piece, Tone, cut, named, padded, plain, warnings
 from ko_tui.render.report import reach_groups, reach_reason, reach_state
-from ko_tui.text import visible
+from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.tracing.grid import Cell, Column, Grouping
+    from ko_tui.backend.reach.grid import Cell, Column, Grouping
 
 NAME_WIDTH = (9, 24)  # of the first column, at least and at most
 CELL_WIDTH = (4, 18)
@@ -89,7 +89,7 @@ def column_width(title: str, cells: Iterable[str]) -> int:
 
 def grid_lines(columns: Sequence[Column], by: Grouping, width: int) -> list[Line]:
     """Return the grid for ``width`` cells; columns without room follow below, under the same names."""
-    from ko_tui.backend.tracing.grid import groups
+    from ko_tui.backend.reach.grid import groups
 
     names = groups(columns, by)
     first = name_width(names, by)
@@ -118,7 +118,7 @@ def grid_lines(columns: Sequence[Column], by: Grouping, width: int) -> list[Line
 
 def reason_lines(columns: Sequence[Column], most: int = 8) -> list[Line]:
     """Return the reasons why sources cannot connect, the most frequent first, with the Services that they are about."""
-    from ko_tui.backend.tracing.grid import reasons
+    from ko_tui.backend.reach.grid import reasons
 
     found: dict[str, tuple[int, list[str]]] = {}
     for column in columns:
@@ -141,7 +141,7 @@ def _width(column: Column, by: Grouping) -> int:
 
 def why_words(column: Column, by: Grouping, name: str, most: int = 1) -> str:
     """Return the most frequent reasons of one cell, with their number of sources."""
-    from ko_tui.backend.tracing.grid import reasons
+    from ko_tui.backend.reach.grid import reasons
 
     found = reasons(column.of(by, name))
     if len(found) == 1:
@@ -151,7 +151,7 @@ def why_words(column: Column, by: Grouping, name: str, most: int = 1) -> str:
 
 def grid_csv(columns: Sequence[Column], by: Grouping) -> str:
     """Return the grid as CSV, with a heading."""
-    from ko_tui.backend.tracing.grid import groups
+    from ko_tui.backend.reach.grid import groups
 
     target = io.StringIO()
     writer = csv.writer(target, lineterminator="\n")
@@ -163,7 +163,7 @@ def grid_csv(columns: Sequence[Column], by: Grouping) -> str:
 
 def grid_html(columns: Sequence[Column], by: Grouping, cluster: str = "") -> str:
     """Return the grid as a page; the reasons are shown when the mouse is on a cell."""
-    from ko_tui.backend.tracing.grid import groups
+    from ko_tui.backend.reach.grid import groups
 
     title = html.escape(visible(tr("Reachability of Services {cluster}", cluster=cluster)).strip())
     heads = "".join(f"<th>{html.escape(visible(column.target.title))}</th>" for column in columns)

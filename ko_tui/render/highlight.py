@@ -6,7 +6,7 @@ from functools import lru_cache, partial
 from typing import Any, Literal
 
 from ko_tui.render.lines import Line, Piece, Tone
-from ko_tui.text import visible
+from ko_tui.util.escaping import visible
 
 Language = Literal["match", "actions", "flow", "trace", "openflow", "plain"]
 _CLASSES = {
@@ -21,7 +21,7 @@ LONGEST = 4000  # characters of a line that are coloured
 
 @lru_cache(maxsize=8)
 def _lexer(language: Language) -> Any:
-    from ko_tui import lexers
+    from ko_tui.render import lexers
 
     return getattr(lexers, _CLASSES[language])(stripnl=False, ensurenl=False)
 

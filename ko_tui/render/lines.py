@@ -12,8 +12,8 @@ from typing import Literal, NamedTuple
 from rich.cells import cell_len, chop_cells, set_cell_size
 
 from ko_tui.i18n import tr
-from ko_tui.regex import regex
-from ko_tui.text import one_line, visible
+from ko_tui.util.escaping import one_line, visible
+from ko_tui.util.regex import regex
 
 Tone = Literal[
     "", "dim", "name", "good", "bad", "warn", "accent", "head", "strong", "match", "code", "change", "marked"

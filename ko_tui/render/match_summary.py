@@ -27,7 +27,7 @@ from ko_tui.ovn.language.match import (
     terms,
 )
 from ko_tui.ovn.packet import TRANSPORTS
-from ko_tui.regex import regex
+from ko_tui.util.regex import regex
 
 _DIRECTIONS = {
     **dict.fromkeys(("inport", "eth.src", "ip4.src", "ip6.src", "arp.spa"), tr("from {peer}")),

@@ -9,10 +9,10 @@ from rich.cells import cell_len
 
 from ko_tui.i18n import plural, tr
 from ko_tui.render.lines import BLANK, LEAST, Line, Piece, cut, fold, glyphs, padded
-from ko_tui.text import visible
+from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.network_map import Entry
+    from ko_tui.backend.inventory.network_map import Entry
 
 MOST_NAME = 30
 WIDE = 110  # columns from which on both addresses of a dual-stack subnet are shown

@@ -8,11 +8,11 @@ from typing import TYPE_CHECKING
 from ko_tui.i18n import tr
 from ko_tui.render.highlight import code_line, highlight
 from ko_tui.render.lines import BLANK, Line, Tone, glyphs, points, section, spaced, text_lines, warnings
-from ko_tui.text import one_line, visible
+from ko_tui.util.escaping import one_line, visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.tracing.model import DatapathTrace, NodePass, Step
-    from ko_tui.backend.tracing.ofproto import Count
+    from ko_tui.backend.trace.model import DatapathTrace, NodePass, Step
+    from ko_tui.backend.trace.ofproto import Count
 
 
 _FITS: dict[str, tuple[str, Tone]] = {

@@ -9,7 +9,7 @@ from rich.cells import cell_len, set_cell_size
 
 from ko_tui.i18n import tr
 from ko_tui.render.lines import Line, Piece, Tone, cut, glyphs
-from ko_tui.text import one_line
+from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:
     from ko_tui.ovn.explain.model import Hop

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Sequence
 from msgspec import Struct
 from rich.cells import cell_len
 
-from ko_tui.backend.pipeline import FlowOwners, Pipelines, RuleTable
+from ko_tui.backend.flows.pipeline import FlowOwners, Pipelines, RuleTable
 from ko_tui.catalog import text_for
 from ko_tui.i18n import plural, tr
 from ko_tui.ovn.explain.catalogue import meaning_of, purpose_text
@@ -19,12 +19,12 @@ from ko_tui.ovn.explain.rules import EffectKind, FlowEffect, Twins, effect_of, h
 from ko_tui.ovn.language.match import PortGroup, comparisons, parsed
 from ko_tui.ovn.output.lflow_list import Flow, parse_flow
 from ko_tui.ovn.packet import split_port, with_port
-from ko_tui.regex import regex
 from ko_tui.render.flow import logical_flow_lines, purpose_lines
 from ko_tui.render.highlight import code_line
 from ko_tui.render.lines import Line, Piece, Tone, cut, fold, glyphs, padded, section, text_lines
 from ko_tui.render.match_summary import match_summary, object_label, port_label
-from ko_tui.text import one_line
+from ko_tui.util.escaping import one_line
+from ko_tui.util.regex import regex
 
 VERBS: dict[EffectKind, tuple[str, Tone]] = {
     "drop": (tr("DROP"), "bad"),

@@ -12,7 +12,7 @@ from ko_tui.render.rail import rail_lines
 from ko_tui.render.trace import verdict_words, way_back_words
 
 if TYPE_CHECKING:
-    from ko_tui.backend.tracing.model import TraceResult
+    from ko_tui.backend.trace.model import TraceResult
 
 NO_PREVIEW = tr("No preview: the flows are not loaded. Press Enter to trace.")
 FLOWS_ALONE = tr("By the flows alone. Enter also checks nodes, other endpoints and the reply.")

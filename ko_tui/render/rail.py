@@ -16,7 +16,7 @@ from ko_tui.ovn.explain.objects import Names
 from ko_tui.ovn.explain.symbolic_packet import RunningPacket
 from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.render.lines import Line, Piece, Tone, cut, glyphs, in_use, padded, plain
-from ko_tui.text import one_line
+from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:
     from ko_tui.ovn.explain.model import ExplainedStage

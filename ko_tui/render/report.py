@@ -10,7 +10,6 @@ from msgspec.structs import replace
 
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.packet import split_port
-from ko_tui.render.health import finding_lines
 from ko_tui.render.lines import (
     BLANK,
     Line,
@@ -22,14 +21,15 @@ from ko_tui.render.lines import (
     text_lines,
     with_unknown,
 )
-from ko_tui.text import visible
+from ko_tui.render.status.health import finding_lines
+from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.pods import Database
+    from ko_tui.backend.finding import Check
     from ko_tui.backend.operations.members import Member
-    from ko_tui.backend.operations.model import Check
     from ko_tui.backend.operations.perf import PerfResult
-    from ko_tui.backend.tracing.reach import Reach
+    from ko_tui.backend.reach.reachability import Reach
 
 MANY = 5  # places that may have the same result in a line each
 
@@ -42,7 +42,7 @@ def report_lines(
     Those that are ok are listed only with ``well``; else the first line counts them and names the option (or with
     ``keys`` the key) that lists them.
     """
-    from ko_tui.backend.operations.model import PASSED, RANK, Severity
+    from ko_tui.backend.finding import PASSED, RANK, Severity
 
     shown = [c for c in checks if well or c.severity is not Severity.OK]
     places: defaultdict[Check, list[str]] = defaultdict(list)

@@ -14,7 +14,7 @@ from ko_tui.ovn.explain.objects import Names, object_behind
 from ko_tui.render.highlight import highlight
 from ko_tui.render.lines import Line, Piece, fold, glyphs, in_use, padded, with_ellipsis
 from ko_tui.render.packet import changed_fields
-from ko_tui.text import one_line
+from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:
     from ko_tui.ovn.explain.model import ExplainedStage, RegisterValue

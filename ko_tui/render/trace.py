@@ -19,7 +19,6 @@ from ko_tui.ovn.explain.rail import make_rail
 from ko_tui.ovn.explain.symbolic_packet import UNKNOWN, register_bits
 from ko_tui.ovn.explain.verdict import main_outcome
 from ko_tui.ovn.packet import DEFAULT_TTL, TCP_SYN, Protocol
-from ko_tui.regex import regex
 from ko_tui.render.changes import moment_text
 from ko_tui.render.flow import behind_lines, clause_lines, purpose_lines, rule_lines, sentence_lines
 from ko_tui.render.highlight import code_line, highlight
@@ -40,12 +39,13 @@ from ko_tui.render.packet import state_lines
 from ko_tui.render.path import picture
 from ko_tui.render.rail import verbose_rail_lines
 from ko_tui.render.stage_card import read_items
-from ko_tui.text import one_line, visible
+from ko_tui.util.escaping import one_line, visible
+from ko_tui.util.regex import regex
 
 if TYPE_CHECKING:
-    from ko_tui.backend.tracing.model import TracePlan, TraceResult, WayBack
-    from ko_tui.backend.tracing.plan import Proposal
-    from ko_tui.backend.tracing.request import Engine
+    from ko_tui.backend.trace.model import TracePlan, TraceResult, WayBack
+    from ko_tui.backend.trace.plan import Proposal
+    from ko_tui.backend.trace.request import Engine
     from ko_tui.ovn.explain.comparison import Comparison
     from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace, Hop
 

@@ -14,10 +14,10 @@ from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.render.lines import Line, Piece, fold, glyphs, plain, text_lines, warnings
 from ko_tui.render.openflow import summary_lines
 from ko_tui.render.trace import flow_age, verdict_words, way_back_words, way_in_lines, with_keys
-from ko_tui.text import one_line, visible
+from ko_tui.util.escaping import one_line, visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.tracing.model import ServiceEndpoint, TraceResult
+    from ko_tui.backend.trace.model import ServiceEndpoint, TraceResult
 
 MOST_WARNINGS = 3
 INDENT = 3  # cells before the text, after the sign of a line

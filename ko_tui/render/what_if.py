@@ -11,12 +11,12 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from ko_tui.catalog import text_for
 from ko_tui.i18n import join, plural, tr
 from ko_tui.render.lines import BLANK, Line, Tone, glyphs, text_lines
-from ko_tui.text import visible
+from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.endpoints import Endpoint
-    from ko_tui.backend.tracing.reach import Reach
-    from ko_tui.backend.tracing.request import TraceRequest
+    from ko_tui.backend.reach.reachability import Reach
+    from ko_tui.backend.trace.request import TraceRequest
     from ko_tui.backend.what_if.comparison import Comparison, Ports
     from ko_tui.backend.what_if.repairs import Repair
 

@@ -6,9 +6,9 @@ from datetime import datetime
 from itertools import takewhile
 from typing import TYPE_CHECKING, Any
 
-from ko_tui.clock import from_recorded, now
 from ko_tui.i18n import tr
 from ko_tui.render.lines import Piece, glyphs
+from ko_tui.util.clock import from_recorded, now
 
 if TYPE_CHECKING:
     from textual.screen import Screen

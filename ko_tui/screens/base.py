@@ -17,8 +17,6 @@ from textual.containers import Vertical
 from textual.timer import Timer
 from textual.widget import Widget
 
-from ko_tui.clock import now
-from ko_tui.commands import BY_MODE, EVERYWHERE, Command, bindings, by_colon
 from ko_tui.errors import KoError, PolicyRefusal, UsageError
 from ko_tui.i18n import N_, plural, tr
 from ko_tui.render.lines import FRAME, Line, Piece, Tone, cut, glyphs
@@ -27,7 +25,9 @@ from ko_tui.screens.idle_keys import idle_key_reason
 from ko_tui.screens.links import datapath_of
 from ko_tui.screens.questions import AskingScreen, may_retry
 from ko_tui.screens.registry import commands_here, help_lines, make_screen
+from ko_tui.util.clock import now
 from ko_tui.widgets.bars import Banner, CrumbBar, KeyBar, ModeBar, age_words
+from ko_tui.widgets.commands import BY_MODE, EVERYWHERE, Command, bindings, by_colon
 from ko_tui.widgets.line_table import LineTable
 from ko_tui.widgets.line_view import LineView, TextView
 from ko_tui.widgets.past_banner import past_banners
@@ -39,7 +39,7 @@ if TYPE_CHECKING:
 
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
-    from ko_tui.backend.tracing.request import TraceRequest
+    from ko_tui.backend.trace.request import TraceRequest
     from ko_tui.ovn.explain.model import ObjectRef
     from ko_tui.screens.links import Found
     from ko_tui.screens.notices import Step
@@ -548,14 +548,14 @@ class BaseScreen(AskingScreen):
         if not self.save_text():
             self.tell(tr("No text to save."), "warn")
             return
-        from ko_tui.files import short_path
+        from ko_tui.util.files import short_path
 
         name = f"ko-tui-{self.mode}-{time.strftime('%Y%m%d-%H%M%S')}{self.file_forms[0]}"
         self.action_command_line(f"save {short_path(self.ko.save_folder / name)}")
 
     def take_save(self, words: str) -> None:
         """Write what is shown to a new file; an existing one is never overwritten."""
-        from ko_tui.files import write_file
+        from ko_tui.util.files import write_file
 
         path = Path(words).expanduser().absolute()
         if os.path.exists(path):  # noqa: PTH110  # False for a name that is too long: writing it tells that
@@ -692,7 +692,7 @@ class BaseScreen(AskingScreen):
         width = self.size.width - FRAME
 
         def question(session: Session, _cancel: Cancel) -> tuple[list[Line], Mapping[str, ObjectRef]]:
-            from ko_tui.backend.flows import known_of
+            from ko_tui.backend.flows.logical import known_of
             from ko_tui.render.explanation import Known, explained_lines
 
             known = Known(*known_of(session, text), width)
@@ -736,7 +736,7 @@ class BaseScreen(AskingScreen):
         """Show the OVN databases of an earlier time on all screens."""
 
         def question(session: Session, cancel: Cancel) -> Session:
-            from ko_tui.backend.when import session_at
+            from ko_tui.backend.history.connection_history import session_at
 
             return session_at(self.ko.session_holder.present or session, words, cancel=cancel)
 

@@ -10,9 +10,8 @@ from textual.containers import Container, Grid, Vertical
 from textual.widget import Widget
 from textual.widgets import Input
 
-from ko_tui.backend.tracing.lookup import AllowedPorts, allowed_ports, first_port
-from ko_tui.backend.tracing.request import is_address
-from ko_tui.commands import Command
+from ko_tui.backend.trace.lookup import AllowedPorts, allowed_ports, first_port
+from ko_tui.backend.trace.request import is_address
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
 from ko_tui.render.lines import BLANK, Line
@@ -35,6 +34,7 @@ from ko_tui.screens.trace_form import (
 )
 from ko_tui.screens.trace_preview import Preview, Previewer
 from ko_tui.widgets.bars import KeyBar
+from ko_tui.widgets.commands import Command
 from ko_tui.widgets.form import ChoiceList, Field, FieldInput, fitting_words
 from ko_tui.widgets.panel import Panel
 from ko_tui.widgets.side_pane import SidePane
@@ -43,9 +43,9 @@ if TYPE_CHECKING:
     from ko_tui.backend.cluster.endpoints import Endpoint, Inventory
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
-    from ko_tui.backend.tracing.model import TraceResult
-    from ko_tui.backend.tracing.plan import Proposal
-    from ko_tui.backend.tracing.request import Engine, TraceRequest
+    from ko_tui.backend.trace.model import TraceResult
+    from ko_tui.backend.trace.plan import Proposal
+    from ko_tui.backend.trace.request import Engine, TraceRequest
 
 
 START = tr("Type a name, or press Enter first to type an address. The verdict appears here.")
@@ -233,7 +233,7 @@ class BuilderScreen(FormScreen):
         threshold = self.ko.settings.local_trace_flows
 
         def engine(session: Session, _cancel: Cancel) -> Proposal:
-            from ko_tui.backend.tracing.plan import propose_engine
+            from ko_tui.backend.trace.plan import propose_engine
 
             return propose_engine(session, threshold)
 
@@ -272,7 +272,7 @@ class BuilderScreen(FormScreen):
             self.field(empty).input.focus()
             self._changed()
             return
-        from ko_tui.backend.tracing.request import parse_line
+        from ko_tui.backend.trace.request import parse_line
 
         try:
             request = parse_line(key if direction == "edit" else words, namespace=self._namespace())

@@ -11,24 +11,24 @@ from textual.containers import Grid
 from textual.widget import Widget
 from textual.widgets import Input
 
-from ko_tui.commands import Command
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import N_, plural, tr
-from ko_tui.regex import regex
 from ko_tui.render.lines import Line, folded, plain
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.builder import FormScreen
 from ko_tui.screens.command_words import read_words
 from ko_tui.screens.questions import BackgroundTask
 from ko_tui.screens.trace_form import Matcher
+from ko_tui.util.regex import regex
+from ko_tui.widgets.commands import Command
 from ko_tui.widgets.form import ChoiceList, Field, FieldInput, fitting_words
 from ko_tui.widgets.line_view import LineView, TextView
 from ko_tui.widgets.panel import ListPanel, Panel
 
 if TYPE_CHECKING:
-    from ko_tui.backend.capture import Interleaved
+    from ko_tui.backend.capture.pcap import Seen
+    from ko_tui.backend.capture.tcpdump import Interleaved
     from ko_tui.backend.cluster.endpoints import Inventory
-    from ko_tui.backend.pcap import Seen
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
 
@@ -200,9 +200,9 @@ class CaptureScreen(FormScreen):
         self.view.focus()
 
         def question(session: Session, cancel: Cancel) -> list[str]:
-            from ko_tui.backend.capture import CaptureRequest, Interleaved, capture, check_filter
-            from ko_tui.backend.tracing.lookup import find_endpoint
-            from ko_tui.files import check_free
+            from ko_tui.backend.capture.tcpdump import CaptureRequest, Interleaved, capture, check_filter
+            from ko_tui.backend.trace.lookup import find_endpoint
+            from ko_tui.util.files import check_free
 
             if values["file"]:
                 check_free(Path(values["file"]), advice=N_("Choose another name."))
@@ -313,7 +313,7 @@ class CaptureScreen(FormScreen):
         if seen is None:
             self.tell(tr("Select a packet first, or press a to start a capture."), "warn")
             return
-        from ko_tui.backend.pcap import details
+        from ko_tui.backend.capture.pcap import details
         from ko_tui.screens.text import TextScreen
 
         self.app.push_screen(
@@ -326,7 +326,7 @@ class CaptureScreen(FormScreen):
         if seen is None:
             self.tell(tr("Select a packet first, or press a to start a capture."), "warn")
             return
-        from ko_tui.backend.pcap import traced_as
+        from ko_tui.backend.capture.pcap import traced_as
         from ko_tui.ovn.packet import split_port
 
         address = split_port(seen.decoded.source)[0]
@@ -346,7 +346,7 @@ class CaptureScreen(FormScreen):
 
 
 def _line(seen: Seen, many: bool) -> str:
-    from ko_tui.backend.pcap import clock
+    from ko_tui.backend.capture.pcap import clock
 
     place = f"{seen.endpoint.key}: " if many else ""
     return f"{clock(seen.packet.time)} {place}{seen.decoded.line()}"

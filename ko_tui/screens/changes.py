@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from textual.widget import Widget
 
-from ko_tui.commands import Command, object_command
 from ko_tui.i18n import N_, join, plural, tr
 from ko_tui.render import changes as render
 from ko_tui.render.lines import Line, plain, text_lines
@@ -16,18 +15,19 @@ from ko_tui.render.trace import trace_lines
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.command_words import read_words
 from ko_tui.screens.table import DetailsScreen, filter_command
-from ko_tui.text import json_text
+from ko_tui.util.escaping import json_text
+from ko_tui.widgets.commands import Command, object_command
 from ko_tui.widgets.line_table import Column, LineTable
 from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.side_pane import SidePane
 
 if TYPE_CHECKING:
-    from ko_tui.backend.history import Past
+    from ko_tui.backend.history.connection_history import Fate, Turn
+    from ko_tui.backend.history.database_log import Past
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
-    from ko_tui.backend.tracing.request import TraceRequest
+    from ko_tui.backend.trace.request import TraceRequest
     from ko_tui.backend.what_if.comparison import Comparison
-    from ko_tui.backend.when import Fate, Turn
     from ko_tui.ovn.explain.changes import Change, Changes
     from ko_tui.screens.links import Found
 
@@ -130,7 +130,7 @@ class ChangesScreen(DetailsScreen["Change"]):
             await super().action_back()
 
     def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> tuple[Changes, Past, float]:
-        from ko_tui.backend.history import changes_since, in_namespace, present
+        from ko_tui.backend.history.database_log import changes_since, in_namespace, present
 
         found, past = changes_since(
             session, self.since, self.about, everything=self.everything, cancel=cancel
@@ -164,7 +164,7 @@ class ChangesScreen(DetailsScreen["Change"]):
         self.pane.show_titled(render.detail_lines(change, self.found[2]) + more, stay=True)
 
         def question(session: Session, cancel: Cancel) -> Comparison | None:
-            from ko_tui.backend.when import effect
+            from ko_tui.backend.history.connection_history import effect
 
             return effect(session, change, cancel=cancel)
 
@@ -218,8 +218,8 @@ class HistoryScreen(DetailsScreen["Turn"]):
         return super().hints() or (("left", tr("earlier")), ("right", tr("later")))
 
     def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> tuple[Fate, float]:
-        from ko_tui.backend.history import present
-        from ko_tui.backend.when import fate
+        from ko_tui.backend.history.connection_history import fate
+        from ko_tui.backend.history.database_log import present
 
         return fate(session, self.request, cancel=cancel), present(session)
 

@@ -5,13 +5,13 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Any, Protocol
 
-from ko_tui.backend.tracing.request import check_request, parse_words
-from ko_tui.commands import KINDS_BY_NAME, Command
+from ko_tui.backend.trace.request import check_request, parse_words
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 from ko_tui.screens.command_words import OPTIONS, GivenWords, read_words, trace_line
 from ko_tui.screens.completion import PRINTED, place_of, printed
 from ko_tui.screens.registry import every_command, make_screen
+from ko_tui.widgets.commands import KINDS_BY_NAME, Command
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence

@@ -11,18 +11,18 @@ from subprocess import DEVNULL, PIPE, STDOUT, Popen
 from typing import TYPE_CHECKING
 
 from ko_tui.backend.cluster.tools import TOOLS
-from ko_tui.backend.tracing.lookup import service_ports
+from ko_tui.backend.trace.lookup import service_ports
 from ko_tui.catalog import read_texts
-from ko_tui.commands import Command, by_colon
-from ko_tui.files import own_program
 from ko_tui.i18n import N_, current_language, tr
 from ko_tui.ovn.packet import TRANSPORTS
-from ko_tui.regex import regex
 from ko_tui.render.highlight import Language
 from ko_tui.render.lines import Line
 from ko_tui.screens.command_words import option_names, split_words
 from ko_tui.screens.registry import commands_here
 from ko_tui.screens.trace_form import BY_NAME, NAMED_PORTS
+from ko_tui.util.files import own_program
+from ko_tui.util.regex import regex
+from ko_tui.widgets.commands import Command, by_colon
 from ko_tui.widgets.prompt import Completer, PromptLine
 
 if TYPE_CHECKING:
@@ -38,7 +38,7 @@ def names_of(kind: str, session: Session, cancel: Cancel) -> list[str]:
     if kind == "datapath":
         return [d.name for d in session.datapaths().value]
     if kind == "context":
-        from ko_tui.backend.kubernetes.kubeconfig import load
+        from ko_tui.backend.kube.kubeconfig import load
 
         return list(load(session.options.kubeconfig or None).contexts)
     ends = session.inventory(cancel=cancel).endpoints
@@ -129,7 +129,7 @@ def arguments(screen: AskingScreen, command: Command, words: str) -> list[tuple[
         parts = before.split()
         if len(parts) < 2:
             return [(lead + n, ("from", "to")[len(parts)]) for n in fitting(known.get("endpoint", []), last)]
-        from ko_tui.backend.tracing.request import SETTINGS
+        from ko_tui.backend.trace.request import SETTINGS
 
         name, sign, value = last.partition("=")
         if sign:
@@ -222,7 +222,7 @@ def _fits(word: str, last: str) -> bool:
 
 def _next(words: list[str], names: Names) -> list[Candidate]:
     """Return what can follow these words."""
-    from ko_tui.backend.policy import tables as allowed
+    from ko_tui.backend.guard import tables as allowed
 
     if not words:
         return [(word, tool.program) for word, tool in TOOLS.items()]

@@ -14,16 +14,16 @@ from textual.binding import Binding
 from textual.timer import Timer
 from textual.widget import Widget
 
-from ko_tui.commands import PLACES, Command, bindings
 from ko_tui.errors import KoError, UsageError
-from ko_tui.history import History
 from ko_tui.i18n import N_, plural, tr
-from ko_tui.regex import regex
 from ko_tui.render.highlight import colour_for
 from ko_tui.render.lines import Line, Piece, glyphs
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.completion import BRIDGE, SPOKEN, WATCH, completions, language_of, learn, node_of
-from ko_tui.text import visible
+from ko_tui.util.escaping import visible
+from ko_tui.util.regex import regex
+from ko_tui.widgets.commands import PLACES, Command, bindings
+from ko_tui.widgets.input_history import History
 from ko_tui.widgets.line_view import TextView
 from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.prompt import PromptLine
@@ -276,7 +276,7 @@ class ConsoleScreen(OpenLineScreen):
         printed, command, width = self.view.texts, " ".join(self.run.argv), self.view.size.width
 
         def question(session: Session, _cancel: Cancel) -> list[Line]:
-            from ko_tui.backend.flows import known_of
+            from ko_tui.backend.flows.logical import known_of
             from ko_tui.render.explanation import Known, explained_lines
 
             text = "\n".join(printed)

@@ -10,18 +10,18 @@ from textual.containers import Container
 from textual.widget import Widget
 from textual.widgets import Static
 
-from ko_tui.commands import Command, object_command
 from ko_tui.i18n import N_, tr
 from ko_tui.render.lines import Line, plain
 from ko_tui.render.openflow import datapath_lines, pass_lines, step_lines, summary_lines
 from ko_tui.screens.counting import CountingScreen
 from ko_tui.screens.links import behind_flow
+from ko_tui.widgets.commands import Command, object_command
 from ko_tui.widgets.panel import Panel
 from ko_tui.widgets.side_pane import SidePane, Words
 from ko_tui.widgets.step_list import StepList
 
 if TYPE_CHECKING:
-    from ko_tui.backend.tracing.model import DatapathTrace, TraceResult
+    from ko_tui.backend.trace.model import DatapathTrace, TraceResult
     from ko_tui.screens.links import Found
 
 NO_LOOKUP = tr("Select a table first.")

@@ -14,7 +14,7 @@ from textual.widgets import Input, Static
 
 from ko_tui.i18n import tr
 from ko_tui.render.lines import Line, glyphs
-from ko_tui.text import visible
+from ko_tui.util.escaping import visible
 from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.panel import Panel
 from ko_tui.widgets.side_pane import Words, content

@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, ClassVar
 
 from textual.widget import Widget
 
-from ko_tui.commands import Command, logs_command, object_command
 from ko_tui.i18n import N_, plural, tr
 from ko_tui.ovn.explain.objects import object_behind
 from ko_tui.render.columns import node_column
@@ -22,17 +21,18 @@ from ko_tui.render.drops import (
     since_text,
     top_rule,
 )
-from ko_tui.render.health import sparkline
+from ko_tui.render.status.health import sparkline
 from ko_tui.screens.command_words import read_words
 from ko_tui.screens.links import behind_flow
 from ko_tui.screens.table import DetailsScreen, Row, filter_command
-from ko_tui.text import json_text
+from ko_tui.util.escaping import json_text
+from ko_tui.widgets.commands import Command, logs_command, object_command
 from ko_tui.widgets.line_table import Column, LineTable, haystack_of
 from ko_tui.widgets.side_pane import SidePane
 
 if TYPE_CHECKING:
-    from ko_tui.backend.dropped_packets import DroppedPacket, Watched
-    from ko_tui.backend.drops import Drop, DropDetails, Drops
+    from ko_tui.backend.drops.counters import Drop, DropDetails, Drops
+    from ko_tui.backend.drops.sampling import DroppedPacket, Watched
     from ko_tui.backend.operations.temporary_objects import SamplingPlan
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
@@ -77,7 +77,7 @@ class RuleScreen(DetailsScreen[Row]):
             return
 
         def question(session: Session, _cancel: Cancel) -> DropDetails:
-            from ko_tui.backend.drops import drop_details
+            from ko_tui.backend.drops.counters import drop_details
 
             return drop_details(session, cookie, owner)
 
@@ -154,7 +154,7 @@ class DropsScreen(RuleScreen["Drop"]):
     # -- reading ----------------------------------------------------------------------------------------------
 
     def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> Drops:
-        from ko_tui.backend.drops import look
+        from ko_tui.backend.drops.counters import look
 
         return look(session, self.drops, cancel=cancel)
 
@@ -222,7 +222,7 @@ class DropsScreen(RuleScreen["Drop"]):
             return
 
         def question(session: Session, _cancel: Cancel) -> str:
-            from ko_tui.backend.drops import packet_words
+            from ko_tui.backend.drops.counters import packet_words
 
             return packet_words(session, drop)
 
@@ -334,7 +334,7 @@ class PacketsScreen(RuleScreen["DroppedPacket"]):
         self._plan = None
 
         def question(session: Session, cancel: Cancel) -> Watched:
-            from ko_tui.backend.dropped_packets import watch_packets
+            from ko_tui.backend.drops.sampling import watch_packets
 
             def on_lost(count: int) -> None:
                 self._lost = count

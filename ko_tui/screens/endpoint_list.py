@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from ko_tui.commands import Command
 from ko_tui.i18n import N_, tr
 from ko_tui.screens.table import DetailsScreen
+from ko_tui.widgets.commands import Command
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.endpoints import Endpoint

@@ -6,12 +6,12 @@ import re
 from collections.abc import Callable, Iterable, Mapping
 from typing import TYPE_CHECKING
 
-from ko_tui.backend.pipeline import RuleTable, find_subjects
-from ko_tui.regex import regex
+from ko_tui.backend.flows.pipeline import RuleTable, find_subjects
+from ko_tui.util.regex import regex
 from ko_tui.widgets.search import read_filter
 
 if TYPE_CHECKING:
-    from ko_tui.backend.flows import Datapath
+    from ko_tui.backend.flows.logical import Datapath
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
 

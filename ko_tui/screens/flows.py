@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, ClassVar
 
 from textual.widget import Widget
 
-from ko_tui.backend.flows import Datapath
-from ko_tui.backend.pipeline import (
+from ko_tui.backend.flows.logical import Datapath
+from ko_tui.backend.flows.pipeline import (
     FlowOwners,
     Pipelines,
     RuleTable,
@@ -19,7 +19,6 @@ from ko_tui.backend.pipeline import (
     find_owners,
     find_subjects,
 )
-from ko_tui.commands import Command, object_command
 from ko_tui.i18n import N_, plural, tr
 from ko_tui.ovn.explain.objects import object_behind
 from ko_tui.ovn.explain.rules import holds_acls
@@ -32,6 +31,7 @@ from ko_tui.screens.links import datapath_object
 from ko_tui.screens.pipeline import sbctl_command
 from ko_tui.screens.questions import SETTLED
 from ko_tui.widgets.bars import KeyBar
+from ko_tui.widgets.commands import Command, object_command
 from ko_tui.widgets.prompt import PromptLine
 from ko_tui.widgets.rule_browser import RuleBrowser
 from ko_tui.widgets.search import read_filter

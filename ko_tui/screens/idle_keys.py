@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from ko_tui.commands import PLACES
 from ko_tui.i18n import tr
+from ko_tui.widgets.commands import PLACES
 
 if TYPE_CHECKING:
     from textual.events import Key

@@ -9,19 +9,19 @@ from typing import TYPE_CHECKING, ClassVar
 from textual import events
 from textual.widget import Widget
 
-from ko_tui.commands import Command, object_command
 from ko_tui.i18n import N_, plural, tr
 from ko_tui.render.lines import Line
 from ko_tui.render.network_map import Row, entry_key, map_rows, wrapped_rows
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.table import filter_command
-from ko_tui.text import json_text
+from ko_tui.util.escaping import json_text
+from ko_tui.widgets.commands import Command, object_command
 from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.search import Filter, read_filter
 
 if TYPE_CHECKING:
-    from ko_tui.backend.network_map import Entry
+    from ko_tui.backend.inventory.network_map import Entry
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
     from ko_tui.screens.links import Found
@@ -132,7 +132,7 @@ class MapScreen(BaseScreen):
         return self.query_one(MapView)
 
     def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> list[Entry]:
-        from ko_tui.backend.network_map import network_map
+        from ko_tui.backend.inventory.network_map import network_map
 
         return network_map(session, cancel=cancel)
 

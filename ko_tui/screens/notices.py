@@ -5,8 +5,8 @@ from __future__ import annotations
 import time
 from typing import TYPE_CHECKING, Literal
 
-from ko_tui.files import any_journal
 from ko_tui.i18n import tr
+from ko_tui.util.files import any_journal
 
 if TYPE_CHECKING:
     from textual.app import App
@@ -60,7 +60,7 @@ def tell(app: App[int]) -> None:
         return
     from ko_tui.backend.operations.restore_journal import stopped
     from ko_tui.backend.operations.temporary_objects import read_all
-    from ko_tui.text import visible
+    from ko_tui.util.escaping import visible
 
     def notify(title: str, words: str, severity: Literal["warning", "error"]) -> None:
         app.notify(visible(tr(words)), title=tr(title), severity=severity, timeout=SECONDS, markup=False)

@@ -11,20 +11,20 @@ from typing import TYPE_CHECKING, ClassVar
 
 from textual.widget import Widget
 
-from ko_tui.commands import Command, logs_command, object_command
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
-from ko_tui.regex import regex
 from ko_tui.render.flow import openflow_lines
 from ko_tui.screens.links import behind_flow, object_of_endpoint
 from ko_tui.screens.table import DetailsScreen, TableScreen, filter_command
+from ko_tui.util.regex import regex
+from ko_tui.widgets.commands import Command, logs_command, object_command
 from ko_tui.widgets.line_table import Column, LineTable
 from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.side_pane import SidePane
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.endpoints import Endpoint, Inventory
-    from ko_tui.backend.openflow import NodeFlows
+    from ko_tui.backend.flows.openflow import NodeFlows
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
     from ko_tui.ovn.output.dump_flows import Rate
@@ -285,7 +285,7 @@ class NodeFlowsScreen(DetailsScreen["Rate"]):
         return (self.node,)
 
     def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> tuple[NodeFlows, list[Rate]]:
-        from ko_tui.backend.openflow import dump_flows
+        from ko_tui.backend.flows.openflow import dump_flows
         from ko_tui.ovn.output.dump_flows import Rate, rates
 
         before, dump = self.dump, dump_flows(session, self.node, cancel=cancel)
@@ -405,7 +405,7 @@ class NodeFlowsScreen(DetailsScreen["Rate"]):
         self.behind = {}
 
         def question(session: Session, _cancel: Cancel) -> dict[str, str]:
-            from ko_tui.backend.openflow import southbound_rows
+            from ko_tui.backend.flows.openflow import southbound_rows
 
             return southbound_rows(session)
 
@@ -435,7 +435,7 @@ class NodeFlowsScreen(DetailsScreen["Rate"]):
         cookie = rate.flow.cookie
 
         def question(session: Session, _cancel: Cancel) -> tuple[tuple[str, str] | None, str]:
-            from ko_tui.backend.openflow import logical_flow, southbound_rows
+            from ko_tui.backend.flows.openflow import logical_flow, southbound_rows
 
             logical = None if dump.complete else logical_flow(session, cookie)
             return logical, "" if logical is not None else southbound_rows(session).get(cookie, "")

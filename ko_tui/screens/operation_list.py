@@ -13,11 +13,11 @@ from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, join, tr
 
 if TYPE_CHECKING:
-    from ko_tui.backend.health.diagnose import Scope
-    from ko_tui.backend.operations.model import Check, Report
+    from ko_tui.backend.finding import Check, Report
     from ko_tui.backend.operations.perf import PerfRow, PerfSection
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
+    from ko_tui.backend.status.diagnose import Scope
 
 Needs = Literal["", "node", "subnet", "targets", "file", "member", "image"]
 
@@ -59,7 +59,7 @@ class Operation(Struct, frozen=True):
 
 
 def _diagnose(scope: Literal["all", "node", "subnet", "IPPorts"], run: Run) -> Report | str:
-    from ko_tui.backend.health.diagnose import diagnose
+    from ko_tui.backend.status.diagnose import diagnose
 
     probes = run.session.options.mode != "strict"
     return diagnose(run.session, scope, run.argument, probes=probes, on_checks=run.checks, cancel=run.cancel)
@@ -73,7 +73,7 @@ def _env_check(run: Run, *, tuning: bool = False) -> Report | str:
 
 def _logs(run: Run) -> Report | str:
     from ko_tui.backend.operations.logs import collect
-    from ko_tui.files import check_free
+    from ko_tui.util.files import check_free
 
     path = Path(run.argument).expanduser()
     check_free(path, advice=N_("Choose another name."))
@@ -85,7 +85,7 @@ def _logs(run: Run) -> Report | str:
 
 def _snapshot(run: Run) -> Report | str:
     from ko_tui.backend.snapshot.save import save_snapshot
-    from ko_tui.files import check_free
+    from ko_tui.util.files import check_free
 
     path = Path(run.argument).expanduser()
     check_free(path, advice=N_("Choose another name."))
@@ -177,7 +177,7 @@ def _perf(session: Session, argument: str, *, kill_leaders: bool = False) -> Pro
 
 def _probe(session: Session, argument: str, *, scope: Scope = "all") -> Proposal:
     """Propose a diagnosis with temporary objects in the cluster."""
-    from ko_tui.backend.health.diagnose import diagnose_creating, plan_probe
+    from ko_tui.backend.status.diagnose import diagnose_creating, plan_probe
 
     plan = plan_probe(session, scope, argument)
 

@@ -10,7 +10,6 @@ from textual import events
 from textual.containers import Container
 from textual.widget import Widget
 
-from ko_tui.commands import Command
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
 from ko_tui.render.lines import Line, glyphs
@@ -18,14 +17,15 @@ from ko_tui.render.report import report_lines
 from ko_tui.screens.completion import learn
 from ko_tui.screens.operation_list import OPERATIONS, Operation, Proposal, Run, Runner
 from ko_tui.screens.table import TableScreen
-from ko_tui.text import visible
+from ko_tui.util.escaping import visible
+from ko_tui.widgets.commands import Command
 from ko_tui.widgets.line_table import Column, LineTable
 from ko_tui.widgets.line_view import LineView, TextView
 from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.prompt import PromptLine
 
 if TYPE_CHECKING:
-    from ko_tui.backend.operations.model import Check, Report
+    from ko_tui.backend.finding import Check, Report
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
 

@@ -10,12 +10,12 @@ from typing import TYPE_CHECKING, ClassVar, cast
 from textual.widget import Widget
 from textual.widgets import Static
 
-from ko_tui.commands import Command, object_command
 from ko_tui.i18n import N_, tr
 from ko_tui.screens.links import datapath_object
 from ko_tui.screens.questions import SETTLED
 from ko_tui.screens.registry import make_screen
 from ko_tui.screens.table import TableScreen, filter_command
+from ko_tui.widgets.commands import Command, object_command
 from ko_tui.widgets.line_table import Column, LineTable
 from ko_tui.widgets.panel import Panel
 from ko_tui.widgets.side_pane import Words
@@ -23,7 +23,7 @@ from ko_tui.widgets.side_pane import Words
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.connection import Answer
     from ko_tui.backend.cluster.pods import Leader
-    from ko_tui.backend.flows import Datapath
+    from ko_tui.backend.flows.logical import Datapath
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
     from ko_tui.screens.base import BaseScreen
@@ -100,7 +100,7 @@ class PipelineScreen(TableScreen["Datapath"]):
         return session.datapaths(refresh=fresh)
 
     def arrived(self, answer: Answer[list[Datapath]]) -> None:
-        from ko_tui.backend.flows import flow_counts
+        from ko_tui.backend.flows.logical import flow_counts
 
         self.table.show(answer.value)
         self.ko.known["datapath"] = [d.name for d in answer.value]

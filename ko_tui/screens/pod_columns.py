@@ -14,7 +14,7 @@ from ko_tui.screens.pod_filter import KIND_CELLS
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.endpoints import Endpoint
-    from ko_tui.backend.operations.model import Check
+    from ko_tui.backend.finding import Check
 
 TITLE = tr("Pods, nodes and Services")
 _WELL = frozenset({"Running", "Ready", "Succeeded", "Completed", ""})

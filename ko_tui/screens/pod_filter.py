@@ -8,11 +8,11 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from ko_tui.i18n import tr
-from ko_tui.regex import regex
+from ko_tui.util.regex import regex
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.endpoints import Endpoint
-    from ko_tui.backend.operations.model import Check
+    from ko_tui.backend.finding import Check
 
 # What the kinds of row are called in a filter (-k pod), and to a person.
 KINDS = {

@@ -8,17 +8,17 @@ from typing import TYPE_CHECKING, ClassVar
 
 from textual.widget import Widget
 
-from ko_tui.commands import Command
 from ko_tui.i18n import N_, tr
 from ko_tui.render.endpoint import state_piece
 from ko_tui.screens.table import TableScreen, filter_command
+from ko_tui.widgets.commands import Command
 from ko_tui.widgets.line_table import Column, LineTable
 from ko_tui.widgets.panel import ListPanel
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.endpoints import Endpoint
-    from ko_tui.backend.operations.model import Check
-    from ko_tui.backend.port_states import Group
+    from ko_tui.backend.finding import Check
+    from ko_tui.backend.inventory.port_states import Group
 
 SECONDS = 1.0  # between two looks at the states
 
@@ -78,7 +78,7 @@ class PodGroupsScreen(TableScreen["Group"]):
         self.set_interval(SECONDS, self.load)
 
     def load(self, *, fresh: bool = False) -> None:
-        from ko_tui.backend.port_states import groups_of
+        from ko_tui.backend.inventory.port_states import groups_of
 
         groups = groups_of(self._states(), by_workload=self.by_workload)
         if groups != self.table.rows:

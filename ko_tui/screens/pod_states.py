@@ -13,8 +13,8 @@ from ko_tui.screens.questions import AskingScreen, beside_keys
 from ko_tui.widgets.bars import age_words
 
 if TYPE_CHECKING:
-    from ko_tui.backend.operations.model import Check
-    from ko_tui.backend.port_states import Known
+    from ko_tui.backend.finding import Check
+    from ko_tui.backend.inventory.port_states import Known
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
 
@@ -41,7 +41,7 @@ class StateReader:
             return
 
         def question(session: Session, cancel: Cancel) -> None:
-            from ko_tui.backend import port_states
+            from ko_tui.backend.inventory import port_states
 
             known = self.known = self.known or port_states.Known()
             with beside_keys():
@@ -85,7 +85,7 @@ class StateReader:
             self._show()
 
     def _show(self) -> None:
-        from ko_tui.backend.port_states import aged
+        from ko_tui.backend.inventory.port_states import aged
 
         self.show(aged(self._states, self._age) if self._age else self._states)
 

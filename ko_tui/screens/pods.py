@@ -14,12 +14,8 @@ from textual.message import Message
 from textual.timer import Timer
 from textual.widget import Widget
 
-from ko_tui.clock import now
-from ko_tui.commands import Command, logs_command, object_command
 from ko_tui.errors import KoError
-from ko_tui.history import History
 from ko_tui.i18n import N_, tr
-from ko_tui.regex import regex
 from ko_tui.render.endpoint import (
     annotation_lines,
     endpoint_lines,
@@ -39,7 +35,11 @@ from ko_tui.screens.pod_states import StateReader
 from ko_tui.screens.questions import SETTLED
 from ko_tui.screens.registry import make_screen
 from ko_tui.screens.table import filter_command
+from ko_tui.util.clock import now
+from ko_tui.util.regex import regex
 from ko_tui.widgets.bars import age_words
+from ko_tui.widgets.commands import Command, logs_command, object_command
+from ko_tui.widgets.input_history import History
 from ko_tui.widgets.line_table import Column, LiveTable, haystack_of
 from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.side_pane import SidePane
@@ -47,7 +47,7 @@ from ko_tui.widgets.side_pane import SidePane
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.endpoints import Endpoint, Inventory
     from ko_tui.backend.cluster.inventory_updates import InventoryNews
-    from ko_tui.backend.operations.model import Check
+    from ko_tui.backend.finding import Check
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
     from ko_tui.screens.links import Found
@@ -83,11 +83,11 @@ def parts_of(endpoint: Endpoint) -> list[str]:
 def part_lines(part: str, endpoint: Endpoint, session: Session, _cancel: Cancel) -> Sequence[Line]:
     """Return a part of the details. Raises KoError when the cluster does not give it."""
     from ko_tui.backend.cluster import policies
-    from ko_tui.backend.owners import policies_of
+    from ko_tui.backend.inventory.whois import policies_of
     from ko_tui.backend.source import NODES, PODS
 
     if part == "detail-network":
-        from ko_tui.backend.health.pod_network import pod_network
+        from ko_tui.backend.status.pod_network import pod_network
         from ko_tui.render.report import report_lines
 
         checks = pod_network(session, endpoint).checks
@@ -350,7 +350,7 @@ def _behind(
 ) -> tuple[list[int], str, list[str]]:
     """Return the rows behind the object that has this name or address, and its name; without such rows what is known
     of it; else the rows that are most like the text. An address is no other that looks like it."""
-    from ko_tui.backend.owners import canonical, whose
+    from ko_tui.backend.inventory.whois import canonical, whose
     from ko_tui.render.endpoint import whose_lines
 
     if cancel.wait(SETTLED):
@@ -754,7 +754,7 @@ class PodsScreen(EndpointListScreen):
             return
 
         def question(session: Session, _cancel: Cancel) -> str:
-            from ko_tui.backend.tracing.lookup import allowed_ports, first_port
+            from ko_tui.backend.trace.lookup import allowed_ports, first_port
 
             found = first_port(endpoint, {}) or first_port(endpoint, allowed_ports(session))
             return " ".join(map(str, found or ()))

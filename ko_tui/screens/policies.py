@@ -7,11 +7,11 @@ from typing import TYPE_CHECKING, ClassVar
 
 from textual.widget import Widget
 
-from ko_tui.backend.owners import POLICIES, Owner, read_index, selected_pods
-from ko_tui.commands import Command, object_command
+from ko_tui.backend.inventory.whois import POLICIES, Owner, read_index, selected_pods
 from ko_tui.i18n import N_, plural, tr
 from ko_tui.render.lines import Line, points, section, text_lines
 from ko_tui.screens.table import DetailsScreen, filter_command
+from ko_tui.widgets.commands import Command, object_command
 from ko_tui.widgets.line_table import Column, LineTable
 from ko_tui.widgets.side_pane import SidePane
 

@@ -28,9 +28,9 @@ if TYPE_CHECKING:
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
     from ko_tui.config import Settings
-    from ko_tui.history import History
-    from ko_tui.keyboard import KeyOrder
-    from ko_tui.timing import Timing
+    from ko_tui.screens.timing import Timing
+    from ko_tui.terminal.driver import KeyOrder
+    from ko_tui.widgets.input_history import History
 
 
 T = TypeVar("T")

@@ -10,7 +10,6 @@ from msgspec import Struct
 from msgspec.structs import replace
 from textual.widget import Widget
 
-from ko_tui.commands import Command, object_command
 from ko_tui.i18n import N_, tr
 from ko_tui.render.columns import node_column
 from ko_tui.render.connectivity import path_reason, state, summary
@@ -20,17 +19,18 @@ from ko_tui.screens.age import taken_below
 from ko_tui.screens.command_words import NO_WORDS, GivenWords
 from ko_tui.screens.links import object_of_endpoint
 from ko_tui.screens.table import TableScreen, filter_command
+from ko_tui.widgets.commands import Command, object_command
 from ko_tui.widgets.line_table import Column, LineTable
 from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.search import read_filter
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.endpoints import Endpoint
+    from ko_tui.backend.reach.connectivity import CheckedPath, ConnectivityResult
+    from ko_tui.backend.reach.reachability import Reach
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
-    from ko_tui.backend.tracing.connectivity import CheckedPath, ConnectivityResult
-    from ko_tui.backend.tracing.reach import Reach
-    from ko_tui.backend.tracing.request import TraceRequest
+    from ko_tui.backend.trace.request import TraceRequest
     from ko_tui.screens.links import Found
 
 
@@ -84,7 +84,7 @@ class ReachScreen(TableScreen["list[Reach]"]):
             super().load(fresh=fresh)
 
     def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> list[Reach]:
-        from ko_tui.backend.tracing.reach import reach
+        from ko_tui.backend.reach.reachability import reach
 
         def progress(done: int, count: int) -> None:
             self.heard(cancel, tr("{done:,} of {count:,} traced", done=done, count=count), latest=True)

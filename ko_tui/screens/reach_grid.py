@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, ClassVar, cast
 
 from textual.widget import Widget
 
-from ko_tui.commands import Command
 from ko_tui.i18n import N_, tr
 from ko_tui.render.grid import (
     HEADINGS,
@@ -25,16 +24,17 @@ from ko_tui.screens.command_words import GivenWords, read_words
 from ko_tui.screens.questions import beside_keys
 from ko_tui.screens.reach import ReachScreen, request_of, selection
 from ko_tui.screens.table import BORDERS, filter_command
-from ko_tui.text import json_text
+from ko_tui.util.escaping import json_text
 from ko_tui.widgets.cell_grid import CellGrid
+from ko_tui.widgets.commands import Command
 from ko_tui.widgets.line_view import TextView
 from ko_tui.widgets.panel import ListPanel
 
 if TYPE_CHECKING:
+    from ko_tui.backend.reach.grid import Column as GridColumn
+    from ko_tui.backend.reach.grid import Grouping, Target
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
-    from ko_tui.backend.tracing.grid import Column as GridColumn
-    from ko_tui.backend.tracing.grid import Grouping, Target
     from ko_tui.screens.links import Found
 
 TITLES: dict[str, str] = {
@@ -101,7 +101,7 @@ class GridScreen(BaseScreen):
         super().load(fresh=fresh)
 
     def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> None:
-        from ko_tui.backend.tracing.grid import reach_grid, targets
+        from ko_tui.backend.reach.grid import reach_grid, targets
 
         # As on the command line, -n is the namespace of the sources where some are named, else of the Services.
         namespace = self.given.value("-n")
@@ -126,7 +126,7 @@ class GridScreen(BaseScreen):
         self._show()
 
     def _show(self) -> None:
-        from ko_tui.backend.tracing.grid import groups
+        from ko_tui.backend.reach.grid import groups
 
         names = groups(self.columns, self.grouping)
         titles = [column.target.title for column in self.columns]
@@ -158,7 +158,7 @@ class GridScreen(BaseScreen):
     # -- one cell ---------------------------------------------------------------------------------------------
 
     def action_by(self) -> None:
-        from ko_tui.backend.tracing.grid import GROUPINGS
+        from ko_tui.backend.reach.grid import GROUPINGS
 
         self.grouping = GROUPINGS[(GROUPINGS.index(self.grouping) + 1) % len(GROUPINGS)]
         self._show()
@@ -216,7 +216,7 @@ class GridScreen(BaseScreen):
         return "\n".join(plain(line) for line in grid_lines(self.columns, self.grouping, 160)) + "\n"
 
     def raw_text(self) -> tuple[str, str]:
-        from ko_tui.backend.tracing.grid import grid_json
+        from ko_tui.backend.reach.grid import grid_json
 
         return json_text(grid_json(self.columns, self.grouping), indent=2), "plain"
 

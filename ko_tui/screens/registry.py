@@ -12,9 +12,9 @@ from textual.app import SystemCommand
 from textual.dom import DOMNode
 from textual.screen import Screen
 
-from ko_tui.commands import BY_MODE, EVERYWHERE, Command
 from ko_tui.i18n import N_, tr
 from ko_tui.render.lines import FRAME, Line, plain
+from ko_tui.widgets.commands import BY_MODE, EVERYWHERE, Command
 
 HELP_WIDTH = 124  # at most, so that the eye finds the id of a line
 _MODES: dict[str, tuple[str, str]] = {

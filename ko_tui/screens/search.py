@@ -8,7 +8,7 @@ from functools import partial
 from textual.command import Hit, Hits, Provider
 from textual.content import Content
 
-from ko_tui.backend.owners import POLICIES, Owner, Whose, whose
+from ko_tui.backend.inventory.whois import POLICIES, Owner, Whose, whose
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.render.endpoint import owner_words, whose_lines

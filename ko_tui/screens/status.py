@@ -8,25 +8,25 @@ from typing import TYPE_CHECKING, ClassVar
 
 from textual.widget import Widget
 
-from ko_tui.clock import now
-from ko_tui.commands import Command, object_command
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, plural, tr
-from ko_tui.render.health import finding_page, finding_text, health_lines
 from ko_tui.render.lines import plain
+from ko_tui.render.status.health import finding_page, finding_text, health_lines
 from ko_tui.screens.age import is_old
 from ko_tui.screens.links import object_named_in
 from ko_tui.screens.questions import beside_keys
 from ko_tui.screens.status_board import CHECKING, Board
 from ko_tui.screens.status_tables import FIND, PAUSE, OverviewScreen, StatusTablesScreen
+from ko_tui.util.clock import now
 from ko_tui.widgets.bars import age_words
+from ko_tui.widgets.commands import Command, object_command
 from ko_tui.widgets.line_view import LineView, TextView
 
 if TYPE_CHECKING:
-    from ko_tui.backend.health.overview import Overview, RecentChanges
-    from ko_tui.backend.operations.model import Check
+    from ko_tui.backend.finding import Check
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
+    from ko_tui.backend.status.overview import Overview, RecentChanges
     from ko_tui.screens.links import Found
 
 CHANGE_SECONDS = 60.0  # after which the changes are read again: that takes the whole northbound log
@@ -111,7 +111,7 @@ class StatusScreen(OverviewScreen):
         """Trace who reaches DNS. That costs a saved cluster nothing; on a live one only Pods does it."""
 
         def question(session: Session, cancel: Cancel) -> None:
-            from ko_tui.backend.port_states import trace_dns
+            from ko_tui.backend.inventory.port_states import trace_dns
 
             with beside_keys():
                 trace_dns(session, cancel)
@@ -201,7 +201,7 @@ class StatusScreen(OverviewScreen):
 
 def _read_changes(session: Session, cancel: Cancel) -> RecentChanges | None:
     """Return the changes in the northbound log; None when it cannot be read, or is large."""
-    from ko_tui.backend.health.overview import read_changes
+    from ko_tui.backend.status.overview import read_changes
 
     with suppress(KoError):
         return read_changes(session, cancel)

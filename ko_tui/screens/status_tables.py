@@ -8,20 +8,20 @@ from typing import TYPE_CHECKING, ClassVar
 
 from textual.widget import Widget
 
-from ko_tui.clock import now
-from ko_tui.commands import Command
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
-from ko_tui.render.health import health_sections
+from ko_tui.render.status.health import health_sections
 from ko_tui.screens.base import BaseScreen
-from ko_tui.text import json_text
+from ko_tui.util.clock import now
+from ko_tui.util.escaping import json_text
+from ko_tui.widgets.commands import Command
 from ko_tui.widgets.line_view import TextView
 
 if TYPE_CHECKING:
-    from ko_tui.backend.health.model import Health
-    from ko_tui.backend.health.overview import Overview
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
+    from ko_tui.backend.status.model import Health
+    from ko_tui.backend.status.overview import Overview
 
 LEAST_SECONDS = 5
 PAUSE = Command("status.pause", "U", N_("Pause or resume automatic refresh"), N_("pause"), action="pause")
@@ -42,7 +42,7 @@ class OverviewScreen(BaseScreen):
         return self.overview.health if self.overview is not None else None
 
     def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> Overview:
-        from ko_tui.backend.health.overview import read_overview
+        from ko_tui.backend.status.overview import read_overview
 
         return read_overview(session, cancel)
 

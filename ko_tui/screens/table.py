@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING, Generic, TypeVar
 from textual.containers import Container
 from textual.widget import Widget
 
-from ko_tui.commands import Command
 from ko_tui.i18n import N_, tr
 from ko_tui.screens.base import BaseScreen
+from ko_tui.widgets.commands import Command
 from ko_tui.widgets.line_table import LineTable
 from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.side_pane import SidePane

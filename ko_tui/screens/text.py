@@ -8,14 +8,14 @@ from typing import TYPE_CHECKING, ClassVar
 
 from textual.widget import Widget
 
-from ko_tui.commands import Command, object_command
 from ko_tui.i18n import N_, plural, tr
-from ko_tui.regex import regex
 from ko_tui.render.follow import count_lines, follow_lines
 from ko_tui.render.highlight import colour_for
 from ko_tui.render.lines import FRAME, Line, Tone, glyphs, text_lines
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.links import behind_flow
+from ko_tui.util.regex import regex
+from ko_tui.widgets.commands import Command, object_command
 from ko_tui.widgets.line_view import TextView
 from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.side_pane import SidePane
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.operations.logs import LogLine
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel, PodRef
-    from ko_tui.backend.tracing.model import TraceResult
+    from ko_tui.backend.trace.model import TraceResult
     from ko_tui.ovn.explain.logs import Message
     from ko_tui.ovn.explain.model import ObjectRef
     from ko_tui.screens.links import Found

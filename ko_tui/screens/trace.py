@@ -9,8 +9,7 @@ from msgspec.structs import replace
 from textual.widget import Widget
 from textual.widgets import Static
 
-from ko_tui.backend.tracing.service import with_endpoint
-from ko_tui.commands import Command, logs_command, object_command
+from ko_tui.backend.trace.service import with_endpoint
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.model import Weight
 from ko_tui.ovn.explain.rail import make_rail
@@ -21,13 +20,14 @@ from ko_tui.render.trace import renewed_words, stage_lines
 from ko_tui.screens.links import behind_flow, datapath_object
 from ko_tui.screens.registry import keys_of, make_screen
 from ko_tui.screens.trace_actions import TracedPacketScreen
+from ko_tui.widgets.commands import Command, logs_command, object_command
 from ko_tui.widgets.rail_view import RailView
 from ko_tui.widgets.trace_view import TraceView
 
 if TYPE_CHECKING:
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
-    from ko_tui.backend.tracing.model import ServiceEndpoint, TraceResult
+    from ko_tui.backend.trace.model import ServiceEndpoint, TraceResult
     from ko_tui.ovn.explain.model import ObjectRef
     from ko_tui.screens.links import Found
 
@@ -248,7 +248,7 @@ class TraceScreen(TracedPacketScreen):
         stage = result.whole.stages[number].stage.name
 
         def question(session: Session, cancel: Cancel) -> list[Line]:
-            from ko_tui.backend.tracing.local import replayed
+            from ko_tui.backend.trace.local import replayed
             from ko_tui.render.flow import stage_why_not_lines
 
             where, part = session.places(result)[number >= len(result.explained.stages)]

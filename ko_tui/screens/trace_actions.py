@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 from textual.widgets import Static
 
-from ko_tui.clock import to_record
 from ko_tui.i18n import N_, tr
 from ko_tui.render import export
 from ko_tui.render.lines import Line
@@ -18,13 +17,14 @@ from ko_tui.render.trace import BEFORE, commands_of, two_traces_lines
 from ko_tui.render.trace_head import head_lines
 from ko_tui.screens.counting import CountingScreen
 from ko_tui.screens.registry import keys_of, make_screen
-from ko_tui.text import visible
+from ko_tui.util.clock import to_record
+from ko_tui.util.escaping import visible
 from ko_tui.widgets.side_pane import Words
 
 if TYPE_CHECKING:
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
-    from ko_tui.backend.tracing.model import DatapathTrace, TraceResult, WayBack
+    from ko_tui.backend.trace.model import DatapathTrace, TraceResult, WayBack
 
 TALL = 30  # rows of a terminal that has room for more than the verdict and its cause
 HEAD_ROWS = (3, 8)  # that advice and remarks may fill up, on a short and on a tall terminal
@@ -56,7 +56,7 @@ class TracedPacketScreen(CountingScreen):
         result = self.result
 
         def question(session: Session, cancel: Cancel) -> str:
-            from ko_tui.backend.tracing.local import MAX_AGE, at_hand, replayed
+            from ko_tui.backend.trace.local import MAX_AGE, at_hand, replayed
             from ko_tui.ovn.explain.verdict import main_outcome
             from ko_tui.ovn.simulate.drop_reason import lost
 
@@ -203,7 +203,7 @@ class TracedPacketScreen(CountingScreen):
             return
 
         def question(session: Session, cancel: Cancel) -> TraceResult:
-            from ko_tui.backend.tracing.request import parse_other
+            from ko_tui.backend.trace.request import parse_other
 
             return session.trace(session.plan(parse_other(words, result.plan.request)), cancel=cancel)
 

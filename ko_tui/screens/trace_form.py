@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
-from ko_tui.backend.tracing.request import (
+from ko_tui.backend.trace.request import (
     SETTINGS,
     Engine,
     TraceRequest,
@@ -15,16 +15,16 @@ from ko_tui.backend.tracing.request import (
     is_address,
     with_settings,
 )
-from ko_tui.clock import from_recorded
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.packet import TRANSPORTS, Protocol
+from ko_tui.util.clock import from_recorded
 from ko_tui.widgets.bars import age_words
 from ko_tui.widgets.form import MOST, ChoiceItem, Field
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.endpoints import Endpoint
-    from ko_tui.history import History
+    from ko_tui.widgets.input_history import History
 
 
 ENDS = ("source", "destination")

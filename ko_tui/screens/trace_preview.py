@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.policies import pods_behind
 from ko_tui.backend.cluster.unasked import unasked
-from ko_tui.backend.tracing.preview import adapt_plan, can_adapt, trace_by_flows
+from ko_tui.backend.trace.preview import adapt_plan, can_adapt, trace_by_flows
 from ko_tui.i18n import N_
 from ko_tui.render.trace import problem_lines, waiting_lines
 
@@ -20,8 +20,8 @@ if TYPE_CHECKING:
 
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
-    from ko_tui.backend.tracing.model import TracePlan, TraceResult
-    from ko_tui.backend.tracing.request import TraceRequest
+    from ko_tui.backend.trace.model import TracePlan, TraceResult
+    from ko_tui.backend.trace.request import TraceRequest
     from ko_tui.errors import KoError
     from ko_tui.render.lines import Line
     from ko_tui.screens.base import BaseScreen

@@ -16,7 +16,7 @@ from ko_tui.screens.text import TextScreen
 if TYPE_CHECKING:
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
-    from ko_tui.backend.tracing.request import TraceRequest
+    from ko_tui.backend.trace.request import TraceRequest
     from ko_tui.backend.what_if.trial import Applied
 
 

@@ -7,7 +7,7 @@ from functools import cache
 from shlex import quote
 from string import Formatter
 
-from ko_tui.regex import regex
+from ko_tui.util.regex import regex
 
 # A command runs to the end of its sentence or clause.
 _OPEN_COMMAND = regex(r"\b(?:kubectl|ko-tui|conntrack -D) (?:(?![.:;)] |[。：；，）]).)*+$")

@@ -9,11 +9,11 @@ from textual.binding import Binding
 from textual.content import Content
 from textual.widgets import Static
 
-from ko_tui.clock import now
-from ko_tui.commands import BY_MODE, PLACES
 from ko_tui.i18n import tr
 from ko_tui.render.lines import Line, Piece, fold, glyphs, plain
-from ko_tui.text import one_line
+from ko_tui.util.clock import now
+from ko_tui.util.escaping import one_line
+from ko_tui.widgets.commands import BY_MODE, PLACES
 from ko_tui.widgets.side_pane import content
 
 HELP = "app.help"

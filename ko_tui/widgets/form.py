@@ -16,10 +16,10 @@ from textual.events import Key, Paste
 from textual.message import Message
 from textual.widgets import Input, Static
 
-from ko_tui.commands import PLACES, Command
 from ko_tui.i18n import N_, plural, tr
 from ko_tui.render.lines import Line, Piece, Tone, padded
-from ko_tui.text import one_line
+from ko_tui.util.escaping import one_line
+from ko_tui.widgets.commands import PLACES, Command
 from ko_tui.widgets.line_view import LineView
 
 FIELD_KEYS: tuple[Command, ...] = (

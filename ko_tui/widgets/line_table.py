@@ -8,12 +8,12 @@ from bisect import insort
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, ClassVar, Generic, TypeVar
 
-from ko_tui.commands import Command, bindings
 from ko_tui.i18n import N_, tr
 from ko_tui.render.cells import CellWriter, share_rows
 from ko_tui.render.columns import Column
 from ko_tui.render.lines import Line, wrapped
-from ko_tui.text import one_line
+from ko_tui.util.escaping import one_line
+from ko_tui.widgets.commands import Command, bindings
 from ko_tui.widgets.line_view import MOVES
 from ko_tui.widgets.search import Filter, read_filter
 from ko_tui.widgets.wrapping_view import WrappingView

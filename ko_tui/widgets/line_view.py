@@ -23,10 +23,10 @@ from textual.scroll_view import ScrollView
 from textual.strip import Strip
 from textual.widget import Widget
 
-from ko_tui.commands import Command, bindings
 from ko_tui.i18n import N_
 from ko_tui.render.lines import Line, fold, folded, in_use, plain
-from ko_tui.text import one_line
+from ko_tui.util.escaping import one_line
+from ko_tui.widgets.commands import Command, bindings
 from ko_tui.widgets.search import ALL, Filter, Finding, read_filter
 
 MOVES: tuple[Command, ...] = (

@@ -8,7 +8,7 @@ from textual.widget import Widget
 
 from ko_tui.i18n import tr
 from ko_tui.render.lines import in_use
-from ko_tui.text import one_line
+from ko_tui.util.escaping import one_line
 
 
 class Panel(Vertical):

@@ -14,11 +14,11 @@ from textual.containers import Horizontal
 from textual.message import Message
 from textual.widgets import Static
 
-from ko_tui.history import Walk
 from ko_tui.i18n import tr
 from ko_tui.render.lines import Line, Tone, glyphs
-from ko_tui.text import one_line
+from ko_tui.util.escaping import one_line
 from ko_tui.widgets.bars import FoldedBar, KeyBar
+from ko_tui.widgets.input_history import Walk
 from ko_tui.widgets.side_pane import content
 
 if TYPE_CHECKING:

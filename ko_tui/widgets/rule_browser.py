@@ -8,8 +8,8 @@ from functools import partial
 from textual.app import ComposeResult
 from textual.containers import Horizontal, Vertical
 
-from ko_tui.backend.flows import Datapath
-from ko_tui.backend.pipeline import FlowOwners, Pipelines, RuleTable
+from ko_tui.backend.flows.logical import Datapath
+from ko_tui.backend.flows.pipeline import FlowOwners, Pipelines, RuleTable
 from ko_tui.i18n import plural, tr
 from ko_tui.render.lines import glyphs
 from ko_tui.render.pipeline import rule_details, rule_heading, rule_row, table_details, table_title

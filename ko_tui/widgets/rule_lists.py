@@ -11,8 +11,8 @@ from textual.geometry import Size
 from textual.message import Message
 from textual.widget import Widget
 
-from ko_tui.backend.flows import Datapath
-from ko_tui.backend.pipeline import RuleTable
+from ko_tui.backend.flows.logical import Datapath
+from ko_tui.backend.flows.pipeline import RuleTable
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.rules import Twins
 from ko_tui.render.lines import Line, cut, with_ellipsis, wrapped

@@ -10,8 +10,8 @@ from textual.content import Content
 from textual.visual import Visual
 from textual.widgets import Static
 
-from ko_tui.commands import Command, bindings
 from ko_tui.render.lines import Line, Piece, Tone, fold, in_use, is_paragraph, plain
+from ko_tui.widgets.commands import Command, bindings
 from ko_tui.widgets.line_view import MOVES
 from ko_tui.widgets.panel import border_label
 

@@ -7,17 +7,17 @@ from typing import TYPE_CHECKING, Any, ClassVar, Generic, Literal, TypeVar
 
 from msgspec import Struct
 
-from ko_tui.commands import Command, bindings
 from ko_tui.i18n import N_, tr
-from ko_tui.render.health import sparkline
 from ko_tui.render.highlight import highlight
 from ko_tui.render.lines import Line, Piece, Tone, glyphs
-from ko_tui.text import one_line, visible
+from ko_tui.render.status.health import sparkline
+from ko_tui.util.escaping import one_line, visible
+from ko_tui.widgets.commands import Command, bindings
 from ko_tui.widgets.line_view import MOVES, LineView
 
 if TYPE_CHECKING:
-    from ko_tui.backend.tracing.model import DatapathTrace, NodePass, Step
-    from ko_tui.backend.tracing.ofproto import Count
+    from ko_tui.backend.trace.model import DatapathTrace, NodePass, Step
+    from ko_tui.backend.trace.ofproto import Count
 
 
 ROOM_FOR_RATES = 78  # cells from which a row shows them

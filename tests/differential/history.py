@@ -14,14 +14,14 @@ from itertools import cycle
 from random import Random
 from typing import NamedTuple
 
-from ko_tui.backend.history import Past
+from ko_tui.backend.history.connection_history import fate, session_of
+from ko_tui.backend.history.database_log import Past
 from ko_tui.backend.session import Session, SessionOptions, open_session
-from ko_tui.backend.tracing.request import TraceRequest, parse_words
+from ko_tui.backend.trace.request import TraceRequest, parse_words
 from ko_tui.backend.what_if.manifests import Manifest
 from ko_tui.backend.what_if.northbound import Transaction
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.what_if.trial import WRITERS
-from ko_tui.backend.when import fate, session_of
 from ko_tui.errors import KoError
 from ko_tui.ovn.ovsdb.history import read_history
 from tests.differential.what_if import Change, Changes

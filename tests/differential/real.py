@@ -11,8 +11,8 @@ from random import Random
 from typing import Any
 
 from ko_tui.backend.cluster.port_bindings import PortBindings, _binding
-from ko_tui.backend.tracing.bindings import stop_at_unbound_ports
-from ko_tui.backend.tracing.local import equal_priority_notes
+from ko_tui.backend.diagnosis.bindings import stop_at_unbound_ports
+from ko_tui.backend.trace.local import equal_priority_notes
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.language.actions import Call
 from ko_tui.ovn.output.trace_model import Verdict

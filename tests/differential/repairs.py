@@ -25,7 +25,7 @@ from typing import Any
 import yaml
 
 from ko_tui.backend.session import Session, SessionOptions, open_session
-from ko_tui.backend.tracing.request import parse_line
+from ko_tui.backend.trace.request import parse_line
 from ko_tui.backend.what_if.comparison import LOST
 from ko_tui.backend.what_if.manifests import Manifest, read_manifests
 from ko_tui.backend.what_if.networks import NAT_RULES

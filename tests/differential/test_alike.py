@@ -10,7 +10,7 @@ import pytest
 
 from ko_tui.ovn.ovsdb.file import loads
 from ko_tui.ovn.simulate import Options, Simulator
-from ko_tui.ovn.simulate.alike import Likeness
+from ko_tui.ovn.simulate.equivalence import Likeness
 from ko_tui.ovn.simulate.flow_index import Step
 from ko_tui.ovn.simulate.simulator import in_network
 from tests.differential.cluster import Maker

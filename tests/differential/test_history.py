@@ -13,11 +13,11 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.history import Past, changes_since, past
+from ko_tui.backend.history.connection_history import effect, fate
+from ko_tui.backend.history.database_log import Past, changes_since, past
 from ko_tui.backend.session import Session, SessionOptions, open_session
-from ko_tui.backend.tracing.request import parse_words
+from ko_tui.backend.trace.request import parse_words
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
-from ko_tui.backend.when import effect, fate
 from ko_tui.render.changes import fate_lines
 from ko_tui.render.lines import plain
 from tests.differential.history import one_history

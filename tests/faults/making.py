@@ -16,7 +16,7 @@ from ko_tui.backend.follow.model import Followed
 from ko_tui.backend.follow.packets import follow
 from ko_tui.backend.session import Session
 from ko_tui.backend.source import Cancel
-from ko_tui.backend.tracing.request import parse_line
+from ko_tui.backend.trace.request import parse_line
 from ko_tui.cli.follow import trace_to_follow
 from ko_tui.render.follow import follow_lines, place_name
 from ko_tui.render.lines import plain

@@ -9,10 +9,10 @@ from typing import Any
 import pytest
 import yaml
 
-from ko_tui.backend.kubernetes.client import LiveSource
-from ko_tui.backend.kubernetes.exec import ExecTiming
-from ko_tui.backend.kubernetes.kubeconfig import Impersonation, load
-from ko_tui.backend.kubernetes.lists import Pace
+from ko_tui.backend.kube.client import LiveSource
+from ko_tui.backend.kube.exec import ExecTiming
+from ko_tui.backend.kube.kubeconfig import Impersonation, load
+from ko_tui.backend.kube.lists import Pace
 from ko_tui.backend.source import PodRef
 from tests.lab.handle import ApiOnlyLab
 

@@ -6,10 +6,10 @@ import subprocess
 
 import pytest
 
-from ko_tui.backend.drops import (
+from ko_tui.backend.drops.counters import (
     drops_packets,
 )
-from ko_tui.backend.policy.tables import DROP_ACTIONS
+from ko_tui.backend.guard.tables import DROP_ACTIONS
 from ko_tui.ovn.output.dump_flows import parse_line
 
 LOG = "controller(userdata=00.00.00.07.00.00.00.00.{}.06.73.75.62.6e.65.74)"

@@ -55,5 +55,5 @@ def test_kubernetes_is_not_loaded_before_it_is_used(module: str) -> None:
 
 
 def test_the_kubernetes_models_are_never_loaded() -> None:
-    loaded = loaded_by("import ko_tui.backend.kubernetes.client")
+    loaded = loaded_by("import ko_tui.backend.kube.client")
     assert not loaded & {"kubernetes.stream", "kubernetes.client.api"}

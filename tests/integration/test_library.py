@@ -53,6 +53,6 @@ def test_every_name_is_loaded_on_first_use_and_needs_no_other_part(tmp_path: Pat
         "ko_tui.catalog",
         "ko_tui.util",
         "ko_tui.util.templates",
-        "ko_tui.data_files",
-        "ko_tui.regex",
+        "ko_tui.util.data_files",
+        "ko_tui.util.regex",
     }

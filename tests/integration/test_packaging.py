@@ -14,7 +14,7 @@ from types import ModuleType
 import pytest
 import yaml
 
-from ko_tui.files import own_program
+from ko_tui.util.files import own_program
 
 BUILD = Path(__file__).parents[2] / "packaging" / "build.py"
 
@@ -55,7 +55,7 @@ def test_it_unpacks_itself_once(program: Path, tmp_path: Path) -> None:
 def test_it_starts_itself_as_it_was_started(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     assert own_program() == [sys.executable, "-P", "-m", "ko_tui"]
-    words = [sys.executable, "-I", "-c", "from ko_tui.files import own_program; print(*own_program())"]
+    words = [sys.executable, "-I", "-c", "from ko_tui.util.files import own_program; print(*own_program())"]
     assert subprocess.run(words, capture_output=True, text=True).stdout.split()[1:] == ["-I", "-m", "ko_tui"]
 
 

@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.operations.model import Check
-from ko_tui.backend.port_states import Known, read_connections, read_findings, read_ports
+from ko_tui.backend.finding import Check
+from ko_tui.backend.inventory.port_states import Known, read_connections, read_findings, read_ports
 from ko_tui.backend.session import Session
 from ko_tui.cli import main
 from tests.changed_demo import NO_NODE, changed_demo

@@ -8,8 +8,8 @@ from collections.abc import Iterator
 import pytest
 
 from ko_tui.backend import source as kinds
-from ko_tui.backend.kubernetes.client import LiveSource
-from ko_tui.backend.policy.rbac import PERMISSIONS, PROFILES, objects, preflight
+from ko_tui.backend.guard.rbac import PERMISSIONS, PROFILES, objects, preflight
+from ko_tui.backend.kube.client import LiveSource
 from ko_tui.backend.source import Forbidden, PodRef, Resource
 from ko_tui.cli import main
 from tests.integration.source_lab import changed_config, lab, module_lab, opened

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shlex
 
-from ko_tui.backend.policy.rbac import (
+from ko_tui.backend.guard.rbac import (
     SEPARATOR,
 )
 from tests.lab.api.admission import Admission

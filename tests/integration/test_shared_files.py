@@ -7,11 +7,11 @@ import subprocess
 import sys
 from pathlib import Path
 
-from ko_tui.history import History
+from ko_tui.widgets.input_history import History
 
 PROCESSES, LINES = 4, 25
 HISTORY = """
-from ko_tui.history import History
+from ko_tui.widgets.input_history import History
 history = History("traces", directory=folder)
 history.lines()
 ready()

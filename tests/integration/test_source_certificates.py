@@ -6,7 +6,7 @@ import base64
 
 import pytest
 
-from ko_tui.backend.kubernetes.connect import client_certificate_ended
+from ko_tui.backend.kube.connect import client_certificate_ended
 from ko_tui.backend.source import PODS, ApiUnavailable
 from tests.integration.source_lab import changed_config, lab, module_lab, opened
 from tests.lab.api import certificates

@@ -13,13 +13,13 @@ from typing import Any
 import pytest
 import yaml
 
-from ko_tui.backend.kubernetes.credentials import (
+from ko_tui.backend.kube.credentials import (
     PluginCredentials,
     StaticCredentials,
     bearer,
     credentials_for,
 )
-from ko_tui.backend.kubernetes.kubeconfig import Section, Target
+from ko_tui.backend.kube.kubeconfig import Section, Target
 from ko_tui.backend.source import NODES, NotAuthorised
 from ko_tui.errors import KoError
 from tests.integration.source_lab import changed_config, lab, module_lab, opened
@@ -212,8 +212,8 @@ def test_a_legacy_auth_provider_is_read_by_the_official_client(tmp_path: Path) -
     code = (
         "import sys, json\n"
         "from pathlib import Path\n"
-        "from ko_tui.backend.kubernetes.credentials import credentials_for\n"
-        "from ko_tui.backend.kubernetes.kubeconfig import Section, Target\n"
+        "from ko_tui.backend.kube.credentials import credentials_for\n"
+        "from ko_tui.backend.kube.kubeconfig import Section, Target\n"
         f"user = Section({user!r}, Path({str(tmp_path)!r}))\n"
         "cluster = Section({'server': 'https://127.0.0.1:1'}, user.base)\n"
         "target = Target('c', 'c', 'u', 'https://127.0.0.1:1', 'default', cluster, user)\n"

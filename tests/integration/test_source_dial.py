@@ -12,8 +12,8 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
-from ko_tui.backend.kubernetes.cancel import Abort, Gate
-from ko_tui.backend.kubernetes.connect import Dialler, Proxy, bypassed, proxy_for
+from ko_tui.backend.kube.cancel import Abort, Gate
+from ko_tui.backend.kube.connect import Dialler, Proxy, bypassed, proxy_for
 from ko_tui.backend.source import ApiUnavailable, Cancel
 
 Handler = Callable[[socket.socket], None]

@@ -13,9 +13,9 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.kubernetes.client import SHORT_PER_POD, LiveSource
-from ko_tui.backend.kubernetes.exec import ExecTiming
-from ko_tui.backend.kubernetes.kubeconfig import Impersonation
+from ko_tui.backend.kube.client import SHORT_PER_POD, LiveSource
+from ko_tui.backend.kube.exec import ExecTiming
+from ko_tui.backend.kube.kubeconfig import Impersonation
 from ko_tui.backend.source import (
     PODS,
     ApiUnavailable,
@@ -443,7 +443,7 @@ def test_when_ko_tui_dies_the_remote_process_ends(lab: ApiOnlyLab, how: signal.S
     """A terminal that goes away, or worse: the socket goes with the process, and the stream with the socket."""
     code = (
         "import sys\n"
-        "from ko_tui.backend.kubernetes.client import open_live\n"
+        "from ko_tui.backend.kube.client import open_live\n"
         "from ko_tui.backend.source import PodRef\n"
         "source = open_live(sys.argv[1], 'admin', environment={})\n"
         "words = ['sh', '-c', 'echo $$ > pid; exec sleep 1000']\n"

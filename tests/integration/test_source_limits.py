@@ -13,9 +13,9 @@ from urllib.parse import parse_qs, urlsplit
 
 import pytest
 
-from ko_tui.backend.kubernetes import http, lists
-from ko_tui.backend.kubernetes.client import LiveSource
-from ko_tui.backend.kubernetes.kubeconfig import Impersonation, KubeconfigError
+from ko_tui.backend.kube import http, lists
+from ko_tui.backend.kube.client import LiveSource
+from ko_tui.backend.kube.kubeconfig import Impersonation, KubeconfigError
 from ko_tui.backend.source import NODES, PODS, ApiUnavailable, PodRef
 from ko_tui.errors import KoError
 from tests.integration.source_lab import changed_config, lab, module_lab, opened

@@ -16,10 +16,10 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from ko_tui.backend.kubernetes.client import LiveSource
-from ko_tui.backend.kubernetes.connect import plain_end
-from ko_tui.backend.kubernetes.http import BadRequest, Conflict, content, refusal
-from ko_tui.backend.kubernetes.kubeconfig import Impersonation
+from ko_tui.backend.kube.client import LiveSource
+from ko_tui.backend.kube.connect import plain_end
+from ko_tui.backend.kube.http import BadRequest, Conflict, content, refusal
+from ko_tui.backend.kube.kubeconfig import Impersonation
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import (
     CRDS,

@@ -7,9 +7,9 @@ import time
 
 import pytest
 
-from ko_tui.backend.kubernetes.client import LiveSource
-from ko_tui.backend.kubernetes.kubeconfig import Impersonation
-from ko_tui.backend.kubernetes.lists import Pace
+from ko_tui.backend.kube.client import LiveSource
+from ko_tui.backend.kube.kubeconfig import Impersonation
+from ko_tui.backend.kube.lists import Pace
 from ko_tui.backend.source import (
     NODES,
     SERVICES,
@@ -195,7 +195,7 @@ def test_impersonation_reaches_the_watch(lab: ApiOnlyLab) -> None:
 
 
 def test_lines_that_are_no_events_do_not_end_in_a_traceback() -> None:
-    from ko_tui.backend.kubernetes.lists import _event, object_decoder
+    from ko_tui.backend.kube.lists import _event, object_decoder
 
     mark = b'{"type":"BOOKMARK","object":{"metadata":{"resourceVersion":"9","creationTimestamp":null},"spec":null}}'
     assert _event(mark, object_decoder(NODES), "w") == WatchEvent("BOOKMARK", None, "9")

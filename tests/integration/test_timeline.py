@@ -5,7 +5,7 @@ from __future__ import annotations
 import multiprocessing
 from pathlib import Path
 
-from ko_tui.backend.health.components import remember
+from ko_tui.backend.status.components import remember
 from tests.unit.test_timeline import START, cluster, file, query
 
 __all__ = ["file"]

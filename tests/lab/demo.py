@@ -18,7 +18,7 @@ from datetime import datetime, timedelta
 from pathlib import Path
 
 from ko_tui.backend.cluster.pods import SCHEMA
-from ko_tui.backend.history import _longest, file_of
+from ko_tui.backend.history.database_log import _longest, file_of
 from ko_tui.backend.session import SessionOptions, open_session
 from ko_tui.backend.snapshot.source import Archive, SavedRun, writing
 from ko_tui.backend.what_if.ovn_copy import OvnCopy

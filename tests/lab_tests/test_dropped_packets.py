@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 
 import pytest
 
-from ko_tui.backend.dropped_packets import DroppedPacket, Watched, watch_packets
+from ko_tui.backend.drops.sampling import DroppedPacket, Watched, watch_packets
 from ko_tui.backend.operations.temporary_objects import plan_sampling
 from ko_tui.backend.session import SessionOptions, open_session
 from ko_tui.backend.source import Cancel

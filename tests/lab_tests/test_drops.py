@@ -10,8 +10,8 @@ from dataclasses import dataclass
 
 import pytest
 
-from ko_tui.backend.drops import Drops, look
-from ko_tui.backend.flows import NorthboundRows
+from ko_tui.backend.drops.counters import Drops, look
+from ko_tui.backend.flows.logical import NorthboundRows
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from tests.lab.cluster import Lab
 from tests.lab.places import LabFailed, until

@@ -9,8 +9,8 @@ import pytest
 
 from ko_tui.backend.cluster.long_running import long_command
 from ko_tui.backend.cluster.southbound import MONITOR
-from ko_tui.backend.policy import guard_for
-from ko_tui.backend.policy.tables import COMPLETE, DROPPING, FIXED, find_fixed
+from ko_tui.backend.guard.check import guard_for
+from ko_tui.backend.guard.tables import COMPLETE, DROPPING, FIXED, find_fixed
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.source import CouldNotStart, ExecTimeout
 from tests.lab.running import RunningLab

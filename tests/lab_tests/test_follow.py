@@ -20,7 +20,7 @@ from ko_tui.backend.follow.model import Followed
 from ko_tui.backend.follow.packets import follow
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.source import Cancel
-from ko_tui.backend.tracing.request import parse_line
+from ko_tui.backend.trace.request import parse_line
 from ko_tui.render.follow import follow_lines
 from ko_tui.render.lines import plain
 from tests.lab.cluster import Lab

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend import history
+from ko_tui.backend.history import database_log as history
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from tests.lab.places import until
 from tests.lab.running import RunningLab

@@ -13,8 +13,8 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.southbound import fetch_southbound
 from ko_tui.backend.session import Session, SessionOptions, open_session
-from ko_tui.backend.tracing.local import borrowed, log_position, simulator
-from ko_tui.backend.tracing.request import parse_line
+from ko_tui.backend.trace.local import borrowed, log_position, simulator
+from ko_tui.backend.trace.request import parse_line
 from ko_tui.cli import main
 from ko_tui.errors import PolicyRefusal
 from ko_tui.ovn.output.trace_model import Verdict

@@ -16,7 +16,7 @@ from ko_tui.backend.cluster.tools import prepare, run_tool
 from ko_tui.backend.operations.backup import backup
 from ko_tui.backend.session import Session, SessionOptions
 from ko_tui.backend.source import Cancel, ExecCancelled
-from ko_tui.backend.tracing.request import parse_line
+from ko_tui.backend.trace.request import parse_line
 from ko_tui.ovn.output.trace_model import Verdict
 from tests.integration.source_lab import opened
 from tests.lab.places import until

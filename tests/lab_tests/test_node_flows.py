@@ -7,9 +7,9 @@ from collections.abc import Iterator
 
 import pytest
 
-from ko_tui.backend import openflow as node_flows
 from ko_tui.backend.cluster.pods import is_ready
-from ko_tui.backend.openflow import southbound_rows
+from ko_tui.backend.flows import openflow as node_flows
+from ko_tui.backend.flows.openflow import southbound_rows
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.explain.openflow import table_keys

@@ -13,11 +13,11 @@ import pytest
 
 from ko_tui.app import KoTuiApp
 from ko_tui.backend.cluster.runner import Runner
-from ko_tui.backend.kubernetes.client import LiveSource
-from ko_tui.backend.kubernetes.exec import ExecTiming
+from ko_tui.backend.kube.client import LiveSource
+from ko_tui.backend.kube.exec import ExecTiming
 from ko_tui.backend.session import Session, SessionOptions
 from ko_tui.backend.source import ExecResult, PodRef
-from ko_tui.backend.tracing.request import parse_line
+from ko_tui.backend.trace.request import parse_line
 from ko_tui.ovn.output.trace_model import Verdict
 from tests.integration.source_lab import opened
 from tests.lab.central_pods import DAEMONS, daemon_pid

@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.port_states import read_states
+from ko_tui.backend.inventory.port_states import read_states
 from ko_tui.backend.session import Session
-from ko_tui.backend.tracing.next_hop import ProbeNotAllowed
-from ko_tui.backend.tracing.request import parse_line
+from ko_tui.backend.trace.next_hop import ProbeNotAllowed
+from ko_tui.backend.trace.request import parse_line
 from tests.integration.source_lab import opened
 from tests.lab.running import RunningLab
 

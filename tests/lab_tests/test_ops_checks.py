@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.operations import all_nodes
+from ko_tui.backend.cluster import all_nodes
 from ko_tui.cli import main
 from tests.lab.handle import ApiOnlyLab
 from tests.lab.running import RunningLab
@@ -136,7 +136,7 @@ def test_a_service_without_endpoints_is_not_waited_for(
     running_lab: RunningLab, line: CommandLine, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Only where OVN differs from Kubernetes may kube-ovn-controller still be at work."""
-    monkeypatch.setattr("ko_tui.backend.health.ports.SETTLING", None)  # a wait for it has no end
+    monkeypatch.setattr("ko_tui.backend.status.ports.SETTLING", None)  # a wait for it has no end
     assert "service.empty" in line(running_lab, "status", "--json").out
 
 

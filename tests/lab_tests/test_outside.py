@@ -12,11 +12,11 @@ import pytest
 
 from ko_tui.backend.follow.packets import follow
 from ko_tui.backend.objects import KubeObject
+from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.source import PODS, kube_ovn
-from ko_tui.backend.tracing.model import TraceResult
-from ko_tui.backend.tracing.reach import reach
-from ko_tui.backend.tracing.request import parse_line, parse_words
+from ko_tui.backend.trace.model import TraceResult
+from ko_tui.backend.trace.request import parse_line, parse_words
 from ko_tui.backend.what_if.manifests import read_manifests
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.what_if.repairs import Repair, find_repairs

@@ -9,9 +9,9 @@ from contextlib import asynccontextmanager
 from typing import Any
 
 from ko_tui.app import KoTuiApp
-from ko_tui.backend.kubernetes.client import LiveSource
-from ko_tui.backend.kubernetes.kubeconfig import load
-from ko_tui.backend.kubernetes.lists import Pace
+from ko_tui.backend.kube.client import LiveSource
+from ko_tui.backend.kube.kubeconfig import load
+from ko_tui.backend.kube.lists import Pace
 from ko_tui.backend.session import Session, SessionOptions
 from ko_tui.backend.source import PODS
 from ko_tui.screens.pods import InventoryChanged, PodsScreen

@@ -11,16 +11,16 @@ from urllib.parse import parse_qsl
 import pytest
 import yaml
 
-from ko_tui.backend.health.collect import collect as collect_health
-from ko_tui.backend.health.diagnose import diagnose
-from ko_tui.backend.kubernetes.client import open_live
+from ko_tui.backend.guard.rbac import SEPARATOR, objects, read_only_lines
+from ko_tui.backend.kube.client import open_live
 from ko_tui.backend.operations.env_check import env_check
 from ko_tui.backend.operations.logs import collect as collect_logs
-from ko_tui.backend.policy.rbac import SEPARATOR, objects, read_only_lines
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.snapshot.save import save_snapshot
 from ko_tui.backend.source import PODS, Forbidden, PodRef, Resource, program
-from ko_tui.backend.tracing.request import parse_line
+from ko_tui.backend.status.collect import collect as collect_health
+from ko_tui.backend.status.diagnose import diagnose
+from ko_tui.backend.trace.request import parse_line
 from ko_tui.errors import PolicyRefusal
 from tests.integration.test_preflight import RBAC
 from tests.lab.api.identity import User

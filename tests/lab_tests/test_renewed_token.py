@@ -13,10 +13,10 @@ from typing import Any, cast
 import pytest
 
 from ko_tui.backend.cluster.runner import CommandRun
-from ko_tui.backend.kubernetes.client import open_live
+from ko_tui.backend.kube.client import open_live
 from ko_tui.backend.session import Session, SessionOptions
 from ko_tui.backend.source import NODES, PODS, Cancel, NotAuthorised, PodRef, WatchEvent
-from ko_tui.backend.tracing.request import parse_line
+from ko_tui.backend.trace.request import parse_line
 from ko_tui.errors import KoError
 from ko_tui.ovn.output.trace_model import Verdict
 from tests.integration.source_lab import changed_config, opened

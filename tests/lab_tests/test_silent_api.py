@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.app import KoTuiApp
-from ko_tui.backend.kubernetes import http as rest
-from ko_tui.backend.kubernetes.cancel import Silence
+from ko_tui.backend.kube import http as rest
+from ko_tui.backend.kube.cancel import Silence
 from ko_tui.backend.session import Session, SessionOptions
 from ko_tui.screens import base as place
 from tests.integration.source_lab import opened

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.backend.health.collect import collect
 from ko_tui.backend.session import Session
-from ko_tui.render.health import health_lines
+from ko_tui.backend.status.collect import collect
+from ko_tui.render.status.health import health_lines
 from tests.integration.source_lab import opened
 from tests.lab.running import RunningLab
 

@@ -9,8 +9,8 @@ import pytest
 
 from ko_tui.backend.cluster import runner
 from ko_tui.backend.cluster.runner import CommandRun
+from ko_tui.backend.guard.check import guard_for
 from ko_tui.backend.operations.backup import backup
-from ko_tui.backend.policy import guard_for
 from ko_tui.backend.session import Session, SessionOptions
 from ko_tui.backend.snapshot.save import save_snapshot
 from ko_tui.backend.source import ExecOutputLimit

@@ -11,15 +11,15 @@ from pathlib import Path
 import pytest
 
 from ko_tui.backend.cluster.pods import Database
-from ko_tui.backend.health.collect import collect
-from ko_tui.backend.history import past
-from ko_tui.backend.openflow import dump_flows
+from ko_tui.backend.flows.openflow import dump_flows
+from ko_tui.backend.history.database_log import past
 from ko_tui.backend.operations.logs import read_daemon_logs
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.snapshot.save import save_snapshot
 from ko_tui.backend.snapshot.source import LOGS, open_snapshot
 from ko_tui.backend.source import PODS
-from ko_tui.backend.tracing.request import parse_line
+from ko_tui.backend.status.collect import collect
+from ko_tui.backend.trace.request import parse_line
 from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.ovn.simulate.simulator import without_flow
 from tests.lab.running import RunningLab

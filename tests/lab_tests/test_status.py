@@ -15,18 +15,18 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.health import components as leases
-from ko_tui.backend.health import findings
-from ko_tui.backend.health.collect import collect
-from ko_tui.backend.health.diagnose import diagnose
-from ko_tui.backend.health.model import Health
-from ko_tui.backend.kubernetes import http as rest
-from ko_tui.backend.operations.model import Severity
+from ko_tui.backend.finding import Severity
+from ko_tui.backend.kube import http as rest
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.snapshot.save import save_snapshot
 from ko_tui.backend.snapshot.source import open_snapshot
+from ko_tui.backend.status import components as leases
+from ko_tui.backend.status import findings
+from ko_tui.backend.status.collect import collect
+from ko_tui.backend.status.diagnose import diagnose
+from ko_tui.backend.status.model import Health
 from ko_tui.cli import main
-from ko_tui.clock import now
+from ko_tui.util.clock import now
 from tests.lab.api import controllers
 from tests.lab.places import until
 from tests.lab.running import RunningLab

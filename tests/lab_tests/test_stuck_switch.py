@@ -7,8 +7,8 @@ from collections.abc import Iterator
 import pytest
 
 from ko_tui.backend.cluster.connection import ToolFailed, check
-from ko_tui.backend.health.collect import collect
 from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.status.collect import collect
 from tests.lab.running import RunningLab
 
 NODE = "kube-ovn-worker"

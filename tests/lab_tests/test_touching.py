@@ -14,7 +14,7 @@ from ko_tui.backend.cluster.policies import (
     interface_of,
     services_of,
 )
-from ko_tui.backend.owners import policies_of
+from ko_tui.backend.inventory.whois import policies_of
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.source import PODS
 from tests.lab.handle import ApiOnlyLab

@@ -10,9 +10,9 @@ from ko_tui.backend import source as interface
 from ko_tui.backend.cluster import southbound
 from ko_tui.backend.cluster.southbound import read_ahead
 from ko_tui.backend.session import Session, SessionOptions, open_session
-from ko_tui.backend.tracing import trace as trace_module
-from ko_tui.backend.tracing.model import TraceFailed
-from ko_tui.backend.tracing.request import parse_line
+from ko_tui.backend.trace import run as trace_module
+from ko_tui.backend.trace.model import TraceFailed
+from ko_tui.backend.trace.request import parse_line
 from ko_tui.cli import main
 from ko_tui.errors import KoError
 from ko_tui.ovn.output.trace_model import Verdict

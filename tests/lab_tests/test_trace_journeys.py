@@ -8,8 +8,8 @@ import pytest
 from msgspec.structs import replace
 
 from ko_tui.backend.session import Session, SessionOptions, open_session
-from ko_tui.backend.tracing.request import parse_line
-from ko_tui.backend.tracing.trace import reply_request
+from ko_tui.backend.trace.request import parse_line
+from ko_tui.backend.trace.run import reply_request
 from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.ovn.output.trace_model import Verdict
 from tests.lab.places import until

@@ -11,12 +11,12 @@ import pytest
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.port_bindings import switch_ports
-from ko_tui.backend.policy.rbac import SEPARATOR, read_only_lines
+from ko_tui.backend.diagnosis.endpoints import reason_key
+from ko_tui.backend.guard.rbac import SEPARATOR, read_only_lines
 from ko_tui.backend.session import Session, SessionOptions, open_session
-from ko_tui.backend.tracing.ends import reason_key
-from ko_tui.backend.tracing.model import DatapathTrace, TraceResult
-from ko_tui.backend.tracing.ofproto import NoDatapathTrace, live_counts
-from ko_tui.backend.tracing.request import TraceRequest, parse_line
+from ko_tui.backend.trace.model import DatapathTrace, TraceResult
+from ko_tui.backend.trace.ofproto import NoDatapathTrace, live_counts
+from ko_tui.backend.trace.request import TraceRequest, parse_line
 from ko_tui.cli import main
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.output.ofproto_trace import parse

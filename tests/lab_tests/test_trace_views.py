@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.backend.session import Session, SessionOptions
-from ko_tui.backend.tracing.request import parse_line
+from ko_tui.backend.trace.request import parse_line
 from tests.integration.source_lab import opened
 from tests.lab.running import RunningLab
 from tests.lab_tests.command_line import CommandLine

@@ -7,10 +7,10 @@ from collections.abc import Iterator
 
 import pytest
 
-from ko_tui.backend.health.collect import collect
-from ko_tui.backend.network_map import network_map
+from ko_tui.backend.inventory.network_map import network_map
 from ko_tui.backend.session import Session
-from ko_tui.backend.tracing.request import parse_line
+from ko_tui.backend.status.collect import collect
+from ko_tui.backend.trace.request import parse_line
 from tests.unit.made_faults import Fault, demo_with
 
 pytestmark = pytest.mark.skipif(

@@ -11,7 +11,7 @@ import pytest
 import yaml
 
 from ko_tui.backend.cluster.policies import LAST_APPLIED
-from ko_tui.backend.tracing.request import parse_line
+from ko_tui.backend.trace.request import parse_line
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.what_if.repairs import Repair, find_repairs, repairs_json
 from ko_tui.render.what_if import repair_lines

@@ -14,9 +14,9 @@ from pathlib import Path
 import pytest
 import yaml
 
-from ko_tui.backend.health.diagnose import TCP, UDP, diagnose_creating, plan_probe
-from ko_tui.backend.kubernetes.client import open_live
-from ko_tui.backend.operations.model import Severity
+from ko_tui.backend.finding import Severity
+from ko_tui.backend.guard.rbac import objects
+from ko_tui.backend.kube.client import open_live
 from ko_tui.backend.operations.perf import LeadersStay, check_whole, plan_perf
 from ko_tui.backend.operations.temporary_objects import (
     MANAGED,
@@ -27,9 +27,9 @@ from ko_tui.backend.operations.temporary_objects import (
     read_all,
     save,
 )
-from ko_tui.backend.policy.rbac import objects
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.source import Cancel
+from ko_tui.backend.status.diagnose import TCP, UDP, diagnose_creating, plan_probe
 from ko_tui.cli import main
 from tests.e2e.terminal import PROGRAM, Terminal, why_unavailable
 from tests.integration.test_preflight import RBAC

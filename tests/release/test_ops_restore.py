@@ -11,13 +11,13 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.health.collect import collect
-from ko_tui.backend.kubernetes.client import open_live
+from ko_tui.backend.guard.rbac import objects
+from ko_tui.backend.kube.client import open_live
 from ko_tui.backend.operations.backup import backup
 from ko_tui.backend.operations.restore_journal import STEPS, RestoreJournal, load
 from ko_tui.backend.operations.temporary_objects import find_leftovers
-from ko_tui.backend.policy.rbac import objects
 from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.status.collect import collect
 from ko_tui.cli import main
 from tests.integration.test_preflight import RBAC
 from tests.lab.api import execution

@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 import yaml
 
-from ko_tui.backend.kubernetes.client import open_live
-from ko_tui.backend.policy.rbac import PROFILES, objects
+from ko_tui.backend.guard.rbac import PROFILES, objects
+from ko_tui.backend.kube.client import open_live
 from tests.integration.test_preflight import RBAC
 from tests.lab.api.identity import User
 from tests.lab.places import until

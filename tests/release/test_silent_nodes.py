@@ -17,14 +17,15 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.health import collect
-from ko_tui.backend.health.diagnose import diagnose
-from ko_tui.backend.kubernetes.exec import ExecTiming
-from ko_tui.backend.operations import all_nodes, env_check, logs
-from ko_tui.backend.operations.model import Check, Severity
+from ko_tui.backend.cluster import all_nodes
+from ko_tui.backend.finding import Check, Severity
+from ko_tui.backend.kube.exec import ExecTiming
+from ko_tui.backend.operations import env_check, logs
 from ko_tui.backend.session import Session, SessionOptions
 from ko_tui.backend.snapshot import save
 from ko_tui.backend.source import Cancel, ExecTimeout, PodRef
+from ko_tui.backend.status import collect
+from ko_tui.backend.status.diagnose import diagnose
 from tests.integration.source_lab import opened
 from tests.lab.api.runtime import Runtime, Sandbox
 from tests.lab.central_pods import ClusterRuntime

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.commands import PLACES
 from ko_tui.screens.flows import FlowsScreen
 from ko_tui.screens.text import TextScreen
 from ko_tui.screens.trace import TraceScreen
+from ko_tui.widgets.commands import PLACES
 from ko_tui.widgets.prompt import PromptLine
 from tests.screens.conftest import Running, open_demo, own_files, running
 from tests.screens.test_geometry import SMALL, fits

@@ -6,8 +6,8 @@ import pytest
 from rich.cells import cell_len
 from textual.widgets import Input
 
-from ko_tui.commands import PLACES
 from ko_tui.screens.trace import TraceScreen
+from ko_tui.widgets.commands import PLACES
 from tests.screens.conftest import Driven, Running, open_demo, own_files, running
 
 __all__ = ["own_files", "running"]

@@ -24,13 +24,13 @@ from textual.widgets import Input
 
 from ko_tui.app import KoTuiApp
 from ko_tui.backend.session import Session, SessionOptions, open_session
-from ko_tui.commands import Place
 from ko_tui.config import Settings
 from ko_tui.i18n import set_language
 from ko_tui.render.lines import use_glyphs
+from ko_tui.screens.timing import Timing
 from ko_tui.screens.trace import TraceScreen
-from ko_tui.timing import Timing
 from ko_tui.widgets.bars import age_words
+from ko_tui.widgets.commands import Place
 from tests.screens.driving import _watch_commands  # noqa: F401 (a fixture for every test here)
 from tests.screens.recorded import open_recorded
 

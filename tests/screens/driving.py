@@ -14,8 +14,8 @@ import pytest
 from textual.screen import Screen
 
 from ko_tui.app import KoTuiApp
-from ko_tui.commands import EVERYWHERE, Command, by_colon
 from ko_tui.screens.registry import commands_of
+from ko_tui.widgets.commands import EVERYWHERE, Command, by_colon
 from ko_tui.widgets.line_view import MOVES, LineView
 
 P = ParamSpec("P")

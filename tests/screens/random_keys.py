@@ -23,9 +23,9 @@ from ko_tui.app import KoTuiApp
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.config import Settings
 from ko_tui.errors import KoError
-from ko_tui.keyboard import Reader
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.questions import Unexpected
+from ko_tui.terminal.driver import Reader
 from ko_tui.widgets.prompt import PromptLine
 
 KEYS = 60

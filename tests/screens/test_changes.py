@@ -6,9 +6,9 @@ from functools import partial
 
 import pytest
 
-from ko_tui.backend.health.overview import RecentChanges
-from ko_tui.backend.history import Past
+from ko_tui.backend.history.database_log import Past
 from ko_tui.backend.session import Session
+from ko_tui.backend.status.overview import RecentChanges
 from tests.screens.conftest import Running, open_demo
 from tests.screens.driving import drives
 from tests.unit.test_history import history, recorded
@@ -78,7 +78,7 @@ async def test_the_history_of_a_pod_and_of_a_service(running: Running) -> None:
 async def test_a_large_log_is_read_after_a_question(
     running: Running, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("ko_tui.backend.history.ASK_MB", 0.001)
+    monkeypatch.setattr("ko_tui.backend.history.database_log.ASK_MB", 0.001)
     async with running((80, 24), open_session=open_demo) as driven:
         await driven.command("changes")
         await driven.sees("MB. Read it?")
@@ -93,7 +93,7 @@ async def test_a_large_log_is_read_after_a_question(
 async def test_the_question_about_a_large_log_ends_with_the_program(
     running: Running, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("ko_tui.backend.history.ASK_MB", 0.001)
+    monkeypatch.setattr("ko_tui.backend.history.database_log.ASK_MB", 0.001)
     async with running((80, 24), open_session=open_demo) as driven:
         await driven.command("changes")
         await driven.sees("MB. Read it?")
@@ -113,7 +113,7 @@ async def test_status_reads_the_last_change_again(running: Running, monkeypatch:
     async with running((80, 24), open_session=open_with_history) as driven:
         await driven.press("1")
         await driven.sees("Last hour", "Vpc ovn-cluster: route")
-        monkeypatch.setattr("ko_tui.backend.health.overview.read_changes", lambda *_: RecentChanges())
+        monkeypatch.setattr("ko_tui.backend.status.overview.read_changes", lambda *_: RecentChanges())
         monkeypatch.setattr("ko_tui.screens.status.CHANGE_SECONDS", 0.0)
         driven.app.screen.load()  # as its timer does
         await driven.sees("No changes in the log.")

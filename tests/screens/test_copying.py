@@ -10,10 +10,10 @@ from pathlib import Path
 import pytest
 
 from ko_tui.config import Settings
-from ko_tui.files import state_path
-from ko_tui.history import History, Walk
 from ko_tui.screens.text import CommandsScreen
-from ko_tui.terminal import MAX_OSC52, copy, osc52
+from ko_tui.terminal.clipboard import MAX_OSC52, copy, osc52
+from ko_tui.util.files import state_path
+from ko_tui.widgets.input_history import History, Walk
 from tests.screens.conftest import Running, open_demo
 
 

@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 from msgspec import structs
 
-from ko_tui.backend.dropped_packets import DroppedPacket
-from ko_tui.backend.drops import Drops, look
+from ko_tui.backend.drops.counters import Drops, look
+from ko_tui.backend.drops.sampling import DroppedPacket
 from ko_tui.backend.session import Session
 from ko_tui.config import Settings
 from ko_tui.screens.builder import BuilderScreen
@@ -110,7 +110,9 @@ def counting(monkeypatch: pytest.MonkeyPatch) -> Counting:
     session = open_demo()
     found = Counting(session)
     session.close()
-    monkeypatch.setattr("ko_tui.backend.drops.look", lambda _, before, cancel: found(before, cancel=cancel))
+    monkeypatch.setattr(
+        "ko_tui.backend.drops.counters.look", lambda _, before, cancel: found(before, cancel=cancel)
+    )
     monkeypatch.setattr(Session, "live", True)
     monkeypatch.setattr("ko_tui.screens.drops.FIRST_SECONDS", 0.01)
     monkeypatch.setattr("ko_tui.screens.drops.LEAST_SECONDS", 0.01)

@@ -7,7 +7,6 @@ from pathlib import Path
 import pytest
 from textual.events import Paste
 
-from ko_tui.commands import EVERYWHERE, PLACES, keymap_problems, split_keys, textual_keymap
 from ko_tui.config import Settings
 from ko_tui.errors import UsageError
 from ko_tui.render.lines import plain
@@ -17,6 +16,7 @@ from ko_tui.screens.questions import Answered
 from ko_tui.screens.registry import every_command
 from ko_tui.screens.text import TextScreen
 from ko_tui.widgets.bars import CrumbBar
+from ko_tui.widgets.commands import EVERYWHERE, PLACES, keymap_problems, split_keys, textual_keymap
 from ko_tui.widgets.line_table import LineTable
 from ko_tui.widgets.line_view import LineView, TextView
 from ko_tui.widgets.prompt import PromptLine

@@ -27,7 +27,7 @@ Running = Callable[..., Any]
 FIRST_PAINT = """
 import asyncio, json, sys
 from ko_tui.app import KoTuiApp
-from ko_tui.timing import Timing
+from ko_tui.screens.timing import Timing
 
 class Watched(KoTuiApp):
     def on_ready(self):

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.commands import BY_MODE
 from ko_tui.screens.flow_filter import field_filter
 from ko_tui.screens.flows import FlowsScreen
 from ko_tui.screens.openflow import filter_flows
+from ko_tui.widgets.commands import BY_MODE
 from tests.screens.conftest import Running, open_demo
 from tests.screens.recorded import open_recorded
 

@@ -10,7 +10,7 @@ import pytest
 from rich.cells import cell_len
 from textual.events import Paste
 
-from ko_tui.backend.flows import Datapath
+from ko_tui.backend.flows.logical import Datapath
 from ko_tui.backend.session import Session, SessionOptions
 from ko_tui.backend.source import ApiUnavailable
 from ko_tui.config import Settings

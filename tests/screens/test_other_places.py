@@ -9,12 +9,12 @@ import pytest
 
 from ko_tui.backend.snapshot.source import SnapshotSource
 from ko_tui.backend.source import PodRef
-from ko_tui.commands import BY_MODE
 from ko_tui.config import Settings
 from ko_tui.screens.builder import BuilderScreen
 from ko_tui.screens.openflow import NodeFlowsScreen
 from ko_tui.screens.questions import Answered
 from ko_tui.screens.text import TextScreen
+from ko_tui.widgets.commands import BY_MODE
 from ko_tui.widgets.line_view import LineView
 from tests.screens.conftest import Driven, Running, open_demo
 from tests.screens.driving import drives

@@ -6,10 +6,10 @@ import re
 
 import pytest
 
-from ko_tui.commands import EVERYWHERE, PLACES, by_colon
 from ko_tui.screens.pods import PodsScreen
 from ko_tui.screens.questions import Answered
 from ko_tui.screens.registry import every_command
+from ko_tui.widgets.commands import EVERYWHERE, PLACES, by_colon
 from ko_tui.widgets.line_view import LineView
 from tests.screens.conftest import TIMING, Running
 

@@ -15,11 +15,11 @@ from ko_tui.backend.cluster.policies import selects
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.session import Session, SessionOptions
 from ko_tui.backend.source import ApiUnavailable, Cancel, Listing, Resource, WatchEvent
-from ko_tui.commands import BY_MODE
 from ko_tui.config import Settings
 from ko_tui.screens.dialogs import ColumnChoice, ColumnList
 from ko_tui.screens.pods import InventoryChanged, PodsScreen
 from ko_tui.screens.questions import Answered
+from ko_tui.widgets.commands import BY_MODE
 from ko_tui.widgets.line_table import haystack_of
 from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.prompt import PromptLine

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from ko_tui.cli.options import WORDS
-from ko_tui.commands import EVERYWHERE, by_colon
 from ko_tui.screens.completion import PRINTED, place_of
+from ko_tui.widgets.commands import EVERYWHERE, by_colon
 from tests.screens.conftest import Running, open_demo
 
 

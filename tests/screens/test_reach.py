@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.backend.tracing import grid
+from ko_tui.backend.reach import grid
 from ko_tui.screens.questions import Answered
 from ko_tui.screens.reach import ReachScreen
 from ko_tui.screens.trace import TraceScreen

@@ -12,9 +12,9 @@ from typing import Any
 import pytest
 from syrupy.assertion import SnapshotAssertion
 
-from ko_tui.commands import BY_MODE, PLACES, Place
 from ko_tui.config import Settings
 from ko_tui.screens.base import BaseScreen
+from ko_tui.widgets.commands import BY_MODE, PLACES, Place
 from tests.screens.conftest import Driven, Running, open_demo
 from tests.screens.pictures import Pictures
 

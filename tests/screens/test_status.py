@@ -11,20 +11,20 @@ from typing import Any, Literal
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.health.collect import collect
-from ko_tui.backend.health.model import ChassisHealth, ComponentHealth, Health, NorthdHealth
+from ko_tui.backend.finding import Check, Severity
 from ko_tui.backend.operations.members import Member
-from ko_tui.backend.operations.model import Check, Severity
 from ko_tui.backend.source import ApiUnavailable
-from ko_tui.clock import now
+from ko_tui.backend.status.collect import collect
+from ko_tui.backend.status.model import ChassisHealth, ComponentHealth, Health, NorthdHealth
 from ko_tui.config import Settings
 from ko_tui.errors import KoError
 from ko_tui.ovn.output.cluster_status import RaftStatus
-from ko_tui.render.health import health_lines, sparkline
 from ko_tui.render.lines import plain
+from ko_tui.render.status.health import health_lines, sparkline
 from ko_tui.screens.questions import Answered
 from ko_tui.screens.status import StatusScreen
-from ko_tui.shown_cells import ShownCells
+from ko_tui.terminal.shown_cells import ShownCells
+from ko_tui.util.clock import now
 from ko_tui.widgets.prompt import PromptLine
 from tests.screens.conftest import Driven, Running, open_demo
 from tests.screens.driving import drives
@@ -165,7 +165,7 @@ def _looked(monkeypatch: pytest.MonkeyPatch) -> None:
     def ask(session: Any, *, cancel: Any) -> Health:
         return session.told() if hasattr(session, "told") else collect(session, cancel=cancel)
 
-    monkeypatch.setattr("ko_tui.backend.health.overview.collect", ask)
+    monkeypatch.setattr("ko_tui.backend.status.overview.collect", ask)
 
 
 async def at_status(driven: Driven) -> StatusScreen:

@@ -12,8 +12,7 @@ from pathlib import Path
 import pytest
 
 from ko_tui.backend.source import ApiUnavailable
-from ko_tui.backend.tracing.request import parse_line
-from ko_tui.commands import BY_MODE
+from ko_tui.backend.trace.request import parse_line
 from ko_tui.config import Settings
 from ko_tui.render.export import as_text
 from ko_tui.render.lines import glyphs
@@ -21,6 +20,7 @@ from ko_tui.render.trace import commands_of, trace_command
 from ko_tui.screens.builder import BuilderScreen
 from ko_tui.screens.questions import Answered
 from ko_tui.screens.trace import TraceScreen
+from ko_tui.widgets.commands import BY_MODE
 from ko_tui.widgets.prompt import PromptLine
 from tests.screens.conftest import Driven, Running, open_demo
 from tests.screens.recorded import CLIENT, Recorded, open_recorded

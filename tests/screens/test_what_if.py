@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.tracing.reach import Reach
-from ko_tui.backend.tracing.request import TraceRequest
+from ko_tui.backend.reach.reachability import Reach
+from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.backend.what_if.comparison import Comparison
 from tests.screens.conftest import Running, open_demo
 from tests.screens.driving import drives

@@ -17,7 +17,7 @@ from ko_tui.backend.cluster.policies import KINDS
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.source import ENDPOINT_SLICES, Resource
-from ko_tui.backend.tracing.lookup import listed
+from ko_tui.backend.trace.lookup import listed
 from ko_tui.backend.what_if.comparison import Changed, CopiedSource
 from ko_tui.backend.what_if.manifests import read_manifests
 from ko_tui.backend.what_if.ovn_copy import OvnCopy

@@ -7,10 +7,10 @@ from collections.abc import Iterator
 import pytest
 from msgspec.structs import replace
 
+from ko_tui.backend.diagnosis.cause import next_steps
 from ko_tui.backend.session import Session, SessionOptions, open_session
-from ko_tui.backend.tracing.cause import next_steps
-from ko_tui.backend.tracing.model import TraceResult
-from ko_tui.backend.tracing.request import parse_line
+from ko_tui.backend.trace.model import TraceResult
+from ko_tui.backend.trace.request import parse_line
 from ko_tui.ovn.explain.objects import Names
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.output.ovn_trace import parse

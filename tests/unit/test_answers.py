@@ -11,7 +11,7 @@ import pytest
 
 from ko_tui.backend.cluster.connection import Answers
 from ko_tui.backend.source import ExecCancelled
-from ko_tui.clock import from_recorded
+from ko_tui.util.clock import from_recorded
 from ko_tui.widgets.bars import age_words
 
 

@@ -11,11 +11,11 @@ from pathlib import Path
 import pytest
 
 from ko_tui.backend.cluster.runner import AuditLog, CommandRun, audit_path
-from ko_tui.backend.kubernetes.client import LiveSource
-from ko_tui.backend.kubernetes.kubeconfig import Section, Target
+from ko_tui.backend.kube.client import LiveSource
+from ko_tui.backend.kube.kubeconfig import Section, Target
 from ko_tui.backend.source import PodRef, SourceInfo
 from ko_tui.cli import main
-from ko_tui.files import replace_file
+from ko_tui.util.files import replace_file
 
 INFO = SourceInfo("live", "prod", "cluster", "https://127.0.0.1:6443", "alice")
 POD = PodRef("kube-system", "ovn-central-0", "ovn-central")

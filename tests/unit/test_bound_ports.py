@@ -12,8 +12,8 @@ from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.snapshot.source import demo_path, open_snapshot
 from ko_tui.backend.source import NotInSnapshot
-from ko_tui.backend.tracing.lookup import find_endpoint
-from ko_tui.backend.tracing.request import parse_line
+from ko_tui.backend.trace.lookup import find_endpoint
+from ko_tui.backend.trace.request import parse_line
 from ko_tui.errors import KoError
 
 # What only Kubernetes knows: a node's own addresses, and the gateway of a subnet that no router serves.

@@ -10,9 +10,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 from msgspec.structs import replace
 
-from ko_tui.backend.capture import CaptureRequest, Interleaved, check_filter, tcpdump_argv
+from ko_tui.backend.capture.pcap import CapturedPacket, NotPcap, PcapStream, PcapWriter, Seen, decode
+from ko_tui.backend.capture.tcpdump import CaptureRequest, Interleaved, check_filter, tcpdump_argv
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.pcap import CapturedPacket, NotPcap, PcapStream, PcapWriter, Seen, decode
 from ko_tui.errors import UsageError
 
 ETH = bytes.fromhex("000000000002000000000001")

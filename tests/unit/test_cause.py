@@ -8,10 +8,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.objects import KubeObject, Metadata
-from ko_tui.backend.session import Session, SessionOptions, open_session
-from ko_tui.backend.source import NETWORK_POLICIES, NotFound
-from ko_tui.backend.tracing.cause import (
+from ko_tui.backend.diagnosis.cause import (
     NAMESPACE_NAME,
     Peer,
     _with_endpoint,
@@ -22,8 +19,11 @@ from ko_tui.backend.tracing.cause import (
     private_subnet,
     subnet_acl,
 )
-from ko_tui.backend.tracing.reach import reach
-from ko_tui.backend.tracing.request import parse_line, parse_words
+from ko_tui.backend.objects import KubeObject, Metadata
+from ko_tui.backend.reach.reachability import reach
+from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.source import NETWORK_POLICIES, NotFound
+from ko_tui.backend.trace.request import parse_line, parse_words
 from ko_tui.errors import UsageError
 from ko_tui.ovn.explain.objects import Names
 from ko_tui.ovn.output.trace_model import Stage

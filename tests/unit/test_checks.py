@@ -10,7 +10,7 @@ from string import Formatter
 
 import pytest
 
-from ko_tui.backend.operations.model import Check, Report, Severity, declared, found
+from ko_tui.backend.finding import Check, Report, Severity, declared, found
 from ko_tui.catalog import read_texts, texts_by_key
 from ko_tui.cli.output import print_report
 from ko_tui.render.lines import plain

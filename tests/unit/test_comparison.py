@@ -11,7 +11,7 @@ import pytest
 
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.snapshot.source import demo_path
-from ko_tui.backend.tracing.request import parse_line
+from ko_tui.backend.trace.request import parse_line
 from ko_tui.cli import main
 from ko_tui.ovn.explain.comparison import Comparison, compare, rows
 

@@ -12,10 +12,9 @@ from pathlib import Path
 import pytest
 
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.session import Session, SessionOptions, open_session
-from ko_tui.backend.tracing import connectivity
-from ko_tui.backend.tracing.baseline import Baseline, summarize
-from ko_tui.backend.tracing.connectivity import (
+from ko_tui.backend.reach import connectivity
+from ko_tui.backend.reach.baseline import Baseline, summarize
+from ko_tui.backend.reach.connectivity import (
     BadTests,
     ConnectivityResult,
     WatchedTests,
@@ -23,9 +22,10 @@ from ko_tui.backend.tracing.connectivity import (
     parse_destination,
     parse_tests,
 )
-from ko_tui.backend.tracing.reach import reach
-from ko_tui.backend.tracing.request import parse_words
-from ko_tui.backend.tracing.selection import Selection
+from ko_tui.backend.reach.reachability import reach
+from ko_tui.backend.reach.selection import Selection
+from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.trace.request import parse_words
 from ko_tui.cli import main
 from ko_tui.errors import KoError
 from ko_tui.render.connectivity import told
@@ -259,7 +259,7 @@ def test_a_file_that_cannot_be_written_whole_stays_as_it_was(
     file.write_text("mine")
     file.chmod(0o640)
     words = ["--demo", "check", str(file), "--write", "--force"]
-    monkeypatch.setattr("ko_tui.backend.tracing.baseline.baseline", lambda *_, **__: Baseline((), (), {}, {}))
+    monkeypatch.setattr("ko_tui.backend.reach.baseline.baseline", lambda *_, **__: Baseline((), (), {}, {}))
     limits = resource.getrlimit(resource.RLIMIT_FSIZE)
     resource.setrlimit(resource.RLIMIT_FSIZE, (10, limits[1]))  # as a disk that has room for 10 bytes
     try:

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.data_files import load_toml
+from ko_tui.util.data_files import load_toml
 
 
 def test_a_file_is_parsed_once_until_it_changes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -7,9 +7,9 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.health import diagnose
-from ko_tui.backend.operations.model import Check, Severity
+from ko_tui.backend.finding import Check, Severity
 from ko_tui.backend.source import Cancel
+from ko_tui.backend.status import diagnose
 
 
 def test_a_daemonset_without_pods_is_a_failed_check(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -10,8 +10,8 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.connection import ToolFailed
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.runner import CommandRun
-from ko_tui.backend.dropped_packets import DroppedPacket
-from ko_tui.backend.drops import (
+from ko_tui.backend.diagnosis.endpoints import reason_key
+from ko_tui.backend.drops.counters import (
     NO_FLOW,
     OWN,
     SMALL,
@@ -28,16 +28,15 @@ from ko_tui.backend.drops import (
     parse_counters,
     parse_tables,
 )
-from ko_tui.backend.flows import datapaths
-from ko_tui.backend.policy.tables import ALL_FLOWS
+from ko_tui.backend.drops.sampling import DroppedPacket
+from ko_tui.backend.flows.logical import datapaths
+from ko_tui.backend.guard.tables import ALL_FLOWS
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.snapshot.source import SnapshotSource
 from ko_tui.backend.source import Cancel, PodRef
-from ko_tui.backend.tracing.ends import reason_key
-from ko_tui.backend.tracing.request import parse_words
+from ko_tui.backend.trace.request import parse_words
 from ko_tui.cli import main
 from ko_tui.cli.drops import seconds
-from ko_tui.clock import now
 from ko_tui.errors import UsageError
 from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.explain.objects import object_behind
@@ -45,6 +44,7 @@ from ko_tui.ovn.explain.verdict import main_outcome
 from ko_tui.ovn.output.dump_flows import OpenFlow, parse_line
 from ko_tui.render.drops import PacketLines, drop_lines, drops_lines
 from ko_tui.render.lines import plain
+from ko_tui.util.clock import now
 from tests.changed_demo import changed_demo
 
 TABLES = """OFPST_TABLE reply (xid=0x2):
@@ -258,7 +258,9 @@ def test_times() -> None:
 def test_a_span_counts_from_the_first_reading(monkeypatch: pytest.MonkeyPatch) -> None:
     waited: list[float] = []
     monkeypatch.setattr(Cancel, "wait", lambda _cancel, seconds: waited.append(seconds))
-    monkeypatch.setattr("ko_tui.backend.drops.look", lambda *_, **__: Drops(now() - 2))  # it took two seconds
+    monkeypatch.setattr(
+        "ko_tui.backend.drops.counters.look", lambda *_, **__: Drops(now() - 2)
+    )  # it took two seconds
     monkeypatch.setattr("ko_tui.cli.drops.refuse_saved", lambda *_: None)
     main(["--demo", "drops", "--for", "6s"])
     assert 3 < waited[0] <= 4

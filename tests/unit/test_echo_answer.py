@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.backend.session import SessionOptions, open_session
-from ko_tui.backend.tracing.request import parse_line
+from ko_tui.backend.trace.request import parse_line
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.ovn.output.trace_model import Verdict, states_for_answer

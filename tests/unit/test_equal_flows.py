@@ -6,10 +6,10 @@ from typing import Any
 
 import pytest
 
+from ko_tui.backend.diagnosis.bindings import read_bindings
 from ko_tui.backend.snapshot.source import SnapshotSource
-from ko_tui.backend.tracing.bindings import read_bindings
-from ko_tui.backend.tracing.local import simulated_alike
-from ko_tui.backend.tracing.request import parse_line
+from ko_tui.backend.trace.local import simulated_alike
+from ko_tui.backend.trace.request import parse_line
 from tests.changed_demo import changed_demo
 
 ROUTE = 'ip.ttl--; reg0 = {hop}; reg1 = 10.16.0.1; outport = "vpc2-vpc2-net"; next;'

@@ -13,10 +13,12 @@ import pytest
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.pods import NO_OVS, Database
-from ko_tui.backend.health.components import History
-from ko_tui.backend.health.findings import find
-from ko_tui.backend.health.findings_databases import CUT_OFF, is_unknown
-from ko_tui.backend.health.model import (
+from ko_tui.backend.finding import Check, Severity
+from ko_tui.backend.operations.members import Member
+from ko_tui.backend.status.components import History
+from ko_tui.backend.status.findings import find
+from ko_tui.backend.status.findings_databases import CUT_OFF, is_unknown
+from ko_tui.backend.status.model import (
     ChassisHealth,
     ComponentHealth,
     Fault,
@@ -27,8 +29,6 @@ from ko_tui.backend.health.model import (
     RestoreHealth,
     WaitingPod,
 )
-from ko_tui.backend.operations.members import Member
-from ko_tui.backend.operations.model import Check, Severity
 from ko_tui.ovn.output.cluster_status import STUCK, RaftStatus, parse_northd, parse_status, why_silent
 
 FIXTURE = Path(__file__).parent.parent / "fixtures" / "raft" / "cluster-status.jsonl.xz"

@@ -7,9 +7,9 @@ from contextlib import closing
 
 import pytest
 
+from ko_tui.backend.reach.grid import Column, grid_json, groups, reach_grid, targets
 from ko_tui.backend.session import SessionOptions, open_session
 from ko_tui.backend.source import Cancel
-from ko_tui.backend.tracing.grid import Column, grid_json, groups, reach_grid, targets
 from ko_tui.cli import main
 from ko_tui.render.grid import cell_piece, grid_csv, grid_html, grid_lines
 from ko_tui.render.lines import plain

@@ -6,16 +6,16 @@ from contextlib import suppress
 
 import pytest
 
-from ko_tui.backend import port_states
 from ko_tui.backend.cluster import heavy_reads
+from ko_tui.backend.cluster.all_nodes import ask_all
 from ko_tui.backend.cluster.heavy_reads import ReadPaused
 from ko_tui.backend.cluster.unasked import unasked
-from ko_tui.backend.flows import flow_counts
-from ko_tui.backend.health.collect import collect
-from ko_tui.backend.openflow import dump_flows
-from ko_tui.backend.operations.all_nodes import ask_all
+from ko_tui.backend.flows.logical import flow_counts
+from ko_tui.backend.flows.openflow import dump_flows
+from ko_tui.backend.inventory import port_states
 from ko_tui.backend.session import Session
 from ko_tui.backend.source import ExecInterrupted, ExecResult, ExecTimeout
+from ko_tui.backend.status.collect import collect
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.screens.questions import may_retry
 from tests.screens.recorded import NODES

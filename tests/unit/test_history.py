@@ -15,18 +15,18 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.history import Past, changes_since, moment
-from ko_tui.backend.kubernetes.lists import read_object
+from ko_tui.backend.history.connection_history import fate
+from ko_tui.backend.history.database_log import Past, changes_since, moment
+from ko_tui.backend.kube.lists import read_object
 from ko_tui.backend.session import SessionOptions, open_session
-from ko_tui.backend.tracing.request import parse_words
-from ko_tui.backend.when import fate
+from ko_tui.backend.trace.request import parse_words
 from ko_tui.cli import main
 from ko_tui.errors import UsageError
 from ko_tui.ovn.explain.changes import changes, learned, moves
 from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.ovsdb.file import records
 from ko_tui.ovn.ovsdb.history import History, Transaction, read_history
-from ko_tui.text import utc_time
+from ko_tui.util.escaping import utc_time
 
 RECORDED = Path(__file__).parents[1] / "fixtures" / "history"
 SERVICES = {"10.96.0.100": ObjectRef("Service", "web", namespace="default")}
@@ -217,7 +217,7 @@ def test_who_changed_an_object_is_known_of_its_latest_change(monkeypatch: pytest
     item = read_object(json.dumps({"kind": "NetworkPolicy", "metadata": metadata}).encode(), "get")
     with closing(open_session(SessionOptions(demo=True))) as session:
         monkeypatch.setattr(session.source, "get", lambda *_: item)
-        monkeypatch.setattr("ko_tui.backend.history.past", lambda *_, **__: Past(known))
+        monkeypatch.setattr("ko_tui.backend.history.database_log.past", lambda *_, **__: Past(known))
         found, _ = changes_since(session, about="NetworkPolicy/prod/np1")
     first, *others = (change.writer for change in found.listed)
     assert first == "argocd-controller" and not any(others)

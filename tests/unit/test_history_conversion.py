@@ -15,7 +15,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.history import NoHistory, past
+from ko_tui.backend.history.database_log import NoHistory, past
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.explain.changes import changes
@@ -94,7 +94,9 @@ def test_a_history_that_ends_with_the_saved_database_is_verified(session: Sessio
 
 def test_the_log_of_another_database_is_refused(session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
     log = gzip.compress(recorded("converted"))
-    monkeypatch.setattr("ko_tui.backend.history.fetch_log", lambda *_, **__: ("ovn-central-0", log))
+    monkeypatch.setattr(
+        "ko_tui.backend.history.database_log.fetch_log", lambda *_, **__: ("ovn-central-0", log)
+    )
     with pytest.raises(NoHistory, match="does not match"):
         past(session, "nb")
 

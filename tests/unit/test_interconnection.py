@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 from ko_tui.backend.session import Session, SessionOptions, in_context, open_session
-from ko_tui.backend.tracing.model import TraceResult
-from ko_tui.backend.tracing.request import parse_line
+from ko_tui.backend.trace.model import TraceResult
+from ko_tui.backend.trace.request import parse_line
 from ko_tui.cli import main
 from ko_tui.render.export import export
 

@@ -10,11 +10,10 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.cluster import pods
+from ko_tui.backend.cluster import all_nodes, pods
+from ko_tui.backend.cluster.all_nodes import ask_all, run_or_late
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.objects import KubeObject, Metadata
-from ko_tui.backend.operations import all_nodes
-from ko_tui.backend.operations.all_nodes import ask_all, run_or_late
 from ko_tui.backend.source import Cancel, ExecCancelled, ExecTimeout, PodRef, is_inconclusive
 
 PODS = [PodRef("kube-system", f"ovn-central-{number}") for number in range(3)]

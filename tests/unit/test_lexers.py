@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 from pygments.lexers import get_lexer_by_name
 from pygments.token import Error, Generic, Keyword, Name, String, Token
 
-from ko_tui.lexers import OpenFlowLexer, OvnActionLexer, OvnFlowLexer, OvnMatchLexer, OvnTraceLexer
+from ko_tui.render.lexers import OpenFlowLexer, OvnActionLexer, OvnFlowLexer, OvnMatchLexer, OvnTraceLexer
 from tests.unit.explain_fixtures import FIXTURES, VERSIONS, lflow_lists, openflow, traces
 
 LEXERS = [OvnMatchLexer, OvnActionLexer, OvnFlowLexer, OvnTraceLexer, OpenFlowLexer]

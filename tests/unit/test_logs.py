@@ -8,20 +8,20 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.health.collect import collect
-from ko_tui.backend.health.components import present
 from ko_tui.backend.session import SessionOptions, open_session
 from ko_tui.backend.snapshot.source import SnapshotSource
+from ko_tui.backend.status.collect import collect
+from ko_tui.backend.status.components import present
 from ko_tui.catalog import read_texts
 from ko_tui.cli import main
-from ko_tui.data_files import load_toml
 from ko_tui.i18n import LANGUAGES, set_language
 from ko_tui.ovn.explain import catalogue
 from ko_tui.ovn.explain.logs import explain_log, messages
 from ko_tui.ovn.explain.state import explain_state
 from ko_tui.render.explanation import Known, explained_lines
 from ko_tui.render.lines import plain
-from ko_tui.text import utc_time
+from ko_tui.util.data_files import load_toml
+from ko_tui.util.escaping import utc_time
 
 CATALOGUE = load_toml(Path(catalogue.__file__).parent / "logs.toml")
 ENTRIES = {key: forms for entries in CATALOGUE.values() for key, forms in entries.items()}

@@ -8,11 +8,12 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
+from ko_tui.backend.capture.pcap import LINKTYPE_ETHERNET, CapturedPacket, decode
 from ko_tui.backend.cluster.connection import Answers, Connection
 from ko_tui.backend.cluster.endpoints import Inventory
 from ko_tui.backend.cluster.port_bindings import SwitchPort, SwitchPorts
 from ko_tui.backend.cluster.runner import CommandRun
-from ko_tui.backend.drops import Drop, Drops
+from ko_tui.backend.drops.counters import Drop, Drops
 from ko_tui.backend.follow import kernel, loss
 from ko_tui.backend.follow.counts import count
 from ko_tui.backend.follow.kernel import Kernel, KernelDrops, explain_silence, read_stale_mac, wrong_settings
@@ -20,11 +21,10 @@ from ko_tui.backend.follow.loss import find_loss
 from ko_tui.backend.follow.model import Followed, Loss, Mark, Place, Sighting, cause
 from ko_tui.backend.follow.packets import capture_filter
 from ko_tui.backend.follow.sampling import share_of
-from ko_tui.backend.health.model import Health
-from ko_tui.backend.pcap import LINKTYPE_ETHERNET, CapturedPacket, decode
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.source import Cancel, PodRef
-from ko_tui.backend.tracing.request import parse_line
+from ko_tui.backend.status.model import Health
+from ko_tui.backend.trace.request import parse_line
 from ko_tui.cli.follow import trace_to_follow
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.frame import frame

@@ -8,14 +8,14 @@ from contextlib import closing
 
 import pytest
 
-from ko_tui.backend.drops import Drops
+from ko_tui.backend.capture.pcap import CapturedPacket, decode
+from ko_tui.backend.drops.counters import Drops
 from ko_tui.backend.follow import loss
 from ko_tui.backend.follow.counts import count
 from ko_tui.backend.follow.model import Followed, Sighting, sighting
 from ko_tui.backend.follow.segments import is_fast
-from ko_tui.backend.health.model import Health
-from ko_tui.backend.pcap import CapturedPacket, decode
 from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.status.model import Health
 from ko_tui.render.follow import verdict_lines
 from ko_tui.render.lines import plain
 from tests.unit.test_lost_packets import CLIENT, SERVER, Node, way

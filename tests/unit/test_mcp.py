@@ -10,7 +10,7 @@ import pytest
 
 from ko_tui.cli.mcp import CALLS, LONGEST_TEXT, command, schema, shorten
 from ko_tui.errors import UsageError
-from ko_tui.text import json_text
+from ko_tui.util.escaping import json_text
 
 API = {"source": "default/server", "destination": "prod/api-6b9f7", "port": 80}
 

@@ -7,13 +7,13 @@ from typing import Any, NoReturn
 
 import pytest
 
-from ko_tui.backend import port_states
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.cluster.pods import NoSuchPart, SwitchNotReady
-from ko_tui.backend.flows import flow_objects
-from ko_tui.backend.health.pod_network import pod_network
-from ko_tui.backend.operations.model import Severity
-from ko_tui.backend.tracing.lookup import find_endpoint
+from ko_tui.backend.finding import Severity
+from ko_tui.backend.flows.logical import flow_objects
+from ko_tui.backend.inventory import port_states
+from ko_tui.backend.status.pod_network import pod_network
+from ko_tui.backend.trace.lookup import find_endpoint
 from ko_tui.cli import main
 from ko_tui.errors import ClusterError
 from tests.changed_demo import changed_demo

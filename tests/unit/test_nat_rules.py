@@ -12,7 +12,7 @@ from ko_tui.backend.cluster.connection import Answers
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.source import CouldNotStart, PodRef
-from ko_tui.backend.tracing.nat_gateway import rules_of
+from ko_tui.backend.trace.nat_gateway import rules_of
 from ko_tui.ovn.output.nat_rules import Flow, read_rules, read_shared_rules, translating_rule
 from ko_tui.ovn.packet import split_port
 

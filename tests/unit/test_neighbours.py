@@ -8,12 +8,12 @@ from typing import Any
 
 import pytest
 
+from ko_tui.backend.diagnosis.endpoints import reason_key
+from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.snapshot.source import demo_path
-from ko_tui.backend.tracing.ends import reason_key
-from ko_tui.backend.tracing.next_hop import NoDestinationMac
-from ko_tui.backend.tracing.reach import reach
-from ko_tui.backend.tracing.request import parse_line, parse_words
+from ko_tui.backend.trace.next_hop import NoDestinationMac
+from ko_tui.backend.trace.request import parse_line, parse_words
 from tests.changed_demo import changed_demo
 
 VIP = "default/client 10.16.0.50 tcp 80"

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.network_map import Entry, network_map
+from ko_tui.backend.inventory.network_map import Entry, network_map
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.source import Resource
 from ko_tui.cli import main

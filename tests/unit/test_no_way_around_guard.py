@@ -9,7 +9,7 @@ import pytest
 import ko_tui
 from ko_tui.backend.cluster.runner import Runner
 from ko_tui.backend.cluster.southbound import read_ahead
-from ko_tui.backend.policy import Mode
+from ko_tui.backend.guard.check import Mode
 from ko_tui.backend.source import ExecResult, PodRef
 from ko_tui.errors import PolicyRefusal
 from tests import exec_check

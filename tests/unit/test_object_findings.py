@@ -6,15 +6,15 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.health.collect import collect
-from ko_tui.backend.health.custom_resources import read_objects
-from ko_tui.backend.health.diagnose import diagnose
-from ko_tui.backend.health.model import Health
-from ko_tui.backend.network_map import network_map
+from ko_tui.backend.finding import Check, Severity
+from ko_tui.backend.inventory.network_map import network_map
 from ko_tui.backend.objects import KubeObject, Metadata
-from ko_tui.backend.operations.model import Check, Severity
 from ko_tui.backend.snapshot.source import SnapshotSource
 from ko_tui.backend.source import Listing, Resource
+from ko_tui.backend.status.collect import collect
+from ko_tui.backend.status.custom_resources import read_objects
+from ko_tui.backend.status.diagnose import diagnose
+from ko_tui.backend.status.model import Health
 from tests.changed_demo import changed_demo
 
 

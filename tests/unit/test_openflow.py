@@ -12,7 +12,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from ko_tui.backend.openflow import sample, table_stages
+from ko_tui.backend.flows.openflow import sample, table_stages
 from ko_tui.ovn.explain.catalogue import infer_version, releases
 from ko_tui.ovn.explain.openflow import (
     explain_openflow,

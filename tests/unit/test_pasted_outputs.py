@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.tracing.request import parse_line
+from ko_tui.backend.trace.request import parse_line
 from ko_tui.cli import main
 from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.explain.objects import port_group_object

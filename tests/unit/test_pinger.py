@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ko_tui.backend.health.diagnose import read_pinger
+from ko_tui.backend.status.diagnose import read_pinger
 
 PRINTED = """\
 I1223 00:51:02.104520      12 ping.go:66] start to check apiserver connectivity

@@ -9,10 +9,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from ko_tui.backend.capture import CaptureRequest
+from ko_tui.backend.capture.tcpdump import CaptureRequest
 from ko_tui.backend.follow.kernel import COUNTERS
-from ko_tui.backend.policy import ALLOW_WRITE, STRICT, TOOLS, check, check_argv, guard_for, tables
-from ko_tui.backend.policy.tables import DROPPING, FIXED, find_fixed
+from ko_tui.backend.guard.check import ALLOW_WRITE, STRICT, TOOLS, check, check_argv, guard_for, tables
+from ko_tui.backend.guard.tables import DROPPING, FIXED, find_fixed
 from ko_tui.errors import PolicyRefusal
 
 CORPUS = Path(__file__).parent.parent / "fixtures" / "policy"
@@ -256,7 +256,7 @@ def test_the_guard_refuses_everything_else(argv: tuple[str, ...]) -> None:
 
 def test_what_the_operations_run_by_themselves_passes_the_guard() -> None:
     """Each way of building an argv in the backend: a change there must not meet the guard only on a cluster."""
-    from ko_tui.backend.capture import tcpdump_argv
+    from ko_tui.backend.capture.tcpdump import tcpdump_argv
     from ko_tui.backend.cluster.connection import RowQuery
     from ko_tui.backend.cluster.long_running import long_command
     from ko_tui.backend.cluster.pods import role_command

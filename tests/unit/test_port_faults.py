@@ -14,31 +14,31 @@ from ko_tui.backend.cluster.connection import Answers
 from ko_tui.backend.cluster.node_state import silent_controllers
 from ko_tui.backend.cluster.port_bindings import PortBinding, PortBindings, port_bindings
 from ko_tui.backend.cluster.routes import Route
-from ko_tui.backend.flows import datapaths
-from ko_tui.backend.health.collect import collect
-from ko_tui.backend.health.diagnose import diagnose
-from ko_tui.backend.health.ports import interface_faults
-from ko_tui.backend.operations.model import Severity
-from ko_tui.backend.session import Session, SessionOptions
-from ko_tui.backend.snapshot.source import SnapshotSource
-from ko_tui.backend.source import SUBNETS, Listing, NotInSnapshot, Resource
-from ko_tui.backend.tracing import bindings
-from ko_tui.backend.tracing import reach as reachability
-from ko_tui.backend.tracing.bindings import (
+from ko_tui.backend.diagnosis import bindings
+from ko_tui.backend.diagnosis.bindings import (
     stop_at_unbound_ports,
     stop_where_misrouted,
 )
-from ko_tui.backend.tracing.ends import reason_key
-from ko_tui.backend.tracing.model import TraceResult
-from ko_tui.backend.tracing.next_hop import NoDestinationMac, ProbeNotAllowed
-from ko_tui.backend.tracing.reach import reach
-from ko_tui.backend.tracing.request import parse_line, parse_words
-from ko_tui.backend.tracing.to_json import trace_json
+from ko_tui.backend.diagnosis.endpoints import reason_key
+from ko_tui.backend.finding import Severity
+from ko_tui.backend.flows.logical import datapaths
+from ko_tui.backend.reach import reachability
+from ko_tui.backend.reach.reachability import reach
+from ko_tui.backend.session import Session, SessionOptions
+from ko_tui.backend.snapshot.source import SnapshotSource
+from ko_tui.backend.source import SUBNETS, Listing, NotInSnapshot, Resource
+from ko_tui.backend.status.collect import collect
+from ko_tui.backend.status.diagnose import diagnose
+from ko_tui.backend.status.ports import interface_faults
+from ko_tui.backend.trace.model import TraceResult
+from ko_tui.backend.trace.next_hop import NoDestinationMac, ProbeNotAllowed
+from ko_tui.backend.trace.request import parse_line, parse_words
+from ko_tui.backend.trace.to_json import trace_json
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.ovn.output.trace_model import MISROUTED, Outcome, Trace, Verdict
-from ko_tui.render.health import health_lines
 from ko_tui.render.lines import plain
+from ko_tui.render.status.health import health_lines
 from ko_tui.render.trace import trace_lines
 from tests.changed_demo import NO_NODE, Change, changed_demo, demo_in_kernel
 
@@ -464,7 +464,7 @@ def test_nodes_whose_ovn_controller_does_not_respond_are_named() -> None:
 
 def test_reach_names_them_too(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(
-        "ko_tui.backend.tracing.reach.silent_controllers",
+        "ko_tui.backend.reach.reachability.silent_controllers",
         lambda _, nodes: [node for node in nodes if node == "kube-ovn-worker2"],
     )
     found = reach(changed_demo(), parse_words(["all", "default/client", "tcp", "80"]))

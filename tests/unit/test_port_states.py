@@ -5,11 +5,11 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.backend.cluster.port_bindings import port_bindings
-from ko_tui.backend.dns_check import last_dns_check
-from ko_tui.backend.health.model import ChassisHealth, Fault, Health
-from ko_tui.backend.port_states import Known, aged, port_states, read_states
+from ko_tui.backend.history.connection_history import session_at
+from ko_tui.backend.inventory.port_states import Known, aged, port_states, read_states
 from ko_tui.backend.session import Session, SessionOptions, open_session
-from ko_tui.backend.when import session_at
+from ko_tui.backend.status.dns_check import last_dns_check
+from ko_tui.backend.status.model import ChassisHealth, Fault, Health
 from ko_tui.render.endpoint import state_piece
 
 

@@ -9,9 +9,9 @@ from msgspec.structs import replace
 from rich.cells import cell_len
 
 from ko_tui.backend.session import Session, SessionOptions, open_session
-from ko_tui.backend.tracing.model import TraceResult
-from ko_tui.backend.tracing.request import parse_line
-from ko_tui.backend.tracing.service import with_endpoint
+from ko_tui.backend.trace.model import TraceResult
+from ko_tui.backend.trace.request import parse_line
+from ko_tui.backend.trace.service import with_endpoint
 from ko_tui.ovn.explain.catalogue import meaning_of, stage_names
 from ko_tui.ovn.explain.dataflow import find_next_reader, find_setter, registers_read
 from ko_tui.ovn.explain.model import Remark, Weight

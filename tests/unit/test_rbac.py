@@ -15,8 +15,8 @@ import yaml
 from hypothesis import given
 from hypothesis import strategies as st
 
-from ko_tui.backend.policy import check_argv
-from ko_tui.backend.policy.rbac import (
+from ko_tui.backend.guard.check import check_argv
+from ko_tui.backend.guard.rbac import (
     PROFILES,
     SEPARATOR,
     Profile,

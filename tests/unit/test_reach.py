@@ -8,20 +8,20 @@ from collections.abc import Iterator
 import pytest
 
 from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.reach import reachability as tracing
+from ko_tui.backend.reach.reachability import Reach, Reachability, reach
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.snapshot.source import demo_path
 from ko_tui.backend.source import PODS, Cancel
-from ko_tui.backend.tracing import nat_gateway
-from ko_tui.backend.tracing import reach as tracing
-from ko_tui.backend.tracing.reach import Reach, Reachability, reach
-from ko_tui.backend.tracing.request import parse_words
+from ko_tui.backend.trace import nat_gateway
+from ko_tui.backend.trace.request import parse_words
 from ko_tui.cli import main
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.output.nat_rules import NatRule
 from ko_tui.ovn.simulate import Simulator
-from ko_tui.ovn.simulate.alike import Likeness
+from ko_tui.ovn.simulate.equivalence import Likeness
 from tests.changed_demo import Change, changed_demo
 
 

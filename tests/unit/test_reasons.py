@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.backend.flows import NorthboundRows
+from ko_tui.backend.diagnosis.endpoints import reason_key
+from ko_tui.backend.flows.logical import NorthboundRows
+from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.session import SessionOptions, open_session
-from ko_tui.backend.tracing.ends import reason_key
-from ko_tui.backend.tracing.reach import reach
-from ko_tui.backend.tracing.request import parse_line, parse_words
+from ko_tui.backend.trace.request import parse_line, parse_words
 from ko_tui.errors import KoError
 from ko_tui.ovn.explain.objects import find_owner, object_behind
 from ko_tui.ovn.output.ovn_trace import parse

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from concurrent.futures import ThreadPoolExecutor
 
-from ko_tui.regex import compiled_later, regex
+from ko_tui.util.regex import compiled_later, regex
 
 
 def test_other_threads_compile_while_a_library_is_imported() -> None:

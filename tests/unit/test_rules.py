@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from rich.cells import cell_len
 
-from ko_tui.backend.pipeline import (
+from ko_tui.backend.flows.pipeline import (
     FlowOwners,
     Pipelines,
     RuleTable,

@@ -11,8 +11,8 @@ import pytest
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.source import Resource
-from ko_tui.backend.tracing.lookup import NotTraceable
-from ko_tui.backend.tracing.request import parse_line
+from ko_tui.backend.trace.lookup import NotTraceable
+from ko_tui.backend.trace.request import parse_line
 
 EIP = "198.51.100.5"
 LABELS = {"ovn.kubernetes.io/vpc-nat-gw": "true", "app": "vpc-nat-gw-gw1"}

@@ -6,7 +6,7 @@ import tarfile
 from pathlib import Path
 
 from ko_tui.backend.operations.logs import LogArchive
-from ko_tui.history import History
+from ko_tui.widgets.input_history import History
 
 
 def test_a_name_from_a_cluster_leads_out_of_no_archive(tmp_path: Path) -> None:

@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from rich.cells import cell_len, set_cell_size
 
-from ko_tui.shown_cells import ShownCells
+from ko_tui.terminal.shown_cells import ShownCells
 
 LINES, COLUMNS, MIDDLE = 3, 16, 7
 PARAMETERS = (

@@ -9,8 +9,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from ko_tui.backend.kubernetes import exec as stream
-from ko_tui.backend.kubernetes.exec import BadFrame, FrameReader, Piece
+from ko_tui.backend.kube import exec as stream
+from ko_tui.backend.kube.exec import BadFrame, FrameReader, Piece
 from ko_tui.backend.source import CouldNotStart, ExecFailed, NoSuchContainer, NotAuthorised, PodUnreached
 
 

@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 import yaml
 
-from ko_tui.backend.kubernetes.client import open_live
-from ko_tui.backend.kubernetes.kubeconfig import Impersonation, KubeconfigError, in_cluster, load
+from ko_tui.backend.kube.client import open_live
+from ko_tui.backend.kube.kubeconfig import Impersonation, KubeconfigError, in_cluster, load
 from ko_tui.backend.source import ApiUnavailable
 
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.backend.kubernetes.http import decoded
-from ko_tui.backend.kubernetes.lists import object_decoder
+from ko_tui.backend.kube.http import decoded
+from ko_tui.backend.kube.lists import object_decoder
 from ko_tui.backend.source import PODS, VPCS, ApiUnavailable
 
 

@@ -8,18 +8,18 @@ from typing import Any
 import pytest
 from rich.cells import cell_len
 
-from ko_tui.backend.cluster.answers import Answer
-from ko_tui.backend.dns_check import DnsCheck
-from ko_tui.backend.health.model import ChassisHealth, ComponentHealth, Fault, Health, NorthdHealth
-from ko_tui.backend.health.overview import Overview, RecentChanges
+from ko_tui.backend.cluster.cache import Answer
+from ko_tui.backend.finding import Check, Severity
 from ko_tui.backend.operations.members import Member
-from ko_tui.backend.operations.model import Check, Severity
+from ko_tui.backend.status.dns_check import DnsCheck
+from ko_tui.backend.status.model import ChassisHealth, ComponentHealth, Fault, Health, NorthdHealth
+from ko_tui.backend.status.overview import Overview, RecentChanges
 from ko_tui.ovn.explain.changes import Change
 from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.output.cluster_status import RaftStatus
-from ko_tui.render.health import sparkline
 from ko_tui.render.lines import plain, use_glyphs
 from ko_tui.render.status.banner import WORDS, Headline, banner_rows
+from ko_tui.render.status.health import sparkline
 from ko_tui.render.status.last_hour import LABEL, MARGIN
 from ko_tui.render.status.model import StatusModel
 from ko_tui.render.status.tiles import node_map

@@ -10,7 +10,7 @@ import pytest
 
 from ko_tui.cli import trace
 from ko_tui.cli.parser import WordParser
-from ko_tui.text import json_text
+from ko_tui.util.escaping import json_text
 from tests.changed_demo import changed_demo
 
 HOSTILE = "ovn\x1b[2J\x9b2J\u202ecluster"

@@ -9,12 +9,12 @@ from typing import Any, cast
 import pytest
 
 from ko_tui.backend.cluster.connection import Answers
-from ko_tui.backend.health.components import DAY, MOST, extended, remember
-from ko_tui.backend.health.model import ChassisHealth, Health, Lag, Leader, Timeline
 from ko_tui.backend.operations.members import Member
+from ko_tui.backend.status.components import DAY, MOST, extended, remember
+from ko_tui.backend.status.model import ChassisHealth, Health, Lag, Leader, Timeline
 from ko_tui.ovn.output.cluster_status import RaftStatus
-from ko_tui.render.health import timeline_lines
 from ko_tui.render.lines import plain
+from ko_tui.render.status.health import timeline_lines
 
 START = 1_800_000_000.0
 POD = "ovn-central-5f7b8d9c6d-"

@@ -7,13 +7,13 @@ from collections.abc import Iterator
 import pytest
 from msgspec.structs import replace
 
+from ko_tui.backend.diagnosis import bindings
+from ko_tui.backend.diagnosis.endpoints import reason_key
+from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.session import Session
-from ko_tui.backend.tracing import bindings
-from ko_tui.backend.tracing.ends import reason_key
-from ko_tui.backend.tracing.model import TraceResult
-from ko_tui.backend.tracing.reach import reach
-from ko_tui.backend.tracing.request import parse_line, parse_words
-from ko_tui.backend.tracing.trace import reply_request, run_trace
+from ko_tui.backend.trace.model import TraceResult
+from ko_tui.backend.trace.request import parse_line, parse_words
+from ko_tui.backend.trace.run import reply_request, run_trace
 from ko_tui.cli import main
 from ko_tui.ovn.output.trace_model import Verdict
 from tests.changed_demo import changed_demo, demo_in_kernel

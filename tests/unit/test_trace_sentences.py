@@ -7,7 +7,7 @@ from collections.abc import Iterator
 import pytest
 
 from ko_tui.backend.session import Session, SessionOptions, open_session
-from ko_tui.backend.tracing.request import parse_line
+from ko_tui.backend.trace.request import parse_line
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.output.ovn_trace import parse

@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
+from ko_tui.backend.inventory.whois import read_index, whose
 from ko_tui.backend.objects import KubeObject, Metadata
-from ko_tui.backend.owners import read_index, whose
 from ko_tui.backend.session import Session
 from ko_tui.backend.source import Forbidden, Resource
 from ko_tui.cli import main

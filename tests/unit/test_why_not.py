@@ -9,9 +9,9 @@ import pytest
 from msgspec.structs import replace
 
 from ko_tui.backend.session import Session, SessionOptions, open_session
-from ko_tui.backend.tracing.local import borrowed, replayed, why_not_json
-from ko_tui.backend.tracing.model import TraceResult
-from ko_tui.backend.tracing.request import parse_line
+from ko_tui.backend.trace.local import borrowed, replayed, why_not_json
+from ko_tui.backend.trace.model import TraceResult
+from ko_tui.backend.trace.request import parse_line
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.ovn.simulate import Options

@@ -10,7 +10,7 @@ import pytest
 import ko_tui
 from ko_tui.cli import main
 from ko_tui.errors import UsageError
-from ko_tui.yaml_reader import MAX_DEPTH, MAX_EXPANSION, YAMLError, read_yaml
+from ko_tui.util.yaml_reader import MAX_DEPTH, MAX_EXPANSION, YAMLError, read_yaml
 
 LONG = "x" * (MAX_EXPANSION // 100)
 REPEATED = f"a: &a {LONG}\nb: [{'*a, ' * 101}]"

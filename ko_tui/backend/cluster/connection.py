@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING, Any, Protocol, Unpack
 
 from msgspec import Struct
 
-from ko_tui.backend.cluster.answers import Answer as Answer
-from ko_tui.backend.cluster.answers import Answers as Answers
+from ko_tui.backend.cluster.cache import Answer as Answer
+from ko_tui.backend.cluster.cache import Answers as Answers
 from ko_tui.backend.cluster.endpoints import Endpoint, Inventory, bound_inventory, take_inventory
 from ko_tui.backend.cluster.heavy_reads import run_read, timed_out
 from ko_tui.backend.cluster.options import SessionOptions
@@ -35,8 +35,8 @@ from ko_tui.backend.cluster.pods import (
     ref,
 )
 from ko_tui.backend.cluster.runner import AuditSink, CommandRun, Runner, RunOptions
+from ko_tui.backend.guard.check import Guard
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.policy import Guard
 from ko_tui.backend.source import (
     ApiUnavailable,
     Cancel,
@@ -52,7 +52,7 @@ from ko_tui.errors import ClusterError, KoError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.output.cluster_status import STUCK, daemon_of, gave_up
 from ko_tui.ovn.ovsdb.rows import Row, parse_table
-from ko_tui.regex import regex
+from ko_tui.util.regex import regex
 
 if TYPE_CHECKING:
     from concurrent.futures import Future, ThreadPoolExecutor

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from ko_tui.backend.cluster.connection import Connection, check
 from ko_tui.errors import KoError
-from ko_tui.regex import regex
+from ko_tui.util.regex import regex
 
 SIZE_AGE = 60.0  # seconds for which a size is used again
 LARGE_FLOWS = (

@@ -19,11 +19,11 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.pods import is_ready, node_is_ready, node_of, restarts
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import NODES, PODS, SERVICES, Cancel, Interrupted, Listing, Resource, Source
-from ko_tui.clock import now
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.rows import many
-from ko_tui.regex import regex
+from ko_tui.util.clock import now
+from ko_tui.util.regex import regex
 
 if TYPE_CHECKING:
     from concurrent.futures import Executor

@@ -8,14 +8,14 @@ from __future__ import annotations
 
 from typing import Protocol, Unpack
 
-from ko_tui.backend.cluster.answers import Answers
+from ko_tui.backend.cluster.cache import Answers
 from ko_tui.backend.cluster.runner import CommandRun, RunOptions
 from ko_tui.backend.cluster.unasked import is_unasked
 from ko_tui.backend.source import ExecInterrupted, ExecTimeout, PodRef, program
-from ko_tui.clock import now
 from ko_tui.errors import ClusterError
 from ko_tui.i18n import tr
 from ko_tui.ovn.output.cluster_status import gave_up
+from ko_tui.util.clock import now
 
 HEAVY_SECONDS = 3.0  # with Kube-OVN's election timer of 5 s, a shorter read cannot cause an election
 PAUSE_SECONDS = 60.0  # before a heavy read that failed is made again unasked

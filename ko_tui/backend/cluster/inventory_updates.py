@@ -16,9 +16,9 @@ from msgspec import Struct, field
 
 from ko_tui.backend.cluster.endpoints import ROWS_OF, Endpoint, Inventory, object_of
 from ko_tui.backend.source import Cancel, Resource, Source
-from ko_tui.clock import now
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.i18n import tr
+from ko_tui.util.clock import now
 
 BATCH_SECONDS = 0.5  # between two batches: the screen is not painted more often
 BURST_SECONDS = 0.03  # for which a batch waits for more changes

@@ -21,7 +21,7 @@ from ko_tui.ovn.explain.model import Diagnosis
 from ko_tui.ovn.output.cluster_status import NOT_RUNNING, why_silent
 from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.ovn.ovsdb.rows import parse_table
-from ko_tui.regex import regex
+from ko_tui.util.regex import regex
 
 DAEMON_SECONDS = 2  # for an answer of a daemon
 RUN_SECONDS = 5.0  # for the exec itself

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Literal
 from msgspec import Struct
 
 from ko_tui.i18n import Phrase
-from ko_tui.regex import regex
+from ko_tui.util.regex import regex
 
 if TYPE_CHECKING:
     import argparse

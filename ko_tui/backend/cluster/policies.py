@@ -37,7 +37,7 @@ from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.output.trace_model import Trace
 from ko_tui.ovn.ovsdb.rows import Row, parse_table
 from ko_tui.ovn.packet import split_port
-from ko_tui.regex import regex
+from ko_tui.util.regex import regex
 
 _SERVICE = "kubernetes.io/service-name"  # the label of an EndpointSlice
 _BACKENDS = regex(r"\bbackends=([^;)]+)")

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from ko_tui.backend.cluster.connection import Connection, check
 from ko_tui.backend.source import Cancel, PodRef
-from ko_tui.regex import regex
+from ko_tui.util.regex import regex
 
 # Also for blackhole and prohibit.
 NO_ROUTE = ("unreachable", "No route to host", "Invalid argument", "Permission denied")

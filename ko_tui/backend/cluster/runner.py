@@ -15,11 +15,11 @@ from typing import ClassVar, Unpack
 
 from msgspec import Struct, field
 
-from ko_tui.backend.policy import ALLOW_WRITE, READ_ONLY, Guard, Mode, guard_for
+from ko_tui.backend.guard.check import ALLOW_WRITE, READ_ONLY, Guard, Mode, guard_for
 from ko_tui.backend.source import ExecFailed, ExecOptions, PodRef, Source, SourceInfo, program
 from ko_tui.errors import KoError, PolicyRefusal
-from ko_tui.files import locked, state_path
 from ko_tui.i18n import tr
+from ko_tui.util.files import locked, state_path
 
 MAX_OUTPUT = 256 << 20  # bytes of a command's output that is held in memory
 TO_A_FILE = 16 << 30  # and of one that is written to the disk as it arrives

@@ -12,8 +12,8 @@ from ipaddress import IPv6Address, ip_network
 from operator import itemgetter
 from typing import Any
 
-from ko_tui.backend.policy import options_first
-from ko_tui.backend.policy.tables import OPTIONS
+from ko_tui.backend.guard.check import options_first
+from ko_tui.backend.guard.tables import OPTIONS
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb import query
@@ -21,7 +21,7 @@ from ko_tui.ovn.ovsdb.file import Database, datapath_groups, datapaths_of
 from ko_tui.ovn.ovsdb.order import row_order
 from ko_tui.ovn.ovsdb.rows import Column, Row, many
 from ko_tui.ovn.packet import MAC, link_local, parse_mac
-from ko_tui.regex import regex
+from ko_tui.util.regex import regex
 
 _IDENTIFIER = regex(r"(?!(?:true|false)$)[A-Za-z_][A-Za-z0-9_.-]*")
 _OPTIONS = {**OPTIONS["ctl-write"], **OPTIONS["ctl"]}

@@ -14,7 +14,7 @@ from ko_tui.backend.cluster.long_running import long_command, run_long
 from ko_tui.backend.cluster.pods import CENTRAL, SCHEMA, Leader, ref
 from ko_tui.backend.cluster.pods import Database as Name
 from ko_tui.backend.cluster.runner import TO_A_FILE, RunOptions
-from ko_tui.backend.policy import STRICT
+from ko_tui.backend.guard.check import STRICT
 from ko_tui.backend.source import Cancel, PodRef
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr

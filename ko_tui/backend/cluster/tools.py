@@ -13,12 +13,20 @@ from typing import TYPE_CHECKING, Literal, Unpack
 from msgspec import Struct
 
 from ko_tui.backend.cluster.runner import CommandRun
-from ko_tui.backend.policy import ALLOW_WRITE, READ_ONLY, Decision, Mode, Refused, check, options_anywhere
-from ko_tui.backend.policy.tables import COMMANDS, OPTIONS
+from ko_tui.backend.guard.check import (
+    ALLOW_WRITE,
+    READ_ONLY,
+    Decision,
+    Mode,
+    Refused,
+    check,
+    options_anywhere,
+)
+from ko_tui.backend.guard.tables import COMMANDS, OPTIONS
 from ko_tui.backend.source import ExecFailed, ExecOptions, PodRef
 from ko_tui.errors import PolicyRefusal, UsageError
 from ko_tui.i18n import join, tr
-from ko_tui.regex import regex
+from ko_tui.util.regex import regex
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.connection import Connection

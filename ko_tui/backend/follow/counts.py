@@ -9,7 +9,7 @@ from ko_tui.backend.cluster.policies import host_of
 from ko_tui.backend.follow.model import Followed, Mark, Place, Sighting
 from ko_tui.i18n import tr
 from ko_tui.ovn.packet import PORT_PROTOCOLS, Packet, split_port
-from ko_tui.regex import regex
+from ko_tui.util.regex import regex
 
 BURST, BURST_SECONDS = 30, 0.25
 

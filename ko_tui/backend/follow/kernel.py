@@ -14,20 +14,20 @@ from itertools import pairwise
 
 from msgspec import Struct, field
 
-from ko_tui.backend.capture import CapturePlace, CaptureRequest, find_place, listen
+from ko_tui.backend.capture.pcap import LINKTYPE_ETHERNET, CapturedPacket, decode
+from ko_tui.backend.capture.tcpdump import CapturePlace, CaptureRequest, find_place, listen
 from ko_tui.backend.cluster.connection import Connection
 from ko_tui.backend.cluster.endpoints import within
 from ko_tui.backend.cluster.port_bindings import tunnel_address
 from ko_tui.backend.cluster.routes import Route, inside, read_links, route_to
 from ko_tui.backend.follow.counts import addresses_of, server_ports
 from ko_tui.backend.follow.model import Cause, Followed, Place, cause
-from ko_tui.backend.pcap import LINKTYPE_ETHERNET, CapturedPacket, decode
 from ko_tui.backend.source import Cancel, PodRef
-from ko_tui.backend.tracing.model import TracePlan
+from ko_tui.backend.trace.model import TracePlan
 from ko_tui.errors import KoError
 from ko_tui.ovn.output.datapath_flows import parse_connections
 from ko_tui.ovn.packet import Packet, Protocol, split_port, with_port
-from ko_tui.regex import regex
+from ko_tui.util.regex import regex
 
 COUNTERS = ("cat", "/proc/net/netstat", "/proc/net/snmp", "/proc/net/snmp6", "/proc/net/dev")
 REVERSE_PATH, QUEUE, UNSENT = "TcpExt.IPReversePathFilter", "TcpExt.ListenOverflows", "unsent"

@@ -17,25 +17,25 @@ from ko_tui.backend.cluster.endpoints import Endpoint, within
 from ko_tui.backend.cluster.node_state import silent_controllers, silent_switch
 from ko_tui.backend.cluster.policies import host_of
 from ko_tui.backend.cluster.port_bindings import BRIDGE, switch_ports, tunnel_address
-from ko_tui.backend.drops import OWN, Drop, Drops, look
+from ko_tui.backend.diagnosis.cause import acl_match, gateway_node
+from ko_tui.backend.drops.counters import OWN, Drop, Drops, look
 from ko_tui.backend.follow.counts import addresses_of, server_ports
 from ko_tui.backend.follow.kernel import Kernel, KernelDrops, stale_mac, wrong_inside, wrong_settings
 from ko_tui.backend.follow.model import ANY_MAC, Cause, Followed, Loss, Mark, Place, cause
 from ko_tui.backend.follow.segments import is_stalled, missing_packets
-from ko_tui.backend.health.collect import collect
-from ko_tui.backend.health.model import Health, UnreadyObject
-from ko_tui.backend.tracing.cause import acl_match, gateway_node
-from ko_tui.backend.tracing.model import TraceResult
-from ko_tui.backend.tracing.next_hop import NoDestinationMac
-from ko_tui.backend.tracing.ofproto import trace_datapath
-from ko_tui.backend.tracing.plan import make_plan
-from ko_tui.backend.tracing.trace import run_trace, trace_way_back
+from ko_tui.backend.status.collect import collect
+from ko_tui.backend.status.model import Health, UnreadyObject
+from ko_tui.backend.trace.model import TraceResult
+from ko_tui.backend.trace.next_hop import NoDestinationMac
+from ko_tui.backend.trace.ofproto import trace_datapath
+from ko_tui.backend.trace.plan import make_plan
+from ko_tui.backend.trace.run import run_trace, trace_way_back
 from ko_tui.errors import KoError
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.explain.verdict import main_outcome, next_hop
 from ko_tui.ovn.output.trace_model import NOT_IN_TEXT, Verdict
 from ko_tui.ovn.packet import Protocol
-from ko_tui.regex import regex
+from ko_tui.util.regex import regex
 
 LOOKS, COUNTED_AFTER = 2, 0.4  # seconds after which a switch has counted a packet
 STATUS = "status of packets"  # what it is cached as

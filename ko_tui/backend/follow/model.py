@@ -7,8 +7,8 @@ from typing import Any, Literal
 
 from msgspec import Struct, field, to_builtins
 
-from ko_tui.backend.pcap import Decoded
-from ko_tui.backend.tracing.model import TraceResult
+from ko_tui.backend.capture.pcap import Decoded
+from ko_tui.backend.trace.model import TraceResult
 from ko_tui.catalog import text_for
 from ko_tui.i18n import encode_phrase
 from ko_tui.ovn.packet import split_port

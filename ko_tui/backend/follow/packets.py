@@ -15,13 +15,22 @@ from math import inf
 
 from msgspec.structs import replace
 
-from ko_tui.backend.capture import CapturePlace, CaptureRequest, listen
+from ko_tui.backend.capture.pcap import (
+    LINKTYPE_ETHERNET,
+    LINKTYPE_LINUX_SLL2,
+    NEIGHBOUR,
+    CapturedPacket,
+    decode,
+)
+from ko_tui.backend.capture.tcpdump import CapturePlace, CaptureRequest, listen
+from ko_tui.backend.cluster.all_nodes import ask_all
 from ko_tui.backend.cluster.connection import Connection, check
 from ko_tui.backend.cluster.long_running import LongCommand, end_long
 from ko_tui.backend.cluster.node_state import ask_switches, silent_switch
 from ko_tui.backend.cluster.port_bindings import BRIDGE, node_of_tunnel, switch_ports
 from ko_tui.backend.cluster.routes import read_links
-from ko_tui.backend.drops import look
+from ko_tui.backend.diagnosis.cause import service_endpoints
+from ko_tui.backend.drops.counters import look
 from ko_tui.backend.follow.counts import addresses_of, count, misses_some, server_ports
 from ko_tui.backend.follow.kernel import MOST_REPEATED, KernelDrops, explain_silence, receivers
 from ko_tui.backend.follow.loss import (
@@ -39,14 +48,11 @@ from ko_tui.backend.follow.model import ANY_MAC, Followed, Loss, Mark, Place, Si
 from ko_tui.backend.follow.places import nodes_to_watch, ways_of
 from ko_tui.backend.follow.sampling import Share, share_of
 from ko_tui.backend.follow.segments import is_fast, is_stalled
-from ko_tui.backend.operations.all_nodes import ask_all
 from ko_tui.backend.operations.temporary_objects import need_write
-from ko_tui.backend.pcap import LINKTYPE_ETHERNET, LINKTYPE_LINUX_SLL2, NEIGHBOUR, CapturedPacket, decode
 from ko_tui.backend.source import Cancel, PodRef
-from ko_tui.backend.tracing.cause import service_endpoints
-from ko_tui.backend.tracing.model import TraceResult
-from ko_tui.backend.tracing.plan import make_plan
-from ko_tui.backend.tracing.trace import run_trace
+from ko_tui.backend.trace.model import TraceResult
+from ko_tui.backend.trace.plan import make_plan
+from ko_tui.backend.trace.run import run_trace
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.i18n import N_, join, plural, tr
 from ko_tui.ovn.frame import frame

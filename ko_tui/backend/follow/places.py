@@ -5,18 +5,18 @@ from __future__ import annotations
 from collections.abc import Sequence
 from contextlib import suppress
 
-from ko_tui.backend.capture import find_place
+from ko_tui.backend.capture.tcpdump import find_place
 from ko_tui.backend.cluster.connection import Connection
 from ko_tui.backend.cluster.endpoints import Endpoint, within
 from ko_tui.backend.cluster.policies import host_of
 from ko_tui.backend.cluster.port_bindings import node_names, switch_ports
+from ko_tui.backend.diagnosis.bindings import read_bindings
+from ko_tui.backend.diagnosis.cause import service_endpoints
 from ko_tui.backend.follow.counts import addresses_of
 from ko_tui.backend.follow.kernel import receivers
 from ko_tui.backend.follow.model import Followed, Place
-from ko_tui.backend.tracing.bindings import read_bindings
-from ko_tui.backend.tracing.cause import service_endpoints
-from ko_tui.backend.tracing.model import TraceResult
-from ko_tui.backend.tracing.nat_gateway import gateway_behind, interface_to
+from ko_tui.backend.trace.model import TraceResult
+from ko_tui.backend.trace.nat_gateway import gateway_behind, interface_to
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.ovn.output.trace_model import Verdict
 

@@ -20,9 +20,9 @@ from ko_tui.backend.cluster.runner import TO_A_FILE
 from ko_tui.backend.cluster.southbound import SOCKETS
 from ko_tui.backend.source import Cancel
 from ko_tui.errors import ClusterError
-from ko_tui.files import NewFile, check_free, writable
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.ovsdb.file import load
+from ko_tui.util.files import NewFile, check_free, writable
 
 SECONDS = 600.0
 ATTEMPTS = 2  # another when the lead moved while the first was taken

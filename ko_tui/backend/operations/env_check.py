@@ -13,16 +13,16 @@ from contextlib import suppress
 from itertools import pairwise
 from typing import Any
 
+from ko_tui.backend.cluster.all_nodes import ask_all, run_within
 from ko_tui.backend.cluster.connection import Connection
 from ko_tui.backend.cluster.pods import CNI, is_ready, node_of, ref
 from ko_tui.backend.cluster.routes import Link, read_links
 from ko_tui.backend.cluster.runner import CommandRun
-from ko_tui.backend.operations.all_nodes import ask_all, run_within
-from ko_tui.backend.operations.model import Check, OnChecks, OnText, Report, found, quiet, unread
+from ko_tui.backend.finding import Check, OnChecks, OnText, Report, found, quiet, unread
 from ko_tui.backend.source import NODES, Cancel, Forbidden, NotInSnapshot, PodRef
 from ko_tui.errors import ClusterError, KoError, UsageError
 from ko_tui.i18n import N_, tr
-from ko_tui.regex import regex
+from ko_tui.util.regex import regex
 
 IPV4 = "/proc/sys/net/ipv4"
 HARMFUL = {"ip_forward": "0", "tcp_mtu_probing": "0", "tcp_tw_recycle": "1"}  # values of settings in IPV4

@@ -19,18 +19,18 @@ from typing import IO, Literal
 from msgspec import Struct
 from msgspec.structs import replace
 
+from ko_tui.backend.cluster.all_nodes import SilentNodes, ask_all
 from ko_tui.backend.cluster.connection import Connection
 from ko_tui.backend.cluster.pods import CNI, CONTAINERS, CONTROLLER, OVS_LABELS, is_ready, node_of, ref
 from ko_tui.backend.cluster.runner import TO_A_FILE
-from ko_tui.backend.operations.all_nodes import SilentNodes, ask_all
-from ko_tui.backend.operations.model import OnText, quiet
+from ko_tui.backend.finding import OnText, quiet
 from ko_tui.backend.source import Cancel, CouldNotStart, ExecCancelled, ExecTimeout, PodRef
-from ko_tui.data_files import load_toml
 from ko_tui.errors import KoError, UsageError
-from ko_tui.files import NewFile, writable
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.logs import Message, messages
-from ko_tui.regex import regex
+from ko_tui.util.data_files import load_toml
+from ko_tui.util.files import NewFile, writable
+from ko_tui.util.regex import regex
 
 What = Literal["kube-ovn", "ovn", "ovs", "linux", "all"]
 DIRECTORIES: dict[str, tuple[str, str]] = {

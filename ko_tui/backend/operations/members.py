@@ -12,6 +12,7 @@ from typing import Any
 from msgspec import Struct
 from msgspec.structs import replace
 
+from ko_tui.backend.cluster.all_nodes import ask_all
 from ko_tui.backend.cluster.connection import Connection
 from ko_tui.backend.cluster.pods import (
     CENTRAL,
@@ -24,7 +25,6 @@ from ko_tui.backend.cluster.pods import (
     why_down,
 )
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.operations.all_nodes import ask_all
 from ko_tui.backend.source import ENDPOINT_SLICES, Forbidden, NoSuchContainer, advice_for_inconclusive
 from ko_tui.errors import ClusterError, KoError, UsageError
 from ko_tui.i18n import N_, tr

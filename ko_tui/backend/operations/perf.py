@@ -17,13 +17,13 @@ from typing import Any, Literal
 
 from msgspec import Struct, field, to_builtins
 
+from ko_tui.backend.cluster.all_nodes import ask_all
 from ko_tui.backend.cluster.connection import Connection
 from ko_tui.backend.cluster.long_running import long_command
 from ko_tui.backend.cluster.pods import CENTRAL, CNI, Database, is_ready, node_is_ready, ref
+from ko_tui.backend.finding import OnText
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.operations.all_nodes import ask_all
 from ko_tui.backend.operations.members import ask_members
-from ko_tui.backend.operations.model import OnText
 from ko_tui.backend.operations.rollout import RolloutStuck, Waiting, find_workload, rollout_of
 from ko_tui.backend.operations.temporary_objects import (
     CONTAINER,
@@ -36,7 +36,7 @@ from ko_tui.backend.source import NODES, PODS, SERVICES, Cancel, ExecCancelled, 
 from ko_tui.errors import ClusterError, KoError, UsageError
 from ko_tui.i18n import N_, encode_phrase, tr
 from ko_tui.ovn.output.cluster_status import parse_northd
-from ko_tui.regex import regex
+from ko_tui.util.regex import regex
 
 # -- The tools that measure (qperf, iperf3, iperf), and the rows of their results --
 

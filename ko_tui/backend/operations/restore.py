@@ -25,9 +25,9 @@ from msgspec import Struct, field, structs
 from ko_tui.backend.cluster.connection import Connection
 from ko_tui.backend.cluster.pods import CENTRAL, Database
 from ko_tui.backend.cluster.runner import RunOptions
+from ko_tui.backend.finding import OnText, quiet
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.operations.members import ask_members
-from ko_tui.backend.operations.model import OnText, quiet
 from ko_tui.backend.operations.restore_journal import APP, PUT_BACK, STEPS, RestoreJournal, save
 from ko_tui.backend.operations.rollout import Waiting
 from ko_tui.backend.operations.temporary_objects import (
@@ -40,9 +40,9 @@ from ko_tui.backend.operations.temporary_objects import (
 )
 from ko_tui.backend.source import DAEMONSETS, DEPLOYMENTS, PODS, Cancel, JsonObject, NotFound, PodRef
 from ko_tui.errors import ClusterError, KoError, UsageError
-from ko_tui.files import replace_file
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.ovsdb.file import DatabaseFileError, loads, records
+from ko_tui.util.files import replace_file
 
 Kind = Literal["clustered", "standalone", "unusable"]
 NB, SB = "ovnnb_db.db", "ovnsb_db.db"

@@ -13,9 +13,9 @@ import msgspec
 
 from ko_tui.backend.source import SourceInfo
 from ko_tui.errors import UsageError, reason_of
-from ko_tui.files import locked, replace_file, state_path, writable
 from ko_tui.i18n import encode_phrase, tr
-from ko_tui.text import utc_time
+from ko_tui.util.escaping import utc_time
+from ko_tui.util.files import locked, replace_file, state_path, writable
 
 APP = "ko-tui-restore"  # the label of the pods that a restore creates
 STEPS = ("reach", "keep", "stop", "prepare", "set aside", "place", "start", "verify", "restart ovs")

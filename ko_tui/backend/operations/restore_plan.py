@@ -10,15 +10,15 @@ from msgspec import Struct
 
 from ko_tui.backend.cluster.connection import Connection
 from ko_tui.backend.cluster.pods import CENTRAL, is_ready, node_of, ref
+from ko_tui.backend.finding import OnText
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.operations import restore
 from ko_tui.backend.operations.members import ask_members, silent_members
-from ko_tui.backend.operations.model import OnText
 from ko_tui.backend.operations.restore_journal import APP, Member, RestoreJournal, held, journal_path, load
 from ko_tui.backend.source import DAEMONSETS, DEPLOYMENTS, NODES, PODS, Cancel, NotFound
 from ko_tui.errors import KoError, UsageError
-from ko_tui.files import replace_file, writable
 from ko_tui.i18n import tr
+from ko_tui.util.files import replace_file, writable
 
 
 class RestorePlan(Struct, frozen=True):

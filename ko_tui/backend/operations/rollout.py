@@ -11,8 +11,8 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Connection
 from ko_tui.backend.cluster.pods import CENTRAL, SCHEMA, Database, NoSuchPart
+from ko_tui.backend.finding import OnText, quiet
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.operations.model import OnText, quiet
 from ko_tui.backend.source import (
     DAEMONSETS,
     DEPLOYMENTS,
@@ -26,7 +26,7 @@ from ko_tui.backend.source import (
 from ko_tui.catalog import text_for
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.i18n import N_, join, tr
-from ko_tui.text import utc_time
+from ko_tui.util.escaping import utc_time
 
 POLL_SECONDS = 1.0
 MARK = "kubectl.kubernetes.io/restartedAt"  # a template's annotation: another value makes new pods

@@ -22,13 +22,13 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
+from ko_tui.backend.cluster.all_nodes import ask_all
 from ko_tui.backend.cluster.connection import TOOL_SECONDS, Connection, check
 from ko_tui.backend.cluster.pods import OVS_LABELS, is_ready, node_of
+from ko_tui.backend.finding import OnText, quiet
+from ko_tui.backend.guard.tables import OWN_FLOWS
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.operations.all_nodes import ask_all
-from ko_tui.backend.operations.model import OnText, quiet
 from ko_tui.backend.operations.rollout import RolloutStuck, Waiting
-from ko_tui.backend.policy.tables import OWN_FLOWS
 from ko_tui.backend.source import (
     DAEMONSETS,
     NODES,
@@ -43,12 +43,12 @@ from ko_tui.backend.source import (
 )
 from ko_tui.catalog import text_for
 from ko_tui.errors import ClusterError, KoError, PolicyRefusal, UsageError
-from ko_tui.files import locked, replace_file, state_path, writable
 from ko_tui.i18n import N_, encode_phrase, plural, tr
 from ko_tui.ovn.output.dump_flows import OpenFlow, parse_line
 from ko_tui.ovn.ovsdb.rows import Row, parse_table
-from ko_tui.regex import regex
-from ko_tui.text import utc_time
+from ko_tui.util.escaping import utc_time
+from ko_tui.util.files import locked, replace_file, state_path, writable
+from ko_tui.util.regex import regex
 
 MANAGED = "app.kubernetes.io/managed-by"
 NAME = "ko-tui"

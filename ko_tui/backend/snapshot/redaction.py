@@ -21,16 +21,16 @@ from typing import IO, Any, BinaryIO
 
 import msgspec
 
+from ko_tui.backend.guard import tables as tools
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.policy import tables as tools
 from ko_tui.backend.snapshot.row_names import PrivateNames
 from ko_tui.backend.snapshot.source import (
     SavedRun,
 )
 from ko_tui.catalog import read_texts
-from ko_tui.data_files import load_toml
 from ko_tui.ovn.ovsdb.file import records
-from ko_tui.regex import regex
+from ko_tui.util.data_files import load_toml
+from ko_tui.util.regex import regex
 
 _LISTS = load_toml(Path(__file__).with_name("public_words.toml"))
 _WORDS, _PUBLIC, _SETTINGS = (frozenset(_LISTS[name].split()) for name in ("words", "names", "settings"))

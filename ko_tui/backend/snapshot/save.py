@@ -22,16 +22,15 @@ from msgspec.structs import replace
 from msgspec.structs import replace as replace_struct
 
 from ko_tui import __version__
+from ko_tui.backend.cluster.all_nodes import SilentNodes
 from ko_tui.backend.cluster.connection import Connection
 from ko_tui.backend.cluster.pods import OVS_LABELS, SCHEMA, Database, is_ready, node_of
 from ko_tui.backend.cluster.policies import LIST_INTERFACES, WIDE
 from ko_tui.backend.cluster.southbound import back_up
 from ko_tui.backend.cluster.tools import prepare, run_tool
-from ko_tui.backend.health.collect import collect
-from ko_tui.backend.history import fetch_log, file_of
+from ko_tui.backend.flows.openflow import dump_flows
+from ko_tui.backend.history.database_log import fetch_log, file_of
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.openflow import dump_flows
-from ko_tui.backend.operations.all_nodes import SilentNodes
 from ko_tui.backend.operations.logs import read_daemon_logs
 from ko_tui.backend.operations.members import silent_members
 from ko_tui.backend.snapshot.redaction import Redactor
@@ -61,9 +60,10 @@ from ko_tui.backend.source import (
     Resource,
     Source,
 )
+from ko_tui.backend.status.collect import collect
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import tr
-from ko_tui.text import utc_time
+from ko_tui.util.escaping import utc_time
 
 LARGEST = 256 << 20
 """A command's output beyond this is not saved."""

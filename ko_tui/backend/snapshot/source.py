@@ -33,10 +33,10 @@ from ko_tui.backend.source import (
     WatchEvent,
 )
 from ko_tui.errors import KoError, UsageError, reason_of
-from ko_tui.files import NewFile
 from ko_tui.i18n import N_, encode_phrase, tr
 from ko_tui.ovn.ovsdb.file import DEMO, UNREADABLE, Database, load, missing_end, read
-from ko_tui.regex import regex
+from ko_tui.util.files import NewFile
+from ko_tui.util.regex import regex
 
 DatabaseName = Literal["nb", "sb"]
 _SCHEMAS: dict[str, DatabaseName] = {"OVN_Northbound": "nb", "OVN_Southbound": "sb"}

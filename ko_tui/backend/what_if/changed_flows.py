@@ -20,13 +20,13 @@ from ko_tui.ovn.ovsdb.file import Database, datapath_groups
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.ovn.ovsdb.rows import value as typed
 from ko_tui.ovn.packet import BROADCAST, DEFAULT_SOURCE_PORT, TRANSPORTS, Packet, Protocol, split_port
-from ko_tui.ovn.simulate.alike import FlowRow
 from ko_tui.ovn.simulate.clauses import state_of
+from ko_tui.ovn.simulate.equivalence import FlowRow
 from ko_tui.ovn.simulate.matching import Scope, compile_match, nameless
 from ko_tui.ovn.simulate.packet_state import State
 from ko_tui.ovn.simulate.southbound import Southbound
 from ko_tui.ovn.versions import DEFAULT
-from ko_tui.regex import regex
+from ko_tui.util.regex import regex
 
 _PROTOCOL = regex(r"\b(?:tcp|udp|sctp|icmp[46]?|ip\.proto)\b")
 WITH_PORT = regex(r"\b(?:tcp|udp|sctp)\.(?:src|dst)\b")

@@ -17,12 +17,12 @@ from ko_tui.backend.cluster.connection import Answers, Connection
 from ko_tui.backend.cluster.endpoints import Endpoint, Inventory, by_address, networks, within
 from ko_tui.backend.cluster.policies import KINDS
 from ko_tui.backend.objects import KubeObject
+from ko_tui.backend.reach.reachability import judge
 from ko_tui.backend.source import Listing, NotFound, NotInSnapshot, Resource, Source, SourceInfo
-from ko_tui.backend.tracing.local import use_simulator
-from ko_tui.backend.tracing.lookup import listed
-from ko_tui.backend.tracing.next_hop import choose_mac
-from ko_tui.backend.tracing.reach import judge
-from ko_tui.backend.tracing.request import TraceRequest
+from ko_tui.backend.trace.local import use_simulator
+from ko_tui.backend.trace.lookup import listed
+from ko_tui.backend.trace.next_hop import choose_mac
+from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.backend.what_if.changed_flows import (
     Affected,
     Distinctions,
@@ -38,11 +38,11 @@ from ko_tui.ovn.ovsdb.file import Database
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.ovn.packet import DEFAULT_SOURCE_PORT, PORT_PROTOCOLS, TCP_SYN, Packet, Protocol, split_port
 from ko_tui.ovn.simulate import Options, Simulation, Simulator
-from ko_tui.ovn.simulate.alike import Likeness
 from ko_tui.ovn.simulate.clauses import state_of
+from ko_tui.ovn.simulate.equivalence import Likeness
 from ko_tui.ovn.simulate.flow_index import Step
 from ko_tui.ovn.simulate.packet_state import Tracker, laid_out
-from ko_tui.regex import regex
+from ko_tui.util.regex import regex
 
 LAST_PORT = 65535
 OnProgress = Callable[[int, int], None]  # pairs compared, of how many

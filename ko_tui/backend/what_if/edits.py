@@ -12,9 +12,9 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.policies import KINDS, LAST_APPLIED, PORT_SETTINGS, as_yaml, content_of
+from ko_tui.backend.diagnosis.cause import Cause
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.tracing.cause import Cause
-from ko_tui.data_files import load_toml
+from ko_tui.util.data_files import load_toml
 
 LABELS = load_toml(Path(__file__).with_name("labels.toml"))
 

@@ -16,10 +16,10 @@ from ko_tui.backend.cluster.policies import KINDS, content_of
 from ko_tui.backend.source import NAMESPACES, ApiUnavailable, NotFound, NotInSnapshot
 from ko_tui.backend.what_if.manifests import Manifest, Unsupported
 from ko_tui.catalog import text_for
-from ko_tui.data_files import load_toml
 from ko_tui.errors import ClusterError, UsageError
 from ko_tui.i18n import N_, tr
-from ko_tui.regex import regex
+from ko_tui.util.data_files import load_toml
+from ko_tui.util.regex import regex
 
 Item = Mapping[str, Any]
 Known = Callable[[str], Mapping[str, Item] | None]

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from ko_tui.backend.objects import KubeObject
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import N_, tr
-from ko_tui.yaml_reader import YAMLError, read_yaml
+from ko_tui.util.yaml_reader import YAMLError, read_yaml
 
 
 class Unsupported(KoError):

@@ -19,7 +19,7 @@ from ko_tui.backend.cluster.endpoints import DEFAULT_VPC, Endpoint, within
 from ko_tui.backend.cluster.policies import KINDS, LAST_APPLIED
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import SUBNETS, NotFound, Resource
-from ko_tui.backend.tracing.lookup import listed
+from ko_tui.backend.trace.lookup import listed
 from ko_tui.backend.what_if.manifests import Manifest, Unsupported, cannot_apply
 from ko_tui.backend.what_if.northbound import DENY_ALL, VENDOR, Acl, Direction, Transaction, dhcp_matches
 from ko_tui.backend.what_if.policies import note_selected

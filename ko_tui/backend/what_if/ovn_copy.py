@@ -22,7 +22,7 @@ from ko_tui.backend.cluster.connection import Connection, check
 from ko_tui.backend.cluster.pods import CENTRAL, SCHEMA, Database
 from ko_tui.backend.cluster.runner import CommandRun, RunOptions
 from ko_tui.backend.cluster.southbound import MAX_BYTES, back_up
-from ko_tui.backend.operations.model import OnText, quiet
+from ko_tui.backend.finding import OnText, quiet
 from ko_tui.backend.operations.rollout import Waiting
 from ko_tui.backend.operations.temporary_objects import CONTAINER, TemporaryObjects, pod_body, wait_for_pods
 from ko_tui.backend.source import PODS, Cancel, PodRef

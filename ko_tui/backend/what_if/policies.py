@@ -10,9 +10,9 @@ from typing import Any
 
 from ko_tui.backend.cluster.connection import Connection
 from ko_tui.backend.cluster.endpoints import Endpoint, pod_endpoints
+from ko_tui.backend.cluster.label_selectors import selector_words
 from ko_tui.backend.cluster.policies import selects
 from ko_tui.backend.source import NAMESPACES, NODES, PODS, SUBNETS
-from ko_tui.backend.tracing.label_selectors import selector_words
 from ko_tui.backend.what_if.manifests import Manifest, Unsupported, cannot_apply
 from ko_tui.backend.what_if.northbound import DENY_ALL, TIERED, Acl, Direction, Transaction, dhcp_matches
 from ko_tui.catalog import text_for

@@ -14,16 +14,16 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.connection import Connection
 from ko_tui.backend.cluster.endpoints import DEFAULT_VPC, Endpoint, networks, within
 from ko_tui.backend.cluster.policies import KINDS, WIDE, backends, content_of, selects
+from ko_tui.backend.diagnosis.cause import NAMESPACE_NAME, SIDES, Cause, Peer, Spec, is_peer, is_port
+from ko_tui.backend.inventory.whois import whose
 from ko_tui.backend.objects import KubeObject, Metadata
-from ko_tui.backend.owners import whose
+from ko_tui.backend.reach.connectivity import endpoint_addresses
+from ko_tui.backend.reach.reachability import Reach, judge
 from ko_tui.backend.source import ENDPOINT_SLICES, PODS
-from ko_tui.backend.tracing.cause import NAMESPACE_NAME, SIDES, Cause, Peer, Spec, is_peer, is_port
-from ko_tui.backend.tracing.connectivity import endpoint_addresses
-from ko_tui.backend.tracing.lookup import find_destination, find_source, listed, owner_of_address
-from ko_tui.backend.tracing.plan import make_plan
-from ko_tui.backend.tracing.reach import Reach, judge
-from ko_tui.backend.tracing.request import TraceRequest
-from ko_tui.backend.tracing.whole import trace_whole_path
+from ko_tui.backend.trace.lookup import find_destination, find_source, listed, owner_of_address
+from ko_tui.backend.trace.plan import make_plan
+from ko_tui.backend.trace.request import TraceRequest
+from ko_tui.backend.trace.whole import trace_whole_path
 from ko_tui.backend.what_if.comparison import (
     Comparison,
     NetworkState,

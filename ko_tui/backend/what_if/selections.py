@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from ko_tui.backend.cluster.endpoints import networks
+from ko_tui.backend.cluster.label_selectors import selector_words
 from ko_tui.backend.cluster.policies import WIDE
-from ko_tui.backend.tracing.cause import SIDES, Spec, policy_words
-from ko_tui.backend.tracing.label_selectors import selector_words
+from ko_tui.backend.diagnosis.cause import SIDES, Spec, policy_words
 from ko_tui.backend.what_if.edits import Edit
 from ko_tui.i18n import tr
 

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from ko_tui.backend.cluster.connection import Connection
 from ko_tui.backend.cluster.endpoints import DEFAULT_VPC, addresses, pod_endpoints
 from ko_tui.backend.cluster.policies import KINDS, PORT_SETTINGS, host_of
-from ko_tui.backend.tracing.lookup import listed
+from ko_tui.backend.trace.lookup import listed
 from ko_tui.backend.what_if.manifests import Manifest, cannot_apply
 from ko_tui.backend.what_if.networks import missing
 from ko_tui.backend.what_if.northbound import Transaction

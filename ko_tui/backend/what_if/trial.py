@@ -38,7 +38,7 @@ from ko_tui.backend.what_if.services import affected_by, put_pod, put_service
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.file import UNREADABLE
 from ko_tui.ovn.simulate.southbound import release_key, release_of
-from ko_tui.regex import regex
+from ko_tui.util.regex import regex
 
 OnChanged = Callable[[Connection], None]
 NEWEST = (99, 0)

@@ -17,7 +17,7 @@ from ko_tui.ovn.explain.model import Sentence
 from ko_tui.ovn.language.actions import LATEST, Action, Assign, Call, Endpoint, Exchange, Next, Result, parse
 from ko_tui.ovn.language.match import Constant, FieldRef, StringConstant, Value
 from ko_tui.ovn.versions import OvnVersion
-from ko_tui.regex import regex
+from ko_tui.util.regex import regex
 
 SHOWN_BACKENDS = 6
 """Endpoints that are named; of more the first few and the number."""

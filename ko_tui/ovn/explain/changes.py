@@ -19,7 +19,7 @@ from ko_tui.ovn.explain.objects import HINT, NbRow, NbRows, describe, port_objec
 from ko_tui.ovn.ovsdb.file import Database
 from ko_tui.ovn.ovsdb.history import History, Transaction
 from ko_tui.ovn.ovsdb.rows import many
-from ko_tui.regex import regex
+from ko_tui.util.regex import regex
 
 TOGETHER = 2.0
 """Seconds within which Kube-OVN deletes and writes again what belongs to an object."""

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from ko_tui.ovn.explain.model import ExplainedStage, RegisterValue
 from ko_tui.ovn.explain.symbolic_packet import register_bits
-from ko_tui.regex import regex
+from ko_tui.util.regex import regex
 
 OUTPORT = "outport"
 _ACL_TIER = "reg8[30..31]"

@@ -20,7 +20,7 @@ from ko_tui.ovn.explain.symbolic_packet import UNKNOWN, RunningPacket
 from ko_tui.ovn.explain.verdict import acl_use, known_value, reason_text
 from ko_tui.ovn.output.trace_model import Outcome, Verdict
 from ko_tui.ovn.packet import split_port, with_port
-from ko_tui.regex import regex
+from ko_tui.util.regex import regex
 
 NEXT_HOP = ("reg0", "xxreg0")
 ROUTING_STAGES = ("lr_in_ip_routing", "lr_in_ip_routing_ecmp", "lr_in_policy", "lr_in_policy_ecmp")

@@ -21,7 +21,7 @@ from ko_tui.ovn.output.lflow_list import Flow, parse_flows
 from ko_tui.ovn.output.trace_model import Stage
 from ko_tui.ovn.ovsdb.rows import many, value
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
-from ko_tui.regex import regex
+from ko_tui.util.regex import regex
 
 # -- Logical flows as ovn-sbctl list prints them --
 

@@ -12,11 +12,11 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ko_tui.catalog import has_text, text_for
-from ko_tui.data_files import load_toml
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import ExplainedState
 from ko_tui.ovn.output.sections import LOG_LINE
-from ko_tui.regex import regex
+from ko_tui.util.data_files import load_toml
+from ko_tui.util.regex import regex
 
 NAMED = 3  # objects of one kind of message that are named
 LONGEST = 2000  # characters of a message that are read
@@ -25,7 +25,7 @@ _LEVELS = {"EMER": "bad", "ERR": "bad", "E": "bad", "F": "bad", "WARN": "warn", 
 _WEIGHTS = ("bad", "warn", "info")
 _BLANK = regex(r"\\{(\w+)\\}")
 _VALUES, _WORD = {"what": ".+?", "why": ".+"}, r"""[^\s,'"\\]+"""
-_catalogue = cache(lambda: load_toml(Path(__file__).parent / "catalogue" / "logs.toml"))
+_catalogue = cache(lambda: load_toml(Path(__file__).parent / "data" / "logs.toml"))
 _VARIES = regex(r"""(?<!\S)[^\s\d/.'"-]*+[\d/.'"-]\S*""")  # a word that may be a value
 
 

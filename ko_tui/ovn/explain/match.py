@@ -44,7 +44,7 @@ from ko_tui.ovn.language.match import (
 from ko_tui.ovn.language.symbols import table
 from ko_tui.ovn.packet import CT_STATES, TCP_FLAGS, TRANSPORTS, with_port
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
-from ko_tui.regex import regex
+from ko_tui.util.regex import regex
 
 INLINE = 220
 """Characters up to which several clauses stay in one line."""

@@ -16,7 +16,7 @@ from ko_tui.ovn.explain.catalogue import shared
 from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row, many
 from ko_tui.ovn.packet import TRANSPORTS
-from ko_tui.regex import regex
+from ko_tui.util.regex import regex
 
 ACL_PURPOSES = tuple(map(tuple, shared("purposes")["acls"]))
 """Priority ranges of NB ACLs, of which the first that fits decides, and the key of what they are for."""

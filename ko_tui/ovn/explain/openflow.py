@@ -19,7 +19,7 @@ from ko_tui.ovn.output.forms import forms
 from ko_tui.ovn.output.ofproto_trace import OfRule, read_tunnel
 from ko_tui.ovn.packet import TRANSPORTS, split_actions
 from ko_tui.ovn.versions import DEFAULT, KNOWN, OvnVersion
-from ko_tui.regex import regex
+from ko_tui.util.regex import regex
 
 _METADATA = regex(r"\bmetadata=(\w+)")
 

@@ -21,7 +21,7 @@ from ko_tui.ovn.language.actions import Action, Assign, Call, Exchange, Next, Re
 from ko_tui.ovn.language.match import FieldRef, StringConstant
 from ko_tui.ovn.output.lflow_list import Flow, parse_flow
 from ko_tui.ovn.versions import OvnVersion
-from ko_tui.regex import regex
+from ko_tui.util.regex import regex
 
 EffectKind = Literal[
     "drop", "reject", "allow", "balance", "dnat", "snat", "track", "commit", "reply", "route", "output", "rewrite",

@@ -32,7 +32,7 @@ from ko_tui.ovn.output.datapath_flows import Connection, Direction, parse_connec
 from ko_tui.ovn.output.nat_rules import MAX_JUMPS, NatRule, read_listed_rules, read_rules
 from ko_tui.ovn.output.sections import Section, sections
 from ko_tui.ovn.packet import flow_words, with_port
-from ko_tui.regex import regex
+from ko_tui.util.regex import regex
 
 Network = IPv4Network | IPv6Network
 SILENT_ELECTION_TIMERS = 2

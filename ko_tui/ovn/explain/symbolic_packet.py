@@ -17,7 +17,7 @@ from ko_tui.ovn.language.actions import Action, Assign, Call, Endpoint, Exchange
 from ko_tui.ovn.language.lexer import DECIMAL, parse_number
 from ko_tui.ovn.language.match import Constant, FieldRef, Required, StringConstant, Value
 from ko_tui.ovn.packet import CT_STATES, TRANSPORTS, openflow_name, read_flow, split_port, with_port
-from ko_tui.regex import regex
+from ko_tui.util.regex import regex
 
 # -- The packet at one stage --
 

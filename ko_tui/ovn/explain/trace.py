@@ -45,7 +45,7 @@ from ko_tui.ovn.output.trace_model import (
 )
 from ko_tui.ovn.packet import read_flow
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
-from ko_tui.regex import regex
+from ko_tui.util.regex import regex
 
 # -- Assumptions of ovn-trace (ovn-trace(8)) --
 

@@ -34,7 +34,7 @@ from ko_tui.ovn.output.trace_model import (
     Trace,
     Verdict,
 )
-from ko_tui.regex import regex
+from ko_tui.util.regex import regex
 
 _PORT_GROUP = regex(r"\b(in|out)port == @([A-Za-z0-9._]+)")
 _EVERY_IP = regex(r"(?:^|&& )\(?ip\)?$")  # the whole match of a private subnet's default drop

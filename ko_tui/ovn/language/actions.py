@@ -14,12 +14,12 @@ from typing import Any, Literal, cast
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.data_files import load_toml
 from ko_tui.i18n import tr
 from ko_tui.ovn.language import lexer, match, symbols
 from ko_tui.ovn.language.symbols import Symbol
 from ko_tui.ovn.versions import DEFAULT, KNOWN, OvnVersion
-from ko_tui.regex import regex
+from ko_tui.util.data_files import load_toml
+from ko_tui.util.regex import regex
 
 ANY = range(129)
 """The widths that fields can have."""

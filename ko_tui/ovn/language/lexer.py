@@ -15,7 +15,7 @@ from functools import lru_cache
 from msgspec import Struct
 
 from ko_tui.i18n import tr
-from ko_tui.regex import regex
+from ko_tui.util.regex import regex
 
 END, ID, STRING, INTEGER, ADDRESS_SET, PORT_GROUP, TEMPLATE, ERROR = (
     "end",

@@ -13,9 +13,9 @@ from typing import Any, Literal
 
 from msgspec import Struct
 
-from ko_tui.data_files import load_toml
 from ko_tui.ovn.versions import DEFAULT, KNOWN, OvnVersion
-from ko_tui.regex import regex
+from ko_tui.util.data_files import load_toml
+from ko_tui.util.regex import regex
 
 Kind = Literal["field", "subfield", "predicate", "string", "ovn_field"]
 Level = Literal["nominal", "boolean", "ordinal"]

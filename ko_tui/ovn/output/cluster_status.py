@@ -9,7 +9,7 @@ from msgspec import Struct
 
 from ko_tui.catalog import has_text, text_for
 from ko_tui.i18n import tr
-from ko_tui.regex import regex
+from ko_tui.util.regex import regex
 
 # -- Why a daemon did not respond --
 

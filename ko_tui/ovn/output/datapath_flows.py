@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from msgspec import Struct
 
 from ko_tui.ovn.packet import split_actions
-from ko_tui.regex import regex
+from ko_tui.util.regex import regex
 
 _FLOW = regex(
     r"^(?:ufid:[0-9a-f-]{36}, ?)?(?P<match>\S.*?), packets:(?P<packets>\d+), bytes:(?P<bytes>\d+), "

@@ -10,7 +10,7 @@ from typing import Any
 
 from msgspec import Struct
 
-from ko_tui.regex import regex
+from ko_tui.util.regex import regex
 
 _HEAD = regex(
     r"^\s*cookie=(?P<cookie>0x[0-9a-f]+), (?:duration=(?P<duration>[\d.]+)s, )?table=(?P<table>[\w-]+), "

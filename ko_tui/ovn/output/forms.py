@@ -4,7 +4,7 @@ import re
 from functools import cache
 from pathlib import Path
 
-from ko_tui.data_files import load_toml
+from ko_tui.util.data_files import load_toml
 
 _FORMS = load_toml(Path(__file__).with_suffix(".toml"))
 

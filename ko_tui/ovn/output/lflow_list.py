@@ -12,7 +12,7 @@ from typing import overload
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.regex import regex
+from ko_tui.util.regex import regex
 
 _HEADER = regex(
     r'^Datapath: (?:"(?P<name>.*)" )?\(?(?P<uuid>[0-9a-f-]+)\)?\s+Pipeline: (?P<pipeline>ingress|egress)'

@@ -12,7 +12,7 @@ from typing import TypeVar
 
 from msgspec import Struct, field
 
-from ko_tui.regex import regex
+from ko_tui.util.regex import regex
 
 T = TypeVar("T")
 _NUMBERS = ("priority", "tier")

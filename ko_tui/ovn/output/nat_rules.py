@@ -11,7 +11,7 @@ from typing import Any
 from msgspec import Struct
 
 from ko_tui.ovn.output.forms import form
-from ko_tui.regex import regex
+from ko_tui.util.regex import regex
 
 MAX_JUMPS = 20
 _RULE = regex(r"^ *(?:\[(?P<packets>\d+):\d+\] )?-A (?P<chain>\S+)(?P<words> .*)$")

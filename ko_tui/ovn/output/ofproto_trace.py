@@ -15,7 +15,7 @@ from msgspec import Struct, field
 from ko_tui.ovn.output.datapath_flows import DEEPEST, NO_PORT, carried_out, output_ports
 from ko_tui.ovn.output.forms import forms
 from ko_tui.ovn.packet import read_flow, split_actions
-from ko_tui.regex import regex
+from ko_tui.util.regex import regex
 
 _RULE = regex(
     r"^(?P<indent> *)(?P<table>\d+)\. (?P<match>.*?),? ?priority (?P<priority>\d+)"

@@ -14,7 +14,7 @@ from functools import lru_cache
 from typing import Any
 
 from ko_tui.ovn.output.trace_model import Block, Line, Node, Output, Stage, Trace
-from ko_tui.regex import regex
+from ko_tui.util.regex import regex
 
 _STAGE = regex(
     r"^ *(?P<table>\d+)\. (?P<name>[A-Za-z0-9_]+|\(no name\)|\S+)(?: \((?P<source>[^()]*)\))?: "

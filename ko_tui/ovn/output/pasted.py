@@ -15,7 +15,7 @@ from textwrap import dedent
 
 from ko_tui.ovn.output.forms import form, forms
 from ko_tui.ovn.output.sections import FORMS, LINE_END, NOISE, shell_command
-from ko_tui.regex import regex
+from ko_tui.util.regex import regex
 
 # ECMA-48: SGR, and EL as grep puts it behind; others stay to be seen.
 _COLOURS = regex(r"\x1b\[[0-9;:]*[mK]")

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from msgspec import Struct
 
 from ko_tui.ovn.output.forms import form, forms
-from ko_tui.regex import regex
+from ko_tui.util.regex import regex
 
 Kind = str
 """``trace``, ``ofproto``, ``flows``, ``openflow``, one of ``STATES``, or "" for any other text."""

@@ -14,7 +14,7 @@ from typing import Literal
 from msgspec import Struct, field
 from msgspec.structs import replace
 
-from ko_tui.regex import regex
+from ko_tui.util.regex import regex
 
 _REDIRECT = regex(r'/\* Replacing type "chassisredirect" outport "([^"]+)"')
 

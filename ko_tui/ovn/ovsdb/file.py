@@ -20,7 +20,7 @@ import msgspec
 from ko_tui.errors import KoError, reason_of
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.ovsdb.rows import Column, columns_of, many
-from ko_tui.regex import regex
+from ko_tui.util.regex import regex
 
 # -- Records of an OVSDB file --
 

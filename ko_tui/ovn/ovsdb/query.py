@@ -13,7 +13,7 @@ from msgspec import Struct
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.rows import Column, Row, many
-from ko_tui.regex import regex
+from ko_tui.util.regex import regex
 
 UUID = regex(r"[0-9A-Fa-f]{8}(?:-[0-9A-Fa-f]{4}){3}-[0-9A-Fa-f]{12}")
 UUID_COLUMN = Column(name="_uuid", shape="scalar", key="uuid")

@@ -26,7 +26,7 @@ from ko_tui.ovn.simulate.matching import prerequisites
 from ko_tui.ovn.simulate.packet_state import Eth, Proto, State
 from ko_tui.ovn.simulate.simulator import Simulation, Simulator
 from ko_tui.ovn.simulate.southbound import AllowedAddresses
-from ko_tui.regex import regex
+from ko_tui.util.regex import regex
 
 LOOKED_AT = 300
 """Flows of a stage that are judged in full; of more, those that come nearest by their fixed bits."""

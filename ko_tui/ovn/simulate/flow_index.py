@@ -31,7 +31,7 @@ from ko_tui.ovn.simulate.matching import (
 from ko_tui.ovn.simulate.packet_state import Eth, Place, Proto, State, place_of
 from ko_tui.ovn.simulate.southbound import Datapath, Southbound
 from ko_tui.ovn.versions import OvnVersion
-from ko_tui.regex import regex
+from ko_tui.util.regex import regex
 
 # -- Index of the flows of a stage --
 

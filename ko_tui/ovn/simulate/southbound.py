@@ -18,7 +18,7 @@ from ko_tui.ovn.ovsdb.file import Database, Row, Table
 from ko_tui.ovn.ovsdb.order import row_order, string_order
 from ko_tui.ovn.simulate.packet_state import NO_NODE
 from ko_tui.ovn.versions import OvnVersion, nearest
-from ko_tui.regex import regex
+from ko_tui.util.regex import regex
 
 T = TypeVar("T")
 _UUID = regex(r"[0-9a-fA-F]{8}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{12}")

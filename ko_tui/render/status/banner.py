@@ -10,7 +10,7 @@ from rich.cells import cell_len
 from ko_tui.i18n import tr
 from ko_tui.render.lines import UNICODE, cut, glyphs, padded, wrapped
 from ko_tui.render.status.signs import sign
-from ko_tui.text import one_line
+from ko_tui.util.escaping import one_line
 
 WORDS = {
     "ok": tr("HEALTHY"),

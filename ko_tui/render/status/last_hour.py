@@ -9,18 +9,18 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 from rich.cells import cell_len
 
-from ko_tui.backend.health.components import extended
+from ko_tui.backend.status.components import extended
 from ko_tui.i18n import tr
 from ko_tui.render.changes import change_line, moment_text
 from ko_tui.render.lines import BLANK, Line, Piece, glyphs, padded
 from ko_tui.render.status.problems import clock
 from ko_tui.render.status.signs import RANKS, fitted, sign
 from ko_tui.render.status.watch import HOUR, Span
-from ko_tui.text import one_line
+from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:
-    from ko_tui.backend.health.model import Timeline
-    from ko_tui.backend.health.overview import Overview, Period, RecentChanges
+    from ko_tui.backend.status.model import Timeline
+    from ko_tui.backend.status.overview import Overview, Period, RecentChanges
     from ko_tui.ovn.explain.changes import Change
 
 LABEL = 10  # cells before a lane

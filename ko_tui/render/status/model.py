@@ -13,8 +13,8 @@ from ko_tui.render.status.signs import signed
 from ko_tui.render.status.watch import Watch
 
 if TYPE_CHECKING:
-    from ko_tui.backend.health.overview import Overview, RecentChanges
-    from ko_tui.backend.operations.model import Check
+    from ko_tui.backend.finding import Check
+    from ko_tui.backend.status.overview import Overview, RecentChanges
 
 
 class StatusModel:

@@ -8,21 +8,21 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from rich.cells import cell_len
 
-from ko_tui.backend.operations.model import Check, Severity
+from ko_tui.backend.finding import Check, Severity
 from ko_tui.i18n import plural, tr
 from ko_tui.render.connectivity import NAMED, summary, told
-from ko_tui.render.health import finding_parts, since
 from ko_tui.render.lines import BLANK, Line, Piece, named, padded, wrapped
 from ko_tui.render.status.banner import Headline
+from ko_tui.render.status.health import finding_parts, since
 from ko_tui.render.status.signs import RANKS, fitted, sign, worst
 from ko_tui.render.status.watch import HOUR, Watch
-from ko_tui.text import one_line
+from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:
-    from ko_tui.backend.dns_check import DnsCheck
-    from ko_tui.backend.health.model import Health
-    from ko_tui.backend.health.overview import Overview
-    from ko_tui.backend.tracing.connectivity import ConnectivityResult
+    from ko_tui.backend.reach.connectivity import ConnectivityResult
+    from ko_tui.backend.status.dns_check import DnsCheck
+    from ko_tui.backend.status.model import Health
+    from ko_tui.backend.status.overview import Overview
     from ko_tui.errors import KoError
 
 DNS = "dns"

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from rich.cells import cell_len
 
 from ko_tui.render.lines import Line, Piece, Tone, cut, glyphs, plain
-from ko_tui.text import one_line
+from ko_tui.util.escaping import one_line
 
 # The worst first: the name of its glyph, and its tone.
 _STATES: dict[str, tuple[str, Tone]] = {

@@ -12,19 +12,19 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from rich.cells import cell_len
 
-from ko_tui.backend.health.findings import NB_CFG_LAG
-from ko_tui.backend.health.findings_databases import is_led, is_unknown, leads
+from ko_tui.backend.status.findings import NB_CFG_LAG
+from ko_tui.backend.status.findings_databases import is_led, is_unknown, leads
 from ko_tui.i18n import plural, tr
-from ko_tui.render.health import DAY, counts, short_name, since, sparkline
 from ko_tui.render.lines import BLANK, Line, Piece, cut, glyphs, padded
+from ko_tui.render.status.health import DAY, counts, short_name, since, sparkline
 from ko_tui.render.status.problems import DNS, EMPTY, TESTS, Assessment, clock, dns_state, empty_services
 from ko_tui.render.status.signs import RANKS, fitted, sign, signed, worst
-from ko_tui.text import one_line
+from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.pods import Database
-    from ko_tui.backend.health.model import ChassisHealth, Health, NorthdHealth
     from ko_tui.backend.operations.members import Member
+    from ko_tui.backend.status.model import ChassisHealth, Health, NorthdHealth
 
 SUMMARY_ROWS = 3
 DATABASES: tuple[Database, ...] = ("nb", "sb")

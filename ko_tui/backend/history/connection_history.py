@@ -1,0 +1,260 @@
+"""Since when a connection works or not: the same trace on every state of the databases that can change it."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from datetime import UTC, datetime
+from functools import partial
+from itertools import pairwise
+from typing import Any
+
+from msgspec import Struct, field
+from msgspec.structs import replace
+
+from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.history.database_log import NoHistory, Past, both_pasts, moment, present, services
+from ko_tui.backend.session import Session
+from ko_tui.backend.trace.local import judge_local, use_simulator
+from ko_tui.backend.trace.model import TracePlan, TraceResult
+from ko_tui.backend.trace.plan import make_plan
+from ko_tui.backend.trace.request import TraceRequest
+from ko_tui.backend.trace.run import trace_way_back
+from ko_tui.backend.what_if.comparison import Comparison, CopiedSource, NetworkState, compare, senders
+from ko_tui.errors import KoError, UsageError
+from ko_tui.i18n import tr
+from ko_tui.ovn.explain.changes import TOGETHER, Change, changes
+from ko_tui.ovn.explain.model import ObjectRef
+from ko_tui.ovn.explain.objects import HINT, NbRows, find_owner, said
+from ko_tui.ovn.ovsdb.file import Database
+from ko_tui.ovn.ovsdb.history import History, Transaction
+from ko_tui.ovn.simulate import Simulator
+from ko_tui.ovn.simulate.flow_index import Flow, Passed, tables_passed
+from ko_tui.ovn.simulate.southbound import READ
+from ko_tui.util.regex import regex
+
+LAG = 30.0  # seconds that ovn-northd may take to compute the flows of a change
+SKEW, TICK = 1.0, 0.001
+SHOWN = 0.999  # times are shown in whole seconds: what has the time of a change comes after it
+NORTHD = "ovn-northd"
+_OF_DATAPATHS = ("Logical_DP_Group", "Datapath_Binding")
+_NAMES = regex(r'"[\w.-]+"|[\da-f]*[.:][\da-f.:]+')  # ports and addresses in the actions of a flow
+
+
+class Turn(Struct, frozen=True):
+    """What became of a connection from a time on. ``comment`` tells who changed the southbound database.
+
+    ``works`` is None when the trace does not tell. ``brief`` are its seconds, if it only interrupts a longer one.
+    """
+
+    time: float
+    works: bool | None
+    text: str
+    result: TraceResult | None
+    comment: str = ""
+    causes: Sequence[Change] = ()
+    brief: float = 0.0
+
+
+class Fate(Struct, frozen=True):
+    """The turns of a connection, newest first; the last one is from the begin of the history, or of its ports."""
+
+    turns: Sequence[Turn]
+    past: Past
+
+
+def session_of(cluster: Connection, databases: dict[str, Database], taken_at: str = "") -> Session:
+    """Return a session on other OVN databases, with the Kubernetes objects of now."""
+    source: Any = CopiedSource(cluster.source, databases, {}, taken_at)
+    session = Session(source, cluster.options)
+    session.answers.get("inventory", cluster.inventory)
+    return session
+
+
+def session_at(cluster: Connection, at: str, **options: Any) -> Session:
+    """Return a session on the OVN databases of an earlier time, or after a change; see ``moment`` and ``past``."""
+    pasts, now = both_pasts(cluster, **options), present(cluster)
+    north, south = (each.history for each in pasts)
+    if (number := at.removeprefix("#")).isdecimal():
+        if not (count := north.count_to(int(number))) or int(number) > north.transactions[-1].number:
+            raise UsageError(
+                tr("The history has no change {number}.", number=at), tr("ko-tui changes shows the numbers.")
+            )
+        time, flows = north.transactions[count - 1].time, _computed(north, south, count)
+    elif (time := moment(at, now) + SHOWN) > now + SKEW:
+        raise UsageError(tr("{text} is in the future.", text=at), tr("Name an earlier time."))
+    else:
+        count, flows = north.count_until(time), south.count_until(time)
+    if time < (since := max(north.known_from(time), south.known_from(time))):
+        raise NoHistory(
+            tr(
+                "OVN's history does not have that time; it begins or continues at {time}.",
+                time=f"{datetime.fromtimestamp(since):%Y-%m-%d %H:%M:%S}",
+            ),
+            tr("Name a later time."),
+        )
+    databases = {"nb": north.at(count), "sb": south.at(flows)}
+    session = session_of(cluster, databases, datetime.fromtimestamp(time, UTC).isoformat())
+    session.is_past = True
+    for name, known in zip(databases, pasts, strict=True):
+        session.answers.get(("history", name), partial(replace, known))
+    return session
+
+
+def _computed(north: History, south: History, count: int) -> int:
+    """Return how many southbound transactions there were when the first ``count`` northbound ones had their flows.
+
+    That is all that ovn-northd wrote until the next change, but at least once if it wrote within LAG.
+    """
+    time = north.transactions[count - 1].time
+    later = [each.time for each in north.transactions[count:] if each.comment != NORTHD]
+    first, last = south.count_until(time - TICK), south.count_until(time + LAG)
+    written = (n + 1 for n in range(first, last) if south.transactions[n].comment == NORTHD)
+    return max(south.count_until(min([*later, time + LAG])), next(written, first))
+
+
+def fate(cluster: Connection, request: TraceRequest, **options: Any) -> Fate:
+    """Return since when a connection works or not, and what it was before. Raises as ``past`` and ``Session.plan`` do.
+
+    Only after transactions that can concern the packet it is traced again: those that write a flow which it may meet,
+    or a row that names one of its ports or addresses.
+    """
+    plan = make_plan(cluster, request)
+    kinds, ends = {"service": "Service", "node": "Node"}, (plan.source, plan.destination)
+    things = {said(ObjectRef(kinds.get(end.kind, "Pod"), end.name, namespace=end.namespace)) for end in ends}
+    northern, south = both_pasts(cluster, **options)
+    north, database = northern.history, south.history.begin
+    simulator = Simulator(database)
+    one = _traced(cluster, plan, simulator, database, north.begin)
+    turns, waiting = [replace(one.turn, time=south.history.since)], list[Transaction]()
+    for transaction in south.history.transactions:
+        waiting.append(transaction)
+        if not one.may_change(simulator, database, transaction):
+            continue
+        if len(turns) == 1 and any(end.lsp and end.lsp not in simulator.southbound.ports for end in ends):
+            one.turn = replace(one.turn, text="")  # not broken: the pod did not exist yet
+        database = database.after(each.data for each in waiting)
+        simulator = simulator.updated(database, {row[:2] for each in waiting for row in each.rows()})
+        waiting.clear()
+        before, time = one, transaction.time
+        north = north.after(time - LAG)
+        recent = replace(north, transactions=north.transactions[: north.count_until(time + SKEW)])
+        one = _traced(cluster, plan, simulator, database, recent.at())
+        if (one.turn.works, one.turn.text) != (turns[-1].works, turns[-1].text):
+            by_northd = transaction.comment == NORTHD  # not the node of a port, for example
+            causes = _causes(cluster, recent, time, before.hints ^ one.hints, things) if by_northd else ()
+            turn = replace(one.turn, time=time, comment=transaction.comment, causes=causes)
+            turns = [*turns, turn] if before.turn.text else [turn]
+    lasting = turns[0].works
+    for number, (turn, following) in enumerate(pairwise(turns)):
+        if turn.works is not lasting is following.works and 0 <= following.time - turn.time < TOGETHER:
+            turns[number] = replace(turn, brief=max(following.time - turn.time, TICK))
+        else:
+            lasting = turn.works
+    return Fate(turns[::-1], south)
+
+
+def _causes(
+    cluster: Connection, recent: History, time: float, hints: frozenset[str], ends: set[str]
+) -> Sequence[Change]:
+    """Return the northbound change behind a southbound one: the nearest of both ends, or of what the flows are of."""
+    known = changes(recent, services(cluster), everything=True, together=0.0).listed
+    states = (recent.begin, recent.at())
+    rows = NbRows(lambda table: [row for state in states for row in state.table(table).rows()])
+    things = ends | {said(one.owner or one) for hint in hints if (one := find_owner(hint, rows)) is not None}
+    related = [each for each in known if each.rows & hints or said(each.thing) in things]
+    return sorted(related, key=lambda each: abs(time - each.time))[:1]
+
+
+def effect(cluster: Connection, change: Change, **options: Any) -> Comparison | None:
+    """Return which connections a change broke and which it allowed; None where the logs lack the flows of then."""
+    north, south = (past.history for past in both_pasts(cluster, **options))
+    begin, end = north.count_to(change.first - 1), north.count_to(change.number)
+    time = north.transactions[begin].time - TICK if begin < end else TICK
+    if max(north.known_from(time), south.known_from(time)) > time:
+        return None
+    first, last = south.count_until(time), _computed(north, south, end)
+    inventory = cluster.inventory()
+    before, after = (
+        NetworkState(cluster, inventory, {"nb": north.at(n), "sb": south.at(s)})
+        for n, s in ((begin, first), (end, last))
+    )
+    try:
+        return compare(before, after, senders(inventory.endpoints))
+    finally:
+        before.close()
+        after.close()
+
+
+class _Traced(Struct):
+    """A trace on one state, with what it met: the visits to tables, and the names of ports and addresses."""
+
+    turn: Turn
+    names: frozenset[bytes]
+    passed: Passed = field(default_factory=dict)
+    datapaths: frozenset[bytes] = frozenset()
+    hit: Mapping[str, Flow] = field(default_factory=dict)  # by UUID
+
+    @property
+    def hints(self) -> frozenset[str]:
+        """Return the first digits of the northbound rows behind the flows that were hit."""
+        return frozenset(flow.external_ids.get("stage-hint", "")[:HINT] for flow in self.hit.values()) - {""}
+
+    def may_change(self, simulator: Simulator, database: Database, transaction: Transaction) -> bool:
+        """Return whether a transaction may change the trace; False only where it cannot."""
+        for table, uuid, written in transaction.rows():
+            row = bytes(written)
+            if table == "Logical_Flow":
+                if uuid in self.hit:
+                    return True
+                if row != b"null" and simulator.index.may_hit(self.passed, row):
+                    return True
+            elif table in _OF_DATAPATHS:
+                if uuid.encode() in self.datapaths or any(each in row for each in self.datapaths):
+                    return True
+            elif table in READ or table == "Chassis":
+                # A difference to a port's row does not name it; what has a network may concern any address.
+                old = database.table(table).raw(uuid) if row == b"null" or table == "Port_Binding" else b""
+                if any(name in row or name in old for name in self.names) or (
+                    table == "Address_Set" and b"/" in row
+                ):
+                    return True
+        return False
+
+
+def _traced(
+    cluster: Connection, plan: TracePlan, simulator: Simulator, database: Database, north: Database
+) -> _Traced:
+    """Trace a packet, and its reply, on one state of the databases."""
+    session = session_of(cluster, {"sb": database, "nb": north})
+    use_simulator(session, simulator, database)
+    names = {text for end in (plan.source, plan.destination) for text in (end.lsp, end.mac, *end.ips)}
+    try:
+        result = session.trace(session.plan(plan.request))
+        back = session.way_back(result) if result.explained.arrives else None
+        made = [*result.parts, *([back.result] if back else ())]
+        for endpoint in result.explained.endpoints:  # each decides on the verdict
+            other = judge_local(session, session.plan(replace(plan.request, backend=endpoint)))
+            reply = trace_way_back(session, other, run=judge_local)
+            made += [other, reply.result] if reply else [other]
+    except KoError as error:
+        works = (
+            False if error.reason else None
+        )  # a reason is a diagnosis, such as a port that did not exist yet
+        return _Traced(Turn(0.0, works, error.what, None), _encoded(names))
+    finally:
+        session.close()
+    runs = [run for each in made for run in each.steps]
+    steps = [step for run in runs for step in run]
+    hit = {step.flow.uuid: step.flow for step in steps if step.flow is not None}
+    names |= {found.strip('"') for flow in hit.values() for found in _NAMES.findall(flow.actions_text)}
+    return _Traced(
+        Turn(0.0, replace(result, way_back=back).works, (back and back.why) or result.whole.headline, result),
+        _encoded(names),
+        tables_passed(runs),
+        _encoded({step.datapath.uuid for step in steps}),
+        hit,
+    )
+
+
+def _encoded(names: set[str]) -> frozenset[bytes]:
+    return frozenset(name.encode() for name in names if len(name) > 3)

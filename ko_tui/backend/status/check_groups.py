@@ -1,0 +1,35 @@
+"""Groups of checks that run at once."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+
+from ko_tui.backend.cluster.all_nodes import ask_all
+from ko_tui.backend.finding import Check, OnChecks, unread
+from ko_tui.backend.source import Cancel, NotInSnapshot
+from ko_tui.errors import KoError
+
+CheckGroup = tuple[str, str, Callable[[], list[Check]]]
+"""A name, the node or "", and the function that makes the checks."""
+
+
+def run_groups(
+    groups: Sequence[CheckGroup], on_checks: OnChecks, not_saved: list[str], cancel: Cancel | None
+) -> list[Check]:
+    """Return the checks in the order of their groups; ``on_checks`` gets each group's as soon as it has finished.
+
+    An error becomes a check. The names of groups that a snapshot lacks are added to ``not_saved``.
+    """
+    checks: dict[CheckGroup, list[Check]] = {}
+    missing: set[str] = set()
+    for group, answer in ask_all(groups, lambda group: group[2](), cancel=cancel):
+        name, node, _ = group
+        if isinstance(answer, NotInSnapshot):
+            missing.add(name)
+            continue
+        if isinstance(answer, KoError):
+            answer = [unread(name, answer.what, answer.next_step, about=node)]
+        checks[group] = answer
+        on_checks(list(answer))
+    not_saved += dict.fromkeys(name for name, _, _ in groups if name in missing)
+    return [check for group in groups for check in checks.get(group, ())]

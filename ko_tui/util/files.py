@@ -1,0 +1,200 @@
+"""Files on this machine that are complete or absent, and readable by their owner only."""
+
+from __future__ import annotations
+
+import contextlib
+import fcntl
+import json
+import os
+import sys
+import time
+from collections.abc import Iterator
+from pathlib import Path
+from string import Template
+from typing import Any
+
+from ko_tui.errors import UsageError
+from ko_tui.i18n import N_, tr
+
+LOCK_SECONDS = 2.0
+
+
+def own_program() -> list[str]:
+    """Return the command that starts this ko-tui again, without the working directory in its module search path.
+
+    The exception is a ko-tui that is itself in the working directory: it may not be installed.
+    """
+    if sys.flags.isolated:  # the one-file program
+        return [sys.executable, "-I", "-m", "ko_tui"]
+    with contextlib.suppress(OSError):
+        if Path(__file__).parents[2].samefile(os.curdir):
+            return [sys.executable, "-m", "ko_tui"]
+    return [sys.executable, "-P", "-m", "ko_tui"]
+
+
+def state_path() -> Path:
+    """Return the folder of ko-tui's state: ``$KO_TUI_STATE``, else the XDG one. It may not exist yet."""
+    named = os.environ.get("KO_TUI_STATE")
+    return Path(named) if named else xdg_path("XDG_STATE_HOME", ".local/state")
+
+
+def xdg_path(variable: str, usual: str) -> Path:
+    """Return ko-tui's folder in an XDG base directory; that of a relative path is ignored, as the standard wants it."""
+    given = os.environ.get(variable, "")
+    return (Path(given) if given.startswith("/") else Path.home() / usual) / "ko-tui"
+
+
+def check_free(
+    path: Path, *, force: bool = False, advice: str = N_("Choose another name, or give --force.")
+) -> None:
+    """Check that ``path`` may be written: it is new, or a regular file and ``force`` is given. Raises UsageError.
+
+    A device or pipe would be replaced by a file of its name.
+    """
+    exists = os.path.exists(path)  # noqa: PTH110  # False for a name that is too long: writing it tells that
+    if exists and not force:
+        raise UsageError(tr("{path} exists already."), advice, path=path)
+    if exists and not path.is_file():
+        raise UsageError(tr("{path} is not a regular file.", path=path), tr("Choose another name."))
+
+
+def output_path(given: str, name: str | Path) -> Path:
+    """Return where to write: the file that is named, or ``name`` in a directory; "" is the present one.
+
+    Raises UsageError for a directory that is not there.
+    """
+    path = Path(given)
+    if os.path.isdir(path):  # noqa: PTH112  # as above
+        return path / name
+    if given.endswith("/"):
+        raise UsageError(
+            tr("Directory {path} not found.", path=given), tr("Create it first, or name a file.")
+        )
+    return path
+
+
+def private_folder(path: Path) -> Path:
+    """Create ``path`` and its missing parents with mode 0700, and return it. Raises OSError.
+
+    ``Path.mkdir(parents=True)`` gives the mode to the last folder only.
+    """
+    if not path.is_dir():
+        private_folder(path.parent)
+        path.mkdir(mode=0o700, exist_ok=True)
+    return path
+
+
+class NewFile:
+    """A file that is written beside ``path`` and takes its place with :meth:`finish`; until then the old file stays.
+
+    The mode and owner of an old file are kept; a new one gets ``mode`` less the umask. A symbolic link stays one.
+    Used with ``with``; its methods raise OSError.
+    """
+
+    def __init__(self, path: Path, *, mode: int = 0o600) -> None:
+        self._path = Path(os.path.realpath(path))
+        self.part = self._path.with_name(f".ko-tui-{os.urandom(6).hex()}.part")
+        self.out = os.fdopen(os.open(self.part, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode), "wb")
+        with contextlib.suppress(OSError):
+            old = self._path.stat()
+            os.fchown(self.out.fileno(), old.st_uid, old.st_gid)
+            os.fchmod(self.out.fileno(), old.st_mode & 0o777)
+
+    def finish(self, *, lasting: bool = True) -> None:
+        """Give the file its name; ``out`` can still be written. ``lasting`` syncs the content to the disk before."""
+        self.out.flush()
+        if lasting:
+            os.fsync(self.out.fileno())  # some disks report only now that they are full
+        self.part.replace(self._path)
+
+    def __enter__(self) -> NewFile:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        with contextlib.suppress(OSError):  # what could not be written was reported before
+            self.out.close()
+        with contextlib.suppress(OSError):
+            self.part.unlink()
+
+
+def write_file(path: Path, content: bytes, *, mode: int = 0o666, lasting: bool = True) -> None:
+    """Write ``content`` to ``path``; the old file stays until the new one is complete. Raises OSError.
+
+    ``lasting`` syncs the file and its name to the disk.
+    """
+    with NewFile(path, mode=mode) as new:
+        new.out.write(content)
+        new.finish(lasting=lasting)
+    if lasting:
+        folder = os.open(path.parent, os.O_RDONLY | os.O_DIRECTORY)
+        try:
+            os.fsync(folder)
+        finally:
+            os.close(folder)
+
+
+def replace_file(path: Path, content: bytes, *, lasting: bool = False) -> None:
+    """Write a file of ko-tui's own, with mode 0600, and create missing folders. Raises OSError."""
+    private_folder(path.parent)
+    write_file(path, content, mode=0o600, lasting=lasting)
+
+
+@contextlib.contextmanager
+def locked(path: Path, *, wait: bool = False) -> Iterator[bool]:
+    """Lock ``path`` against other processes, through ``NAME.lock`` beside it; yields False when another has the lock.
+
+    With ``wait`` it waits for the other one, LOCK_SECONDS at most: a stopped process must not stop this one too.
+    The kernel releases the lock when the process ends, however it ends. Raises OSError.
+    """
+    private_folder(path.parent)
+    lock = os.open(path.with_suffix(".lock"), os.O_RDWR | os.O_CREAT, 0o600)
+    try:
+        deadline = time.monotonic() + (LOCK_SECONDS if wait else 0.0)
+        while not (free := _take(lock)) and time.monotonic() < deadline:
+            time.sleep(0.002)
+        yield free
+    finally:
+        os.close(lock)
+
+
+def _take(lock: int) -> bool:
+    try:
+        fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    except BlockingIOError:
+        return False
+    return True
+
+
+def short_path(path: Path) -> str:
+    """Return a path as people write it: ``~`` for the home directory."""
+    home = Path.home()
+    return f"~/{path.relative_to(home)}" if path.is_relative_to(home) else str(path)
+
+
+def any_journal() -> bool:
+    """Return whether any journal exists. Most starts end here, having imported nothing."""
+    for name in ("created", "restore"):
+        with contextlib.suppress(OSError):
+            if any(entry.suffix == ".json" for entry in (state_path() / name).iterdir()):
+                return True
+    return False
+
+
+@contextlib.contextmanager
+def writable(path: Path, next_step: str = N_("Free disk space or choose another path.")) -> Iterator[None]:
+    """Raise UsageError with the reason when a file cannot be written in this block."""
+    try:
+        yield
+    except OSError as error:
+        reason = error.strerror or error
+        raise UsageError(
+            tr("{path} cannot be written: {strerror}."), next_step, path=path, strerror=reason
+        ) from error
+
+
+def fill_manifests(path: Path, **values: object) -> list[Any]:
+    """Return the documents of a YAML file of the package, with each ``$name`` replaced by its value."""
+    from ko_tui.util.yaml_reader import read_yaml
+
+    text = Template(path.read_text(encoding="utf-8"))
+    return read_yaml(text.substitute({name: json.dumps(value) for name, value in values.items()}), path)
