@@ -68,8 +68,10 @@ class KoError(Exception):
         **values: object,
     ) -> None:
         if values:
-            what, next_step = tr(what, **values), tr(next_step, **values)
-        what, next_step = hidden(what), hidden(next_step)
+            what = tr(what, **values)
+            next_step = tr(next_step, **values)
+        what = hidden(what)
+        next_step = hidden(next_step)
         super().__init__(what)
         self.what = what
         self.next_step = next_step

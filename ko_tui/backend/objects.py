@@ -112,7 +112,8 @@ def _label_requirement(text: str) -> Callable[[Mapping[str, str]], bool]:
         raise UsageError(tr("Invalid label selector: {text!r}.", text=text))
     if name := match[8]:
         return lambda labels: (name in labels) is not bool(match[7])
-    key, values = match[1] or match[4], {value.strip() for value in (match[3] or match[6] or "").split(",")}
+    key = match[1] or match[4]
+    values = {value.strip() for value in (match[3] or match[6] or "").split(",")}
     inside = (match[2] or match[5]) not in ("!=", "notin")
     return lambda labels: (labels.get(key) in values) is inside
 

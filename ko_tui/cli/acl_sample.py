@@ -61,7 +61,8 @@ def show(sample: AclSample, args: argparse.Namespace) -> None:
     if args.json:
         print(json_text(sample.to_json()), flush=True)
         return
-    acl, rule = sample.acl, sample.rule
+    acl = sample.acl
+    rule = sample.rule
     facts = {
         N_("OBJECT"): object_behind(sample.owner),
         "ACL": f"{acl.uuid[:8]}  {acl.detail}" if acl is not None else "",

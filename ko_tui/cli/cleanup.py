@@ -77,7 +77,8 @@ def _tell_restores() -> None:
     from ko_tui.backend.operations.restore_journal import stopped
 
     for journal in stopped():
-        begun, steps = journal.events[0].time, next_steps(journal)
+        begun = journal.events[0].time
+        steps = next_steps(journal)
         note(
             tr(
                 "the restore of {context}, begun {time}, stopped at {following!r}.\n  {journal}",

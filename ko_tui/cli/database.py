@@ -140,7 +140,8 @@ def _backup(session: Session, database: Database, args: argparse.Namespace) -> i
         progress()
     if not done.certain:
         note(done.why)
-    rows, count = sum(done.rows.values()), len(done.rows)
+    rows = sum(done.rows.values())
+    count = len(done.rows)
     size = tr("{size} bytes, {rows} rows in {count} tables, verified", size=done.size, rows=rows, count=count)
     print(f"{done.path}: {size}")
     print(f"sha256 {done.sha256}")

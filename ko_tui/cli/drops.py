@@ -128,7 +128,8 @@ def run_packets(args: argparse.Namespace) -> int:
     with opened(args) as session:
         plan = plan_sampling(session, args.node)
         confirm(plan.effect.replace("\n", "\n  "), target=plan.target, given=args.yes)
-        lines, count = PacketLines(session.inventory().endpoints), 0
+        lines = PacketLines(session.inventory().endpoints)
+        count = 0
 
         def put(packets: Iterable[DroppedPacket]) -> None:
             """Print packets at once, a line each; routine ones only with --all."""

@@ -65,7 +65,8 @@ def evaluate_line(line: str, version: OvnVersion = DEFAULT) -> Answer:
         return {"error": f"not JSON: {error}"}
     if not isinstance(request, dict):
         return {"error": 'a line is an object with "match" and "microflow"'}
-    match, microflow = request.get("match"), request.get("microflow")
+    match = request.get("match")
+    microflow = request.get("microflow")
     if not isinstance(match, str) or not isinstance(microflow, str):
         return {"error": '"match" and "microflow" are strings'}
     try:

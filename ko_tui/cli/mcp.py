@@ -27,7 +27,8 @@ SUMMARY = """Answer assistants over standard input and output, by the Model Cont
 changes the cluster. Needs the extra mcp: pip install 'ko-tui[mcp]'"""
 OPTIONS: dict[str, str] = {}
 
-ANSWER, LONGEST_ANSWER = 2_000, 50_000  # characters
+ANSWER = 2_000  # characters
+LONGEST_ANSWER = 50_000
 ENVELOPE = 30  # characters around the data
 LONGEST_TEXT = 300  # characters of one text, which may come from whoever can name a pod
 SECONDS = 180.0  # that a call may take, including its wait for a free process
@@ -45,7 +46,8 @@ class Call(NamedTuple):
 
 
 CALLS = {name: Call(**tool) for name, tool in _DECLARED["tools"].items()}
-INSTRUCTIONS, PARAMETERS = _DECLARED["instructions"], _DECLARED["parameters"]
+INSTRUCTIONS = _DECLARED["instructions"]
+PARAMETERS = _DECLARED["parameters"]
 NUMBERS = ("port", "most")
 ROWS = "rows"  # of an answer that is a list, which may be empty
 WHOLE = ("objects", "patches", "commands")  # of a repair: with a part left out, it would mean something else
@@ -69,7 +71,8 @@ def schema(call: Call) -> dict[str, Any]:
 
 def command(call: Call, arguments: Mapping[str, Any], folder: Path) -> list[str]:
     """Return the words of a call; texts for files are written into the folder. Raises UsageError."""
-    words, known = [], schema(call)
+    words = []
+    known = schema(call)
     for name in dict.fromkeys((*arguments, *known["required"])):
         value = str(arguments.get(name, ""))
         if name not in known["properties"]:
@@ -116,7 +119,8 @@ def shorten(value: Mapping[str, Any], most: int, first: Sequence[str] = ()) -> d
         if name in _whole_parts(holder):
             cut |= _leave_out_repair(holder)
             continue
-        part, cut[name] = holder.pop(name), "left out"
+        part = holder.pop(name)
+        cut[name] = "left out"
         if isinstance(part, list) and len(part) > 1:
             holder[name] = part[: max(1, len(part) * most // size)]
             cut[name] = f"{len(holder[name])} of {lengths.setdefault(name, len(part))}"

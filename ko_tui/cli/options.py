@@ -90,7 +90,9 @@ def read_option(form: str) -> tuple[list[str], dict[str, Any]]:
     """Return the names and settings of an option for argparse's ``add_argument``."""
     parts = _FORM.fullmatch(form)
     assert parts is not None, form
-    dest, names, several = parts["dest"], parts["names"].split(), parts["several"]
+    dest = parts["dest"]
+    names = parts["names"].split()
+    several = parts["several"]
     default: Any = parts["default"] or ""
     settings: dict[str, Any] = {"metavar": parts["value"] or None}
     if re.fullmatch(r"[\d.]+", default):

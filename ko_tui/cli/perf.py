@@ -35,7 +35,8 @@ def run(args: argparse.Namespace) -> int:
     from ko_tui.backend.operations.temporary_objects import need_write
 
     refuse_read_only(args, tr("perf creates pods"), CONFIRMED)
-    parts, sizes = parts_of(args.parts), sizes_of(args.sizes)
+    parts = parts_of(args.parts)
+    sizes = sizes_of(args.sizes)
     with opened(args) as session:
         need_write(session, "perf makes pods in the cluster")
         offer(session)

@@ -155,7 +155,9 @@ def looking() -> Iterator[tuple[OnChecks, Cancel]]:
     from ko_tui.backend.finding import PASSED
 
     places: set[str] = set()
-    count, ill, lock = 0, 0, threading.Lock()
+    count = 0
+    ill = 0
+    lock = threading.Lock()
 
     def take(checks: list[Check]) -> None:
         nonlocal count, ill

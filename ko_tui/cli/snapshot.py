@@ -45,7 +45,8 @@ def save(args: argparse.Namespace) -> int:
     with opened(args) as session:
         manifest = save_snapshot(session, path, redact=args.redact, on_progress=written)
     progress()
-    size, count = path.stat().st_size / 1e6, len(manifest.members)
+    size = path.stat().st_size / 1e6
+    count = len(manifest.members)
     print(tr("Saved {path}: {size:.1f} MB, {count} parts.", path=visible(str(path)), size=size, count=count))
     for line in _not_saved(manifest):
         print(line, file=sys.stderr)

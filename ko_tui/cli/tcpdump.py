@@ -30,7 +30,10 @@ class Lines:
     def __init__(
         self, many: bool, stamp: str = "clock", macs: bool = False, hexadecimal: bool = False
     ) -> None:
-        self._many, self._stamp, self._macs, self._hex = many, stamp, macs, hexadecimal
+        self._many = many
+        self._stamp = stamp
+        self._macs = macs
+        self._hex = hexadecimal
         self._first = self._last = 0.0
 
     def put(self, seen: pcap.Seen) -> None:
@@ -52,7 +55,8 @@ class Lines:
 
     def _time(self, seconds: float) -> str:
         self._first = self._first or seconds
-        last, self._last = self._last or seconds, seconds
+        last = self._last or seconds
+        self._last = seconds
         match self._stamp:
             case "none":
                 return ""
@@ -141,7 +145,8 @@ def read_arguments(given: Sequence[str]) -> tuple[list[str], list[str]]:
             continue
         following = word[1:]
         while following:
-            letter, following = following[0], following[1:]
+            letter = following[0]
+            following = following[1:]
             letters += letter
             if letter in _NEVER:
                 raise PolicyRefusal(
@@ -163,7 +168,8 @@ def read_arguments(given: Sequence[str]) -> tuple[list[str], list[str]]:
                     raise UsageError(
                         tr("-{letter} needs a value.", letter=letter), tr("See ko-tui tcpdump --help.")
                     )
-                option, following = f"{option}{following or rest.pop(0)}", ""
+                option = f"{option}{following or rest.pop(0)}"
+                following = ""
             words += [option] if option else []
     if letters.count("t") >= len(TIMES):
         raise UsageError(tr("-t may be given five times at most."), tr("See ko-tui tcpdump --help."))

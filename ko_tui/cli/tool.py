@@ -38,7 +38,8 @@ def tool_help(word: str, usual: str) -> str:
     from ko_tui.backend.guard.check import listing
 
     tool = TOOLS[word]
-    node, indent = "NODE " if tool.place == "node" else "", " " * 4
+    node = "NODE " if tool.place == "node" else ""
+    indent = " " * 4
     lines = [
         f"usage: ko-tui {word} {node}COMMAND [ARGUMENT ...]",
         "",

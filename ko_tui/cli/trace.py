@@ -87,7 +87,8 @@ def run(args: argparse.Namespace) -> int:
             tr("Omit --{views}.", views=option),
         )
     if views == ("detailed",):
-        args.raw, views = True, ()
+        args.raw = True
+        views = ()
     if views and (offline or args.engine in ("local", "both") or args.snapshot or args.demo):
         raise UsageError(
             tr("--{views} needs ovn-trace, and this packet is traced by ko-tui.", views=option),

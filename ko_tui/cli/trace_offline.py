@@ -124,7 +124,8 @@ def answer_line(simulator: Simulator, line: str) -> dict[str, Any]:
     ``text`` is always what ovn-trace prints. What it refuses has the verdict ``error`` and an ``error`` beside it.
     """
     started = time.perf_counter()
-    error, text = "", ""
+    error = ""
+    text = ""
     try:
         datapath, microflow, options = _request(line)
         made: Simulation = simulator.run(datapath, microflow, options)
@@ -152,7 +153,8 @@ def _request(line: str) -> tuple[str | None, str, Options]:
         ct = (ct,)
     if not isinstance(ct, list | tuple) or not all(isinstance(state, str) for state in ct):
         raise UsageError(tr('"ct" is a list of states, such as ["new", "est,rpl"]'))
-    datapath, backend = asked.get("datapath") or None, asked.get("lb_dst") or ""
+    datapath = asked.get("datapath") or None
+    backend = asked.get("lb_dst") or ""
     if not isinstance(datapath, str | None) or not isinstance(backend, str):
         raise UsageError(tr('"datapath" and "lb_dst" are strings'))
     return datapath, asked["microflow"], Options(tuple(ct), backend, _select_id(asked.get("select_id")))

@@ -30,7 +30,8 @@ def run(args: argparse.Namespace) -> int:
         request = parse_words(args.words, namespace=session.default_namespace)
         found = fate(session, request, cancel=cancel)
         now = present(session)
-    lines, lasting = fate_lines(found, now), [turn for turn in found.turns if not turn.brief]
+    lines = fate_lines(found, now)
+    lasting = [turn for turn in found.turns if not turn.brief]
     if args.compare and len(lasting) > 1 and (new := lasting[0]).result and (old := lasting[1]).result:
         times = (moment_text(old.time, now), moment_text(new.time, now))
         lines += [BLANK, *two_traces_lines(old.result, new.result, times)]

@@ -22,11 +22,13 @@ def frame(packet: Packet, *, size: int = 0, number: int = 1) -> bytes:
         kind, at = (1, 2) if packet.family == 4 else (58, 2)
         upper = struct.pack("!BBHHH", packet.echo_type, packet.icmp_code, 0, packet.src_port or 1, number)
     elif packet.protocol is Protocol.TCP:
-        kind, at = 6, 16
+        kind = 6
+        at = 16
         flags = 5 << 12 | packet.tcp_flags
         upper = struct.pack("!HHIIHHHH", packet.src_port, packet.dst_port, number, 0, flags, 65535, 0, 0)
     elif packet.protocol is Protocol.UDP:
-        kind, at = 17, 6
+        kind = 17
+        at = 6
         length = max(size - header, 8)
         upper = struct.pack("!HHHH", packet.src_port, packet.dst_port, length, 0)
     else:

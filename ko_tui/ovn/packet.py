@@ -155,7 +155,8 @@ def solicited_node(address: str) -> str:
 
 def link_local(mac: int) -> int:
     """Return the IPv6 link-local address that a MAC address gives (RFC 4291, appendix A)."""
-    high, low = mac >> 24, mac & 0xFFFFFF
+    high = mac >> 24
+    low = mac & 0xFFFFFF
     return 0xFE80 << 112 | (high ^ 0x020000) << 40 | 0xFFFE << 24 | low
 
 
@@ -247,7 +248,9 @@ _KEPT = regex(
 
 def split_actions(text: str) -> list[str]:
     """Split actions (or fields of a match) at the top level: ``ct(zone=24,nat),recirc(0x3)`` -> two."""
-    parts, depth, start = [], 0, 0
+    parts = []
+    depth = 0
+    start = 0
     for at, character in enumerate(text):
         if character == "(":
             depth += 1
@@ -265,7 +268,8 @@ def read_flow(text: str) -> tuple[str, dict[str, str]]:
 
     Ports get the name of their protocol: what is printed as ``tp_src`` is not understood of a UDP packet.
     """
-    protocol, fields = "", {}
+    protocol = ""
+    fields = {}
     for part in split_actions(text):
         name, sign, value = part.partition("=")
         if not sign and name in _TYPES:

@@ -25,7 +25,8 @@ TONES: dict[bool | None, Tone] = {True: "good", False: "bad", None: "warn"}
 
 def moment_text(at: float, now: float) -> str:
     """Return a time of the same day as 14:03:22, another with its date; "?" when unknown."""
-    then, today = time.localtime(at), time.localtime(now)
+    then = time.localtime(at)
+    today = time.localtime(now)
     form = "%H:%M:%S" if then[:3] == today[:3] else "%Y-%m-%d %H:%M:%S"
     return time.strftime(form, then) if at else "?"
 
@@ -35,7 +36,8 @@ def change_line(change: Change, now: float) -> Line:
     by: Line = [
         (f"  [{shortened(one_line(each))}]", "warn" if change.commands else "dim") for each in change.by
     ]
-    when, thing = moment_text(change.time, now), f"{change.thing.kind} {change.thing.path}".strip()
+    when = moment_text(change.time, now)
+    thing = f"{change.thing.kind} {change.thing.path}".strip()
     text = one_line(tr(join("; ", change.parts)))
     number = f"#{change.number}  " if change.number else ""
     return [(f"{when}  {number}", "dim"), (one_line(thing), "name"), (f": {text}", ""), *by]
@@ -125,13 +127,16 @@ def turn_lines(turn: Turn, now: float) -> list[Line]:
 
 def fate_lines(found: Fate, now: float) -> list[Line]:
     """Since when a connection works or not, then each time at which that changed, newest first."""
-    lines, rest, until = list[Line](), [*found.turns], 0.0
+    lines = list[Line]()
+    rest = [*found.turns]
+    until = 0.0
     for works, lasting in groupby((turn for turn in found.turns if not turn.brief), lambda turn: turn.works):
         *_, first = lasting
         form = "until" if lines else "before" if first.time == found.past.history.since else "since"
         text = text_for(f"changes.turn.{TONES[works]}.{form}", time=moment_text(until or first.time, now))
         lines += text_lines(text, tone="" if lines else "strong")
-        count, until = rest.index(first) + 1, first.time
+        count = rest.index(first) + 1
+        until = first.time
         lines += [line for turn in rest[:count] for line in turn_lines(turn, now)]
         del rest[:count]
     if len(found.turns) == 1:

@@ -36,7 +36,8 @@ if TYPE_CHECKING:
     from ko_tui.backend.drops.sampling import DroppedPacket
 
 HEADINGS = ("RATE", N_("TOTAL"), "NODE", N_("WHERE"), "RULE", N_("OBJECT"), "AGE")
-PODS, NODES = 8, 3  # that are named
+PODS = 8  # that are named
+NODES = 3
 NUMBERS = 2  # columns that are aligned at the right
 
 
@@ -87,11 +88,13 @@ def drop_lines(drop: Drop, details: DropDetails | None, rows: Iterable[Drop] = (
     if drop.idle is not None:
         counters.append([(tr(" last packet {seconds} s before this count", seconds=drop.idle), "dim")])
     if len(alike := [row for row in rows if _rule(row) == _rule(drop)]) > 1:
-        count, nodes = sum(row.packets for row in alike), named(sorted({row.node for row in alike}), NODES)
+        count = sum(row.packets for row in alike)
+        nodes = named(sorted({row.node for row in alike}), NODES)
         total = tr("Total of this rule: {count:,} on {nodes}", count=count, nodes=nodes)
         counters += text_lines(total, indent=" ")
     addresses = details.addresses if details is not None and drop.reason == "port_security" else ()
-    match, table = visible(drop.flow.match), drop.flow.table
+    match = visible(drop.flow.match)
+    table = drop.flow.table
     meaning = f"drops.meaning.{drop.reason}"
     return [
         *text_lines(drop.rule, tone="strong"),
@@ -139,7 +142,8 @@ def _rule_lines(details: DropDetails | None) -> list[Line]:
 
 def packet_lines(packet: DroppedPacket, details: DropDetails | None) -> list[Line]:
     """All that is known of one dropped packet: its ends, the place, and the rule that dropped it."""
-    behind, arrow = object_behind(packet.owner), glyphs().arrow
+    behind = object_behind(packet.owner)
+    arrow = glyphs().arrow
     ends: list[Line] = [[(one_line(f" {packet.source} {arrow} {packet.destination}  {packet.protocol}"), "")]]
     if any(packet.addresses):
         ends.append([(one_line(f" {packet.addresses[0]} {arrow} {packet.addresses[1]}"), "dim")])
@@ -221,9 +225,11 @@ class PacketLines:
     """Dropped packets as lines of text. They are printed as they come, so columns have room for all ``ends``."""
 
     def __init__(self, ends: Iterable[Endpoint]) -> None:
-        name, node = 24, 16
+        name = 24
+        node = 16
         for end in ends:
-            name, node = max(name, cell_len(f"{end.key}:65535")), max(node, cell_len(end.node))
+            name = max(name, cell_len(f"{end.key}:65535"))
+            node = max(node, cell_len(end.node))
         self._widths = [12, min(name, MOST_WIDTH), min(name, MOST_WIDTH), 5, node, 0]
 
     def title(self) -> str:

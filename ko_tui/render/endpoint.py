@@ -138,7 +138,8 @@ def whose_lines(found: Whose) -> list[Line]:
     """Whose an address is, two lines for each owner; or where an address without an owner is."""
     lines: list[Line] = []
     for owner in found.owners:
-        name, own = one_line(owner.name), one_line(", ".join(owner.addresses))
+        name = one_line(owner.name)
+        own = one_line(", ".join(owner.addresses))
         lines.append([(f"{tr(owner.title)} ", ""), (name, "strong"), (f"  {own}", "name")])
         lines += text_lines(owner_words(owner), owner.selects, *owner.rules, tone="dim", indent="  ")
     if lines:
@@ -175,7 +176,8 @@ def interface_lines(rows: Sequence[Mapping[str, Any]], node: str) -> list[Line]:
 
 
 def _interface(row: Mapping[str, Any]) -> Iterator[Line]:
-    ofport, error = row.get("ofport"), str(row.get("error") or "")
+    ofport = row.get("ofport")
+    error = str(row.get("error") or "")
     link = str(row.get("link_state") or "unknown")
     well = not error and isinstance(ofport, int) and ofport > 0
     state = f"ofport {ofport if ofport is not None else 'none'}, link {link}"
@@ -190,8 +192,10 @@ def _interface(row: Mapping[str, Any]) -> Iterator[Line]:
         yield [(f"  {one_line(error)}", "bad")]
     counters = row.get("statistics") or {}
     for way, title in (("rx", tr("sent")), ("tx", tr("received"))):
-        packets, octets = counters.get(f"{way}_packets"), counters.get(f"{way}_bytes") or 0
-        dropped, errors = counters.get(f"{way}_dropped", 0), counters.get(f"{way}_errors", 0)
+        packets = counters.get(f"{way}_packets")
+        octets = counters.get(f"{way}_bytes") or 0
+        dropped = counters.get(f"{way}_dropped", 0)
+        errors = counters.get(f"{way}_errors", 0)
         words = f", {tr('{count:,} dropped', count=dropped)}" if dropped else ""
         words += f", {tr('{count:,} errors', count=errors)}" if errors else ""
         if packets is not None:

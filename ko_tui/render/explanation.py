@@ -57,7 +57,8 @@ class Explanation(Struct, frozen=True):
 
 def explain_dump(section: Section, known: Known) -> Explanation | None:
     """Explain lines of ``ovs-ofctl dump-flows``; None when there are none."""
-    text, command = section.text, section.command
+    text = section.text
+    command = section.command
     dumped = [flow for flow in dump_flows.parse_dump(text) if flow.known]
     bridge = other_bridge(text, command)
     headline: Line = ()
@@ -85,7 +86,8 @@ def explain_switch_trace(section: Section, known: Known) -> Explanation | None:
 
     Text that is none is explained when its command asked for one: it is the reason why there is none.
     """
-    text, command = section.text, section.command
+    text = section.text
+    command = section.command
     trace = ofproto_trace.parse(text)
     rules = [rule for block in trace.blocks for rule in block.rules]
     version = known.version or guess_release(rules)
@@ -272,7 +274,8 @@ def kind_of(section: Section) -> str:
     from ko_tui.ovn.explain.state import kind_of_state
     from ko_tui.ovn.output.ovn_trace import is_trace
 
-    text, command = section.text, section.command
+    text = section.text
+    command = section.command
     if section.kind in STATES:
         return "state"
     if ("), action=(" in text and "table=" in text) or holds_records(text):
@@ -501,7 +504,8 @@ def _disagreement(logical: ExplainedTrace, switch: OfTrace) -> list[str]:
 
 def _same_packet(a: str, b: str) -> bool:
     """Whether two packets have the same addresses; ports are often left out of one."""
-    (_, first), (_, second) = read_flow(a), read_flow(b)
+    (_, first) = read_flow(a)
+    (_, second) = read_flow(b)
     names = ("nw_src", "nw_dst", "ipv6_src", "ipv6_dst")
     return all(first.get(name, "") == second.get(name, "") for name in names)
 

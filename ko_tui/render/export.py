@@ -99,7 +99,8 @@ def as_markdown(result: TraceResult, origin: str = "") -> str:
 
 
 def as_html(result: TraceResult, origin: str = "") -> str:
-    trace, facts = result.whole, stage_facts(result.whole)
+    trace = result.whole
+    facts = stage_facts(result.whole)
     head = head_lines(result)
     tone = "bad" if trace.verdict == "dropped" else "good"
     parts = [

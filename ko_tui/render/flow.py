@@ -302,7 +302,8 @@ def _near_misses(misses: Sequence[NearMiss], replay: Replay) -> list[Line]:
 
 def near_miss_lines(miss: NearMiss, name: str) -> list[Line]:
     """One flow: its priority, the object behind it (``name``), its match, and which clauses hold."""
-    g, flow = glyphs(), miss.flow
+    g = glyphs()
+    flow = miss.flow
     priority = tr("priority {priority}", priority=flow.priority)
     lines: list[Line] = [
         [(priority, "warn"), (f"  {flow.uuid[:8]}  ", "dim"), (visible(name), "accent")],

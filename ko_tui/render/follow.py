@@ -104,9 +104,11 @@ def _not_seen(way: Followed) -> tuple[str, str]:
         return crowded, tr(
             "Send probe packets instead: ko-tui --allow-write follow --probe {line}", line=way.line
         )
-    plan, first = way.result.plan, way.places[0]
+    plan = way.result.plan
+    first = way.places[0]
     # Those to a NAT gateway enter at its pod, those to a NodePort at the node, which may keep the client's address.
-    asked, own = plan.request.source, plan.source
+    asked = plan.request.source
+    own = plan.source
     by_gateway = own.kind == "pod" and bool(own.cidr) and not within(plan.packet.ip_src, own.cidr)
     by_node = own.kind == "node" and is_address(asked) and (asked not in own.ips or len(own.ips) == 1)
     if first.kind == "outside" or by_gateway or by_node:
@@ -162,8 +164,10 @@ def place_lines(way: Followed) -> list[Line]:
     """A line for each place, below its node's name, with the packets seen in both directions."""
     if not way.requests:
         return []
-    g, loss = glyphs(), way.loss
-    requests, answers = tr("REQUESTS"), tr("REPLIES")
+    g = glyphs()
+    loss = way.loss
+    requests = tr("REQUESTS")
+    answers = tr("REPLIES")
     nodes = [one_line(place.node) for place in way.places]
     names = [one_line(place_name(place)) for place in way.places]
     node_width = max(map(cell_len, [tr("NODE"), *nodes]))

@@ -110,8 +110,10 @@ def named(names: Sequence[str], most: int) -> str:
 
 
 # a row may end after each of them, but for the punctuation that belongs to it
-_FIRST, _LAST = "\u3400", "\u9fff"
-_OPENING, _CLOSING = "（“《【", "，。、；：！？）”》】…"
+_FIRST = "\u3400"
+_LAST = "\u9fff"
+_OPENING = "（“《【"
+_CLOSING = "，。、；：！？）”》】…"
 _TOKEN = regex(r" +|[^ ]+")
 _COLUMN = regex(r"\S {2,}(?=\S)")
 FRAME = 4  # cells of a line that a panel and its scroll bar take

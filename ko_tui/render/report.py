@@ -86,7 +86,8 @@ def result_lines(result: PerfResult) -> list[Line]:
 
     lines: list[Line] = []
     for section in result.sections:
-        source, target = section.source, section.target
+        source = section.source
+        target = section.target
         title = tr("{heading}: {source} to {target}", heading=section.title, source=source, target=target)
         lines.append([(visible(title), "strong")])
         rows = [cells(section, row) for row in section.rows]
@@ -173,7 +174,8 @@ def reach_reason(one: Reach) -> str:
 
 def reach_summary(found: Sequence[Reach], *, brief: bool = False) -> str:
     """Return how many can connect, and for how many that is unknown; ``brief`` tells it only when it is all of them."""
-    count, unknown = sum(one.reached is True for one in found), sum(one.reached is None for one in found)
+    count = sum(one.reached is True for one in found)
+    unknown = sum(one.reached is None for one in found)
     words = tr("{count:,} of {count2:,} can connect", count=count, count2=len(found))
     if not brief and (partly := sum(one.partly for one in found)):
         words = tr("{text}, {count:,} partly", text=words, count=partly)
@@ -198,11 +200,9 @@ def reach_lines(found: Sequence[Reach], most: int) -> list[Line]:
     well = all(one.reached for one in found)
     lines: list[Line] = [[(_sentence(tr(reach_summary(found))), "good" if well else "strong")]]
     for group in reach_groups(found):
-        state, why, names = (
-            reach_state(group[0]),
-            reach_reason(group[0]),
-            [one.source.short_key for one in group],
-        )
+        state = reach_state(group[0])
+        why = reach_reason(group[0])
+        names = [one.source.short_key for one in group]
         more = tr(" and {count} more (--all)", count=len(names) - most) if len(names) > most else ""
         lines += [BLANK, [state, (f"  {len(names):,}  ", "strong"), (visible(_sentence(why)), "")]]
         lines.append([(f"  {visible(', '.join(names[:most]))}{more}", "")])

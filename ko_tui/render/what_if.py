@@ -210,7 +210,8 @@ def repair_lines(
         trace = text_for("what_if.repair.trace", command=aimed(f"ko-tui trace {packet}"))
         return [*lines, *text_lines(text_for("what_if.repair.none"), *found.next_steps, trace)]
     for number, repair in enumerate(repairs, 1):
-        first, names = repair.edits[0], ", ".join(map(str, repair.edits))
+        first = repair.edits[0]
+        names = ", ".join(map(str, repair.edits))
         verb = "remove" if first.remove else "change" if first.thing.spec else "create"
         lines += [
             BLANK,

@@ -137,7 +137,8 @@ class BaseScreen(AskingScreen):
 
     def facts(self) -> list[Piece]:
         """Return what is shown at the right of the title line, before the facts of the connection."""
-        words, view = self.count_words, self.list_view() if self.is_mounted else None
+        words = self.count_words
+        view = self.list_view() if self.is_mounted else None
         if isinstance(view, LineTable) and view.narrowed and words[:1].isdigit() and " of " not in words:
             words = tr("{count:,} of {words}", count=len(view.kept), words=words)
             if view.closest and view.behind:
@@ -182,8 +183,10 @@ class BaseScreen(AskingScreen):
     def lead_to(self, screen: BaseScreen) -> None:
         """Open the screen that the words of a command name: Esc goes back from there to where they were typed."""
         if self.visited:
-            screen.came_from, self.came_from = self.came_from, ""
-            screen.visited, self.visited = True, False
+            screen.came_from = self.came_from
+            self.came_from = ""
+            screen.visited = True
+            self.visited = False
         self.app.push_screen(screen)
 
     @property
@@ -359,7 +362,9 @@ class BaseScreen(AskingScreen):
 
     def _banner_line(self) -> Line:
         """Return why a query failed, or that the API server is slow, long before the request times out."""
-        error, session, warn = self._trouble, self.session, f" {glyphs().warn} "
+        error = self._trouble
+        session = self.session
+        warn = f" {glyphs().warn} "
         if error is not None:
             when = ""
             if self._retry is not None:
@@ -426,7 +431,8 @@ class BaseScreen(AskingScreen):
             await self.app.pop_screen()
         screen = self.app.screen
         if isinstance(screen, BaseScreen):
-            screen.visited, screen.filtered_here = origin != mode, False
+            screen.visited = origin != mode
+            screen.filtered_here = False
             self.ko.key_order.hold(screen)
             screen.call_later(screen.arrive, words)  # another visit may still be building it
             screen.call_later(screen.release_keys)
@@ -447,7 +453,8 @@ class BaseScreen(AskingScreen):
         if self.filter_text() and (self.filtered_here or not self.came_from):
             self.filter_changed("")
         elif self.came_from:
-            mode, self.came_from = self.came_from, ""
+            mode = self.came_from
+            self.came_from = ""
             with self.app.batch_update():  # what a command has opened is closed
                 while self.visited and len(self.app.screen_stack) > 1:
                     await self.app.pop_screen()

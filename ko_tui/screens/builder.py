@@ -427,8 +427,10 @@ class BuilderScreen(FormScreen):
         self.field(next((n for n in ENDS if not self.field(n).value), "source")).input.focus()
 
     def action_swap(self) -> None:
-        source, destination = self.field("source").value, self.field("destination").value
-        self.field("source").value, self.field("destination").value = destination, source
+        source = self.field("source").value
+        destination = self.field("destination").value
+        self.field("source").value = destination
+        self.field("destination").value = source
 
     def action_clear(self) -> None:
         for spec in FIELDS:
@@ -455,7 +457,8 @@ class BuilderScreen(FormScreen):
 
     def _engine_proposed(self, proposal: Proposal) -> None:
         """Show by which engine the packet will be traced; resolve it again when that is another."""
-        before, self.proposal = self.auto_engine(), proposal
+        before = self.auto_engine()
+        self.proposal = proposal
         if before == "local" != proposal.engine and self.edited is not None:
             self.field("engine").value = before  # it was chosen for the edited trace
         elif before != proposal.engine:
@@ -540,7 +543,8 @@ class BuilderScreen(FormScreen):
 
     def _destination_named(self, field: Field) -> None:
         """Fill in what another destination serves first; a port that was typed stays when that is not known."""
-        before, port = self._served, self.field("port")
+        before = self._served
+        port = self.field("port")
         if field.field_name != "destination" or field.value == before or not self._is_known("destination"):
             return
         self._served = field.value

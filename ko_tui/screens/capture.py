@@ -186,7 +186,8 @@ class CaptureScreen(FormScreen):
             self.action_fields()
             return
         try:
-            count, seconds = int(values["count"] or 0), int(values["seconds"] or 60)
+            count = int(values["count"] or 0)
+            seconds = int(values["seconds"] or 60)
         except ValueError:
             self.show_failure(UsageError(tr("Count and seconds must be numbers.")))
             return

@@ -52,8 +52,10 @@ class TimeLine(LineTable[Any]):
 class ChangesScreen(DetailsScreen["Change"]):
     """A line for each object that changed; with ``about`` only what concerns that pod or Service."""
 
-    mode, enter = "changes", "effect"
-    topic, doing = "changes", tr("reading the log of the northbound database")
+    mode = "changes"
+    enter = "effect"
+    topic = "changes"
+    doing = tr("reading the log of the northbound database")
     commands: ClassVar[tuple[Command, ...]] = (
         Command(
             "changes.details",
@@ -192,8 +194,10 @@ class ChangesScreen(DetailsScreen["Change"]):
 class HistoryScreen(DetailsScreen["Turn"]):
     """A line for each verdict that a connection had, and the trace of that time in the pane."""
 
-    mode, crumb = "trace", tr("History")
-    topic, doing = "history", tr("reading the logs of the databases")
+    mode = "trace"
+    crumb = tr("History")
+    topic = "history"
+    doing = tr("reading the logs of the databases")
     commands: ClassVar[tuple[Command, ...]] = (
         Command(
             "history.pane", "tab", N_("Switch between list and details"), N_("trace"), action="other_pane"
@@ -202,7 +206,8 @@ class HistoryScreen(DetailsScreen["Turn"]):
 
     def __init__(self, request: TraceRequest) -> None:
         super().__init__()
-        self.request, self.now = request, 0.0
+        self.request = request
+        self.now = 0.0
 
     def body(self) -> Iterable[Widget]:
         verdict: Column[Turn] = Column(

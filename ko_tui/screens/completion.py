@@ -51,7 +51,8 @@ def names_of(kind: str, session: Session, cancel: Cancel) -> list[str]:
 
 def learn(screen: AskingScreen, kind: str) -> None:
     """Query the names of a kind once per session; a failed query is not repeated."""
-    known, asked = screen.ko.known, screen.ko.names_asked
+    known = screen.ko.known
+    asked = screen.ko.names_asked
     name = "endpoint" if kind == "trace" else kind
     if name not in ("endpoint", "node", "datapath", "context", "namespace") or name in known or name in asked:
         return
@@ -229,7 +230,9 @@ def _next(words: list[str], names: Names) -> list[Candidate]:
     tool = TOOLS.get(words[0])
     if tool is None:
         return []
-    rest, node, daemon = words[1:], "", "ovs-vswitchd"
+    rest = words[1:]
+    node = ""
+    daemon = "ovs-vswitchd"
     if tool.place == "node":
         if not rest:
             return [(name, "node") for name in names.get("node", ())]

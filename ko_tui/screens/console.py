@@ -267,13 +267,16 @@ class ConsoleScreen(OpenLineScreen):
     def action_explain(self) -> None:
         """Show the output in words, or again as it was printed."""
         if self._printed is not None:
-            printed, self._printed = self._printed, None
+            printed = self._printed
+            self._printed = None
             self.view.show_texts(printed)
             return
         if self.run is None or self._watch is not None or "tool" in self.questions:
             self.tell(tr("Run a command first, then press d to explain its output."))
             return
-        printed, command, width = self.view.texts, " ".join(self.run.argv), self.view.size.width
+        printed = self.view.texts
+        command = " ".join(self.run.argv)
+        width = self.view.size.width
 
         def question(session: Session, _cancel: Cancel) -> list[Line]:
             from ko_tui.backend.flows.logical import known_of
@@ -300,7 +303,8 @@ class ConsoleScreen(OpenLineScreen):
         self.typed.add(line)
         self.last = line
         watched = SPOKEN.sub("", line.removeprefix(f"{WATCH} ").strip())
-        self._before, self._changes = [], ""
+        self._before = []
+        self._changes = ""
         self._started = False
         self._begin(watched)
         if line.startswith(f"{WATCH} "):

@@ -150,7 +150,8 @@ class ColumnChoice(Modal[Columns | None]):
 
     def __init__(self, titles: Sequence[str], shown: Sequence[str]) -> None:
         super().__init__()
-        self.titles, self.shown = titles, shown
+        self.titles = titles
+        self.shown = shown
 
     def compose(self) -> ComposeResult:
         with Panel(title=tr("Columns"), classes="window"):

@@ -91,7 +91,8 @@ class RuleScreen(DetailsScreen[Row]):
 class DropsScreen(RuleScreen["Drop"]):
     """A line for each rule that drops packets on a node."""
 
-    topic, doing = "drops", tr("reading the counters of all nodes")
+    topic = "drops"
+    doing = tr("reading the counters of all nodes")
     commands: ClassVar[tuple[Command, ...]] = (
         Command("drops.details", "d", N_("Toggle details of the selected drop"), action="details"),
         Command(
@@ -159,7 +160,8 @@ class DropsScreen(RuleScreen["Drop"]):
         return look(session, self.drops, cancel=cancel)
 
     def arrived(self, answer: Drops) -> None:
-        is_first, self.drops = self.drops is None, answer
+        is_first = self.drops is None
+        self.drops = answer
         self._note_rates(answer)
         self._show()
         if answer.failed:
@@ -245,7 +247,8 @@ class DropsScreen(RuleScreen["Drop"]):
             tr("Listing each packet changes the configuration of OVN, and ko-tui is read-only.")
         ):
             return
-        known, node = self.drops.nodes if self.drops is not None else 0, self.node_here()
+        known = self.drops.nodes if self.drops is not None else 0
+        node = self.node_here()
 
         def question(session: Session, _cancel: Cancel) -> SamplingPlan:
             from ko_tui.backend.operations.temporary_objects import MOST_NODES, plan_sampling
@@ -268,7 +271,8 @@ class DropsScreen(RuleScreen["Drop"]):
             self.tell(tr("No logical flow: ovn-controller created this flow itself."), "warn")
 
     def object_of(self, row: Drop) -> Found:
-        cookie, owner = row.flow.cookie, row.owner
+        cookie = row.flow.cookie
+        owner = row.owner
         return owner and (lambda session: behind_flow(session, cookie) or owner)
 
     # -- what is copied and saved -----------------------------------------------------------------------------

@@ -19,7 +19,8 @@ def datapath_of(session: Session, match: str, stage: str) -> str:
     """Return the datapath that an OpenFlow matches, else the first that has its ``stage``; "" when there is none."""
     from ko_tui.ovn.output.dump_flows import logical_keys
 
-    key, kind = logical_keys(match).get("metadata"), "router" if stage.startswith("lr_") else "switch"
+    key = logical_keys(match).get("metadata")
+    kind = "router" if stage.startswith("lr_") else "switch"
     known = [d for d in session.datapaths().value if d.kind == kind]
     return next((d.name for d in known if d.tunnel_key == key), known[0].name if known else "")
 

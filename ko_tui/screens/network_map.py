@@ -109,7 +109,8 @@ class MapScreen(BaseScreen):
 
     mode = "map"
     enter = "open"
-    topic, doing = "map", tr("reading VPCs and subnets")
+    topic = "map"
+    doing = tr("reading VPCs and subnets")
     file_forms = (".txt", ".json")
     commands: ClassVar[tuple[Command, ...]] = (
         Command("map.trace", "t", N_("Trace a packet from here"), N_("trace from"), action="trace_from"),

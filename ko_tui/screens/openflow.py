@@ -106,7 +106,9 @@ def _comparison(word: str, stage_of: Callable[[Rate], str]) -> Test | None:
     if parts is None:
         return None
     name, sign, value = parts.groups()
-    equal, number, compare = sign != "!=", _number(value), _COMPARE.get(sign)
+    equal = sign != "!="
+    number = _number(value)
+    compare = _COMPARE.get(sign)
     if name == "cookie":
         cookie = value.lower().removeprefix("0x").zfill(8)[:8]
         return lambda r: (r.flow.cookie == cookie) == equal
@@ -140,10 +142,13 @@ def _match_fields(rate: Rate) -> dict[str, str]:
 def _within(field: str, value: str) -> bool:
     """Return whether ``value`` is among what ``field`` matches, or ``field`` lies in the network ``value``."""
     try:
-        one, other = ipaddress.ip_network(field, strict=False), ipaddress.ip_network(value, strict=False)
+        one = ipaddress.ip_network(field, strict=False)
+        other = ipaddress.ip_network(value, strict=False)
     except ValueError:
         bits, _, mask = field.partition("/")
-        a, b, m = _number(bits), _number(value), _number(mask) if mask else -1
+        a = _number(bits)
+        b = _number(value)
+        m = _number(mask) if mask else -1
         if isinstance(a, int) and isinstance(b, int) and isinstance(m, int):
             return a & m == b & m
         return field == value.lower()
@@ -167,7 +172,8 @@ class OpenFlowScreen(TableScreen["Endpoint"]):
 
     mode = "openflow"
     enter = "open"
-    topic, doing = "nodes", tr("listing nodes")
+    topic = "nodes"
+    doing = tr("listing nodes")
     commands: ClassVar[tuple[Command, ...]] = (
         Command(
             "nodes.logical",
@@ -288,7 +294,8 @@ class NodeFlowsScreen(DetailsScreen["Rate"]):
         from ko_tui.backend.flows.openflow import dump_flows
         from ko_tui.ovn.output.dump_flows import Rate, rates
 
-        before, dump = self.dump, dump_flows(session, self.node, cancel=cancel)
+        before = self.dump
+        dump = dump_flows(session, self.node, cancel=cancel)
         with contextlib.suppress(KoError):  # their names are for the filter alone
             ends = session.inventory(cancel=cancel).endpoints
             self.pods = {name: end.key for end in ends for name in (*end.ips, end.lsp) if name}
@@ -336,7 +343,8 @@ class NodeFlowsScreen(DetailsScreen["Rate"]):
         return " ".join(f"{name} {self.pods.get(name, '')}" for name in named)
 
     def _count(self) -> str:
-        shown, total = len(self.table.rows), len(self.rates)
+        shown = len(self.table.rows)
+        total = len(self.rates)
         return (
             tr("{total:,} flows", total=total)
             if shown == total
@@ -429,7 +437,8 @@ class NodeFlowsScreen(DetailsScreen["Rate"]):
 
     def _with_logical(self, then: Callable[[str, str], None]) -> None:
         """Call ``then`` with stage and match of the logical flow under the cursor; tell when there is none."""
-        rate, dump = self.selected_row(), self.dump
+        rate = self.selected_row()
+        dump = self.dump
         if rate is None or dump is None:
             return
         cookie = rate.flow.cookie

@@ -197,8 +197,10 @@ class OperationsScreen(TableScreen["Operation"]):
         self.confirm(lines, proposal.target, lambda: self._run(operation, proposal.run, argument))
 
     def _run(self, operation: Operation, run: Runner, argument: str) -> None:
-        self.chosen, self.argument = operation, argument
-        self.checks, self.words = [], []
+        self.chosen = operation
+        self.argument = argument
+        self.checks = []
+        self.words = []
         self._draw()
 
         def question(session: Session, cancel: Cancel) -> Report | str:
@@ -215,7 +217,8 @@ class OperationsScreen(TableScreen["Operation"]):
             progress=self._heard,
             lingers=operation.propose is not None,
         )
-        self.count_words, self.taken_at = "", 0.0  # of what ran before
+        self.count_words = ""  # of what ran before
+        self.taken_at = 0.0
         self.show_place()
         self.view.focus()
 

@@ -41,7 +41,8 @@ class PipelineScreen(TableScreen["Datapath"]):
 
     mode = "pipeline"
     enter = "open"
-    topic, doing = "datapaths", tr("listing switches and routers")
+    topic = "datapaths"
+    doing = tr("listing switches and routers")
     commands: ClassVar[tuple[Command, ...]] = (
         Command(
             "pipeline.openflow",
@@ -113,7 +114,8 @@ class PipelineScreen(TableScreen["Datapath"]):
             failed=lambda e: self.tell(e.what, "warn"),
         )
         if self._pending:
-            words, self._pending = self._pending, ""
+            words = self._pending
+            self._pending = ""
             self.arrive(words)
 
     def _counted(self, answer: Answer[dict[str, int]]) -> None:

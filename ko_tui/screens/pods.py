@@ -113,7 +113,8 @@ def part_lines(part: str, endpoint: Endpoint, session: Session, _cancel: Cancel)
         missing = tr("Not in the SB database: ovn-northd has not created the port.")
     if not rows.value:
         return [[(tr(missing), "bad")]]
-    row, age = rows.value[0], age_words(rows.taken_at)
+    row = rows.value[0]
+    age = age_words(rows.taken_at)
     lines: list[Line] = []
     if part == "detail-binding" and row.get("chassis") in (None, "", ()):
         lines.append([(tr("Not bound to any node: no node has an interface for it."), "bad")])
@@ -243,7 +244,8 @@ class InventoryUpdates:
     def stop(self) -> None:
         """Stop following; the rows stay as they are."""
         self.live = False
-        cancel, self._cancel = self._cancel, None
+        cancel = self._cancel
+        self._cancel = None
         if cancel is not None:
             threading.Thread(target=cancel.cancel, daemon=True).start()
 
@@ -374,7 +376,8 @@ class PodsScreen(EndpointListScreen):
 
     mode = "pods"
     enter = "details"
-    topic, doing = "inventory", tr("listing pods")
+    topic = "inventory"
+    doing = tr("listing pods")
     commands: ClassVar[tuple[Command, ...]] = (
         Command("pods.trace-from", "t", N_("Trace from this endpoint"), N_("trace from")),
         Command("pods.trace-to", "T", N_("Trace to this endpoint"), N_("trace to")),
@@ -465,7 +468,8 @@ class PodsScreen(EndpointListScreen):
     # -- asking -----------------------------------------------------------------------------------------------
 
     def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> tuple[Inventory, list[str]]:
-        enough, known = FIRST_ROWS, self.inventory is not None
+        enough = FIRST_ROWS
+        known = self.inventory is not None
 
         def progress(rows: Sequence[Endpoint]) -> None:
             nonlocal enough
@@ -561,15 +565,14 @@ class PodsScreen(EndpointListScreen):
     def filter_changed(self, text: str) -> None:
         self.table.typed = text
         wanted = read_wanted(text)
-        allowed, address = (
-            wanted.test(self._labelled(wanted.selector), self.states),
-            _whole_address(wanted.words),
-        )
+        allowed = wanted.test(self._labelled(wanted.selector), self.states)
+        address = _whole_address(wanted.words)
         # An address is that of its owner, and no part of another. NAMESPACE and NAME are side by side in a row.
         has_it = lambda e: address in (*e.ips, *e.outside) and (allowed is None or allowed(e))  # noqa: E731
         self.table.restrict(has_it if address else allowed)
         super().filter_changed(address or row_pattern(wanted.words))
-        text, table = wanted.words, self.table
+        text = wanted.words
+        table = self.table
         self.cancel_question("closest")
         if text and not len(table.kept) and not table.filter.inverted and allowed is None:
             question = partial(_behind, table.haystack(), [*table.rows], text)
@@ -634,7 +637,8 @@ class PodsScreen(EndpointListScreen):
 
     def action_kind(self) -> None:
         """Filter by the next kind of row."""
-        wanted, kinds = read_wanted(self.filter_text()), list(KINDS)
+        wanted = read_wanted(self.filter_text())
+        kinds = list(KINDS)
         current = kinds.index(wanted.kind) if wanted.kind in kinds else 0
         kind = kinds[(current + 1) % len(kinds)]
         self.filter_changed(str(replace(wanted, kind=kind)))
@@ -698,7 +702,8 @@ class PodsScreen(EndpointListScreen):
 
     def show_details(self) -> None:
         """Show the details, and the whole reason of a problem at the foot: its column may be too narrow."""
-        current, state = self.table.current, self._show_state()
+        current = self.table.current
+        state = self._show_state()
         if current is not None and state is not None and state.severity != "ok":
             words, tone = state_piece(state)
             self.told_of_state = True

@@ -26,7 +26,8 @@ class PoliciesScreen(DetailsScreen["Owner"]):
 
     mode = "netpol"
     enter = "details"
-    topic, doing = "policies", tr("listing policies")
+    topic = "policies"
+    doing = tr("listing policies")
     heading = tr("Policies, with what they select and allow")
     kinds: ClassVar[tuple[str, ...]] = POLICIES[:-1]
     commands: ClassVar[tuple[Command, ...]] = (

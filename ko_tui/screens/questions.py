@@ -34,7 +34,8 @@ if TYPE_CHECKING:
 
 
 T = TypeVar("T")
-USUAL, SWITCH = sys.getswitchinterval(), 0.0005  # seconds that a thread may keep keys waiting
+USUAL = sys.getswitchinterval()  # seconds that a thread may keep keys waiting
+SWITCH = 0.0005
 _ids = itertools.count(1)
 SETTLED = 0.2  # seconds without another key until the cluster is asked about what is typed
 NO_WIDGET = (NoMatches, NoScreen, ScreenStackError, MountError)
@@ -98,7 +99,8 @@ class SessionHolder:
     """Opens the session on first use, from whichever thread needs it first; the others wait for it."""
 
     def __init__(self, open_session: Callable[[], Session], agree: Callable[[int, str], bool]) -> None:
-        self._open, self._agree = open_session, agree
+        self._open = open_session
+        self._agree = agree
         self._lock = threading.Lock()
         self.opened: Session | None = None
         self.present: Session | None = None  # another than ``opened`` while an earlier time is shown
@@ -128,7 +130,9 @@ class SessionHolder:
 
     def close(self) -> None:
         self.turn_to(None)
-        session, self.opened, self.present = self.opened, None, None
+        session = self.opened
+        self.opened = None
+        self.present = None
         if session is not None:
             session.close()
 
@@ -306,7 +310,8 @@ class AskingScreen(Screen[Any]):
 
     def done_typing(self) -> None:
         """Deliver the results that waited for the end of a typed line, or for this screen to be in front."""
-        held, self._held = self._held, []
+        held = self._held
+        self._held = []
         for message in held:
             self._deliver(message)
 

@@ -40,7 +40,8 @@ class ReachScreen(TableScreen["list[Reach]"]):
 
     mode = "reach"
     enter = "open"
-    topic, doing = "reach", tr("tracing from everywhere")
+    topic = "reach"
+    doing = tr("tracing from everywhere")
     commands: ClassVar[tuple[Command, ...]] = (object_command("reach"), filter_command("reach"))
 
     def __init__(
@@ -175,7 +176,8 @@ class NetworkTestsScreen(TableScreen["TestedPath"]):
 
     mode = "status"
     enter = "trace"
-    topic, doing = "tests", tr("checking paths")
+    topic = "tests"
+    doing = tr("checking paths")
     commands: ClassVar[tuple[Command, ...]] = (object_command("tests"), filter_command("tests"))
 
     def body(self) -> Iterable[Widget]:

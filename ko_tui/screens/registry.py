@@ -134,7 +134,8 @@ def help_lines(screen: Screen[Any], mode: str) -> list[Line]:
     if place is not None:
         lines += [[(tr("{name}: {text}", name=tr(place.title), text=tr(place.summary)), "head")], [("", "")]]
     width = min(screen.size.width, HELP_WIDTH) - FRAME
-    keys, groups = keys_of(screen), dict[str, list[Command]]()
+    keys = keys_of(screen)
+    groups = dict[str, list[Command]]()
     for _, command in commands_here(screen):
         group = {"list": "Lists", "table": "Lists", "app": N_("All views"), "go": "Views"}.get(
             command.id.partition(".")[0], N_("This view")

@@ -15,7 +15,8 @@ from ko_tui.render.endpoint import owner_words, whose_lines
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.registry import palette_rows
 
-LEAST, MOST = 3, 30  # characters that are searched for, and objects that are offered
+LEAST = 3  # characters that are searched for, and objects that are offered
+MOST = 30
 
 
 class ObjectSearch(Provider):

@@ -210,7 +210,8 @@ class NodeLogsScreen(TextScreen):
     def arrived(self, answer: dict[str, list[LogLine]]) -> None:
         from ko_tui.backend.operations.logs import new_lines
 
-        view, shown = self.view, self._shown
+        view = self.view
+        shown = self._shown
         follows = view.cursor >= view.line_count() - 1
         if fresh := new_lines(self.logs, answer):
             del shown[: -KEPT if follows else 0]
@@ -225,7 +226,8 @@ class NodeLogsScreen(TextScreen):
 
     def _marked(self, line: LogLine) -> Line:
         """Return a line behind the sign of its weight, and note its message."""
-        message, text = line.message(), line.words()
+        message = line.message()
+        text = line.words()
         tone = _TONES.get(message.weight if message else "", "")
         sign = getattr(glyphs(), tone, " ")
         self._messages[f"{sign} {text}"] = message
@@ -252,7 +254,8 @@ class FollowScreen(TextScreen):
 
     def __init__(self, result: TraceResult, *, probe: bool) -> None:
         super().__init__("trace", N_("followed packets"), lines=[])
-        self._result, self._probe = result, probe
+        self._result = result
+        self._probe = probe
 
     def on_mount(self) -> None:
         super().on_mount()
@@ -265,7 +268,8 @@ class FollowScreen(TextScreen):
             self._follow()
 
     def _follow(self) -> None:
-        result, probe = self._result, self._probe
+        result = self._result
+        probe = self._probe
 
         def question(session: Session, cancel: Cancel) -> Sequence[Followed]:
             from ko_tui.backend.follow.packets import follow

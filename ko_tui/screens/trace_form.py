@@ -142,7 +142,8 @@ def request_of(
             protocol=protocol,
             protocols=", ".join(PROTOCOLS),
         )
-    port, port_name = 0, ""
+    port = 0
+    port_name = ""
     if protocol in TRANSPORTS:
         word = text("port")
         if not word:

@@ -88,7 +88,9 @@ class WhatIfScreen(TextScreen):
         return (("enter", self.enter),)
 
     def arrive(self, words: str) -> None:
-        self.crumb, self.topic, self.taken_at = words, "what-if", 0.0
+        self.crumb = words
+        self.topic = "what-if"
+        self.taken_at = 0.0
         self.view.show_lines([])  # they are of another change
         self.load(fresh=True)
 

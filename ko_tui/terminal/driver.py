@@ -39,7 +39,8 @@ from ko_tui.terminal.shown_cells import ShownCells
 from ko_tui.util.regex import regex
 
 ESC = "\x1b"
-PASTE, PASTE_END = "\x1b[200~", "\x1b[201~"
+PASTE = "\x1b[200~"
+PASTE_END = "\x1b[201~"
 REPORTS: dict[str, type[Message]] = {
     "\x1b[I": AppFocus,
     "\x1b[O": AppBlur,
@@ -109,10 +110,12 @@ class Reader:
         """
         if self._searched >= 0:
             if self._rest.endswith(ESC) and quiet >= ESCAPE_DELAY:
-                pasted, self._rest = self._rest, ""
+                pasted = self._rest
+                self._rest = ""
                 yield self._pasted(pasted)
         elif self._rest and quiet >= (ESCAPE_DELAY if len(self._rest) < 3 else REST_DELAY):
-            rest, self._rest = self._rest, ""
+            rest = self._rest
+            self._rest = ""
             if len(rest) < 3:
                 yield from self._read(rest)
 
@@ -189,7 +192,8 @@ class KeyboardDriver(LinuxDriver):
                     return
                 if not data:  # ctrl+d before the terminal was ours; or it has gone, which others notice
                     time.sleep(ESCAPE_DELAY)
-                fed, messages = now, reader.feed(decoder.decode(data))
+                fed = now
+                messages = reader.feed(decoder.decode(data))
             else:
                 messages = reader.rest(now - fed)
             for message in messages:

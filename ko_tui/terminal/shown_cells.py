@@ -39,7 +39,8 @@ class ShownCells:
         In a frame a position precedes each piece of a line; the last position is that of the cursor.
         """
         sent: list[str] = []
-        pen, place = self._cursor, self._cursor
+        pen = self._cursor
+        place = self._cursor
         ink = ""  # the style that the terminal writes in
         for piece in _PIECE.finditer(frame):
             place = line, column = int(piece[1]), int(piece[2])
@@ -51,7 +52,8 @@ class ShownCells:
                 shown += [("", "")] * (end - len(shown))
                 if differ := list(compress(count(column), map(ne, shown[column:end], wanted))):
                     shown[column:end] = wanted
-                    first, last = differ[0], differ[-1] + 1
+                    first = differ[0]
+                    last = differ[-1] + 1
                     while not shown[first][1]:  # the rest of a wide character
                         first -= 1
                     while last < end and not shown[last][1]:

@@ -60,7 +60,8 @@ class FoldedBar(Bar):
         width = self.app.size.width
         if safe == self.shown and width == self._folded_to:
             return
-        self.shown, self._folded_to = safe, width
+        self.shown = safe
+        self._folded_to = width
         rows = fold(safe, width, hanging=1)
         if len(rows) > self.MOST:
             last = set_cell_size(plain(rows[self.MOST - 1]), width - 2).rstrip()
@@ -114,15 +115,19 @@ class CrumbBar(Bar):
 
     def place(self, crumbs: Sequence[str], facts: Line, spare: Line = ()) -> None:
         """Show the cluster, the title and the way down to this screen; ``facts`` by weight, ``spare`` if they fit."""
-        self.crumbs, self.facts, self.spare = crumbs, facts, spare
+        self.crumbs = crumbs
+        self.facts = facts
+        self.spare = spare
         self.lay_out()
 
     def on_resize(self) -> None:
         self.lay_out()
 
     def lay_out(self) -> None:
-        width, sign = self.room, f" {glyphs().crumb} "
-        facts, spare = self._safe(self.facts), self._safe(self.spare)
+        width = self.room
+        sign = f" {glyphs().crumb} "
+        facts = self._safe(self.facts)
+        spare = self._safe(self.spare)
         left = [one_line(c) for c in self.crumbs if c]
 
         def too_long() -> bool:
@@ -227,7 +232,8 @@ class KeyBar(Bar):
 
     def _words(self, binding: Binding) -> tuple[str, str]:
         """Return the key as it is bound now, and its label without the key when it begins with it."""
-        key, label = self.app.get_key_display(binding), tr(binding.description)
+        key = self.app.get_key_display(binding)
+        label = tr(binding.description)
         return key, label[len(key) :] if label.startswith(key) and not key.isalnum() else f" {label}"
 
     def _cells(self, binding: Binding) -> int:

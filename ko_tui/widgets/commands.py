@@ -299,7 +299,8 @@ TAKEN = {
     "ctrl+q": N_("the terminal's flow control"),
     "ctrl+c": N_("stopping what runs"),
 }
-_ANY_SCREEN, _ANY_LIST = "everywhere", "lists"
+_ANY_SCREEN = "everywhere"
+_ANY_LIST = "lists"
 _NAMED = {key.value for key in Keys} | set(KEY_TO_UNICODE_NAME) | set(REPLACED_KEYS)
 Placed = tuple[str, Command]  # a place and a command of it
 

@@ -105,7 +105,9 @@ class LineTable(WrappingView, Generic[T]):
 
     def set_filter(self, text: str) -> Filter:
         """Show the rows that match ``text``; return the filter as it was read."""
-        older, self.filter, self.instead = self.filter, read_filter(text), ()
+        older = self.filter
+        self.filter = read_filter(text)
+        self.instead = ()
         current = self.current
         self._narrow(older)
         self.pattern = self.filter.pattern
@@ -127,7 +129,10 @@ class LineTable(WrappingView, Generic[T]):
 
     def show_closest(self, indexes: Sequence[int], behind: str = "", instead: Sequence[str] = ()) -> None:
         """Show the rows that are most like the filter, which no row matches, or those ``behind`` what it names."""
-        self.kept, self.closest, self.behind, self.instead = indexes, True, behind, instead
+        self.kept = indexes
+        self.closest = True
+        self.behind = behind
+        self.instead = instead
         self._narrow_again()
         self.lines_changed(cursor=0)
 
@@ -148,7 +153,8 @@ class LineTable(WrappingView, Generic[T]):
         if self.filter.words:
             narrower = older is not None and self.filter.narrows(older) and not self.closest
             kept = self.filter.keep(self.haystack(), self.kept if narrower else kept)
-        self.kept, self.closest = kept, False
+        self.kept = kept
+        self.closest = False
 
     def _sort(self) -> None:
         if self.sorted_by < 0:
@@ -158,7 +164,8 @@ class LineTable(WrappingView, Generic[T]):
 
     def _key(self) -> Callable[[int], Any]:
         """Return the sort key in use, for the place of a row."""
-        column, rows = self.columns[self.sorted_by], self.rows
+        column = self.columns[self.sorted_by]
+        rows = self.rows
         key = column.key or column.text
         return lambda place: key(rows[place])
 
@@ -171,13 +178,15 @@ class LineTable(WrappingView, Generic[T]):
 
     def sort_by(self, column: int) -> None:
         """Sort by a column's number; -1 restores the order in which the rows came."""
-        current, self.sorted_by = self.current, column
+        current = self.current
+        self.sorted_by = column
         self._sort()
         self._draw_again(current)
 
     def read_again(self) -> None:
         """Sort, filter and draw the same rows again: what their columns say has changed."""
-        current, self._haystack = self.current, None
+        current = self.current
+        self._haystack = None
         if self.sorted_by >= 0:  # else no row moves, also where the source lists them in no order
             self._sort()
         self._draw_again(current)
@@ -285,12 +294,14 @@ class LiveTable(LineTable[T]):
         self._usual = self.columns
         self.all_columns = (*columns, *more)
         self.chosen = False
-        self.group, self.natural = group, natural
+        self.group = group
+        self.natural = natural
         self._places: dict[str, tuple[int, ...]] | None = None  # of each group, from the first change on
         self._free: list[int] = []
 
     def show(self, rows: Sequence[T], haystack: list[str] | None = None, *, follow: bool = False) -> None:
-        self._places, self._free = None, []
+        self._places = None
+        self._free = []
         super().show(rows, haystack, follow=follow)
 
     @property
@@ -334,7 +345,8 @@ class LiveTable(LineTable[T]):
         assert isinstance(self.rows, list) and isinstance(self.order, list)
         if place >= 0 and self.rows[place] == row:
             return place
-        key, haystack = self._key(), self.haystack()
+        key = self._key()
+        haystack = self.haystack()
         before = key(place) if place >= 0 else None
         if before is None:
             place = self._free.pop() if self._free else len(self.rows)

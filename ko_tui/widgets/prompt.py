@@ -80,7 +80,8 @@ class PromptLine(Horizontal):
 
         def __init__(self, sign: str, text: str = "") -> None:
             super().__init__()
-            self.sign, self.text = sign, text
+            self.sign = sign
+            self.text = text
 
     class Changed(Typed):
         """It is being typed."""
@@ -152,7 +153,9 @@ class PromptLine(Horizontal):
         history: list[str] | None = None,
         completer: Completer | None = None,
     ) -> None:
-        self.sign, self.history, self.completer = sign, history or [], completer
+        self.sign = sign
+        self.history = history or []
+        self.completer = completer
         self.problem = self.found = ""
         self._walk = None
         self.add_class("-typing")
@@ -170,7 +173,8 @@ class PromptLine(Horizontal):
     def close(self, *, submitted: bool, text: str | None = None) -> None:
         if not self.sign:
             return
-        sign, text = self.sign, self.field.value if text is None else text
+        sign = self.sign
+        text = self.field.value if text is None else text
         self.sign = ""
         self.remove_class("-typing")
         self.field.display = False
@@ -188,7 +192,8 @@ class PromptLine(Horizontal):
     def understood(self, problem: str, found: str = "") -> None:
         """Show in the key bar what is wrong with the typed filter ("": nothing), and how much it finds."""
         if (problem, found) != (self.problem, self.found):
-            self.problem, self.found = problem, found
+            self.problem = problem
+            self.found = found
             self.screen.query_one(KeyBar).lay_out()
 
     def hints(self) -> Sequence[tuple[str, str]]:

@@ -36,7 +36,9 @@ class Finding:
     def look(self, seconds: float = SLICE_SECONDS) -> bool:
         """Search for about ``seconds``; return whether every line was looked at."""
         end = time.perf_counter() + seconds
-        test, plain, hits = self.test, self.plain, self.hits
+        test = self.test
+        plain = self.plain
+        hits = self.hits
         while not self.done:
             first = self.looked
             last = min(first + _BETWEEN_LOOKS_AT_THE_CLOCK, self.count)
@@ -54,7 +56,8 @@ class Finding:
     def beside(self, index: int, step: int) -> Iterator[int]:
         """Return the hits in the order in which ``step`` (1 or -1) meets them from ``index``. Call it when done."""
         cut = bisect_right(self.hits, index) if step > 0 else bisect_left(self.hits, index)
-        after, before = range(cut, len(self.hits)), range(cut)
+        after = range(cut, len(self.hits))
+        before = range(cut)
         order = chain(after, before) if step > 0 else chain(reversed(before), reversed(after))
         return (self.hits[i] for i in order)
 
@@ -139,7 +142,8 @@ def read_filter(text: str) -> Filter:
         try:
             re.compile(words)
         except re.error as error:
-            literal, problem = True, f"{error}; taken as plain text"
+            literal = True
+            problem = f"{error}; taken as plain text"
     return Filter(text, inverted, words, literal, problem)
 
 

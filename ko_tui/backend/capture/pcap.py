@@ -87,7 +87,8 @@ class Seen(Struct, frozen=True):
 
 def details(seen: Seen) -> str:
     """Return the packet as text of several lines."""
-    packet, decoded = seen.packet, seen.decoded
+    packet = seen.packet
+    decoded = seen.decoded
     kept = len(packet.content)
     cut = f", {kept} of them kept" if kept < packet.length else ""
     facts = {
@@ -144,11 +145,15 @@ def decode(packet: CapturedPacket) -> Decoded:
 
 
 def _ethernet(content: bytes) -> Decoded:
-    destination, source = _mac(_take(content, 0, 6)), _mac(_take(content, 6, 6))
-    kind, at, vlan = _u16(content, 12), 14, None
+    destination = _mac(_take(content, 0, 6))
+    source = _mac(_take(content, 6, 6))
+    kind = _u16(content, 12)
+    at = 14
+    vlan = None
     while kind in (0x8100, 0x88A8):
         vlan = _u16(content, at) & 0xFFF
-        kind, at = _u16(content, at + 2), at + 4
+        kind = _u16(content, at + 2)
+        at = at + 4
     decoded = _network(kind, content[at:], source, destination)
     return decoded if decoded.tunnel else replace(decoded, vlan=vlan)  # that of the inner packet
 
@@ -160,7 +165,8 @@ def _network(kind: int, content: bytes, source: str = "", destination: str = "")
 
 def _arp(content: bytes) -> Decoded:
     operation = _u16(content, 6)
-    sha, spa = _mac(_take(content, 8, 6)), str(ipaddress.IPv4Address(_take(content, 14, 4)))
+    sha = _mac(_take(content, 8, 6))
+    spa = str(ipaddress.IPv4Address(_take(content, 14, 4)))
     tpa = str(ipaddress.IPv4Address(_take(content, 24, 4)))
     info = {1: f"who has {tpa}? tell {spa} ({sha})", 2: f"{spa} is at {sha}"}.get(
         operation, f"op {operation}"
@@ -171,7 +177,8 @@ def _arp(content: bytes) -> Decoded:
 def _ipv4(content: bytes) -> Decoded:
     head = _take(content, 0, 20)
     size = (head[0] & 15) * 4
-    source, destination = str(ipaddress.IPv4Address(head[12:16])), str(ipaddress.IPv4Address(head[16:20]))
+    source = str(ipaddress.IPv4Address(head[12:16]))
+    destination = str(ipaddress.IPv4Address(head[16:20]))
     offset = _u16(head, 6) & 0x1FFF
     if offset:
         return Decoded("ip", source, destination, f"fragment at {offset * 8}")
@@ -181,10 +188,13 @@ def _ipv4(content: bytes) -> Decoded:
 
 def _ipv6(content: bytes) -> Decoded:
     head = _take(content, 0, 40)
-    source, destination = str(ipaddress.IPv6Address(head[8:24])), str(ipaddress.IPv6Address(head[24:40]))
-    following, at = head[6], 40
+    source = str(ipaddress.IPv6Address(head[8:24]))
+    destination = str(ipaddress.IPv6Address(head[24:40]))
+    following = head[6]
+    at = 40
     while following in (0, 43, 60):  # hop-by-hop, routing, destination options
-        following, at = _take(content, at, 2)[0], at + 8 + content[at + 1] * 8
+        following = _take(content, at, 2)[0]
+        at = at + 8 + content[at + 1] * 8
     decoded = _transport(following, content[at:], source, destination, f"hlim {head[7]}")
     return _marked(decoded, _u16(head, 4) + 40, _identification(head, following, content[at:]), content, at)
 
@@ -223,7 +233,8 @@ def _marked(decoded: Decoded, size: int, number: int, packet: bytes, ip_header: 
 def _transport(protocol: int, content: bytes, source: str, destination: str, life: str) -> Decoded:
     if protocol in (6, 17, 132):
         name = {6: "tcp", 17: "udp", 132: "sctp"}[protocol]
-        sport, dport = _u16(content, 0), _u16(content, 2)
+        sport = _u16(content, 0)
+        dport = _u16(content, 2)
         if protocol == 17 and dport == GENEVE_PORT:
             return _geneve(content[8:], source, destination)
         info = f"{max(0, len(content) - 8)} bytes {life}"
@@ -240,7 +251,8 @@ def _transport(protocol: int, content: bytes, source: str, destination: str, lif
         if "echo" in info:
             info += f" id {_u16(content, 4)} seq {_u16(content, 6)}"
         elif protocol == 1 or kind < 128:  # an error: of the packet to which port
-            about, at = content[8:], (content[8] & 15) * 4 if protocol == 1 and len(content) > 8 else 40
+            about = content[8:]
+            at = (content[8] & 15) * 4 if protocol == 1 and len(content) > 8 else 40
             if len(about) >= at + 4 and about[9 if protocol == 1 else 6] in (6, 17):
                 info += f" port {_u16(about, at + 2)}"
         elif kind in (135, 136):

@@ -348,7 +348,8 @@ def _own_place(cluster: Connection, endpoint: Endpoint) -> CapturePlace:
             tr("No interface on node {node} carries the port {lsp}.", node=endpoint.node, lsp=endpoint.lsp),
             tr("The pod's network was not set up on that node; see the kube-ovn-cni log there."),
         )
-    name, kind = str(rows[0]["name"]), str(rows[0]["type"] or "")
+    name = str(rows[0]["name"])
+    kind = str(rows[0]["type"] or "")
     ids = rows[0]["external_ids"] or {}
     if not INTERFACE.match(name):
         raise NoInterface(tr("Unsafe interface name: {name!r}.", name=name))

@@ -49,7 +49,9 @@ def ask_all(
     pool = ThreadPoolExecutor(parallel, thread_name_prefix="ko-fanout")
     try:
         flights = {pool.submit(copy_context().run, _caught, ask, place): place for place in places}
-        waiting, began, answered = set(flights), time.monotonic(), 0
+        waiting = set(flights)
+        began = time.monotonic()
+        answered = 0
         while waiting:
             # A refusal comes at once, and says nothing of how long an answer takes.
             most = 2 * answered > len(flights)

@@ -241,7 +241,9 @@ class Connection:
         one before; without it a command that has printed something is not repeated. ``timeout`` in seconds is for
         each run. A read that timed out is never repeated (see ``heavy_reads``). Raises the errors of the last run.
         """
-        cancel, on_stdout, received = options.get("cancel"), options.get("on_stdout"), False
+        cancel = options.get("cancel")
+        on_stdout = options.get("on_stdout")
+        received = False
 
         def take(part: bytes) -> None:
             nonlocal received

@@ -207,7 +207,8 @@ def pod_endpoints(pod: KubeObject) -> list[Endpoint]:
         "ports": _ports(port for one in pod.spec.get("containers") or () for port in one.get("ports") or ()),
     }
     notes = pod.annotations
-    nics, ends = providers(notes), list[Endpoint]()
+    nics = providers(notes)
+    ends = list[Endpoint]()
     if host or PRIMARY not in nics:
         ips = tuple(str(p.get("ip")) for p in pod.status.get("podIPs") or [] if p.get("ip"))
         missing = tr("No Kube-OVN annotations: its network comes from another CNI.")
@@ -429,7 +430,8 @@ def take_inventory(
     listing = source.list(PODS, cancel=cancel, on_page=page, whole=False)
     if listing.items:  # a source that has them all at hand
         endpoints = []
-    problems, versions = list[str](), dict[str, str]()
+    problems = list[str]()
+    versions = dict[str, str]()
     for resource, listed in ((PODS, listing), (NODES, nodes.result()), (SERVICES, services.result())):
         name = resource.plural.capitalize()
         if isinstance(listed, Interrupted):
@@ -472,7 +474,9 @@ def names_of(ends: Sequence[Endpoint], vpc: str = "") -> Names:
     from ko_tui.ovn.explain.model import ObjectRef  # slow to import, and seldom needed
     from ko_tui.ovn.explain.objects import Names
 
-    ports, groups, datapaths = dict[str, ObjectRef](), dict[str, ObjectRef](), dict[str, ObjectRef]()
+    ports = dict[str, ObjectRef]()
+    groups = dict[str, ObjectRef]()
+    datapaths = dict[str, ObjectRef]()
     owners: dict[str, list[ObjectRef]] = {}  # of addresses
     namespaces = {end.namespace for end in ends}
     for end in ends:

@@ -45,7 +45,8 @@ class Following:
     """Follows one inventory; iterate over it once. :attr:`inventory` is the newest, with all changes so far."""
 
     def __init__(self, source: Source, inventory: Inventory, cancel: Cancel) -> None:
-        self._source, self._cancel = source, cancel
+        self._source = source
+        self._cancel = cancel
         self._versions = inventory.versions
         self._first = inventory
         self._known: dict[str, tuple[Endpoint, ...]] = {}
@@ -80,7 +81,8 @@ class Following:
                 target=self._watch, args=(resource,), name=f"watch-{resource.plural}", daemon=True
             ).start()
         self._cancel.on_cancel(lambda: self._news.put(None))
-        ended, shown = 0, 0.0
+        ended = 0
+        shown = 0.0
         held: list[InventoryNews | None] = []  # what ended a batch
         while ended < len(watched) and not self._cancel.cancelled:
             news = held.pop() if held else self._news.get()

@@ -55,7 +55,8 @@ def run_long(
     is waited for, so that the command can be ended when the API server is back; ``on_lost`` gets a sentence about it.
     """
     ended = lost = False
-    started, cancel = time.monotonic(), options.get("cancel") or Cancel()
+    started = time.monotonic()
+    cancel = options.get("cancel") or Cancel()
     options |= {"timeout": command.seconds + 10, "max_output": TO_A_FILE}
     try:
         run = cluster.runner.run(pod, command.argv, **options)

@@ -39,10 +39,8 @@ _ROUTE = regex(r"^\w+: (\S+) dev (\S+)(.*)$", re.MULTILINE)
 
 def silent_controllers(cluster: Connection, nodes: Iterable[str]) -> list[str]:
     """Return the nodes whose ovn-controller does not respond or is not connected, so that their flows may be old."""
-    asked, named = (
-        ("ovn-appctl", *_APPCTL, "ovn-controller", "connection-status"),
-        dict.fromkeys(filter(None, nodes)),
-    )
+    asked = ("ovn-appctl", *_APPCTL, "ovn-controller", "connection-status")
+    named = dict.fromkeys(filter(None, nodes))
     said = {node: _ask(cluster, node, *asked) for node in named if cluster.live}
     return [node for node, (state, silent) in said.items() if silent or state.strip() == "not connected"]
 
@@ -128,7 +126,8 @@ def device_to(cluster: Connection, node: str, address: str) -> str | None:
 
     Open vSwitch 3.5 does not list routes whose source address is that of another device: the kernel confirms the rest.
     """
-    routes, target = _ROUTE.findall(_ask_switch(cluster, node)[0]), ip_address(address)
+    routes = _ROUTE.findall(_ask_switch(cluster, node)[0])
+    target = ip_address(address)
     fitting = [
         (net.prefixlen, device) for prefix, device, _ in routes if target in (net := ip_network(prefix))
     ]

@@ -57,7 +57,8 @@ class SessionOptions(Struct, frozen=True):
         return _NAMED.sub(self._with_cluster, sentence)
 
     def _with_cluster(self, program: re.Match[str]) -> str:
-        context, central = self.context, self.central_context
+        context = self.context
+        central = self.central_context
         if central and program[0] == "kubectl" and _CENTRAL.match(program.string, program.end()):
             context = central
         where = {

@@ -87,7 +87,8 @@ def why_down(pod: KubeObject) -> str:
     ``CrashLoopBackOff after 37 restarts, the last ended with OOMKilled (137)``.
     """
     for status in pod.status.get("containerStatuses") or []:
-        state, ended = status.get("state") or {}, (status.get("lastState") or {}).get("terminated") or {}
+        state = status.get("state") or {}
+        ended = (status.get("lastState") or {}).get("terminated") or {}
         if "running" in state:
             continue
         now = state.get("waiting") or state.get("terminated") or {}

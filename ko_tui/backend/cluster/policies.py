@@ -117,7 +117,8 @@ def backends_of(cluster: Connection, endpoint: Endpoint) -> list[RelatedObject]:
     """Return the backends of a Service: the addresses of its EndpointSlices. Raises ClusterError kinds."""
     slices = cluster.source.list(ENDPOINT_SLICES, namespace=endpoint.namespace).items
     own = (end for end in cluster.inventory().endpoints if end.namespace == endpoint.namespace)
-    pods, late = by_address(own), tr("not ready: gets no new connections")
+    pods = by_address(own)
+    late = tr("not ready: gets no new connections")
     return [
         RelatedObject(
             "Backend",
@@ -289,7 +290,9 @@ def _from_kubernetes(cluster: Connection, owner: ObjectRef, *, may_miss: bool) -
 
 def content_of(kind: str, thing: KubeObject, *, to_apply: bool = False) -> dict[str, Any]:
     """Return an object as the API has it; with ``to_apply`` without what only the server writes."""
-    resource, notes, own = KINDS[kind], thing.annotations, thing.metadata
+    resource = KINDS[kind]
+    notes = thing.annotations
+    own = thing.metadata
     last = KubeObject()  # kubectl apply removes what the last file had and this one lacks
     with suppress(msgspec.MsgspecError):
         last = msgspec.json.decode(notes.get(LAST_APPLIED, "{}"), type=KubeObject)

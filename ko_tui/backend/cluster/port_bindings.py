@@ -160,7 +160,8 @@ class PortBindings:
 
     def virtual(self, port: str, address: str) -> PortBinding | None:
         """Return the virtual port that has ``address`` on the switch of ``port``, or on another of its router."""
-        found, wanted = self.ports.get(port), _canonical(address)
+        found = self.ports.get(port)
+        wanted = _canonical(address)
         switches = {found.datapath, *self._neighbours.get(found.datapath, ())} if found else ()
         virtual = (one for one in self.ports.values() if one.type == "virtual" and wanted in one.addresses)
         return next((one for one in virtual if one.datapath in switches), None)
@@ -244,8 +245,10 @@ def _with_chassis(cluster: Connection, row: Row) -> Row:
 
 
 def _binding(row: Row, newer: Mapping[str, tuple[str, ...]]) -> PortBinding:
-    name, options = str(row["logical_port"]), row["options"] or {}
-    texts, wanted = [str(text) for text in many(row["mac"])], str(options.get("requested-chassis", ""))
+    name = str(row["logical_port"])
+    options = row["options"] or {}
+    texts = [str(text) for text in many(row["mac"])]
+    wanted = str(options.get("requested-chassis", ""))
     chassis = [str(one) for one in many(row["chassis"])]
     virtual = tuple(filter(None, map(_canonical, str(options.get("virtual-ip", "")).split(","))))
     return PortBinding(
@@ -372,7 +375,9 @@ def switch_ports(
         for row in parse_table(table):
             if str(row["name"]) not in on_bridge:
                 continue
-            number, ids, options = row["ofport"], row["external_ids"] or {}, row["options"] or {}
+            number = row["ofport"]
+            ids = row["external_ids"] or {}
+            options = row["options"] or {}
             ports.append(
                 SwitchPort(
                     name=str(row["name"]),

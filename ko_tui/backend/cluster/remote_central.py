@@ -33,7 +33,8 @@ class RemoteCentralSource:
     """The source ``own``, with ovn-central from the source ``central``. What is not defined here is ``own``'s."""
 
     def __init__(self, own: Source, central: Source) -> None:
-        self._own, self._central = own, central
+        self._own = own
+        self._central = central
         self._namespace = ""
 
     def __getattr__(self, name: str) -> Any:

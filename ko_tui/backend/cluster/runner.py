@@ -125,7 +125,8 @@ class Runner:
             result = self._source.exec(pod, words, **options)
         except KoError as error:
             out, err = (error.stdout, error.stderr) if isinstance(error, ExecFailed) else (b"", b"")
-            seconds, why = time.monotonic() - started, f"{error.title}: {error.what}"
+            seconds = time.monotonic() - started
+            why = f"{error.title}: {error.what}"
             self._note(CommandRun(words, pod, decode(out), decode(err), None, seconds * 1000, why))
             raise
         run = CommandRun(
@@ -202,7 +203,8 @@ class AuditLog(Struct, eq=False):
                     path=self.path,
                     strerror=error.strerror,
                 )
-            told, self.problem = self.problem, new
+            told = self.problem
+            self.problem = new
         if new != told:
             AuditLog.told(new)
 

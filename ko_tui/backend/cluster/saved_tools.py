@@ -46,13 +46,15 @@ def tool_output(database: Database, arguments: Sequence[str]) -> str | None:
         elif options_first(commands[-1], _OPTIONS)[1]:  # else it only ends the tool's own options
             commands.append([])
     style: dict[str, str | None] = {}
-    output, is_first = "", True
+    output = ""
+    is_first = True
     for words in commands:
         options, rest = options_first(words, _OPTIONS)
         for name, value in options:
             bare = {"--format": "list", "--data": "bare", "--no-headings": None}
             style |= bare if name == "--bare" else {_LONG.get(name, name): value}
-        given, form = dict(options), style.get("--format") or "list"
+        given = dict(options)
+        form = style.get("--format") or "list"
         if not rest or not given.keys() <= _KNOWN_OPTIONS or form not in _FORMS:
             return None
         if rest[0] in ("list", "find") and len(rest) > 1:
@@ -138,7 +140,8 @@ def _selected(
 def _formatted(
     columns: Sequence[Column], rows: Sequence[Sequence[query.Datum]], form: str, style: Given
 ) -> str:
-    heads, has_heads = [column.name for column in columns], "--no-headings" not in style
+    heads = [column.name for column in columns]
+    has_heads = "--no-headings" not in style
     if form == "json":
         data = [[_json(column, cell) for column, cell in zip(columns, row, strict=True)] for row in rows]
         return _compact({"data": data, "headings": heads}) + "\n"
@@ -280,7 +283,8 @@ def _fields(fields: Mapping[str, Any]) -> Iterator[str]:
 
 
 def _switch_port(port: Row) -> dict[str, Any]:
-    addresses, options = many(port["addresses"]), port["options"]
+    addresses = many(port["addresses"])
+    options = port["options"]
     return {
         "type": port["type"],
         "parent": port.get("parent_name"),
@@ -429,7 +433,8 @@ def _routes(rows: Sequence[Row], given: Given) -> Iterator[str]:
             yield from [f"IPv{version} Routes"] if shown[0] != version else []
             yield f"Route Table {table or '<main>'}:"
             shown = (version, table)
-        prefix, policy = prefixes[row["_uuid"]], row["policy"] or "dst-ip"
+        prefix = prefixes[row["_uuid"]]
+        policy = row["policy"] or "dst-ip"
         text = str(prefix.network_address) if prefix.prefixlen == prefix.max_prefixlen else str(prefix)
         parts = [row["output_port"] or ""]
         parts += ["ecmp"] if same[table, prefix, policy] > 1 else []
@@ -505,7 +510,8 @@ def lflow_list(database: Database, words: Sequence[str], *, uuids: bool = False)
     for row in database.table("Logical_Flow").rows():
         if flows and not str(row["_uuid"]).startswith(tuple(flows)):
             continue
-        stage, is_egress = str(row["external_ids"].get("stage-name", "")), row["pipeline"] == "egress"
+        stage = str(row["external_ids"].get("stage-name", ""))
+        is_egress = row["pipeline"] == "egress"
         order = (is_egress, int(row["table_id"]), stage, -int(row["priority"]), str(row["match"]))
         found += [((names[uuid], uuid, *order), row) for uuid in datapaths_of(row, groups) if uuid in names]
     pipeline = ("", False)

@@ -34,7 +34,8 @@ MONITOR = (
 FOLLOW_SECONDS = 4 * 3600
 IDLE_SECONDS = 900.0  # without a trace for so long, following ends
 MAX_PENDING = 300_000  # changes; beyond that, fetching the contents again is cheaper
-_REQUEST, _REPLY = b'method="monitor"', b"received reply"
+_REQUEST = b'method="monitor"'
+_REPLY = b"received reply"
 
 
 def backup_argv(database: str) -> tuple[str, ...]:
@@ -89,7 +90,8 @@ def fetch_from_leader(cluster: Connection, *, cancel: Cancel | None = None) -> t
     return loads(bytes(received), tr("the southbound database")), doubt
 
 
-AHEAD_MB, AHEAD_SECONDS = 20, 3.0
+AHEAD_MB = 20
+AHEAD_SECONDS = 3.0
 
 
 def read_ahead(cluster: Connection) -> Database | None:
@@ -160,7 +162,8 @@ class Follower:
     def take(self) -> list[Change] | None:
         """Return the changes since the last call, in their order; None when some may be missing."""
         with self._lock:
-            changes, self._pending = self._pending, []
+            changes = self._pending
+            self._pending = []
             self._last_taken = time.monotonic()
             return changes if self.follows else None
 

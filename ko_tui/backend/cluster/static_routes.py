@@ -67,12 +67,14 @@ def _unused(cluster: Connection) -> Iterator[UnusedRoute]:
     attached = {(row["options"] or {}).get("router-port") for row in peers}
     up = {row["_uuid"] for row in rows("BFD", ("_uuid", "status")).value if row["status"] == "up"}
     for router in rows("Logical_Router", ("name", "ports", "static_routes", "policies")).value:
-        name, own = str(router["name"]), [ports[uuid] for uuid in many(router["ports"]) if uuid in ports]
+        name = str(router["name"])
+        own = [ports[uuid] for uuid in many(router["ports"]) if uuid in ports]
         near = ",".join([LINK_LOCAL, *(cidr for port in own for cidr in many(port["networks"]))])
         loose = (port for port in own if port["name"] not in attached and not many(port["peer"]))
         cut_off = ",".join(cidr for port in loose for cidr in many(port["networks"]))
         for route in filter(None, map(routes.get, many(router["static_routes"]))):
-            prefix, hop = str(route["ip_prefix"]), str(route["nexthop"])
+            prefix = str(route["ip_prefix"])
+            hop = str(route["nexthop"])
             why = "bfd" if set(many(route["bfd"])) - up else ""
             if own and networks(hop) and not within(hop, near) and not many(route["output_port"]):
                 why = "network"

@@ -133,7 +133,8 @@ def prepare(words: Sequence[str], mode: Mode = READ_ONLY) -> ToolCall:
     program = "ovn-appctl" if target in _OVN_DAEMONS or "/run/ovn/" in target else tool.program
     decision = check(program, arguments, mode=mode)
     if decision.allowed and tool.word == "dpctl" and arguments[0] not in COMMANDS["about"]:
-        program, arguments = "ovs-appctl", _by_daemon(arguments)
+        program = "ovs-appctl"
+        arguments = _by_daemon(arguments)
         decision = check(program, arguments, mode=mode)
     if not decision.allowed:
         raise PolicyRefusal(

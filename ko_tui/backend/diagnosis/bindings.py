@@ -109,9 +109,11 @@ def stop_at_unbound_ports(trace: Trace, inport: str, bindings: PortBindings) -> 
             if end.verdict is not Verdict.DELIVERED:
                 continue
             if bindings.is_unbound(end.port):
-                end.verdict, end.reason = Verdict.DROPPED, UNBOUND
+                end.verdict = Verdict.DROPPED
+                end.reason = UNBOUND
             elif (way_out := bindings.outward(end.port)) and (way_out, end.port) in ways:
-                end.verdict, end.reason = Verdict.DROPPED, "loopback"  # back to where it came from
+                end.verdict = Verdict.DROPPED  # back to where it came from
+                end.reason = "loopback"
     trace.verdict = whole(trace)
 
 
@@ -133,7 +135,9 @@ def stop_where_misrouted(trace: Trace, plan: TracePlan, bindings: PortBindings) 
     address = host_of(chosen) or plan.packet.ip_dst
     if bindings.routed(ways_out[0], address) and not bindings.owners(ways_out[0], address):
         for end, way in zip(ends, ways_out, strict=True):
-            end.verdict, end.port, end.reason = Verdict.DROPPED, way, MISROUTED
+            end.verdict = Verdict.DROPPED
+            end.port = way
+            end.reason = MISROUTED
         trace.verdict = whole(trace)
 
 
@@ -142,7 +146,8 @@ def _lost_between(trace: Trace, bindings: PortBindings) -> Outcome | None:
     for stage, port, _ in trace.passed:
         if (known := bindings.ports.get(port)) is None:
             continue
-        peer, reason = bindings.ports.get(known.peer), ""
+        peer = bindings.ports.get(known.peer)
+        reason = ""
         if known.type in ("chassisredirect", "l3gateway") and bindings.is_unbound(port):
             reason = UNBOUND
         elif peer is not None and {known.type, peer.type} == {"l3gateway", "patch"}:
@@ -283,10 +288,13 @@ def _shared(
     cluster: Connection, plan: TracePlan, explained: ExplainedTrace, outcome: Outcome, bindings: PortBindings
 ) -> Diagnosis | None:
     """Return that several ports of a switch have an address of the packet, so that chance decides who gets it."""
-    packet, last, ports = plan.packet, explained.last_packet, list(dict.fromkeys(explained.trace.outputs))
+    packet = plan.packet
+    last = explained.last_packet
+    ports = list(dict.fromkeys(explained.trace.outputs))
     ends: list[tuple[str, ...]] = [(packet.inport, packet.ip_src, packet.eth_src, packet.eth_dst)]
     if outcome.verdict is Verdict.DROPPED:  # one of them may refuse what the other would take
-        ports, ends = [egress_port(outcome, explained.stages)], []
+        ports = [egress_port(outcome, explained.stages)]
+        ends = []
         if plan.destination.lsp in ports:
             return None
     if len(ports) == 1:
@@ -445,7 +453,9 @@ def _without_nat(
 
     Without one a router has no flows for its NAT rules (ovn-nb(5), Logical_Router, nat).
     """
-    packet, outputs, rows = plan.packet, explained.trace.outputs, partial(cluster.rows, "nb", max_age=60.0)
+    packet = plan.packet
+    outputs = explained.trace.outputs
+    rows = partial(cluster.rows, "nb", max_age=60.0)
     left = next(
         (one.block for one in reversed(explained.stages) if one.stage.name.startswith("lr_out")), None
     )

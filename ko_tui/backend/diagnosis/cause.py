@@ -103,7 +103,8 @@ class _Case(Struct, frozen=True):
     with_end: bool | None
 
     def cause(self) -> Cause:
-        outcome, end = main_outcome(self.explained.trace), self.plan.destination
+        outcome = main_outcome(self.explained.trace)
+        end = self.plan.destination
         if outcome is None:
             return Cause()
         if outcome.reason == "resolve":
@@ -111,7 +112,8 @@ class _Case(Struct, frozen=True):
             return self._route(hop) if hop else Cause()
         if outcome.reason == MISROUTED:
             return self._route("")
-        stage, vpc = outcome.decided, ObjectRef("Vpc", outcome.datapath)
+        stage = outcome.decided
+        vpc = ObjectRef("Vpc", outcome.datapath)
         if outcome.reason == "no_route" and (
             text := unused_route(self.cluster, outcome.datapath, self.plan.packet.ip_dst)
         ):
@@ -123,7 +125,8 @@ class _Case(Struct, frozen=True):
             return self._route("")
         direction = "egress" if stage.name.startswith("ls_in") else "ingress"
         packet = _with_endpoint(packet_at(outcome, self.explained.stages), self.plan, self.explained)
-        peer, target = self._peer(packet, direction), packet.get(f"ip{self.plan.packet.family}.dst", "")
+        peer = self._peer(packet, direction)
+        target = packet.get(f"ip{self.plan.packet.family}.dst", "")
         if stage.name == "lr_in_policy":
             text = policy_route(_spec(self.cluster, vpc), stage, vpc.name)
             found = Cause(text, self._route_object(stage, vpc.name) or vpc)
@@ -137,7 +140,8 @@ class _Case(Struct, frozen=True):
         self, stage: Stage, outcome: Outcome, packet: Mapping[str, str], peer: Peer, direction: str
     ) -> Cause:
         """Return the policy, security group or subnet behind an ACL that refused the packet."""
-        use, group = acl_use(stage), port_group(stage.match)
+        use = acl_use(stage)
+        group = port_group(stage.match)
         names = known_names(self.cluster, self.plan.source, self.plan.destination)
         thing = names.port_group(group[1]) if group else None
         if use in ("acl_sg_deny_all", "acl_sg_rule"):
@@ -175,7 +179,8 @@ class _Case(Struct, frozen=True):
 
     def _peer(self, packet: Mapping[str, str], direction: str) -> Peer:
         """Return the end that the policy's rules name."""
-        plan, side = self.plan, "src" if direction == "ingress" else "dst"
+        plan = self.plan
+        side = "src" if direction == "ingress" else "dst"
         address = packet.get(f"ip{plan.packet.family}.{side}", "")
         end: Endpoint | None = plan.source if direction == "ingress" else plan.destination
         if end is not None and (end.kind in ("service", "address") or address not in end.ips):
@@ -186,12 +191,14 @@ class _Case(Struct, frozen=True):
         peer = Peer(name, address, protocol=protocol.upper(), port=port, source_port=source_port)
         if end is None or end.kind == "node" or end.host_network:
             return peer
-        labels, of_namespace = self._labels_of(end), namespace_labels(self.cluster, end.namespace)
+        labels = self._labels_of(end)
+        of_namespace = namespace_labels(self.cluster, end.namespace)
         return replace(peer, namespace=end.namespace, labels=labels, namespace_labels=of_namespace)
 
     def _labels_of(self, end: Endpoint) -> Mapping[str, str]:
         """Return the labels of a pod, at most a minute old. Without ``with_end`` many will be asked for."""
-        answers, source = self.cluster.answers, self.cluster.source
+        answers = self.cluster.answers
+        source = self.cluster.source
         if self.with_end is None:
             return {}
         if self.with_end:
@@ -204,7 +211,8 @@ class _Case(Struct, frozen=True):
         """Return which route chose ``hop``, which does not answer; "" stands for a node past the receiver's subnet."""
         past_subnet = not hop
         for step in reversed(self.explained.stages):
-            stage, router = step.stage, step.datapath
+            stage = step.stage
+            router = step.datapath
             if stage.name not in ("lr_in_ip_routing", "lr_in_policy"):
                 continue
             chosen = next((found[1] for action in stage.actions if (found := _NEXT_HOP.search(action))), "")
@@ -240,7 +248,8 @@ def _with_endpoint(
     packet: Mapping[str, str], plan: TracePlan, explained: ExplainedTrace
 ) -> Mapping[str, str]:
     """Return a packet to a Service as it goes to the first endpoint, when ovn-trace did not choose one."""
-    field, port = f"ip{plan.packet.family}.dst", f"{plan.packet.protocol}.dst"
+    field = f"ip{plan.packet.family}.dst"
+    port = f"{plan.packet.protocol}.dst"
     ends = balanced_among(explained.trace) if packet.get(field) == UNKNOWN else ()
     return {**packet, field: host_of(ends[0]), port: ends[0].rpartition(":")[2]} if ends else packet
 
@@ -249,7 +258,8 @@ def allowing_rule(cluster: Connection, plan: TracePlan, explained: ExplainedTrac
     """Return the NetworkPolicy rule that let a delivered packet in, or that no policy blocks it."""
     names = known_names(cluster, plan.source, plan.destination)
     for step in reversed(explained.stages):
-        stage, group = step.stage, port_group(step.stage.match)
+        stage = step.stage
+        group = port_group(step.stage.match)
         thing = names.port_group(group[1]) if group and stage.name.startswith("ls_out_acl") else None
         if thing is None or thing.kind != "NetworkPolicy" or acl_use(stage) != "acl_np_allow":
             continue
@@ -282,7 +292,8 @@ def failed_rule(
         return text_for(f"cause.no_{direction}_rules")
     found: list[tuple[int, str]] = []  # how near a rule comes, 0 is best
     for number, rule in enumerate(rules, 1):
-        peers, ports = rule.get(SIDES[direction]) or [], rule.get("ports") or []
+        peers = rule.get(SIDES[direction]) or []
+        ports = rule.get("ports") or []
         peer_fits = not peers or any(is_peer(each, peer, namespace) for each in peers)
         fits = [is_port(each, peer) for each in ports] or [True]
         port_fits = True in fits or (None if None in fits else False)
@@ -385,7 +396,8 @@ def is_port(each: Spec, peer: Peer) -> bool | None:
 
 
 def _port_words(each: Spec) -> str:
-    port, last = each.get("port"), each.get("endPort")
+    port = each.get("port")
+    last = each.get("endPort")
     numbers = f"{port}-{last}" if last else str(port if port is not None else "")
     return f"{each.get('protocol') or 'TCP'} {numbers}".strip()
 
@@ -393,9 +405,11 @@ def _port_words(each: Spec) -> str:
 def _peer_words(each: Spec, namespace: str) -> str:
     block = each.get("ipBlock")
     if block is not None:
-        cidr, excepted = str(block["cidr"]), ", ".join(map(str, block.get("except") or []))
+        cidr = str(block["cidr"])
+        excepted = ", ".join(map(str, block.get("except") or []))
         return text_for("cause.except", cidr=cidr, excepted=excepted) if excepted else cidr
-    pods, of_namespace = selector_words(each.get("podSelector")), each.get("namespaceSelector")
+    pods = selector_words(each.get("podSelector"))
+    of_namespace = each.get("namespaceSelector")
     named = (of_namespace or {}).get("matchLabels") or {}
     if of_namespace is None:
         where = text_for("cause.in_namespace", namespace=namespace)
@@ -461,10 +475,8 @@ def denying_rule(spec: Spec, peer: Peer, direction: str) -> str:
 
 def _as_rule(rule: Spec, direction: str) -> tuple[list[Spec], list[Spec]]:
     """Return peers and ports of a rule of such a policy as those of a NetworkPolicy, whose rules stay as they are."""
-    peers, ports = (
-        rule.get(SIDES[direction]) or [],
-        [*(rule.get("ports") or ()), *(rule.get("protocols") or ())],
-    )
+    peers = rule.get(SIDES[direction]) or []
+    ports = [*(rule.get("ports") or ()), *(rule.get("protocols") or ())]
     if "action" not in rule:
         return peers, ports
     return [each for one in peers for each in _as_peers(one)], list(map(_as_port, ports))
@@ -487,7 +499,8 @@ def _as_port(port: Spec) -> Spec:
             between = wanted.get("range") or {}
             first = wanted.get("number", between.get("start"))
             return {"protocol": protocol.upper(), "port": first, "endPort": between.get("end")}
-    number, between = port.get("portNumber") or {}, port.get("portRange") or {}
+    number = port.get("portNumber") or {}
+    between = port.get("portRange") or {}
     if between:
         return {**between, "port": between.get("start"), "endPort": between.get("end")}
     return number or {"port": port.get("namedPort")}
@@ -499,7 +512,8 @@ def _as_port(port: Spec) -> Spec:
 def _group_rule(rule: Spec, side: str) -> tuple[str, str]:
     """Return the protocol of a security group's rule, IP for all, and the rule in words."""
     remote = rule.get("remoteAddress") or rule.get("remoteSecurityGroup") or ""
-    low, high = rule.get("portRangeMin"), rule.get("portRangeMax")
+    low = rule.get("portRangeMin")
+    high = rule.get("portRangeMax")
     port = "" if not low else f" {low}" if high in (None, low) else f" {low}-{high}"
     protocol = str(rule.get("protocol")).upper()
     if protocol == "ALL":
@@ -509,12 +523,14 @@ def _group_rule(rule: Spec, side: str) -> tuple[str, str]:
 
 def group_rules(specs: Mapping[str, Spec], peer: Peer, direction: str, with_end: bool) -> str:
     """Return what the security groups of a port allow, which is not this packet, or that OVN lacks a rule of theirs."""
-    side, allowed = SIDES[direction], []
+    side = SIDES[direction]
+    allowed = []
     for spec in specs.values():
         rules = spec.get(f"{direction}Rules") or []
         only_allows = all(rule.get("policy") == "allow" for rule in rules)
         for rule in rules:
-            remote, low = str(rule.get("remoteAddress") or ""), rule.get("portRangeMin")
+            remote = str(rule.get("remoteAddress") or "")
+            low = rule.get("portRangeMin")
             protocol, words = _group_rule(rule, side)
             fits = protocol == peer.protocol or protocol in ("IP", f"IPv{6 if ':' in peer.address else 4}")
             if low and fits:
@@ -585,7 +601,8 @@ def next_steps(
 
     ``masquerades`` returns whether a subnet has natOutgoing, None when unknown; it is called only where that matters.
     """
-    outcome, packet = main_outcome(explained.trace), plan.packet
+    outcome = main_outcome(explained.trace)
+    packet = plan.packet
     if outcome is None:
         return []
     facts = {
@@ -612,7 +629,9 @@ def _delivered(
     names: Names,
     masquerades: Callable[[str], bool | None],
 ) -> Steps:
-    outputs, source, destination = list(dict.fromkeys(explained.trace.outputs)), plan.source, plan.destination
+    outputs = list(dict.fromkeys(explained.trace.outputs))
+    source = plan.source
+    destination = plan.destination
     port = outputs[0] if len(outputs) == 1 else ""
     receiver = names.port(port) if port else None
     if port.startswith("localnet.") or outcome.port_type == "localnet":
@@ -656,7 +675,8 @@ def _dropped(plan: TracePlan, explained: ExplainedTrace, outcome: Outcome, names
             yield from _unbound(outcome, names)
         case "port_security" if end.ips:
             own = text_for("join.list").join((*end.ips, end.mac) if end.mac else end.ips)
-            last, side = explained.last_packet, "src" if end is plan.source else "dst"
+            last = explained.last_packet
+            side = "src" if end is plan.source else "dst"
             if end is plan.destination and end.lsp and end.lsp != egress_port(outcome, explained.stages):
                 yield "route", {}
                 return
@@ -676,7 +696,8 @@ def _dropped(plan: TracePlan, explained: ExplainedTrace, outcome: Outcome, names
 
 def _unbound(outcome: Outcome, names: Names) -> Steps:
     """Yield the next step for a port that no node hosts."""
-    port, owner = outcome.port, names.port(outcome.port)
+    port = outcome.port
+    owner = names.port(outcome.port)
     if outcome.port_type in ("chassisredirect", "l3gateway"):
         yield "unbound_gateway", {"port": port.removeprefix("cr-")}
     elif owner is not None and owner.kind in ("Pod", "VirtualMachine"):

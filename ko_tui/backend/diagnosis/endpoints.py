@@ -63,7 +63,8 @@ def _other_mac(
     cluster: Connection, plan: TracePlan, explained: ExplainedTrace, bindings: PortBindings
 ) -> Diagnosis | None:
     """Return that the pod to which a packet goes has no logical port, or one with another MAC address."""
-    address, end = explained.last_packet.get(f"ip{plan.packet.family}.dst", ""), plan.destination
+    address = explained.last_packet.get(f"ip{plan.packet.family}.dst", "")
+    end = plan.destination
     if end.kind == "service" and address and not explained.arrives:
         with suppress(KoError):
             end = receiver(cluster, end, address)
@@ -78,7 +79,8 @@ def _other_mac(
 
 def _stale_endpoint(cluster: Connection, plan: TracePlan, explained: ExplainedTrace) -> Diagnosis | None:
     """Return that a load balancer chose an endpoint that the Service has lost."""
-    service, address = plan.destination, explained.last_packet.get(f"ip{plan.packet.family}.dst", "")
+    service = plan.destination
+    address = explained.last_packet.get(f"ip{plan.packet.family}.dst", "")
     served = {(port.protocol, port.number) for port in service_ports(service)}
     if service.kind != "service" or (plan.packet.protocol, plan.packet.dst_port) not in served:
         return None
@@ -96,11 +98,13 @@ def _own_hop(
 
     The default route of Kube-OVN's default VPC is such: policies send the pods of each node's port groups there.
     """
-    outcome, source = main_outcome(explained.trace), plan.source
+    outcome = main_outcome(explained.trace)
+    source = plan.source
     here = next((step for step in explained.stages if outcome and step.stage is outcome.stage), None)
     if outcome is None or outcome.reason != "resolve" or here is None or here.block is None:
         return None
-    hop, router = next_hop(outcome, explained.stages), bindings.ports.get(here.block.inport)
+    hop = next_hop(outcome, explained.stages)
+    router = bindings.ports.get(here.block.inport)
     owners = (bindings.ports[name].datapath for name in bindings.routed(source.lsp, hop))
     if router is None or router.datapath not in owners:
         return None
@@ -119,7 +123,8 @@ def _own_hop(
 
 def _offline(cluster: Connection, plan: TracePlan, explained: ExplainedTrace) -> Diagnosis | None:
     """Return that OVN's own health check has taken out the endpoints of a Service, and none is left."""
-    outcome, service = main_outcome(explained.trace), plan.destination
+    outcome = main_outcome(explained.trace)
+    service = plan.destination
     if service.kind == "service" and outcome is not None and outcome.reason == "no_backend":
         with suppress(KoError):
             if offline := offline_endpoints(cluster, service.namespace, service.name):
@@ -132,13 +137,16 @@ def _for_clients_outside(cluster: Connection, plan: TracePlan, explained: Explai
 
     A router with a gateway port translates back only replies that leave by it (ovn-northd(8), lr_out_undnat).
     """
-    packet, address, stages = plan.packet, plan.packet.ip_dst, [step.stage for step in explained.stages]
+    packet = plan.packet
+    address = plan.packet.ip_dst
+    stages = [step.stage for step in explained.stages]
     served = any(one.name == "lr_in_defrag" and address in one.match.split() for one in stages)
     if not served or plan.source.kind not in ("pod", "vm", "attachment"):
         return None
     node = next(iter(explained.trace.outputs), "").partition("node-")[2]
     by_node = node and not any(map(is_translated, stages)) and device_to(cluster, node, address) != ""
-    verdict, vip = Verdict.UNKNOWN if by_node else Verdict.DROPPED, (address, str(packet.dst_port))
+    verdict = Verdict.UNKNOWN if by_node else Verdict.DROPPED
+    vip = (address, str(packet.dst_port))
     with suppress(KoError):
         for row in cluster.rows("nb", "Load_Balancer", ("name", "vips"), max_age=60.0).value:
             if vip in map(split_port, row["vips"] or {}):
@@ -177,13 +185,16 @@ def conclude(explained: ExplainedTrace, end: Diagnosis | None) -> None:
     """Set what the ends tell, and the verdict that it gives."""
     explained.end = end
     if end is not None and end.verdict is not None:
-        explained.verdict, explained.decided = end.verdict, ""
+        explained.verdict = end.verdict
+        explained.decided = ""
         explained.headline = explained.reason = end.text()
 
 
 def _by_kernel(cluster: Connection, plan: TracePlan, explained: ExplainedTrace) -> Diagnosis | None:
     """Return that a real packet, or its reply, leaves by another port: the sender's kernel decides that."""
-    source, destination, address = plan.source, plan.destination, plan.packet.ip_dst
+    source = plan.source
+    destination = plan.destination
+    address = plan.packet.ip_dst
     if plan.packet.protocol not in IP_PROTOCOLS or ip_address(address).is_multicast:
         return None  # sent by a certain port, not by a route
     values: dict[str, object] = {"place": source.key, "address": address}
@@ -210,7 +221,9 @@ def _by_kernel(cluster: Connection, plan: TracePlan, explained: ExplainedTrace) 
 
 
 def _diagnose(plan: TracePlan, explained: ExplainedTrace) -> Diagnosis | None:
-    packet, source, destination = plan.packet, plan.source, plan.destination
+    packet = plan.packet
+    source = plan.source
+    destination = plan.destination
     here = {"vpc": source.vpc, "switch": source.switch}
     values: dict[str, object] = {"end": destination.key, "address": packet.ip_dst, **here}
     if "rpl" in "".join(packet.ct[:1]):
@@ -218,7 +231,8 @@ def _diagnose(plan: TracePlan, explained: ExplainedTrace) -> Diagnosis | None:
         return Diagnosis("answer", {**values, "end": packet.ip_src if outside else source.key})
     if destination.kind == "service":
         return _service(plan, explained, values)
-    ports, ends = explained.trace.outputs, (packet.src_port, packet.dst_port)
+    ports = explained.trace.outputs
+    ends = (packet.src_port, packet.dst_port)
     if ends in _DHCP and not destination.lsp and explained.verdict is not Verdict.REPLIED:
         facts = {"port": source.lsp, "family": packet.family, "subnet": source.switch}
         return Diagnosis("no_dhcp", facts, Verdict.UNKNOWN)
@@ -254,7 +268,8 @@ def _diagnose(plan: TracePlan, explained: ExplainedTrace) -> Diagnosis | None:
 
 def _leaves(plan: TracePlan, explained: ExplainedTrace) -> Diagnosis | None:
     """Return that a packet goes to an address outside of OVN, which may be a Service's endpoint."""
-    ports, (to_nodes, outside) = explained.trace.outputs, _ways_out(explained)
+    ports = explained.trace.outputs
+    (to_nodes, outside) = _ways_out(explained)
     if not ports or not (to_nodes or outside) or (to_nodes and meant_for_node(explained)):
         return None
     address = explained.last_packet.get(f"ip{plan.packet.family}.dst") or plan.packet.ip_dst
@@ -332,7 +347,8 @@ def _node_has_route(cluster: Connection, node: str, address: str) -> bool | None
 
 def reason_key(explained: ExplainedTrace) -> str:
     """Return the stable key of why a packet is lost, or of what outside of OVN decides; "" when it arrives."""
-    end, outcome = explained.end, main_outcome(explained.trace)
+    end = explained.end
+    outcome = main_outcome(explained.trace)
     if end is not None and (end.is_open or end.verdict is not None):
         return "" if end.verdict is Verdict.DELIVERED else end.key
     lost = outcome is not None and outcome.verdict not in (Verdict.DELIVERED, Verdict.REPLIED)
@@ -358,7 +374,8 @@ def to_itself(source: Endpoint, destination: Endpoint, address: str) -> bool:
 def _service(plan: TracePlan, explained: ExplainedTrace, values: dict[str, object]) -> Diagnosis | None:
     packet = plan.packet
     ports = [f"{port.protocol} {port.number}" for port in service_ports(plan.destination)]
-    listed, port = ", ".join(ports), f"{packet.protocol} {packet.dst_port}"
+    listed = ", ".join(ports)
+    port = f"{packet.protocol} {packet.dst_port}"
     left = Verdict.LEFT if explained.trace.outputs and any(_ways_out(explained)) else None
     if plan.source.kind == "node":
         return Diagnosis("node_service", values)

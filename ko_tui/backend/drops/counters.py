@@ -261,7 +261,9 @@ def _filtered(run: CommandRun, selection: str, before: Reading | None) -> Readin
     flows = _by_key(filter(drops_packets, printed))
     selected = frozenset(line for line in lines if _SELECTOR.fullmatch(line))
     selected = selected.union(map(_selector, flows.values()))
-    at, sizes, missed = time.monotonic(), dict[int, int](), dict[int, int]()
+    at = time.monotonic()
+    sizes = dict[int, int]()
+    missed = dict[int, int]()
     for table, active, lookups, matched in parse_tables(run.stdout):
         sizes[table] = active
         if lookups > matched and table < LOG_TO_PHY:
@@ -351,7 +353,8 @@ def _drops_of(node: str, now: Reading, before: Reading | None, rules: Rules) -> 
 
 def _grown(flow: OpenFlow, before: Reading) -> int:
     """Return the packets since the last look. A flow that was replaced begins to count from 0."""
-    last, now = before.flows.get(flow.key), flow.packets or 0
+    last = before.flows.get(flow.key)
+    now = flow.packets or 0
     counted = (last.packets or 0) if last is not None else 0
     return now - counted if now >= counted else now
 
@@ -361,7 +364,8 @@ def parse_counters(lines: Iterable[str]) -> Iterator[tuple[str, int]]:
 
     Reads ``coverage/show`` and ``dpctl/show -s`` of ovs-appctl. The bridges' own interfaces, often down, are left out.
     """
-    port, in_kernel = "", False
+    port = ""
+    in_kernel = False
     for line in lines:
         if (counter := _COVERAGE.match(line)) is not None:
             if counter[1] not in _COUNTED_ELSEWHERE:
@@ -393,9 +397,13 @@ class DropDetails(Struct, frozen=True):
 def drop_details(cluster: Connection, cookie: str, owner: ObjectRef | None) -> DropDetails:
     """Return the rule behind a drop, given the flow's cookie and its object. Raises the errors of the source."""
     known: _Known = cluster.answers.get(KNOWN, _Known, max_age=math.inf).value
-    row, flow, stage, match = known.flows.get(cookie), None, "", ""
+    row = known.flows.get(cookie)
+    flow = None
+    stage = ""
+    match = ""
     if row is not None:
-        stage, match = _stage(row), str(row["match"])
+        stage = _stage(row)
+        match = str(row["match"])
         flow = explain_flow(stage, match, str(row["actions"]), priority=int(row["priority"]))
     if port := known.ports.get(cookie):
         rows = cluster.rows("nb", "Logical_Switch_Port", ("port_security",), where=(f"name={port}",)).value
@@ -490,7 +498,8 @@ class Rules:
         self._datapaths: dict[int, Datapath] = {}
         self._owners: dict[str, ObjectRef | None] = {}
         known: _Known = cluster.answers.get(KNOWN, _Known, max_age=math.inf).value
-        self._flows, self._ports = known.flows, known.ports
+        self._flows = known.flows
+        self._ports = known.ports
 
     def learn(self, flows: Iterable[OpenFlow]) -> None:
         """Ask the databases for what is behind these flows. Raises ClusterError kinds."""
@@ -515,7 +524,8 @@ class Rules:
         return str((row["external_ids"] or {}).get("stage-hint", "")) if row else ""
 
     def _owner(self, cookie: str, northbound: NorthboundRows) -> ObjectRef | None:
-        row, hint = self._flows.get(cookie), self._hint(cookie)
+        row = self._flows.get(cookie)
+        hint = self._hint(cookie)
         if row is None or not hint:
             return None
         return find_owner(hint, northbound, str(row["match"]), int(row["priority"]))
@@ -576,7 +586,8 @@ class Rules:
         row = self._flows.get(flow.cookie)
         if row is None:
             return self._of_table(flow, datapath, node)
-        name, match = _stage(row), str(row["match"])
+        name = _stage(row)
+        match = str(row["match"])
         stage = Stage(int(row["table_id"]), name, match=match, priority=int(row["priority"]))
         place = datapath.name if datapath else ""
         key = reason_of(name, match, str(row["actions"]))

@@ -124,9 +124,11 @@ class SampleStream:
             line, end, rest = self._rest.partition(b"\n")
             if not end:
                 return
-            self.port, self._rest = int(line), rest
+            self.port = int(line)
+            self._rest = rest
         while len(self._rest) >= (size := _LENGTH + int.from_bytes(self._rest[:_LENGTH])):
-            datagram, self._rest = self._rest[_LENGTH:size], self._rest[size:]
+            datagram = self._rest[_LENGTH:size]
+            self._rest = self._rest[size:]
             try:
                 message = self._reader.read(datagram)
             except ValueError:
@@ -228,7 +230,9 @@ class PacketNames:
             return  # addresses will do
         if inventory is self._inventory:
             return
-        self._inventory, self._by_mac, self._by_ip = inventory, {}, {}
+        self._inventory = inventory
+        self._by_mac = {}
+        self._by_ip = {}
         for end in inventory.endpoints:
             if end.mac:
                 self._by_mac[end.mac] = end
@@ -272,8 +276,10 @@ class PacketNames:
         A packet from outside is traced from the node. None when the trace ends elsewhere, or there was no time for it.
         """
         record = sample.fields
-        source, address = str(record.get("src_addr", "")), str(record.get("dst_addr", ""))
-        protocol, port = _protocol(record).replace("icmp6", "icmp"), int(record.get("dst_port") or 0)
+        source = str(record.get("src_addr", ""))
+        address = str(record.get("dst_addr", ""))
+        protocol = _protocol(record).replace("icmp6", "icmp")
+        port = int(record.get("dst_port") or 0)
         start = sender.key if sender is not None else f"node//{sample.node}"
         key = (sample.datapath, sample.rule, start, source, address, protocol, port)
         if key not in self._traced:
@@ -332,7 +338,8 @@ def _end(end: Endpoint | None, address: str, mac: object, port: int) -> str:
 
 
 def _question(sender: Endpoint | None, address: str, record: Mapping[str, Any]) -> str:
-    protocol, port = _protocol(record).removesuffix("6"), int(record.get("dst_port") or 0)
+    protocol = _protocol(record).removesuffix("6")
+    port = int(record.get("dst_port") or 0)
     served = f" {protocol} {port or ''}".rstrip() if protocol in IP_PROTOCOLS else ""
     return f"edit {sender.key} {address}{served}" if sender is not None else f"only to {address}{served}"
 
@@ -392,7 +399,8 @@ class _Listeners:
         why = ""
         self._starting.acquire()
         try:
-            pod, command = self._cluster.ovs(stream.node), long_command(LISTENER, self._seconds)
+            pod = self._cluster.ovs(stream.node)
+            command = long_command(LISTENER, self._seconds)
             why = failure(
                 run_long(self._cluster, pod, command, cancel=self._over, on_stdout=take, writes=True)
             )
@@ -405,11 +413,14 @@ class _Listeners:
 
     def ports(self) -> dict[str, int]:
         """Wait for the port of each node; once most have one, for the others as long again. Raises ClusterError."""
-        began, limit, most = time.monotonic(), LISTEN_SECONDS, False
+        began = time.monotonic()
+        limit = LISTEN_SECONDS
+        most = False
         while any(not stream.port and node not in self.failed for node, stream in self.streams.items()):
             passed = time.monotonic() - began
             if not most and 2 * len(self._ports()) > len(self.streams):
-                most, limit = True, min(limit, passed + max(MORE_SECONDS, passed))
+                most = True
+                limit = min(limit, passed + max(MORE_SECONDS, passed))
             if passed >= limit:
                 break
             time.sleep(TICK / 4)
@@ -532,7 +543,8 @@ def watch_packets(
 # -- Samples of ACLs, by the numbers that collectors print: newer Kube-OVN lets OVN sample NetworkPolicies --
 
 ACL_LISTENER = "/kube-ovn/kube-ovn-acl-sample"  # in Kube-OVN's image; it prints the cookie of each sample
-ENABLED, GROUP = "--enable-acl-sampling=", "--acl-sampling-local-group-id="
+ENABLED = "--enable-acl-sampling="
+GROUP = "--acl-sampling-local-group-id="
 
 
 class AclSample(Struct, frozen=True):
@@ -584,16 +596,20 @@ def decode_acl_sample(cluster: Connection, text: str) -> AclSample:
             tr("{text!r} is not the cookie or metadata of a sample.", text=text),
             tr("Write a decimal number, or a hexadecimal one as 0x640abcde000000c8."),
         )
-    metadata, key, application = number & 0xFFFFFFFF, number >> 32 & 0xFFFFFF, number >> 56
+    metadata = number & 0xFFFFFFFF
+    key = number >> 32 & 0xFFFFFF
+    application = number >> 56
     places = {each.tunnel_key: each.name for each in datapaths(cluster).value} if key else {}
-    acl, apps = None, list[Row]()
+    acl = None
+    apps = list[Row]()
     with suppress(ToolFailed, UsageError):  # OVN before 24.09 has no such tables
         apps = cluster.rows("nb", "Sampling_App", ("id", "type")).value
         acl = _sampled_acl(cluster, metadata)
     named = next((str(app["type"]) for app in apps if int(app["id"]) == application), "")
     rule = None
     if acl is None:
-        rules, flow = Rules(cluster), OpenFlow("", f"{metadata:08x}", 0, 0, f"metadata={key:#x}", "drop")
+        rules = Rules(cluster)
+        flow = OpenFlow("", f"{metadata:08x}", 0, 0, f"metadata={key:#x}", "drop")
         rules.learn([flow])
         rule = rules.of(flow, "") if rules.has_logical_flow(flow) else None
     return AclSample(metadata, application, named, places.get(key, ""), acl, rule)

@@ -79,13 +79,16 @@ def known_of(cluster: Connection, text: str) -> Known:
 
 
 def _known(cluster: Connection, text: str) -> Known:
-    version, names, found = None, None, dict[str, ObjectRef | None]()
+    version = None
+    names = None
+    found = dict[str, ObjectRef | None]()
     words = dict.fromkeys(words_in(text))
     with suppress(KoError):
         for row in cluster.rows("sb", "SB_Global", ("options",), max_age=OWNER_AGE).value:
             version = known_release((row["options"] or {}).get("northd_internal_version", ""))
     with suppress(KoError):
-        names, rows = names_of(cluster.inventory().endpoints), NorthboundRows(cluster)
+        names = names_of(cluster.inventory().endpoints)
+        rows = NorthboundRows(cluster)
         found |= {word: names.addresses.get(word) or names.ports.get(word) for word in words}
         uuids = [word for word in words if _UUID.fullmatch(word)][:UUIDS_AT_ONCE]
         prefixes = [uuid[:8] for uuid in uuids]
@@ -145,7 +148,8 @@ def load_flows(
     """Return all flows of one datapath (name or UUID), of all for ; ``on_progress`` gets the bytes received so far."""
     from ko_tui.ovn.output.lflow_list import FlowStore
 
-    store, size = FlowStore(), 0
+    store = FlowStore()
+    size = 0
     database = _whole_database(cluster, cancel)
     if database is not None:
         from ko_tui.backend.cluster.saved_tools import lflow_list
@@ -156,7 +160,8 @@ def load_flows(
 
     def begin() -> None:
         nonlocal store, size
-        store, size = FlowStore(), 0
+        store = FlowStore()
+        size = 0
 
     def take(part: bytes) -> None:
         nonlocal size
@@ -191,7 +196,8 @@ def flow_rows(
     """
     if not uuids:
         return []
-    prefixes, rows = set(uuids), list[Row]()
+    prefixes = set(uuids)
+    rows = list[Row]()
     if not cluster.live:
         saved = cluster.saved_southbound().table(table)
         chosen = (row for uuid in saved if uuid[:8] in prefixes and (row := saved.get(uuid)))

@@ -74,7 +74,8 @@ def dump_flows(
         run = check(cluster.run(cluster.ovs(node), argv, timeout=DUMP_SECONDS, cancel=cancel))
     except NoSuchContainer:  # its pod was replaced since the pods were listed
         run = check(cluster.run(cluster.ovs(node, max_age=0.0), argv, timeout=DUMP_SECONDS, cancel=cancel))
-    flows, taken_at = tuple(parse_dump(run.stdout)), now()
+    flows = tuple(parse_dump(run.stdout))
+    taken_at = now()
     unnamed = NodeFlows(flows, taken_at, command=run.kubectl())
     if not named:
         return unnamed

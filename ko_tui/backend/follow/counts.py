@@ -11,7 +11,8 @@ from ko_tui.i18n import tr
 from ko_tui.ovn.packet import PORT_PROTOCOLS, Packet, split_port
 from ko_tui.util.regex import regex
 
-BURST, BURST_SECONDS = 30, 0.25
+BURST = 30
+BURST_SECONDS = 0.25
 
 # Node -> interface -> its place, None where packets only pass.
 Interfaces = Mapping[str, Mapping[str, Place | None]]
@@ -19,7 +20,8 @@ Interfaces = Mapping[str, Mapping[str, Place | None]]
 
 def addresses_of(way: Followed) -> tuple[set[str], set[str]]:
     """Return the source and destination addresses that the packet has on its way."""
-    packet, stages = way.result.plan.packet, way.result.explained.stages
+    packet = way.result.plan.packet
+    stages = way.result.explained.stages
     ip = f"ip{packet.family}"
     sources = {packet.ip_src, *(stage.packet.get(f"{ip}.src", "") for stage in stages)} - {""}
     if way.endpoint:  # the trace may be that to another one

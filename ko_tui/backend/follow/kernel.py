@@ -30,7 +30,9 @@ from ko_tui.ovn.packet import Packet, Protocol, split_port, with_port
 from ko_tui.util.regex import regex
 
 COUNTERS = ("cat", "/proc/net/netstat", "/proc/net/snmp", "/proc/net/snmp6", "/proc/net/dev")
-REVERSE_PATH, QUEUE, UNSENT = "TcpExt.IPReversePathFilter", "TcpExt.ListenOverflows", "unsent"
+REVERSE_PATH = "TcpExt.IPReversePathFilter"
+QUEUE = "TcpExt.ListenOverflows"
+UNSENT = "unsent"
 CHECKSUM = regex(r"(Icmp|Tcp|Udp)\.InCsumErrors|(Icmp|Udp)6InCsumErrors")
 # Counters that tell a cause by themselves.
 CAUSES = {
@@ -191,7 +193,8 @@ class KernelDrops(Struct):
         """
         if name not in self.before:
             return None
-        kernel, before = self.kernels[name], self.before[name]
+        kernel = self.kernels[name]
+        before = self.before[name]
         now = self._count(kernel)
         risen = {key: count - before.get(key, 0) for key, count in now.items()}
         # A node drops packets of other connections too: a counter that rose by far more shows nothing.
@@ -269,7 +272,9 @@ def _concerns(rule: str, way: Followed, *, counted: bool = False) -> bool:
 
     ``counted``: it has counted as many packets, so it may also name none, or a set of them.
     """
-    (sources, targets), words, ports = addresses_of(way), rule.split(), {*map(str, server_ports(way))}
+    (sources, targets) = addresses_of(way)
+    words = rule.split()
+    ports = {*map(str, server_ports(way))}
     protocols = {"tcp", "udp", "icmp"}.intersection(rule.partition("reject with")[0].split())
     if protocols - {way.result.plan.packet.protocol} or (way.refusal and "reject" not in rule.lower()):
         return False
@@ -303,7 +308,8 @@ def receivers(cluster: Connection, plan: TracePlan) -> dict[int, str]:
 
     Conntrack of the sender's node has them. The sender's own endpoint is left out.
     """
-    packet, source = plan.packet, plan.source
+    packet = plan.packet
+    source = plan.source
     if not source.lsp or plan.destination.kind not in ("service", "address"):
         return {}
     with suppress(KoError):
@@ -325,7 +331,8 @@ def receivers(cluster: Connection, plan: TracePlan) -> dict[int, str]:
 
 def wrong_inside(kernels: KernelDrops, name: str, own: str, target: str, interface: str = "") -> Cause | None:
     """Return why a pod or node cannot send from its ``own`` address, to ``target`` if given; None when it can."""
-    cluster, kernel = kernels.cluster, kernels.kernels.get(name)
+    cluster = kernels.cluster
+    kernel = kernels.kernels.get(name)
     if kernel is None or not (interface := kernel.interface or interface):
         return None
     ends = cluster.inventory().endpoints
@@ -348,7 +355,8 @@ def wrong_inside(kernels: KernelDrops, name: str, own: str, target: str, interfa
 
 def wrong_settings(kernels: KernelDrops, name: str, packet: Packet) -> Cause | None:
     """Return why a kernel that gets packets does not reply itself: it ignores pings, or has sent them elsewhere."""
-    cluster, kernel = kernels.cluster, kernels.kernels.get(name)
+    cluster = kernels.cluster
+    kernel = kernels.kernels.get(name)
     if kernel is None:
         return None
     if packet.protocol is Protocol.ICMP:
@@ -365,14 +373,17 @@ def wrong_settings(kernels: KernelDrops, name: str, packet: Packet) -> Cause | N
 
 def explain_silence(way: Followed, kernels: KernelDrops) -> Cause | None:
     """Return why a pod or node sends no packets of its own this way; None when nothing in its network prevents it."""
-    source, packet = way.result.plan.source, way.result.plan.packet
-    kernel, target = kernels.kernels.get(way.places[0].owner), way.result.plan.destination
+    source = way.result.plan.source
+    packet = way.result.plan.packet
+    kernel = kernels.kernels.get(way.places[0].owner)
+    target = way.result.plan.destination
     by_ovn0 = (
         source.kind == "node" and target.kind in ("pod", "vm") and not (target.vlan or target.host_network)
     )
     if kernel is None or not (source.kind == "pod" or by_ovn0) or packet.ip_src not in source.ips:
         return None
-    route, own = kernel.route(kernels.cluster, packet.ip_dst), "ovn0" if by_ovn0 else kernel.interface
+    route = kernel.route(kernels.cluster, packet.ip_dst)
+    own = "ovn0" if by_ovn0 else kernel.interface
     facts = {"name": kernel.name, "target": packet.ip_dst}
     if route is not None and route.hop and own not in ("", route.interface):
         return cause("by_another_interface", interface=route.interface, **facts)
@@ -412,7 +423,8 @@ def read_stale_mac(
     packets: Iterable[CapturedPacket], outside: Place, interface: str, target: str
 ) -> Cause | None:
     """Return the same from captured requests and replies."""
-    senders, receivers = dict[str, str](), dict[str, str]()  # own address -> MAC address
+    senders = dict[str, str]()  # own address -> MAC address
+    receivers = dict[str, str]()
     for packet in packets:
         if packet.linktype == LINKTYPE_ETHERNET:
             decoded = decode(packet)

@@ -37,7 +37,8 @@ from ko_tui.ovn.output.trace_model import NOT_IN_TEXT, Verdict
 from ko_tui.ovn.packet import Protocol
 from ko_tui.util.regex import regex
 
-LOOKS, COUNTED_AFTER = 2, 0.4  # seconds after which a switch has counted a packet
+LOOKS = 2  # seconds after which a switch has counted a packet
+COUNTED_AFTER = 0.4
 STATUS = "status of packets"  # what it is cached as
 SWITCH_SECONDS = 5  # after which an ovs-vswitchd counts as silent
 ENOUGH = 30  # packets from which a cause may be told;
@@ -53,7 +54,8 @@ _LIMIT = regex(r"^zone=(\d+),limit=(\d+),count=(\d+)", re.MULTILINE)
 
 def predicted(cluster: Connection, way: Followed) -> Cause | None:
     """Return why OVN does not deliver the packets, by their trace; None when it does."""
-    plan, known = way.result.plan, way.result.explained.endpoints
+    plan = way.result.plan
+    known = way.result.explained.endpoints
     if way.kept:
         return cause("kept", node=plan.source.node, endpoint=way.endpoint, service=plan.request.destination)
     if plan.request.dst_mac == ANY_MAC and not plan.source.vlan:
@@ -178,8 +180,11 @@ def find_loss(
     if partial and (found := kernels.cause(way.places[last].owner, lost, way=way)):
         return Loss(last, False, count if way.refusal else lost, count, *found)
     # Answers arrive at the source: its kernel may drop them.
-    lost, packet, first = len(way.answers[0]), way.result.plan.packet, way.places[0]
-    name, sender = first.name, way.places[-1].name
+    lost = len(way.answers[0])
+    packet = way.result.plan.packet
+    first = way.places[0]
+    name = first.name
+    sender = way.places[-1].name
     found = kernels.cause(name, lost, source=packet.ip_dst, sender=sender, way=way if way.is_stuck else None)
     if way.is_stuck or first.kind == "node":  # it may drop them for their MAC address
         found = found or wrong_inside(kernels, first.owner, packet.ip_src, "", first.interface)
@@ -213,7 +218,8 @@ class _Leg(Struct, frozen=True):
 
     def explain(self) -> Loss:
         places = self.way.places
-        here, there = places[self.at], places[self.following]
+        here = places[self.at]
+        there = places[self.following]
         sent_to = Counter(filter(None, (self.way.sent_to.get((here.node, mark)) for mark in self.missing)))
         if here.kind == "tunnel" and sent_to:
             there = Place("tunnel", sent_to.most_common(1)[0][0], "tunnel")
@@ -262,7 +268,8 @@ class _Leg(Struct, frozen=True):
         """Return that replies from outside go to an old MAC address; None for others. A probe has no more packets."""
         if here.kind != "outside" or not self.answer or self.way.probed:
             return None
-        interface, target = here.interface or self.way.entry, self.way.result.plan.packet.ip_dst
+        interface = here.interface or self.way.entry
+        target = self.way.result.plan.packet.ip_dst
         return stale_mac(self.cluster, here, interface, self.way.outside, target)
 
     def _lost_reply(self) -> Cause | None:
@@ -293,7 +300,8 @@ class _Leg(Struct, frozen=True):
             return cause("no_forwarding", node=here.node, setting=setting)
         pod = self.cluster.cni(here.node) if here.netns else self.cluster.ovs(here.node)
         name, interface = (here.name, "") if here.netns else (here.node, here.interface)
-        lost, kernel = len(self.missing), Kernel(name, here.node, pod, here.netns)
+        lost = len(self.missing)
+        kernel = Kernel(name, here.node, pod, here.netns)
         found = self.kernels.cause(name, lost, source=source, interface=interface, way=self.way)
         if found := found or kernel.no_way_to(self.cluster, target):
             return found
@@ -416,11 +424,15 @@ def _node(cluster: Connection, name: str) -> Kernel:
 
 def _no_answer(cluster: Connection, way: Followed, kernels: KernelDrops, lost: int) -> Cause | None:
     """Return why packets arrive and are not answered; None when they may need no answer."""
-    last, packet = way.places[-1], way.result.plan.packet
+    last = way.places[-1]
+    packet = way.result.plan.packet
     if last.kind == "outside":
         return _no_answer_from_outside(cluster, way, last)
-    name, interface, sender = last.owner, "" if last.kind == "pod" else last.interface, way.places[0].name
-    targets, ports = addresses_of(way)[1], server_ports(way)
+    name = last.owner
+    interface = "" if last.kind == "pod" else last.interface
+    sender = way.places[0].name
+    targets = addresses_of(way)[1]
+    ports = server_ports(way)
     found = kernels.cause(name, lost, source=packet.ip_src, interface=interface, sender=sender, way=way)
     if found := found or wrong_settings(kernels, name, packet):
         return found
@@ -439,7 +451,9 @@ def _no_answer(cluster: Connection, way: Followed, kernels: KernelDrops, lost: i
 
 def _no_answer_from_outside(cluster: Connection, way: Followed, last: Place) -> Cause:
     """Return why nothing answers packets that left the cluster."""
-    plan, stages, node = way.result.plan, way.result.explained.stages, last.name or last.node
+    plan = way.result.plan
+    stages = way.result.explained.stages
+    node = last.name or last.node
     if (why := predicted(cluster, way)) and way.result.explained.verdict is Verdict.DROPPED:
         return why
     mac = stages[-1].packet.get("eth.dst", "") if stages else ""

@@ -152,7 +152,8 @@ class Followed(Struct):
         return repeated and not (self.acknowledged or self.probed or self.refusal or self.crowded)
 
     def to_json(self) -> dict[str, Any]:
-        loss, seen = self.loss, self.watched if self.requests else []
+        loss = self.loss
+        seen = self.watched if self.requests else []
         return {
             "packet": self.line,
             "seconds": round(self.seconds, 1),

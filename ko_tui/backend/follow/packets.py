@@ -151,7 +151,8 @@ def follow(
         watch.run(3, seconds)
         result = run_trace(cluster, result.plan, cancel=cancel)
         for way in ways:
-            way.result, way.loss = result, None
+            way.result = result
+            way.loss = None
     used = watch.run(ENOUGH if probe else 0, seconds)
     while not probe and watch.calmer is not None and not cancel.cancelled:
         used = watch.run(0, seconds, share=watch.calmer)
@@ -201,7 +202,10 @@ class _Watch:
         on_text: OnText,
         on_counts: OnCounts,
     ) -> None:
-        self.cluster, self.cancel, self.on_text, self.on_counts = cluster, cancel, on_text, on_counts
+        self.cluster = cluster
+        self.cancel = cancel
+        self.on_text = on_text
+        self.on_counts = on_counts
         self.ways = ways
         nodes = nodes_to_watch(cluster, ways[0].result, ways)
         left_out = tr("at most {most} nodes are watched", most=MOST_NODES)
@@ -239,7 +243,9 @@ class _Watch:
 
     def run(self, probe: int, seconds: float | None, *, share: Share | None = None) -> list[Followed]:
         """Capture until there are ENOUGH packets, or replies to ``probe`` of them; return the ways that had some."""
-        self.sightings, self.share, self.probed = [], share, probe
+        self.sightings = []
+        self.share = share
+        self.probed = probe
         self.began = inf
         self.clocks: dict[str, float] = {}  # node -> how far its clock is behind the local one, at most
         self.listening: set[Spot] = set()
@@ -247,7 +253,8 @@ class _Watch:
         self.ended: set[Spot] = set()
         self.first_port = first_probe_port(time.time())
         self.filter = capture_filter(self.ways, self.first_port if probe else 0, share)
-        over, most = Cancel(), seconds or SECONDS
+        over = Cancel()
+        most = seconds or SECONDS
         self.cancel.on_cancel(over.cancel)
         with ThreadPoolExecutor(len(self.spots) * 2, thread_name_prefix="ko-follow") as pool:
             captures = [pool.submit(self._capture, spot, int(most) + 20, over) for spot in self.spots]
@@ -293,7 +300,9 @@ class _Watch:
             way.others = sum(len(other.sent) for other in used if other is not way)
             # Of a share it is known that more packets passed, even when none was of the share.
             way.crowded = crowded or share is not None
-            way.seconds, way.probed, way.failed = until - began, self.probed, self.failed
+            way.seconds = until - began
+            way.probed = self.probed
+            way.failed = self.failed
             way.fast = is_fast(way, self.sightings)
             way.loss = (
                 None if self.cancel.cancelled else find_loss(self.cluster, way, self.before, self.kernels)
@@ -302,7 +311,8 @@ class _Watch:
 
     def _is_enough(self, began: float, quiet: float) -> bool:
         """Return whether each endpoint has had ENOUGH packets or one is stalled; later any, or none has come."""
-        counts, now = [max(len(way.sent), len(way.answers[0])) for way in self.ways], time.monotonic()
+        counts = [max(len(way.sent), len(way.answers[0])) for way in self.ways]
+        now = time.monotonic()
         if (now > quiet and not any(counts)) or any(map(is_stalled, self.ways)):
             return True
         new = any(
@@ -340,7 +350,8 @@ class _Watch:
 
     def _wait(self, done: Callable[[], bool], seconds: float) -> None:
         """Wait until something is so, the time is up or the person has cancelled; tell what was counted so far."""
-        deadline, told = time.monotonic() + seconds, -1
+        deadline = time.monotonic() + seconds
+        told = -1
         with self.changed:
             while True:
                 if told != len(self.sightings):
@@ -400,7 +411,8 @@ class _Watch:
 
     def _probe(self) -> None:
         """Send packets into the switch of the source's node as if its pod had sent them, the last of full size."""
-        packet, place = self.ways[0].result.plan.packet, self.ways[0].places[0]
+        packet = self.ways[0].result.plan.packet
+        place = self.ways[0].places[0]
         port = next(p for p in switch_ports(self.cluster, place.node).ports if p.name == place.interface)
         full = max(mtu for name, mtu in self.interfaces[place.node].values() if name == place.interface)
         # A port of its own for each: some switches keep a closed connection for minutes.
@@ -410,7 +422,8 @@ class _Watch:
             frame(replace(packet, src_port=one), size=size, number=one)
             for one, size in zip(ports, sizes, strict=True)
         ]
-        small, large = frames[: ENOUGH - LARGE], frames[ENOUGH - LARGE :]
+        small = frames[: ENOUGH - LARGE]
+        large = frames[ENOUGH - LARGE :]
 
         def send(group: Sequence[bytes]) -> None:
             argv = ("ovs-ofctl", "--timeout=10", "packet-out", BRIDGE, str(port.number), "resubmit(,0)")
@@ -443,7 +456,8 @@ def capture_filter(
     """
     packet = ways[0].result.plan.packet
     sources, targets = (set[str]().union(*ends) for ends in zip(*map(addresses_of, ways), strict=True))
-    words, inside = _hosts(targets), _is_inside(ways)
+    words = _hosts(targets)
+    inside = _is_inside(ways)
     if inside:
         words = f"{_hosts(sources)} and {words}"
     if packet.protocol in PORT_PROTOCOLS:

@@ -33,7 +33,8 @@ class Share(Struct, frozen=True):
 
     def condition(self, packet: Packet, server_port: int | str = "") -> str:
         """Return the pcap-filter(7) for the packets to and from a port, or for echo requests and replies."""
-        six, rest = packet.family == 6, f"% {self.one_of} = 0"
+        six = packet.family == 6
+        rest = f"% {self.one_of} = 0"
         if packet.protocol not in PORT_PROTOCOLS:
             return f"icmp6 and ip6[{TRANSPORT6 + 6}:2] {rest}" if six else f"icmp and icmp[6:2] {rest}"
         words = f"{packet.protocol} port {server_port} and "
@@ -60,6 +61,7 @@ def share_of(sightings: Sequence[Sighting], before: Share | None = None) -> Shar
     if not own or (before and before.one_of == PRIMES[-1]):
         return None
     span = max(own[-1].time - own[0].time, 0.0001)
-    expected, least = SECONDS * len({one.mark for one in own}) / span, before.one_of if before else 1
+    expected = SECONDS * len({one.mark for one in own}) / span
+    least = before.one_of if before else 1
     fitting = (prime for prime in PRIMES if prime > least and expected * least / prime <= PACKETS)
     return Share(next(fitting, PRIMES[-1]))

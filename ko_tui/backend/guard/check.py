@@ -68,7 +68,8 @@ def check(tool: str, argv: Sequence[str], *, mode: Mode = READ_ONLY, capture: bo
                 if mode == ALLOW_WRITE:
                     return Decision(True, "", limited, True, f"{tool}: {' '.join(commands)} (writes)")
             except Refused as in_any_mode:
-                reason, never = in_any_mode.reason, True
+                reason = in_any_mode.reason
+                never = True
         unlock = tr("--allow-write without --read-only-strict") if mode == STRICT else "--allow-write"
         return _refuse(reason, f"{tool}: not listed", never=never, unlock=unlock)
     if mode == STRICT:
@@ -150,7 +151,8 @@ def check_argv(argv: Sequence[str], *, mode: Mode = READ_ONLY) -> Decision:
 
 def _unwrap(argv: Sequence[str]) -> tuple[list[str], bool]:
     """Return the command behind the wrappers, and whether it enters a pod's network."""
-    words, entered = list(argv), False
+    words = list(argv)
+    entered = False
     if words[:3] == ["timeout", "-k", "2"]:
         if len(words) < 5 or not _TIME_LIMIT.fullmatch(words[3]):
             raise Refused(tr("This use of timeout is not allowed."))
@@ -158,7 +160,8 @@ def _unwrap(argv: Sequence[str]) -> tuple[list[str], bool]:
     if words[:1] == ["nsenter"]:
         if len(words) < 3 or not _NETNS.fullmatch(words[1]):
             raise Refused(tr("This use of nsenter is not allowed."))
-        words, entered = words[2:], True
+        words = words[2:]
+        entered = True
     return words, entered
 
 

@@ -257,7 +257,8 @@ def _appctl() -> list[str]:
 
 
 def _rest() -> list[str]:
-    ofctl, dpctl = tables.OPTIONS["ovs-ofctl"], tables.OPTIONS["ovs-dpctl"]
+    ofctl = tables.OPTIONS["ovs-ofctl"]
+    dpctl = tables.OPTIONS["ovs-dpctl"]
     client = tables.OPTIONS["ovsdb-client"]
     shown = tables.COMMANDS["ovs-dpctl"] - {"show"}
     datapath = tables.DATAPATH

@@ -29,7 +29,8 @@ NAME, BRIDGE, DATAPATH, INTERFACE, OVSDB_SERVER, OVSDB_FILE = (
     str(_ALLOWED["operands"][name])
     for name in ("name", "bridge", "datapath", "interface", "ovsdb_server", "ovsdb_file")
 )
-COMMANDS, STRICT = _words("commands"), _words("strict")
+COMMANDS = _words("commands")
+STRICT = _words("strict")
 OPTIONS = {name: _options(name) for name in _ALLOWED["options"]}
 CTL = {
     tool: {name: frozenset(options.split()) for options, names in rows.items() for name in names.split()}

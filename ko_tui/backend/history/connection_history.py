@@ -33,7 +33,8 @@ from ko_tui.ovn.simulate.southbound import READ
 from ko_tui.util.regex import regex
 
 LAG = 30.0  # seconds that ovn-northd may take to compute the flows of a change
-SKEW, TICK = 1.0, 0.001
+SKEW = 1.0
+TICK = 0.001
 SHOWN = 0.999  # times are shown in whole seconds: what has the time of a change comes after it
 NORTHD = "ovn-northd"
 _OF_DATAPATHS = ("Logical_DP_Group", "Datapath_Binding")
@@ -72,18 +73,21 @@ def session_of(cluster: Connection, databases: dict[str, Database], taken_at: st
 
 def session_at(cluster: Connection, at: str, **options: Any) -> Session:
     """Return a session on the OVN databases of an earlier time, or after a change; see ``moment`` and ``past``."""
-    pasts, now = both_pasts(cluster, **options), present(cluster)
+    pasts = both_pasts(cluster, **options)
+    now = present(cluster)
     north, south = (each.history for each in pasts)
     if (number := at.removeprefix("#")).isdecimal():
         if not (count := north.count_to(int(number))) or int(number) > north.transactions[-1].number:
             raise UsageError(
                 tr("The history has no change {number}.", number=at), tr("ko-tui changes shows the numbers.")
             )
-        time, flows = north.transactions[count - 1].time, _computed(north, south, count)
+        time = north.transactions[count - 1].time
+        flows = _computed(north, south, count)
     elif (time := moment(at, now) + SHOWN) > now + SKEW:
         raise UsageError(tr("{text} is in the future.", text=at), tr("Name an earlier time."))
     else:
-        count, flows = north.count_until(time), south.count_until(time)
+        count = north.count_until(time)
+        flows = south.count_until(time)
     if time < (since := max(north.known_from(time), south.known_from(time))):
         raise NoHistory(
             tr(
@@ -107,7 +111,8 @@ def _computed(north: History, south: History, count: int) -> int:
     """
     time = north.transactions[count - 1].time
     later = [each.time for each in north.transactions[count:] if each.comment != NORTHD]
-    first, last = south.count_until(time - TICK), south.count_until(time + LAG)
+    first = south.count_until(time - TICK)
+    last = south.count_until(time + LAG)
     written = (n + 1 for n in range(first, last) if south.transactions[n].comment == NORTHD)
     return max(south.count_until(min([*later, time + LAG])), next(written, first))
 
@@ -119,13 +124,16 @@ def fate(cluster: Connection, request: TraceRequest, **options: Any) -> Fate:
     or a row that names one of its ports or addresses.
     """
     plan = make_plan(cluster, request)
-    kinds, ends = {"service": "Service", "node": "Node"}, (plan.source, plan.destination)
+    kinds = {"service": "Service", "node": "Node"}
+    ends = (plan.source, plan.destination)
     things = {said(ObjectRef(kinds.get(end.kind, "Pod"), end.name, namespace=end.namespace)) for end in ends}
     northern, south = both_pasts(cluster, **options)
-    north, database = northern.history, south.history.begin
+    north = northern.history
+    database = south.history.begin
     simulator = Simulator(database)
     one = _traced(cluster, plan, simulator, database, north.begin)
-    turns, waiting = [replace(one.turn, time=south.history.since)], list[Transaction]()
+    turns = [replace(one.turn, time=south.history.since)]
+    waiting = list[Transaction]()
     for transaction in south.history.transactions:
         waiting.append(transaction)
         if not one.may_change(simulator, database, transaction):
@@ -135,7 +143,8 @@ def fate(cluster: Connection, request: TraceRequest, **options: Any) -> Fate:
         database = database.after(each.data for each in waiting)
         simulator = simulator.updated(database, {row[:2] for each in waiting for row in each.rows()})
         waiting.clear()
-        before, time = one, transaction.time
+        before = one
+        time = transaction.time
         north = north.after(time - LAG)
         recent = replace(north, transactions=north.transactions[: north.count_until(time + SKEW)])
         one = _traced(cluster, plan, simulator, database, recent.at())
@@ -168,11 +177,13 @@ def _causes(
 def effect(cluster: Connection, change: Change, **options: Any) -> Comparison | None:
     """Return which connections a change broke and which it allowed; None where the logs lack the flows of then."""
     north, south = (past.history for past in both_pasts(cluster, **options))
-    begin, end = north.count_to(change.first - 1), north.count_to(change.number)
+    begin = north.count_to(change.first - 1)
+    end = north.count_to(change.number)
     time = north.transactions[begin].time - TICK if begin < end else TICK
     if max(north.known_from(time), south.known_from(time)) > time:
         return None
-    first, last = south.count_until(time), _computed(north, south, end)
+    first = south.count_until(time)
+    last = _computed(north, south, end)
     inventory = cluster.inventory()
     before, after = (
         NetworkState(cluster, inventory, {"nb": north.at(n), "sb": south.at(s)})

@@ -119,7 +119,8 @@ def changes_since(
             macs = [] if port else learned(south)
             lists = found.listed, moves(south, port), macs if everything else []
             found.listed = [*heapq.merge(*lists, key=lambda change: -change.time)]
-            found.learned, found.without_moves = len(macs), False
+            found.learned = len(macs)
+            found.without_moves = False
     wanted = "" if port else about.lower().replace("svc/", "service/")
     found.listed = [c for c in found.listed if wanted in f"{c.thing.kind}/{c.thing.path}".lower()]
     _add_writers(cluster, found.listed[:1] if "limit" in options else found.listed)
@@ -202,7 +203,8 @@ def past(cluster: Connection, database: Database, **options: Any) -> Past:
         return _verified(cluster, database, Past(history, pod, packed))
 
     def ask() -> Past:
-        known, root = read(), f"{database.upper()}_Global"
+        known = read()
+        root = f"{database.upper()}_Global"
         for saved in sorted(cluster.earlier, key=present, reverse=True):
             older = past(saved, database, limit=inf).history
             roots = {uuid for each in (older, known.history) for uuid in each.at(1).table(root)}
@@ -283,11 +285,13 @@ def flow_since(cluster: Connection, uuid: str) -> tuple[float, bool]:
     """
     with suppress(KoError):
         if not cluster.live:
-            history, row = past(cluster, "sb", limit=AHEAD_MB).history, f'"{uuid}'.encode()
+            history = past(cluster, "sb", limit=AHEAD_MB).history
+            row = f'"{uuid}'.encode()
             if any(each.startswith(uuid) for each in history.begin.table("Logical_Flow")):
                 return history.since, True
             return next((each.time for each in history.transactions if row in bytes(each.data)), 0.0), False
-        file, wanted = file_of("sb"), f'"_date":[0-9]+|"{uuid[:HINT]}-'
+        file = file_of("sb")
+        wanted = f'"_date":[0-9]+|"{uuid[:HINT]}-'
         argv = ("find", file, "-size", f"-{ASK_MB}M", "-exec", "nice", "grep", "-anoE", wanted, file, ";")
         found = _FOUND.findall(cluster.run(cluster.leader("sb").pod, argv, timeout=AHEAD_SECONDS).stdout)
         dates = {line: int(date) / 1000 for line, date in found if date}
@@ -304,7 +308,8 @@ def fetch_log(
     Of the file that was read before only what is new is read. Above ASK_MB ``cluster.agree`` is asked; above a
     ``limit`` in MB nothing is read. Raises ClusterError kinds and LargeLog.
     """
-    pod, before = _longest(cluster, database), cluster.answers.peek(("history", database))
+    pod = _longest(cluster, database)
+    before = cluster.answers.peek(("history", database))
     size = int(check(cluster.run(pod, ("stat", "-c", "%s", file_of(database)))).stdout)
     kept = gzip.decompress(before.value.packed) if before and before.value.pod == pod.name else b""
     # else the whole is less to send
@@ -322,7 +327,8 @@ def fetch_log(
             ),
             tr("To read it, add --large on the command line, or confirm the question."),
         )
-    packed, argv = bytearray(), ("nice", "gzip", "-c", file_of(database))
+    packed = bytearray()
+    argv = ("nice", "gzip", "-c", file_of(database))
     run = cluster.run(pod, argv, timeout=BACKUP_SECONDS, cancel=cancel, on_stdout=packed.extend)
     if run.exit_code != 2 or not packed:  # a warning: the file grew meanwhile
         check(run)

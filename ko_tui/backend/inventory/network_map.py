@@ -209,7 +209,8 @@ class _Map:
 
     def _gateways(self) -> Iterator[tuple[str, Entry]]:
         """Yield the routers' gateways with the node where each is active, and their NAT rules."""
-        columns, where = ("logical_port", "chassis", "mac", "options"), ("type=chassisredirect",)
+        columns = ("logical_port", "chassis", "mac", "options")
+        where = ("type=chassisredirect",)
         rows = self._cluster.rows("sb", "Port_Binding", columns, where=where).value
         if not rows:
             return
@@ -263,12 +264,14 @@ class _Map:
                 yield self._entry(kind, idle, "nat", own_address(kind, idle), tr("EIP without a rule"))
 
     def _rule(self, kind: str, rule: KubeObject, address: str) -> Entry:
-        spec, inside = rule.spec, next(iter(rule.values(FIELDS[kind].inner)), "?")
+        spec = rule.spec
+        inside = next(iter(rule.values(FIELDS[kind].inner)), "?")
         pod = next((end for ends in self._senders.values() for end in ends if inside in end.ips), None)
         name = str(spec.get("vpcSubnet") or (pod.key if pod is not None else ""))
         target = f"{name} ({inside})" if name else inside
         if "Dnat" in kind:
-            port, internal = spec.get("externalPort"), spec.get("internalPort")
+            port = spec.get("externalPort")
+            internal = spec.get("internalPort")
             protocol = str(spec.get("protocol") or "tcp").upper()
             detail: str = tr(
                 "DNAT {protocol} {port} to {target} port {internal}",

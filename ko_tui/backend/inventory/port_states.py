@@ -144,7 +144,8 @@ def _without_port(end: Endpoint, known: Known) -> Check:
 
 def _faults(known: Known) -> Iterator[tuple[tuple[str, str], Check]]:
     """Yield what is wrong, with the kind and the name of what it concerns."""
-    bindings, health = known.bindings or PortBindings({}), known.health or Health(0.0)
+    bindings = known.bindings or PortBindings({})
+    health = known.health or Health(0.0)
     faults = [("port.unbound", port.name) for port in bindings.unbound()]
     shared = (port for groups in bindings.shared().values() for group in groups for port in group)
     faults += [("port.shared_address", port) for port in shared]
@@ -164,7 +165,8 @@ def read_ports(cluster: Connection, known: Known, cancel: Cancel | None = None) 
     Where the southbound database is followed, only its size is read. On a large cluster no missing step is looked
     for: each takes a scan of two tables.
     """
-    ends, before = cluster.inventory(cancel=cancel).endpoints, (known.ends, known.bindings)
+    ends = cluster.inventory(cancel=cancel).endpoints
+    before = (known.ends, known.bindings)
     large = is_large(cluster)
     known.is_past = cluster.is_past
     known.is_saved = not cluster.live
@@ -177,7 +179,8 @@ def read_ports(cluster: Connection, known: Known, cancel: Cancel | None = None) 
     yield port_states(ends, known)
     plain = port_states(ends, Known(known.bindings, is_past=known.is_past))
     without = [end for end in ends if end.key in plain and plain[end.key].key in UNEXPLAINED]
-    known.lacking, steps = bool(without), known.steps
+    known.lacking = bool(without)
+    steps = known.steps
     known.steps = {} if large else dict(_steps(cluster, without[:EXPLAINED]))
     if known.steps != steps:
         yield port_states(ends, known)
@@ -324,17 +327,21 @@ def _blocked(
 
     Of those that the flows treat alike, one is traced for all.
     """
-    likeness, groups = tracer.current_likeness(), dict[Hashable, list[Endpoint]]()
+    likeness = tracer.current_likeness()
+    groups = dict[Hashable, list[Endpoint]]()
     acls = cluster.rows("nb", "ACL", ("match",)).value
     named = {name for row in acls for name in _GROUP.findall(str(row["match"]))}
     for end in senders(ends, Endpoint("pod", "")):
-        common, stance = likeness.signature(end.lsp), likeness.stance(end.lsp, named)
+        common = likeness.signature(end.lsp)
+        stance = likeness.stance(end.lsp, named)
         groups.setdefault((common, place_of(cluster, end), stance) if common else end.key, []).append(end)
-    counts, allowed = {group[0].key: len(group) for group in groups.values()}, allowed_ports(cluster)
+    counts = {group[0].key: len(group) for group in groups.values()}
+    allowed = allowed_ports(cluster)
     for group in groups.values():
         packet = first_port(group[-1], allowed) or (Protocol.ICMP, 0)
         request = TraceRequest("everybody", group[-1].key, packet[0], dst_port=packet[1])
-        blocked, total = Counter[str](), 0
+        blocked = Counter[str]()
+        total = 0
         for one in tracer.to(request, is_source=lambda end: end.key in counts):
             total += counts[one.source.key]
             if one.key in ("acl", "nic_sends") and one.thing is not None:
@@ -346,7 +353,8 @@ def _blocked(
 
 def read_states(cluster: Connection, cancel: Cancel | None = None) -> dict[str, Check]:
     """Return the state of each endpoint, judged by all that can be read."""
-    known, states = Known(), dict[str, Check]()
+    known = Known()
+    states = dict[str, Check]()
     for read in (read_ports, read_findings, read_connections):
         *_, states = states, *read(cluster, known, cancel)
     return states

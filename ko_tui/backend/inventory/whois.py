@@ -134,7 +134,8 @@ def read_index(cluster: Connection, *, cancel: Cancel | None = None) -> Index:
 
 def _read(cluster: Connection, cancel: Cancel | None) -> Index:
     inventory = cluster.inventory(cancel=cancel)
-    problems, ends = list(inventory.problems), by_address(inventory.endpoints)
+    problems = list(inventory.problems)
+    ends = by_address(inventory.endpoints)
     owners = [owner for end in inventory.endpoints for owner in _of_endpoint(end)]
     read = lambda kind: cluster.source.list(KINDS[kind], cancel=cancel).items  # noqa: E731
     answers = dict(
@@ -188,12 +189,14 @@ def _of_policy(kind: str, policy: KubeObject, ends: Mapping[str, Sequence[Endpoi
 
 
 def _of_object(kind: str, thing: KubeObject, ends: Mapping[str, Sequence[Endpoint]]) -> Owner:
-    spec, reference = thing.spec, ObjectRef(kind, thing.name, namespace=thing.namespace)
+    spec = thing.spec
+    reference = ObjectRef(kind, thing.name, namespace=thing.namespace)
     vpc = str(spec.get("vpc") or (DEFAULT_VPC if kind == "Subnet" else ""))
     if kind not in FIELDS:
         return Owner("", reference, vpc=vpc)
     fields = FIELDS[kind]
-    own, inner = thing.values(fields.own), ",".join(thing.values(fields.inner))
+    own = thing.values(fields.own)
+    inner = ",".join(thing.values(fields.inner))
     targets = [end for end in ends.get(inner.partition(",")[0], ()) if vpc in ("", end.vpc)]
     return Owner(
         fields.role,
@@ -305,8 +308,10 @@ class Whose(Struct, frozen=True):
 
 def whose(cluster: Connection, text: str, *, cancel: Cancel | None = None) -> Whose:
     """Return who has an address, or the objects of a name. Raises ClusterError kinds: the pods cannot be listed."""
-    index, text = read_index(cluster, cancel=cancel), text.strip()
-    address, owners = canonical(text), index.find(text)
+    index = read_index(cluster, cancel=cancel)
+    text = text.strip()
+    address = canonical(text)
+    owners = index.find(text)
     if not (owners or address) and re.fullmatch(r"\d+(\.\d+){3}", text):
         raise UsageError(
             tr("Invalid IPv4 address: {text}", text=text),
@@ -335,7 +340,8 @@ def _state(subnet: KubeObject, address: str) -> str:
     for text in (*edges, *(subnet.spec.get("excludeIps") or ())):
         first, _, last = str(text).partition("..")
         with suppress(ValueError):
-            low, high = ipaddress.ip_address(first), ipaddress.ip_address(last or first)
+            low = ipaddress.ip_address(first)
+            high = ipaddress.ip_address(last or first)
             if low.version == number.version and int(low) <= int(number) <= int(high):
                 return "excluded"
     return "free"

@@ -43,8 +43,10 @@ MAY_AGE_S = 60.0
 # Short commands share 16 places and four in one pod: a hung server of ovn-central takes up to two, and the other
 # servers in that pod must still be asked. Long ones (captures, watches of a log) have places of their
 # own, so that they cannot keep the short ones out.
-SHORT_EXECS, SHORT_PER_POD = 16, 4
-LONG_EXECS, LONG_PER_POD = 32, 4
+SHORT_EXECS = 16
+SHORT_PER_POD = 4
+LONG_EXECS = 32
+LONG_PER_POD = 4
 LONG_S = 120.0
 ACCESS_REVIEWS = Resource("authorization.k8s.io", "v1", "selfsubjectaccessreviews", namespaced=False)
 
@@ -90,7 +92,8 @@ class LiveSource(Struct, eq=False, dict=True):
         self._long = Gate(LONG_EXECS, LONG_PER_POD)
         self._silent: dict[str, tuple[float, str]] = {}  # pod -> when and why it last began no command
         self._may: dict[tuple[str, ...], tuple[float, bool]] = {}
-        target, person = self._target, self._target.impersonate
+        target = self._target
+        person = self._target.impersonate
         self._info = SourceInfo(
             "live",
             target.context,
@@ -142,7 +145,8 @@ class LiveSource(Struct, eq=False, dict=True):
 
         request = Request(pod, argv, **options)
         gate = self._long if request.timeout > LONG_S else self._short
-        key, since = f"{pod.namespace}/{pod.name}", time.monotonic()
+        key = f"{pod.namespace}/{pod.name}"
+        since = time.monotonic()
         with self._rest.abort(request.cancel) as abort, gate.use(key, abort) as entered:
             if not entered:
                 raise ExecCancelled(tr("It was cancelled before it began."))
@@ -186,8 +190,10 @@ class LiveSource(Struct, eq=False, dict=True):
         return read_object(content, what)
 
     def check(self, resource: Resource, namespace: str, name: str, body: JsonObject) -> None:
-        path, query = self._path(resource, namespace, name), {"fieldManager": "ko-tui", "force": "true"}
-        kind, what = "application/apply-patch+yaml", f"check {resource.plural}"
+        path = self._path(resource, namespace, name)
+        query = {"fieldManager": "ko-tui", "force": "true"}
+        kind = "application/apply-patch+yaml"
+        what = f"check {resource.plural}"
         self._rest.call("PATCH", path, query | {"dryRun": "All"}, body=body, content_type=kind, what=what)
 
     def delete(self, resource: Resource, namespace: str, name: str) -> None:

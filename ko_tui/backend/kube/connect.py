@@ -57,7 +57,8 @@ def _carry(secure: ssl.SSLSocket, plain: socket.socket) -> None:
                     unsent[target] = unsent[target] or source.recv(64 * 1024)
                     if not unsent[target]:
                         return
-                    unsent[target], moved = unsent[target][target.send(unsent[target]) :], True
+                    unsent[target] = unsent[target][target.send(unsent[target]) :]
+                    moved = True
             if moved:
                 continue
             with selectors.DefaultSelector() as selector:
@@ -142,7 +143,8 @@ def proxy_for(url: str, configured: str, environment: Mapping[str, str]) -> Prox
 
 def bypassed(host: str, port: int, no_proxy: str) -> bool:
     """Return whether ``host`` is loopback or in NO_PROXY: names with their subdomains, addresses, networks, ``*``."""
-    address, host = _address(host), host.lower()
+    address = _address(host)
+    host = host.lower()
     if host == "localhost" or (address is not None and address.is_loopback):
         return True
     for entry in filter(None, (e.strip().lower() for e in no_proxy.split(","))):
@@ -285,7 +287,8 @@ def _socks_tunnel(sock: socket.socket, proxy: Proxy, host: str, port: int) -> No
             )
         )
     if method == 2:
-        user, password = proxy.user.encode(), proxy.password.encode()
+        user = proxy.user.encode()
+        password = proxy.password.encode()
         sock.sendall(bytes([1, len(user)]) + user + bytes([len(password)]) + password)
         if _exactly(sock, 2)[1] != 0:
             raise ConnectionError(
@@ -375,7 +378,8 @@ _VALIDITY = regex(rb"\x30\x1e\x17\x0d\d{12}Z\x17\x0d(\d{12})Z")
 
 def client_certificate_ended(certificate: bytes) -> str:
     """Return when ``certificate`` (PEM) expired, as a date; "" while it is valid, or when that is unknown."""
-    begin, end = b"-----BEGIN CERTIFICATE-----", b"-----END CERTIFICATE-----"
+    begin = b"-----BEGIN CERTIFICATE-----"
+    end = b"-----END CERTIFICATE-----"
     first = certificate.partition(begin)[2].partition(end)[0]
     try:
         validity = _VALIDITY.search(base64.b64decode(first))

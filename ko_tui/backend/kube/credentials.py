@@ -103,7 +103,8 @@ class StaticCredentials(Credentials, eq=False):
         return super().renew(refused)
 
     def _obtain(self) -> tuple[Identity, float]:
-        token, until = self._user.text("token"), math.inf
+        token = self._user.text("token")
+        until = math.inf
         if path := self._user.path("tokenFile"):
             until = self.clock() + TOKEN_FILE_AGE_S
             try:
@@ -116,7 +117,8 @@ class StaticCredentials(Credentials, eq=False):
         if not authorization and self._user.text("username"):
             pair = f"{self._user.text('username')}:{self._user.text('password')}"
             authorization = "Basic " + base64.b64encode(pair.encode()).decode()
-        certificate, key = self._user.content("client-certificate"), self._user.content("client-key")
+        certificate = self._user.content("client-certificate")
+        key = self._user.content("client-key")
         return Identity(authorization, certificate, key), until
 
 
@@ -288,7 +290,8 @@ class PluginCredentials(Credentials, eq=False):
 
         from concurrent.futures import ThreadPoolExecutor, wait  # only plugins need them
 
-        end, late = time.monotonic() + self.timeout, False
+        end = time.monotonic() + self.timeout
+        late = False
         with ThreadPoolExecutor(2) as readers:
             reading = [readers.submit(_read_some, s, kill) for s in (process.stdout, process.stderr) if s]
             try:
@@ -335,7 +338,9 @@ class PluginCredentials(Credentials, eq=False):
     def _read(self, output: bytes, version: str) -> tuple[Identity, float]:
         try:
             answer = json.loads(output)
-            kind, api_version, status = answer["kind"], answer["apiVersion"], answer.get("status") or {}
+            kind = answer["kind"]
+            api_version = answer["apiVersion"]
+            status = answer.get("status") or {}
         except (ValueError, KeyError, TypeError, RecursionError):
             raise self._failure(tr("did not print an ExecCredential.")) from None
         if kind != "ExecCredential" or api_version != version or not isinstance(status, dict):

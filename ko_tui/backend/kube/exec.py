@@ -101,7 +101,8 @@ def handshake_refused(status: int, body: bytes, what: str) -> KoError:
     return error
 
 
-V5, V4 = "v5.channel.k8s.io", "v4.channel.k8s.io"
+V5 = "v5.channel.k8s.io"
+V4 = "v4.channel.k8s.io"
 
 
 class ExecTiming(Struct, frozen=True):
@@ -217,7 +218,12 @@ def not_begun(what: str) -> source.ExecTimeout:
 
 STDIN, STDOUT, STDERR, STATUS = range(4)
 CLOSE_CHANNEL = 255  # v5: "no more on this channel", followed by the channel's number
-CONTINUATION, TEXT, BINARY, CLOSE, PING, PONG = 0, 1, 2, 8, 9, 10
+CONTINUATION = 0
+TEXT = 1
+BINARY = 2
+CLOSE = 8
+PING = 9
+PONG = 10
 MAX_CONTROL = 125
 
 
@@ -252,10 +258,12 @@ class FrameReader:
         self._held = b""
         while view:
             if self._left:
-                part, view = bytes(view[: self._left]), view[self._left :]
+                part = bytes(view[: self._left])
+                view = view[self._left :]
                 self._left -= len(part)
                 if self._channel < 0:
-                    self._channel, part = part[0], part[1:]
+                    self._channel = part[0]
+                    part = part[1:]
                 if part:
                     yield Piece("data", self._channel, part)
             else:
@@ -271,10 +279,13 @@ class FrameReader:
                 ):
                     raise BadFrame(tr("unexpected frame of type {opcode}", opcode=opcode))
                 else:
-                    self._final, self._left, self._in_message = bool(view[0] & 0x80), length, True
+                    self._final = bool(view[0] & 0x80)
+                    self._left = length
+                    self._in_message = True
                 view = view[end:]
             if not self._left and self._final:
-                self._in_message, self._channel = False, -1
+                self._in_message = False
+                self._channel = -1
 
 
 def _header(view: memoryview) -> tuple[int, int, int]:
@@ -293,7 +304,8 @@ def _header(view: memoryview) -> tuple[int, int, int]:
 
 def frame(opcode: int, payload: bytes) -> bytes:
     """Return a whole frame of a client, which is masked."""
-    size, key = len(payload), os.urandom(4)
+    size = len(payload)
+    key = os.urandom(4)
     length = bytes([0x80 | size]) if size < 126 else b"\xfe" + size.to_bytes(2, "big")
     mask = (key * (size // 4 + 1))[:size]
     masked = int.from_bytes(payload, "big") ^ int.from_bytes(mask, "big")
@@ -442,14 +454,16 @@ class Stream(Struct, eq=False, dict=True):
                 return True
             except OSError as error:
                 # The peer may have ended with its status still unread: the read side tells.
-                self._out, self._input_open = b"", False
+                self._out = b""
+                self._input_open = False
                 self._lost = self._lost or (error.strerror or str(error))
                 return False
         return bool(self._out) or self._input_open
 
     def _queue_input(self) -> None:
         """Queue the next piece of the input, or its end (v5 only)."""
-        piece, self._input = self._input[:STDIN_CHUNK], self._input[STDIN_CHUNK:]
+        piece = self._input[:STDIN_CHUNK]
+        self._input = self._input[STDIN_CHUNK:]
         self._input_open = bool(piece)
         if piece:
             self._queue(BINARY, bytes([STDIN]) + piece.tobytes())
@@ -470,10 +484,12 @@ class Stream(Struct, eq=False, dict=True):
             except (ssl.SSLWantReadError, ssl.SSLWantWriteError, BlockingIOError):
                 return False
             except OSError as error:
-                self._closed, self._lost = True, error.strerror or str(error)
+                self._closed = True
+                self._lost = error.strerror or str(error)
                 return False
             if not data:
-                self._closed, self._lost = True, self._lost or tr("the connection ended")
+                self._closed = True
+                self._lost = self._lost or tr("the connection ended")
                 return False
             self._receive(data)
             if self._closed:
@@ -486,11 +502,13 @@ class Stream(Struct, eq=False, dict=True):
             for piece in self._reader.feed(data):
                 self._take(piece)
         except BadFrame as error:
-            self._closed, self._lost = True, str(error)
+            self._closed = True
+            self._lost = str(error)
 
     def _take(self, piece: Piece) -> None:
         if piece.kind == "close":
-            self._closed, self._lost = True, ""
+            self._closed = True
+            self._lost = ""
         elif piece.kind == "ping":
             self._queue(PONG, piece.payload)
         elif piece.kind == "pong":

@@ -97,7 +97,8 @@ class Response:
     """A response with its body unread. The names of ``headers`` are in title case."""
 
     def __init__(self, wire: Wire, keep: Callable[[Wire], None]) -> None:
-        self.wire, self._keep = wire, keep
+        self.wire = wire
+        self._keep = keep
         head = wire.next_event()
         while isinstance(head, h11.InformationalResponse) and head.status_code != 101:
             head = wire.next_event()
@@ -181,7 +182,8 @@ class Rest:
             certificate = (identity.certificate, identity.key)
             if self._context is None or self._certificate != certificate:
                 self._context = tls_context(self.target, identity)
-                self._certificate, self._session = certificate, None
+                self._certificate = certificate
+                self._session = None
                 self._idle.clear()
             return self._context
 
@@ -231,7 +233,8 @@ class Rest:
 
         Each piece that arrives counts as a sign of life: a long response over a slow line is not silence.
         """
-        pieces, size = [], 0
+        pieces = []
+        size = 0
         with self.silence.waiting():
             for piece in content(response):
                 self.silence.heard()
@@ -304,7 +307,8 @@ class Rest:
         ``repeats`` is for a request that is sent again when that turns out closed. Raises NotConnected, and OSError
         when the server does not complete the TLS handshake.
         """
-        context, since = self.context(identity), 0.0 if repeats else time.monotonic() - KEPT_S
+        context = self.context(identity)
+        since = 0.0 if repeats else time.monotonic() - KEPT_S
         while self._idle:
             try:
                 wire = self._idle.pop()
@@ -360,7 +364,8 @@ class Rest:
             wire.sock.close()
         else:
             wire.http.start_next_cycle()
-            wire.used_at, wire.until = time.monotonic(), 0.0
+            wire.used_at = time.monotonic()
+            wire.until = 0.0
             self._idle.append(wire)
 
     def failure(self, error: Exception, abort: Abort) -> KoError:

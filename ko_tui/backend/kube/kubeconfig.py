@@ -193,7 +193,8 @@ def load(kubeconfig: str | None = None, environment: Mapping[str, str] | None = 
 
 def in_cluster(env: Mapping[str, str], account: Path = SERVICE_ACCOUNT) -> Kubeconfig | None:
     """Return the service account of the pod that ko-tui runs in; None outside a pod."""
-    host, port = env.get("KUBERNETES_SERVICE_HOST"), env.get("KUBERNETES_SERVICE_PORT")
+    host = env.get("KUBERNETES_SERVICE_HOST")
+    port = env.get("KUBERNETES_SERVICE_PORT")
     if not host or not port or not (account / "token").exists():
         return None
     shown = f"[{host}]" if ":" in host else host

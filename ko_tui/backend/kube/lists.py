@@ -184,10 +184,12 @@ def list_all(
         query["labelSelector"] = label_selector
     if field_selector:
         query["fieldSelector"] = field_selector
-    path, what = collection(resource, namespace), f"list {resource.plural}"
+    path = collection(resource, namespace)
+    what = f"list {resource.plural}"
     for restart in range(RESTARTS + 1):
         items: list[KubeObject] = []
-        more, size = "", 0
+        more = ""
+        size = 0
         if restart and on_page is not None:
             on_page(())
         try:
@@ -351,7 +353,8 @@ def _lines(response: http.Response) -> Iterator[bytes]:
         for line in whole:
             if held:
                 held.append(line)
-                line, held = b"".join(held), []
+                line = b"".join(held)
+                held = []
             if line.strip():
                 yield line
         if rest:

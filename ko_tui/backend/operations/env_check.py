@@ -40,9 +40,11 @@ def env_check(
     ``on_checks`` gets each node's checks as they come. Nodes without a ready pod and nodes that do not respond are
     unknown.
     """
-    check, title = check_node, tr("Environment of the nodes")
+    check = check_node
+    title = tr("Environment of the nodes")
     if tuning:
-        check, title = check_settings, tr("Performance settings of the nodes")
+        check = check_settings
+        title = tr("Performance settings of the nodes")
     report = Report(title)
 
     def take(checks: list[Check]) -> None:
@@ -63,7 +65,8 @@ def env_check(
         silent(node, tr("no kube-ovn-cni pod runs there"))
     ready = [(node, ref(pod, CNI)) for node, pod in pods.items() if is_ready(pod)]
     answers = ask_all(ready, lambda place: check(cluster, *place, cancel), cancel=cancel)
-    answered, saved = 0, True
+    answered = 0
+    saved = True
     for answered, ((node, _), answer) in enumerate(answers, 1):  # noqa: B007
         if isinstance(answer, NotInSnapshot):
             saved = False
@@ -147,7 +150,8 @@ def agents(run: CommandRun, node: str) -> Check:
 
 def geneve(udp: CommandRun, udp6: CommandRun, tunnels: CommandRun, node: str) -> Check:
     """Check that the kernel (/proc/net/udp) or Open vSwitch listens on the Geneve port."""
-    socket, program = f":{GENEVE_PORT:04X} ", ""
+    socket = f":{GENEVE_PORT:04X} "
+    program = ""
     if socket in udp.stdout or socket in udp6.stdout:
         program = tr("the kernel")
     elif f"({GENEVE_PORT})" in tunnels.stdout or f"_sys_{GENEVE_PORT}" in tunnels.stdout:

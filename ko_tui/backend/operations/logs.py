@@ -255,7 +255,9 @@ class LogArchive:
 
     def add_stream(self, name: str, content: IO[bytes], size: int, mtime: float) -> None:
         member = tarfile.TarInfo(_safe(name))
-        member.size, member.mtime, member.mode = size, int(mtime), 0o600
+        member.size = size
+        member.mtime = int(mtime)
+        member.mode = 0o600
         with self._lock, writable(self.path):
             self._tar.addfile(member, content)
             self.files += 1
@@ -327,7 +329,8 @@ def new_lines(before: Mapping[str, Sequence[LogLine]], now: Mapping[str, Sequenc
     """Return the lines that were not there before, of all daemons in order of time."""
     found: list[LogLine] = []
     for daemon, lines in now.items():
-        old, new = [line.text for line in before.get(daemon, ())], [line.text for line in lines]
+        old = [line.text for line in before.get(daemon, ())]
+        new = [line.text for line in lines]
         most = min(len(old), len(new))
         kept = next(count for count in range(most, -1, -1) if old[len(old) - count :] == new[:count])
         found += lines[kept:]

@@ -145,7 +145,8 @@ def _ask(cluster: Connection, database: Database, pod: KubeObject) -> Member:
     daemon = ("ovn-appctl", "-T", "5", "-t", ctl(database))
     storage_status = (*daemon, "ovsdb-server/get-db-storage-status", SCHEMA[database])
     problem = status.problem if status.kind == "unreadable" else ""
-    words, storage = (answer.stdout or answer.stderr).rstrip(), ""
+    words = (answer.stdout or answer.stderr).rstrip()
+    storage = ""
     with suppress(KoError):  # the first answer stands
         stored = cluster.run(where, storage_status, timeout=SECONDS)
         words += f"\n{(stored.stdout or stored.stderr).rstrip()}"
@@ -201,7 +202,8 @@ def plan_kick(cluster: Connection, database: Database, server: str) -> KickPlan:
     Refused: a server that nobody knows, the leader, and any removal after which the servers that are alive now
     would be fewer than a majority.
     """
-    members, schema = ask_members(cluster, database), SCHEMA[database]
+    members = ask_members(cluster, database)
+    schema = SCHEMA[database]
     leaders = [m for m in members if m.status.is_leader and m.status.leader == "self"]
     if any(m.status.kind == "standalone" for m in members):
         raise UsageError(

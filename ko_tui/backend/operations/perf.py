@@ -40,7 +40,9 @@ from ko_tui.util.regex import regex
 
 # -- The tools that measure (qperf, iperf3, iperf), and the rows of their results --
 
-IPERF3, QPERF, QPERF_DATA = 5201, 19765, 19766
+IPERF3 = 5201
+QPERF = 19765
+QPERF_DATA = 19766
 GROUP = "224.0.0.100"
 STREAMS = 10
 _LATENCY = regex(r"^(tcp|udp)_lat:\s*\n\s+latency\s*=\s*([\d.,]+) (ns|us|ms|sec)\b", re.MULTILINE)
@@ -228,14 +230,16 @@ class Measuring(Struct):
             latency = read_latency(self.run(self.source, f"qperf {self.target} {limits} tcp_lat udp_lat"))
             if "tcp" in latency and "udp" not in latency:
                 self.problems.append(tr("qperf UDP: no reply"))
-            udp, tcp = self._throughput(size, udp=True), self._throughput(size, udp=False)
+            udp = self._throughput(size, udp=True)
+            tcp = self._throughput(size, udp=False)
             values = {"tcp_latency_us": latency.get("tcp"), "udp_latency_us": latency.get("udp")}
             values |= {"tcp_bits": tcp.bits, "udp_bits": udp.bits, "udp_lost": udp.lost}
         return PerfRow(size, **values, problems=tuple(dict.fromkeys(self.problems)))
 
     def run(self, pod: PodRef, line: str) -> str:
         """Return what a command prints; why it failed is added to the problems."""
-        limit, argv = 2 * self.seconds + GRACE, line.split()
+        limit = 2 * self.seconds + GRACE
+        argv = line.split()
         command = ("timeout", "-k", "2", str(limit), *argv)
         try:
             done = self.cluster.run(pod, command, timeout=limit + 5, cancel=self.cancel, writes=True)
@@ -265,7 +269,8 @@ class Measuring(Struct):
 
     def _multicast(self, size: int, *, full: bool) -> Rate | None:
         """Return what the listener gets at full rate or 1 Mbit/s; None for nothing."""
-        heard, started = bytearray(), Event()
+        heard = bytearray()
+        started = Event()
         group = f"{GROUP}%{self.device}" if self.device else GROUP
         # Its reports on the way count when the sender's last word, after which it tells of the whole, is lost.
         server = long_command(f"iperf -s -u -B {group} -f k -i 0.5".split(), self.seconds + GRACE)
@@ -367,7 +372,8 @@ RECOVERY_SECONDS = 180.0
 SETTLE_SECONDS = 30.0
 POLL_SECONDS = 0.2
 NORTHD = ("ovn-appctl", "-T", "5", "-t", "ovn-northd", "status")
-IMAGE, TAG = "test", "v1.13.0"  # the image that kubectl-ko uses, beside Kube-OVN's own in its registry
+IMAGE = "test"  # the image that kubectl-ko uses, beside Kube-OVN's own in its registry
+TAG = "v1.13.0"
 READY_SECONDS = 300.0
 HOUR = 3600  # after which the pods end, if nobody removes them
 _IMAGE = regex(r"[A-Za-z0-9][A-Za-z0-9._:/@-]{0,254}")
@@ -549,7 +555,8 @@ def run_perf(
 def _measure(
     plan: PerfPlan, objects: TemporaryObjects, result: PerfResult, on_row: OnSection, waiting: Waiting
 ) -> None:
-    cluster, cancel = waiting.cluster, waiting.cancel
+    cluster = waiting.cluster
+    cancel = waiting.cancel
     pods: dict[str, str] = {}
     for word in ("server", "client", "host-server", "host-client"):
         node = plan.server if word.endswith("server") else plan.client
@@ -571,7 +578,8 @@ def _measure(
         measuring = Measuring(cluster, source, listener, target, plan.seconds, cancel)
         if part == "host-multicast":
             devices = measuring.run(listener, "ip -o addr show")
-            measuring.address, measuring.device = addresses[source.name], read_device(devices, target)
+            measuring.address = addresses[source.name]
+            measuring.device = read_device(devices, target)
         result.sections.append(section)
         waiting.on_text(
             tr(

@@ -45,7 +45,8 @@ from ko_tui.ovn.ovsdb.file import DatabaseFileError, loads, records
 from ko_tui.util.files import replace_file
 
 Kind = Literal["clustered", "standalone", "unusable"]
-NB, SB = "ovnnb_db.db", "ovnsb_db.db"
+NB = "ovnnb_db.db"
+SB = "ovnsb_db.db"
 DATABASE_FILES = (NB, SB, "ovnnb_db.hdr", "ovnsb_db.hdr")
 NAME = "OVN_Northbound"
 
@@ -60,7 +61,9 @@ class Restore:
     """One restore, new or resumed. ``on_text`` is told each step and what came of it."""
 
     def __init__(self, central: Central, journal: RestoreJournal, *, on_text: OnText) -> None:
-        self.central, self.journal, self._say = central, journal, on_text
+        self.central = central
+        self.journal = journal
+        self._say = on_text
         self._first = journal.members[0].node
         self._nodes = [m.node for m in journal.members]
         self._own = f"ko-restore-{journal.stamp}-"  # how the names of files begin that it makes
@@ -175,7 +178,9 @@ class Restore:
                 tr("The prepared file differs from its source: {prepared}.", prepared=prepared)
             )
         self._write("restored.db", back)
-        journal.sha256, journal.rows, journal.file = hashlib.sha256(back).hexdigest(), prepared.rows, name
+        journal.sha256 = hashlib.sha256(back).hexdigest()
+        journal.rows = prepared.rows
+        journal.file = name
         return tr(
             "{total} rows from {source}, read back and compared",
             total=sum(prepared.rows.values()),
@@ -418,7 +423,8 @@ class MemberFile(Struct, frozen=True):
 def examine(node: str, content: bytes, database: str) -> MemberFile:
     """Return how far ``content`` can be read as a file of ``database``. Raises nothing."""
     good = term = index = 0
-    clustered, problem = False, ""
+    clustered = False
+    problem = ""
     stream = io.BytesIO(content)
     try:
         for magic, body in records(stream, tr("the file")):
@@ -426,9 +432,11 @@ def examine(node: str, content: bytes, database: str) -> MemberFile:
                 clustered = True
                 at = msgspec.json.decode(body, type=_Position)
                 if at.index is not None:
-                    term, index = at.term or term, at.index
+                    term = at.term or term
+                    index = at.index
                 elif at.prev_index is not None:
-                    term, index = at.prev_term or 0, at.prev_index
+                    term = at.prev_term or 0
+                    index = at.prev_index
             good = stream.tell()
     except DatabaseFileError as error:
         problem = error.what
@@ -495,7 +503,10 @@ class Central:
         seconds: float = SECONDS,
         pods: Mapping[str, PodRef] | None = None,
     ) -> None:
-        self.cluster, self._stamp, self._cancel, self._seconds = cluster, stamp, cancel, seconds
+        self.cluster = cluster
+        self._stamp = stamp
+        self._cancel = cancel
+        self._seconds = seconds
         self._pods = dict(pods or {})
         self._waiting = Waiting(cluster, seconds, cancel, on_text, patient=True)
 
@@ -584,7 +595,8 @@ class Central:
         return PodRef(found[0].namespace, found[0].name, CONTAINER)
 
     def _create(self, node: str, number: int) -> None:
-        source, namespace = self.cluster.source, self.cluster.namespace
+        source = self.cluster.source
+        namespace = self.cluster.namespace
         name = f"{APP}-{self._stamp}-{zlib.crc32(node.encode()):08x}-{number}"
         body = helper_body(source.get(DEPLOYMENTS, namespace, CENTRAL), node, name)
         source.create(PODS, namespace, marked(body, self._stamp, "restore", utc(LIFE_SECONDS)))
@@ -700,7 +712,8 @@ def files_volume(deployment: KubeObject) -> dict[str, Any]:
 
 def helper_body(deployment: KubeObject, node: str, name: str) -> JsonObject:
     """Return a pod with ovn-central's access to /etc/ovn and no more."""
-    spec, volume = deployment.spec["template"]["spec"], files_volume(deployment)
+    spec = deployment.spec["template"]["spec"]
+    volume = files_volume(deployment)
     kept = ("priorityClassName", "serviceAccountName", "imagePullSecrets")
     body = pod_body(
         name,

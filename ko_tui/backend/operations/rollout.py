@@ -100,7 +100,8 @@ class Waiting(Struct, frozen=True):
 
         Raises RolloutStuck with the last text and ``advice``, and ExecCancelled.
         """
-        began, last = time.monotonic(), ""
+        began = time.monotonic()
+        last = ""
         while text := self._missing(missing):
             if text != last:
                 last = text
@@ -148,7 +149,8 @@ class Waiting(Struct, frozen=True):
 
         Old pods are deleted one after the other where the DaemonSet only replaces deleted ones (OnDelete).
         """
-        source, namespace = self.cluster.source, self.cluster.namespace
+        source = self.cluster.source
+        namespace = self.cluster.namespace
         source.patch(
             resource, namespace, name, {"spec": {"template": {"metadata": {"annotations": {MARK: mark}}}}}
         )
@@ -286,7 +288,8 @@ def _wait_for_leaders(waiting: Waiting) -> None:
 
 def _delete_pods(waiting: Waiting, selector: str) -> None:
     """Delete pods, and wait until they are gone: until then their workload still counts them as available."""
-    source, namespace = waiting.cluster.source, waiting.cluster.namespace
+    source = waiting.cluster.source
+    namespace = waiting.cluster.namespace
     old = source.list(PODS, namespace=namespace, label_selector=selector).items
     uids = {pod.metadata.uid for pod in old}
     for pod in old:

@@ -52,8 +52,10 @@ from ko_tui.util.regex import regex
 
 MANAGED = "app.kubernetes.io/managed-by"
 NAME = "ko-tui"
-RUN_LABEL, OPERATION_LABEL = "ko-tui/run", "ko-tui/operation"
-OWNER_NOTE, UNTIL_NOTE = "ko-tui/owner", "ko-tui/until"
+RUN_LABEL = "ko-tui/run"
+OPERATION_LABEL = "ko-tui/operation"
+OWNER_NOTE = "ko-tui/owner"
+UNTIL_NOTE = "ko-tui/until"
 KINDS = (PODS, SERVICES, DAEMONSETS)
 GONE_SECONDS = 60.0
 RETRY_SECONDS = 30.0
@@ -216,7 +218,8 @@ def utc(after: float = 0.0) -> str:
 def wait_for_pods(waiting: Waiting, names: Sequence[str]) -> dict[str, str]:
     """Return the addresses of created pods once all are ready. Raises RolloutStuck with the reason, at once when a pod
     cannot start."""
-    cluster, ready = waiting.cluster, dict[str, str]()
+    cluster = waiting.cluster
+    ready = dict[str, str]()
 
     def missing() -> str:
         pods = [cluster.source.get(PODS, cluster.namespace, name) for name in names]
@@ -366,7 +369,8 @@ def find_leftovers(cluster: Connection, *, unread: list[str] | None = None) -> l
 def _of_others(cluster: Connection, run: str, operation: str, who: str, until: str) -> RunJournal:
     """Return an empty journal for a run that has none here. ``until``: the time when it is over."""
     journal = RunJournal(run, operation, cluster.info.label, cluster.info.server, cluster.namespace, "")
-    journal.owner, journal.busy = who or "somebody", until > utc()
+    journal.owner = who or "somebody"
+    journal.busy = until > utc()
     return journal
 
 
@@ -482,7 +486,8 @@ def directory() -> Path:
 # -- Settings of drop sampling: options of NB_Global, and on each node a collector set and a flow --
 
 BRIDGE = "br-int"
-COLLECTOR_SET, DOMAIN = "debug_drop_collector_set", "debug_drop_domain_id"
+COLLECTOR_SET = "debug_drop_collector_set"
+DOMAIN = "debug_drop_domain_id"
 COLLECTOR = "collector set"  # as a setting of a node; its value is the table that gets a flow
 # external_ids of a collector set: the run that created it, by whom, until when, and what else it has changed.
 LABEL = "ko-tui"
@@ -541,7 +546,8 @@ def _sampling_of_others(
             if not _RUN.fullmatch(run) or run in known:
                 continue
             if run not in found:
-                who, until = ids.get(OWNER_ID, ""), ids.get(UNTIL_ID, "")
+                who = ids.get(OWNER_ID, "")
+                until = ids.get(UNTIL_ID, "")
                 found[run] = _of_others(cluster, run, "drops --packets", who, until)
                 names = {COLLECTOR_SET, DOMAIN}.intersection(ids.get(OPTIONS_ID, "").split()) & {*options}
                 found[run].settings = [Setting("", name, options.get(name, "")) for name in sorted(names)]

@@ -47,7 +47,8 @@ def baseline(
     on_progress: Callable[[int, int], None] = lambda _done, _all: None,
 ) -> Baseline:
     """Return tests for every Service, every workload that a NetworkPolicy protects, and the way out of the cluster."""
-    selection, reachability = Selection(cluster, cancel=cancel), Reachability(cluster, cancel=cancel)
+    selection = Selection(cluster, cancel=cancel)
+    reachability = Reachability(cluster, cancel=cancel)
     services = (end for end in selection.endpoints if end.kind == "service" and end.ips)
     destinations = [each for end in services for each in _ports_of(end)]
     destinations += [*_protected(cluster, selection), (OUTSIDE, [TraceRequest("", OUTSIDE)])]

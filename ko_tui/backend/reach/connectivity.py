@@ -87,7 +87,8 @@ def check_connectivity(
     A test that names what does not exist has a ``problem``; the others are checked. Raises ClusterError kinds when the
     cluster cannot be read.
     """
-    checker, results = _Checker(cluster, cancel), []
+    checker = _Checker(cluster, cancel)
+    results = []
     for done, test in enumerate(tests):
         on_progress(done, len(tests))
         try:
@@ -101,7 +102,8 @@ class _Checker:
     """Checks tests one after the other. What is known of a path counts for all of them."""
 
     def __init__(self, cluster: Connection, cancel: Cancel | None) -> None:
-        self._cluster, self._cancel = cluster, cancel
+        self._cluster = cluster
+        self._cancel = cancel
         self._selection = Selection(cluster, cancel=cancel)
         self._reachability = Reachability(cluster, cancel=cancel)
         self._ends = {end.key: end for end in self._selection.endpoints}
@@ -109,14 +111,18 @@ class _Checker:
 
     def check(self, test: ConnectivityTest) -> ConnectivityResult:
         """Compare the paths of a test with what it expects, and explain those that differ. Raises KoError kinds."""
-        selection, count, left = self._selection, 0, 0
+        selection = self._selection
+        count = 0
+        left = 0
         sources = _sources(selection, test)
         found = (_located(test, "to", text, partial(_requests, selection)) for text in test.to)
-        broken, unknown = [], []
+        broken = []
+        unknown = []
         for request in [request for requests in found for request in requests]:
             expected = [(source, allowed) for source, allowed in sources if source.key != request.destination]
             results = self._trace(request, [source for source, _ in expected])
-            count, explained = count + len(expected), 0
+            count = count + len(expected)
+            explained = 0
             for source, allowed in expected:
                 one = results[source.key]
                 passes = one.reached or one.leaks(request.protocol)
@@ -184,7 +190,8 @@ class _Checker:
 
     def _why_allowed(self, path: CheckedPath) -> str:
         """Return which rule lets the packets of a path pass that should be blocked."""
-        cluster, request = self._cluster, replace(path.request, backend="")
+        cluster = self._cluster
+        request = replace(path.request, backend="")
         with suppress(KoError):
             destination = self._ends.get(request.destination) or find_destination(
                 cluster, request.destination, ""
@@ -199,7 +206,8 @@ def _located(test: ConnectivityTest, key: str, text: str, find: Callable[[str], 
     try:
         return find(text)
     except KoError as error:
-        what, place = N_("{place}: {key} = {text!r}: {problem}"), test.places.get(key, "")
+        what = N_("{place}: {key} = {text!r}: {problem}")
+        place = test.places.get(key, "")
         what = tr(what, place=place, key=key, text=text, problem=error.what)
         raise type(error)(what, error.next_step) from error
 
@@ -306,7 +314,8 @@ class WatchedTests:
             self._pause_until = time.monotonic() + PAUSE * (time.thread_time() - started)
             if cancel is not None and cancel.cancelled:
                 return results
-            self._results, self._seen = results, seen
+            self._results = results
+            self._seen = seen
         return self._results
 
 
@@ -377,7 +386,8 @@ def parse_tests(text: str, origin: str) -> list[ConnectivityTest]:
                 tr("{place}: unknown key {key!r}.", place=place(*where), key=key),
                 tr("Begin each test with [[test]]."),
             )
-    tables, services = content.get(TABLE, []), content.get(ENDPOINTS, {})
+    tables = content.get(TABLE, [])
+    services = content.get(ENDPOINTS, {})
     if not isinstance(tables, list) or not all(isinstance(table, dict) for table in tables) or not tables:
         raise BadTests(tr("{origin} has no tests.", origin=origin), tr("Begin each test with [[test]]."))
     tests = [_test(table, partial(place, number)) for number, table in enumerate(tables, 1)]
@@ -408,7 +418,8 @@ def _endpoint_tests(services: Any, place: Callable[..., str]) -> Iterator[Connec
 
 def _lines_of(text: str) -> dict[tuple[int, str], int]:
     """Return the line of each key in each [[test]], and of these headers (key ""); 0 is the part above the first."""
-    number, lines = 0, {(0, ""): 1}
+    number = 0
+    lines = {(0, ""): 1}
     for line, content in enumerate(text.splitlines(), 1):
         found = _KEY.match(content)
         if content.replace(" ", "").startswith(f"[[{TABLE}]]"):
@@ -433,10 +444,8 @@ def _test(table: Mapping[str, Any], place: Callable[..., str]) -> ConnectivityTe
             tr("{place}: name must be text in quotes, not {name!r}.", place=place("name"), name=name)
         )
     if "to" not in lists:
-        what, step = (
-            tr("{place}: the test {name!r} has no destination."),
-            tr('Add to = "svc/NAMESPACE/NAME:PORT".'),
-        )
+        what = tr("{place}: the test {name!r} has no destination.")
+        step = tr('Add to = "svc/NAMESPACE/NAME:PORT".')
         raise BadTests(what, step, place=place(), name=name)
     if not (lists.get("allow") or lists.get("deny")):
         what = tr("{place}: the test {name!r} has neither allow nor deny.")
@@ -472,7 +481,8 @@ def parse_destination(text: str) -> tuple[str, TraceRequest]:
     """
     found = _PACKET.fullmatch(text.strip())
     assert found is not None, "the first part takes any text"
-    end, packet = found["end"], (found["packet"] or "").lower().split()
+    end = found["end"]
+    packet = (found["packet"] or "").lower().split()
     if is_address(end) or end.startswith("["):
         request = parse_words(["source", end, *packet])
         return request.destination, request

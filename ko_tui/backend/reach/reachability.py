@@ -97,7 +97,8 @@ def judge(cluster: Connection, request: TraceRequest, source: Endpoint) -> tuple
     destination = find_destination(cluster, request.destination, request.namespace)
     endpoints = {end.key: end for end in cluster.inventory().endpoints}
     tracer = Tracer(cluster, request, destination, endpoints, None)
-    found, why = tracer.reach_from(source), tracer.cause
+    found = tracer.reach_from(source)
+    why = tracer.cause
     if why.thing is None and tracer.lost is not None:
         why = cause(cluster, tracer.lost.plan, tracer.lost.explained)
     if why.thing is None and destination.kind == "service":
@@ -232,7 +233,8 @@ class Reachability:
 
 def place_of(cluster: Connection, end: Endpoint) -> Hashable:
     """Return what an endpoint is and where, which alike ones share."""
-    fault, down = node_fault(cluster, end.node), end.lsp in interfaces_down(cluster, end.node).values()
+    fault = node_fault(cluster, end.node)
+    down = end.lsp in interfaces_down(cluster, end.node).values()
     return end.kind, end.vpc, end.switch, end.gateway, len(end.ips), fault and fault.key, down
 
 
@@ -253,7 +255,8 @@ def as_seen_from(known: Reach, source: Endpoint) -> Reach:
     """Return the result of a source that is like the one of ``known``, with its own names and addresses."""
     if not known.why and not known.missed and known.thing is None:
         return replace(known, source=source)
-    thing, first = known.thing, known.source
+    thing = known.thing
+    first = known.source
     renamed = _renamer(first, source)
     if thing and (thing.path, thing.name) in ((first.key, first.name), (first.lsp, first.lsp)):
         name = source.name if thing.name == first.name else source.lsp
@@ -333,7 +336,8 @@ class Tracer(Struct):
     def alike(self, group: Sequence[Endpoint]) -> tuple[list[Endpoint], list[Endpoint]]:
         """Divide what follows the source at hand in its group: those whose packets end in the same way, and others."""
         assert self.likeness is not None
-        first, met = group[0], self._met(group[0])
+        first = group[0]
+        met = self._met(group[0])
         both: tuple[list[Endpoint], list[Endpoint]] = ([], [])
         stance = self.likeness.stance(first.lsp, met)
         for end in group[1:]:
@@ -359,7 +363,10 @@ class Tracer(Struct):
         return result
 
     def reach_from(self, source: Endpoint) -> Reach:
-        self.planned, self.cause, self.gateways, self.steps = False, Cause(), [], []
+        self.planned = False
+        self.cause = Cause()
+        self.gateways = []
+        self.steps = []
         self.later = None
         try:
             found = replace(self._reach_from(source.nic_to(self.destination.ips)), source=source)
@@ -399,16 +406,20 @@ class Tracer(Struct):
             whys = tuple(reasons[backend] for backend in missed)
             reached = False if missed else None if unknown else True
             why = next(iter((*whys, *unknown.values())), "")
-            key, thing = self.keys.get(why, ""), self.cause.thing
+            key = self.keys.get(why, "")
+            thing = self.cause.thing
             return Reach(source, reached, why, missed, len(backends), whys, tuple(unknown), thing, key)
-        why, key = self._why_not(result), reason_key(result.explained)
+        why = self._why_not(result)
+        key = reason_key(result.explained)
         # Whether a next hop replies to the ARP request is not known, unless a route is to blame.
         is_open = result.explained.verdict is Verdict.CONTROLLER and (
             self.cause.thing is None or self.destination.kind == "address"
         )
         is_open |= result.explained.verdict in (Verdict.LEFT, Verdict.UNKNOWN)
         if end is not None and end.is_open and not why:
-            is_open, why, key = True, self._told(end), end.key
+            is_open = True
+            why = self._told(end)
+            key = end.key
         elif why and result.explained.verdict is Verdict.DELIVERED and not self.gateways:
             key = LOST_REPLY
         return Reach(source, None if is_open else not why, why, thing=self.cause.thing, key=key)
@@ -445,26 +456,31 @@ class Tracer(Struct):
         ask_switches(self.cluster, (end.node for end in map(self._behind, backends) if end))
         reasons: dict[str, str] = {}
         unknown: dict[str, str] = {}
-        plan, last = first.plan, first.explained.last_packet
+        plan = first.plan
+        last = first.explained.last_packet
         taken = last.get(f"ip{plan.packet.family}.dst"), last.get(f"{plan.packet.protocol}.dst")
-        waiting, service = sorted(backends), self.destination
+        waiting = sorted(backends)
+        service = self.destination
         named = backends if service.kind == "service" else ()
         stale = stale_endpoints(self.cluster, service.namespace, service.name, named)
         while waiting:
             backend = waiting.pop(0)
-            chosen, known = replace(plan, lb_dst=backend), split_port(backend) == taken
+            chosen = replace(plan, lb_dst=backend)
+            known = split_port(backend) == taken
             since = 0 if known else len(self.steps)
             result = replace(first, plan=chosen) if known else self._run(chosen)
             why = reasons[backend] = self._why_not(result)
             self.keys[why] = why and (reason_key(result.explained) or LOST_REPLY)
-            end, found = self._behind(backend), result.explained.end
+            end = self._behind(backend)
+            found = result.explained.end
             if end is not None and not why and (lost := on_lost_node(self.cluster, end)):
                 reasons[backend] = lost.text()
             elif found is not None and found.verdict in (Verdict.LEFT, Verdict.UNKNOWN):
                 unknown[backend] = self._told(found)
                 self.keys[unknown[backend]] = found.key
             elif end is not None and self.likeness is not None and end.lsp != plan.source.lsp:
-                met, nodes = self._met(end, since), self.likeness.nodes_of(plan.source.ips)
+                met = self._met(end, since)
+                nodes = self.likeness.nodes_of(plan.source.ips)
                 common = self._common(end, met, nodes)
                 for other in waiting[:]:
                     twin = self._behind(other)
@@ -515,7 +531,8 @@ class Tracer(Struct):
 
     def _why_not_delivered(self, result: TraceResult) -> str:
         """Return why a packet did not arrive at its destination; "" when it did."""
-        explained, end = result.explained, result.explained.end
+        explained = result.explained
+        end = result.explained.end
         if explained.verdict in (Verdict.DELIVERED, Verdict.PARTLY, Verdict.REPLIED):
             return ""
         self.lost = result

@@ -39,7 +39,8 @@ class Selection:
     """Selects among the endpoints of one inventory."""
 
     def __init__(self, cluster: Connection, *, cancel: Cancel | None = None) -> None:
-        self._cluster, self._cancel = cluster, cancel
+        self._cluster = cluster
+        self._cancel = cancel
         self.endpoints = cluster.inventory(cancel=cancel).endpoints
         self.pods = [end for end in self.endpoints if end.kind in ("pod", "vm") and _has_port(end)]
         self._nodes = [end for end in self.endpoints if end.kind == "node" and not end.traceable]
@@ -91,7 +92,8 @@ class Selection:
 
     def matching(self, namespace: str, selector: Mapping[str, Any]) -> list[Endpoint]:
         """Return the pods of a namespace that a LabelSelector of Kubernetes selects."""
-        among, pods = self._by_namespace.get(namespace, ()), self._objects
+        among = self._by_namespace.get(namespace, ())
+        pods = self._objects
         return [
             end for end in among if (pod := pods.get((namespace, end.name))) and selects(selector, pod.labels)
         ]
@@ -131,7 +133,8 @@ class Selection:
             raise UsageError(tr("A Service cannot send a packet."), tr("Name one of its pods as the source."))
         namespace, slash, name = text.partition("/")
         if not slash:
-            namespace, name = "default", text
+            namespace = "default"
+            name = text
         if namespace != ALL and namespace not in self._by_namespace:
             self._check_traceable(text)
             what = tr("Namespace {name!r} has no running pod.")

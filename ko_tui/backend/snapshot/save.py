@@ -98,7 +98,8 @@ def save_snapshot(
     if not cluster.live:
         raise UsageError(tr("This is already a snapshot."), tr("Copy its file."))
     began = time.time()
-    redactor, unread = None, None
+    redactor = None
+    unread = None
     if redact:
         redactor = Redactor(_named(cluster))
         try:
@@ -181,7 +182,8 @@ class _Saver(Struct):
 
     def jobs(self) -> list[_Job]:
         """Return everything to save, databases first since they take longest."""
-        inner, cancel = self.inner, self.cancel
+        inner = self.inner
+        cancel = self.cancel
         jobs: list[_Job] = [(f"db/{name}.db", partial(self._save_database, name)) for name in DATABASES]
         jobs += [(f"log of {name}", partial(self._save_log, name)) for name in DATABASES]
         jobs += [(kind.plural, partial(self._save_objects, kind)) for kind in KINDS]
@@ -293,7 +295,8 @@ class RecordingSource:
     ) -> ExecResult:
         """See Source.exec."""
         words = tuple(argv)
-        out, err = bytearray(), bytearray()
+        out = bytearray()
+        err = bytearray()
         options = {"max_output": LARGEST, **options}
         result = self._source.exec(
             pod, words, on_stdout=_tee(out, on_stdout), on_stderr=_tee(err, on_stderr), **options
@@ -315,7 +318,8 @@ class RecordingSource:
         return printed
 
     def _save(self, pod: PodRef, argv: tuple[str, ...], result: ExecResult) -> None:
-        number, seconds = next(self._writer.numbers), round(result.duration_ms, 3)
+        number = next(self._writer.numbers)
+        seconds = round(result.duration_ms, 3)
         out = self._writer.add(f"exec/{number}.out", result.stdout)
         err = self._writer.add(f"exec/{number}.err", result.stderr)
         where = (pod.namespace, pod.name, pod.container)

@@ -204,7 +204,8 @@ class SnapshotSource:
         kind, items = self._saved(
             resource, field_selector.partition("=")[2] if "," not in field_selector else ""
         )
-        labels, fields = label_test(label_selector), field_test(field_selector)
+        labels = label_test(label_selector)
+        fields = field_test(field_selector)
         selected = [
             item
             for item in items
@@ -281,8 +282,10 @@ class SnapshotSource:
                 tr("Run it on the live cluster."),
             )
         run = saved or SavedRun(*place, words, exit_code=0)
-        out, err = found or self.archive.read(run.out), self.archive.read(run.err)
-        on_stdout, on_stderr = options.get("on_stdout"), options.get("on_stderr")
+        out = found or self.archive.read(run.out)
+        err = self.archive.read(run.err)
+        on_stdout = options.get("on_stdout")
+        on_stderr = options.get("on_stderr")
         if on_stdout and out:
             on_stdout(out)
         if on_stderr and err:
@@ -451,7 +454,8 @@ class Archive:
     @contextmanager
     def open(self, member: str) -> Iterator[BinaryIO]:
         """Yield a member as a stream, whose checksum is checked when the block ends."""
-        expected, name = self.manifest.members.get(member), f"{self.name}: {member}"
+        expected = self.manifest.members.get(member)
+        name = f"{self.name}: {member}"
         if expected is None:
             raise self._bad(tr("it has no member {member}", member=member))
         try:
@@ -541,7 +545,8 @@ class _Hashed(io.RawIOBase):
     """The bytes of a member, with their checksum so far. Raises SnapshotError when they cannot be unpacked."""
 
     def __init__(self, inner: IO[bytes], name: str) -> None:
-        self._inner, self._name = inner, name
+        self._inner = inner
+        self._name = name
         self.sha256 = hashlib.sha256()
 
     def readable(self) -> bool:
@@ -581,7 +586,8 @@ class Writer:
             yield waiting
             waiting.seek(0)
             parts = self._rewrite(name, waiting) if self._rewrite else iter(lambda: waiting.read(CHUNK), b"")
-            digest, size = hashlib.sha256(), 0
+            digest = hashlib.sha256()
+            size = 0
             info = zipfile.ZipInfo(name)
             info.compress_type = zipfile.ZIP_DEFLATED
             with self._lock, self._zip.open(info, "w", force_zip64=True) as target:

@@ -71,7 +71,8 @@ SECONDS = 8.0
 NODES_ASKED = 200  # with more nodes, only their rows in the databases are read
 TUNNELS_AGE = 60.0  # seconds for which a node's tunnels are used again
 _ENCAP = regex(r'ovn-encap-(ip|type)="?([^"},]+|[^"]+(?="))')
-LOG_SECONDS, REPEATED = 3600.0, 3  # so many lines within so many seconds are a finding
+LOG_SECONDS = 3600.0  # so many lines within so many seconds are a finding
+REPEATED = 3
 _SWITCH_LOG = (
     "tail",
     "-n",
@@ -259,7 +260,8 @@ def chassis(
     age = max(0.0, present(cluster) - min(applied) / 1000) if all(applied) and applied else 0.0
     chassis_states = []
     for name in names:
-        node, row = answers.get(name, ChassisHealth(name, True)), by_host.get(name)
+        node = answers.get(name, ChassisHealth(name, True))
+        row = by_host.get(name)
         if row is None:
             chassis_states.append(replace(node, registered=False))
             continue
@@ -369,7 +371,8 @@ def read_interfaces(
 
     Returns the nodes that did not answer. In a cluster of more than NODES_ASKED none is read. Raises NotInSnapshot.
     """
-    names, by_host = [n.name for n in _nodes(cluster)], _by_host(_rows(cluster, "Chassis"))
+    names = [n.name for n in _nodes(cluster)]
+    by_host = _by_host(_rows(cluster, "Chassis"))
     if len(names) > NODES_ASKED:
         return {}
     chassis = {name: by_host[name] for name in names if name in by_host}
@@ -383,7 +386,8 @@ def read_interfaces(
         }
         return {node: {str(row.get(column, "")) for row in rows} for node, rows in own.items()}
 
-    ends, types = of_tunnels("ip"), of_tunnels("type")
+    ends = of_tunnels("ip")
+    types = of_tunnels("type")
 
     def look(node: str) -> tuple[Sequence[SwitchPort], Mapping[str, str], list[Fault]]:
         down = cluster.pool.submit(interfaces_down, cluster, node)
@@ -454,7 +458,8 @@ def _own_addresses(
     joined = annotations.get("ovn.kubernetes.io/ip_address", "").split(",")
     if missing := [one for one in joined if one and one not in nics]:
         yield Fault("node.address", node, ", ".join(missing))
-    ends, device = list(filter(None, encap.get("ip", "").split(","))), annotations.get(TUNNEL_DEVICE, "")
+    ends = list(filter(None, encap.get("ip", "").split(",")))
+    device = annotations.get(TUNNEL_DEVICE, "")
     if wrong := misplaced(ends, nics, device):
         right = next((one for one in nics if nics[one] == device), tr("none"))
         seen: str = ", ".join(wrong)
@@ -471,7 +476,8 @@ def node_messages(cluster: Connection, node: str) -> list[Message]:
     """Return the kinds of messages that a node logged within LOG_SECONDS, the weightiest first. Raises KoError."""
 
     def read() -> list[Message]:
-        tail, since = "", utc_time(present(cluster) - LOG_SECONDS)
+        tail = ""
+        since = utc_time(present(cluster) - LOG_SECONDS)
         with suppress(NotInSnapshot, PolicyRefusal):  # first: its time limit ends the wait for a silent node
             tail = cluster.run(cluster.ovs(node), _SWITCH_LOG, timeout=SECONDS).stdout
         lines = [LogLine(text, "ovs-vswitchd", text) for text in tail.splitlines()]
@@ -483,12 +489,14 @@ def node_messages(cluster: Connection, node: str) -> list[Message]:
 
 def repeated_messages(cluster: Connection, nodes: Collection[str], cancel: Cancel | None) -> Iterator[Fault]:
     """Yield the critical messages that nodes logged repeatedly; unreadable logs are skipped."""
-    names, lately = nodes or [n.name for n in _nodes(cluster)], utc_time(present(cluster) - 600)
+    names = nodes or [n.name for n in _nodes(cluster)]
+    lately = utc_time(present(cluster) - 600)
     asked = names if len(names) <= NODES_ASKED else ()
     for node, found in ask_all(asked, lambda node: node_messages(cluster, node), cancel=cancel):
         for one in () if isinstance(found, KoError) else found:
             if one.key and one.weight == "bad" and one.count >= REPEATED:
-                (means, step), key = one.words(), "log.repeated" if one.last > lately else "log.earlier"
+                (means, step) = one.words()
+                key = "log.repeated" if one.last > lately else "log.earlier"
                 seen = tr(
                     "{count} times, last at {time} UTC: {text}",
                     count=one.count,
@@ -519,7 +527,8 @@ def node_conditions(cluster: Connection, health: Health) -> None:
         if not node.annotations.get("ovn.kubernetes.io/port_name"):
             health.faults.append(Fault("node.no_port", node.name, "", facts={"node": node.name}))
         for condition in node.status.get("conditions") or []:
-            kind, status = str(condition.get("type")), condition.get("status")
+            kind = str(condition.get("type"))
+            status = condition.get("status")
             if kind.endswith("Pressure") and status == "True":
                 health.node_pressure.setdefault(kind, []).append(node.name)
             if kind == "Ready" and status != "True":

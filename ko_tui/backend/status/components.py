@@ -41,7 +41,8 @@ COMPONENTS = (
 SAMPLES = 60
 NEEDED = frozenset({"ovn-central", "kube-ovn-controller", "ovs-ovn", "kube-ovn-cni"})
 DOUBTFUL_S = 30.0  # older than that: is it renewed all the same, by a clock that is behind?
-RENEWED_S, PAUSE_S = 10.0, 0.5  # within the first a holder renews, or does not
+RENEWED_S = 10.0  # within the first a holder renews, or does not
+PAUSE_S = 0.5
 
 
 def components(cluster: Connection) -> list[ComponentHealth]:
@@ -92,7 +93,8 @@ def leases(cluster: Connection, cancel: Cancel | None = None) -> list[LeaseHealt
         spec = cluster.source.get(LEASES, cluster.namespace, name).spec
     except NotFound:
         return []
-    renewed, behind = str(spec.get("renewTime") or ""), 0.0
+    renewed = str(spec.get("renewTime") or "")
+    behind = 0.0
     age = seconds_since(cluster, renewed) if renewed else None
     if cluster.live and age is not None and age > DOUBTFUL_S and _goes_on(cluster, name, renewed, cancel):
         age, behind = 0.0, age
@@ -251,7 +253,8 @@ def extended(timeline: Timeline | None, health: Health) -> Timeline:
     timeline = timeline or Timeline(now)
     leaders = dict(timeline.leaders)
     for database, members in health.members.items():
-        before, new = leaders.get(database, ()), Leader(now, "", 0)
+        before = leaders.get(database, ())
+        new = Leader(now, "", 0)
         if leader := next((m for m in members if leads(m)), None):
             won = leader.status.election_won_ms or 0
             new = Leader(now - won / 1000, leader.pod, leader.status.term)

@@ -137,7 +137,8 @@ def unready_object(cluster: Connection, kind: str, item: KubeObject) -> UnreadyO
         return UnreadyObject(kind, item.key, conflict) if item.status.get("conflict") else None
     if kind == "SecurityGroup":
         late = [way for way in ("ingress", "egress") if item.status.get(f"{way}LastSyncSuccess") is False]
-        ready, reason = not late, tr("not applied: {rules}", rules=", ".join(late))
+        ready = not late
+        reason = tr("not applied: {rules}", rules=", ".join(late))
     else:
         # Older releases do not say it of a gateway.
         ready = item.status.get("standby" if kind == "Vpc" else "ready", kind in ("Vpc", "VpcNatGateway"))
@@ -230,7 +231,8 @@ def _missing(cluster: Connection, cancel: Cancel | None) -> Iterator[Fault]:
         vips -= {*many(row["addresses"])}
     for row in cluster.rows("nb", "Logical_Router", ("name", "policies", "static_routes")).value:
         rows.add(("Logical_Router", str(row["name"])))
-        policies, routes = len(many(row["policies"])), len(many(row["static_routes"]))
+        policies = len(many(row["policies"]))
+        routes = len(many(row["static_routes"]))
         if row["name"] == DEFAULT_VPC and not (policies and routes):
             seen = text_for("checks.router.policies.evidence", policies=policies, routes=routes)
             yield Fault("router.policies", DEFAULT_VPC, seen, facts={"policies": policies, "routes": routes})
@@ -267,7 +269,8 @@ def _missing(cluster: Connection, cancel: Cancel | None) -> Iterator[Fault]:
                 cidr = str(item.spec.get("cidrBlock"))
                 yield from (Fault("subnet.vip", item.name, vip) for vip in sorted(vips) if within(vip, cidr))
             for subnet in item.status.get("subnets") or () if kind == "Vlan" else ():
-                tag, wanted = tags.get(f"localnet.{subnet}"), int(item.spec.get("id") or 0)
+                tag = tags.get(f"localnet.{subnet}")
+                wanted = int(item.spec.get("id") or 0)
                 if tag not in (None, wanted):
                     facts = {"vlan": item.name, "id": wanted, "tag": tag}
                     yield Fault(
@@ -315,7 +318,8 @@ def _not_ready(
     health: Health, key: str, objects: Sequence[UnreadyObject], first: UnreadyObject, case: str
 ) -> Check:
     """Return a finding on objects; the next step is about ``first``."""
-    kind, (namespace, _, name) = KINDS[first.kind], first.name.rpartition("/")
+    kind = KINDS[first.kind]
+    (namespace, _, name) = first.name.rpartition("/")
     words = ["kubectl", "describe", *(["-n", namespace] if namespace else [])]
     return found(
         key,

@@ -163,13 +163,15 @@ def accounts(cluster: Connection) -> list[Check]:
         (CLUSTER_ROLES, "", "system:ovn"),
         (CLUSTER_ROLE_BINDINGS, "", "ovn"),
     ):
-        case, why = "ok", ""
+        case = "ok"
+        why = ""
         try:
             cluster.source.get(resource, namespace, name)
         except NotFound:
             case = name
         except Forbidden as error:
-            case, why = "skipped", error.what
+            case = "skipped"
+            why = error.what
         checks.append(found("account.missing", case, plural=resource.plural, name=name, why=why))
     return checks
 
@@ -213,7 +215,8 @@ def northbound(cluster: Connection) -> list[Check]:
     ).value
     checks = []
     for row in routers:
-        policies, routes = len(many(row["policies"])), len(many(row["static_routes"]))
+        policies = len(many(row["policies"]))
+        routes = len(many(row["static_routes"]))
         if policies and routes:  # else the status tells it
             checks.append(found("router.policies", "ok", policies=policies, routes=routes))
     for row in switches:
@@ -249,7 +252,8 @@ def find_subnet(cluster: Connection, name: str) -> KubeObject:
 
 def subnet(item: KubeObject) -> Check:
     free = item.status.get("v4availableIPs", item.status.get("v6availableIPs", "?"))
-    cidr, vpc = item.spec.get("cidrBlock"), item.spec.get("vpc")
+    cidr = item.spec.get("cidrBlock")
+    vpc = item.spec.get("vpc")
     return found("subnet.addresses", about=item.name, name=item.name, cidr=cidr, vpc=vpc, free=free)
 
 
@@ -295,7 +299,8 @@ def _some(names: Sequence[str]) -> str:
 # -- Probes with objects of their own: a NodePort Service, and for a subnet a server on each node --
 
 
-TCP, UDP = 8100, 8101  # the ports that kubectl-ko uses
+TCP = 8100  # the ports that kubectl-ko uses
+UDP = 8101
 READY_SECONDS = 30.0
 LONGEST = 1800.0
 MOST_NODES = 50  # whose addresses go into one command line

@@ -49,7 +49,8 @@ def passed(health: Health) -> Iterator[Check]:
             yield found("endpoint.count", "ok", services=each.service, evidence=each.addresses[0])
     for database, members in health.members.items():
         for member in filter(lambda m: m.well, members):
-            name, role = SCHEMA[database], member.status.role
+            name = SCHEMA[database]
+            role = member.status.role
             yield found("raft.status", "ok", about=member.pod, name=name, role=role or member.status.kind)
     for node in health.chassis:
         if node.well and node.node not in health.not_ready:
@@ -77,7 +78,8 @@ def controllers(health: Health) -> Iterator[Check]:
     late = sorted((p for p in health.waiting if p.seconds > WAITING_LONG), key=lambda p: -p.seconds)
     if not late:
         return
-    first, names = late[0], listed([p.pod for p in late], ", ")
+    first = late[0]
+    names = listed([p.pod for p in late], ", ")
     renewed = any(lease.age is not None and lease.age <= LEASE_STALE for lease in health.leases)
     namespace, _, name = first.pod.partition("/")
     cause = f"{first.pod}: {first.cause}"
@@ -162,7 +164,8 @@ def nodes(health: Health) -> Iterator[Check]:
     if not health.not_ready:
         return
     ill = list(health.not_ready.items())
-    reasons, databases = _reasons(health), lost_with_nodes(health)
+    reasons = _reasons(health)
+    databases = lost_with_nodes(health)
     yield found(
         "node.not_ready",
         "databases" if databases else "",
@@ -225,7 +228,8 @@ def chassis(health: Health) -> Iterator[Check]:
     }
     for key, ill in found_by_key.items():
         if ill:
-            case, node = "down" if down else "hangs" if hangs else "", ill[0][0]
+            case = "down" if down else "hangs" if hangs else ""
+            node = ill[0][0]
             most = max(c.lag or 0 for c in health.chassis)
             facts = {"most": most, "log": _log(health, node), "pod": health.ovs_pod(node)}
             yield finding([Fault(key, name, state, case, facts) for name, state in ill], health.namespace)
@@ -257,7 +261,8 @@ def faults(health: Health) -> Iterator[Check]:
 
 def finding(faults: Sequence[Fault], namespace: str = "") -> Check:
     """Return the finding on objects with the same fault."""
-    first, count = faults[0], len(faults)
+    first = faults[0]
+    count = len(faults)
     facts = dict.fromkeys(("name", "node", "about", "where"), first.name) | {"namespace": namespace}
     if count > 1:
         facts["where"] = tr("{count} nodes", count=count)

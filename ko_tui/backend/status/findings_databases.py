@@ -309,7 +309,8 @@ def _missed(health: Health) -> Iterator[_Missed]:
 
 
 def _stale(health: Health, missed: list[_Missed], *cases: str) -> Check:
-    first, waiting = missed[0], missed[0].waiting
+    first = missed[0]
+    waiting = missed[0].waiting
     theirs = ", ".join(
         tr("{pod} on {node}{note}", pod=m.pod, node=m.node, note=f": {m.problem}" if m.problem else "")
         for m in waiting
@@ -426,7 +427,8 @@ def _membership(database: Database, clustered: list[Member], members: list[Membe
             if member.status.kind == "unknown cluster":
                 yield found("raft.removed", name=name, pod=member.pod, node=member.node)
         for member in clustered:
-            at, newest = member.status.log_next, leader.status.log_next
+            at = member.status.log_next
+            newest = leader.status.log_next
             if newest - at > LOG_LAG_MANY:
                 yield found("raft.log_lag", name=name, lag=newest - at, pod=member.pod, at=at, leader=newest)
     for member in clustered:

@@ -169,7 +169,8 @@ def _logged(cluster: Connection, component: str, pod: KubeObject) -> Iterator[Ch
         why = next(filter(None, map(why_down, pods)), "")
         yield found("pod.component", name=component, why=why, namespace=cluster.namespace)
     names = "|".join(map(re.escape, (pod.key, f"{pod.name}.{pod.namespace}")))
-    about, lines = re.compile(rf"(?<![\w-])({names})(?![\w-])"), list[tuple[str, str, str]]()
+    about = re.compile(rf"(?<![\w-])({names})(?![\w-])")
+    lines = list[tuple[str, str, str]]()
     for one in pods:
         with suppress(KoError):
             log = cluster.source.logs(ref(one, component), tail=LINES, timestamps=True).decode(

@@ -37,7 +37,8 @@ def read_ports(cluster: Connection, health: Health, subnet: str = "", cancel: Ca
     some."""
     bindings = port_bindings(cluster, max_age=AGE)
     health.faults += _unmapped(cluster, bindings)
-    unbound, shared = bindings.unbound(), bindings.shared()
+    unbound = bindings.unbound()
+    shared = bindings.shared()
     doubled = [port for port in bindings.ports.values() if len(port.hosts) > 1]
     if not unbound and not shared and not doubled:
         return

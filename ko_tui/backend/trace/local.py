@@ -193,7 +193,8 @@ def run_local(
         raise TraceFailed(
             simulation.text.strip(), tr("The datapath or the port is not in these southbound contents.")
         )
-    notes, corrected = [*correction_notes(simulation), *equal], simulation is not printed
+    notes = [*correction_notes(simulation), *equal]
+    corrected = simulation is not printed
     bindings = bindings or read_bindings(cluster)
     explained = explain(cluster, plan, trace, bindings, notes, corrected=corrected)
     return TraceResult(
@@ -214,8 +215,10 @@ def judge_local(
 
     Raises as ``run_local`` does.
     """
-    packet, ready = plan.packet, simulator(cluster, cancel=cancel).value
-    port, is_new = ready.southbound.ports.get(packet.inport), set(packet.ct) <= {"new"}
+    packet = plan.packet
+    ready = simulator(cluster, cancel=cancel).value
+    port = ready.southbound.ports.get(packet.inport)
+    is_new = set(packet.ct) <= {"new"}
     if port is None:
         raise missing_port(packet.inport)
     # Of a known connection conntrack has only what the plan says.
@@ -225,11 +228,13 @@ def judge_local(
     )
     with _lock:
         made = ready.send(port.datapath, state_of(packet) | {"inport": port.tunnel_key}, options)
-    trace, bindings = made.tree(), read_bindings(cluster)
+    trace = made.tree()
+    bindings = read_bindings(cluster)
     stop_outside_of_flows(cluster, trace, plan, bindings)
     explained = ExplainedTrace(trace, trace.verdict, "", stages=made.stages(), outcomes=trace.outcomes)
     if not explained.arrives:
-        outcome, names = main_outcome(trace), known_names(cluster, plan.source, plan.destination)
+        outcome = main_outcome(trace)
+        names = known_names(cluster, plan.source, plan.destination)
         if outcome is not None:
             explained.reason = reason_text(outcome, explained.stages, names)
         decided = outcome.decided if outcome is not None else None
@@ -270,7 +275,8 @@ def explain(
 ) -> ExplainedTrace:
     """Explain a trace, with what decides beside its flows. One that was ``corrected`` names its own backend."""
     stop_outside_of_flows(cluster, trace, plan, bindings)
-    names, backend = known_names(cluster, plan.source, plan.destination), "" if corrected else plan.lb_dst
+    names = known_names(cluster, plan.source, plan.destination)
+    backend = "" if corrected else plan.lb_dst
     explained = explain_trace(trace, names=names, backend=backend, words=cluster.explains)
     explained.notes = [*plan.warnings, *notes, *explained.notes]
     judge_ends(cluster, plan, explained, bindings)
@@ -328,7 +334,8 @@ def compare_with_local(
     cluster: Connection, result: TraceResult, *, cancel: Cancel | None = None
 ) -> TraceResult:
     """Return the result with the differences to a simulated trace on current contents."""
-    plan, real = result.plan, result.explained.trace
+    plan = result.plan
+    real = result.explained.trace
     current = simulator(cluster, cancel=cancel, max_age=0.0).value
     with _lock:  # random choices are made as ovn-trace made them
         local = closest(current, *_packet(plan), real.text, flow_line=False)
@@ -351,7 +358,8 @@ def differences(real: Trace, local: Trace) -> tuple[str, ...]:
     here, there = ([(s.name, s.uuid, tuple(s.actions)) for _, s in trace.stages()] for trace in (real, local))
     parted = next((n for n, (a, b) in enumerate(zip(here, there, strict=False)) if a != b), None)
     if parted is not None:
-        a, b = here[parted], there[parted]
+        a = here[parted]
+        b = there[parted]
         what = (
             tr("its actions")
             if a[:2] == b[:2]
@@ -447,8 +455,10 @@ def replayed(
     explained = result.explained
     with borrowed(cluster, cancel=cancel, max_age=max_age) as simulator:
         plain, corrected = _again(simulator, result.plan, explained.trace.text)
-        names, dropped = FlowNames(NorthboundRows(cluster)), explained.verdict is Verdict.DROPPED
-        outcome, end = main_outcome(explained.trace), explained.end
+        names = FlowNames(NorthboundRows(cluster))
+        dropped = explained.verdict is Verdict.DROPPED
+        outcome = main_outcome(explained.trace)
+        end = explained.end
         by_flow = (outcome is None or outcome.reason not in NOT_IN_TEXT) and (
             end is None or end.verdict is None
         )

@@ -69,7 +69,8 @@ def allowed_ports(cluster: Connection) -> AllowedPorts:
     def ask() -> dict[str, list[tuple[Protocol, int]]]:
         groups: dict[str, list[tuple[Protocol, int]]] = {}
         for row in cluster.rows("nb", "ACL", ("match", "action")).value:
-            group, port = _TO_GROUP.search(str(row["match"])), _ALLOWED.search(str(row["match"]))
+            group = _TO_GROUP.search(str(row["match"]))
+            port = _ALLOWED.search(str(row["match"]))
             if group and port and str(row["action"]).startswith("allow"):
                 groups.setdefault(group[1], []).append(
                     (Protocol(port["protocol"]), int(port["low"] or port["port"]))
@@ -143,7 +144,8 @@ def known_port(cluster: Connection, port: str) -> Endpoint | None:
 
 def endpoint_of_port(cluster: Connection, port: str) -> Endpoint | None:
     """Return the pod or VM of a logical port; None of another port, and of one whose pod cannot be read."""
-    known, owner = known_port(cluster, port), port_object(port)
+    known = known_port(cluster, port)
+    owner = port_object(port)
     with suppress(KoError):
         if known is None and owner is not None and owner.kind == "Pod":
             return find_endpoint(cluster, "@".join(filter(None, (owner.path, owner.detail))), "")

@@ -50,7 +50,8 @@ class TracePlan(Struct, frozen=True):
     @property
     def ovn_trace(self) -> tuple[str, ...]:
         """Return the command of ovn-trace(8) for the packet."""
-        views, select_id = self.request.views, self.request.select_id
+        views = self.request.views
+        select_id = self.request.select_id
         # Without an option ovn-trace prints a detailed trace, which is always needed here.
         options = [f"--{view}" for view in VIEWS if views and (view == "detailed" or view in views)]
         options += (f"--ct={state}" for state in self.packet.ct)
@@ -122,7 +123,8 @@ class TraceResult(Struct, frozen=True):
         here = self.explained
         if self.continued is None:
             return here
-        there, elsewhere = self.continued.result.explained, self.continued.result.cluster != self.cluster
+        there = self.continued.result.explained
+        elsewhere = self.continued.result.cluster != self.cluster
         # The first node there is that of the gateway on this side.
         own = here.nodes if here.nodes[-1:] == there.nodes[:1] else (*here.nodes, *there.nodes[:1])
         return replace(

@@ -98,7 +98,8 @@ def _rules_of_objects(cluster: Connection, pod: KubeObject) -> list[NatRule]:
     shared: dict[tuple[str, ...], list[str]] = {}
     for plural in ("iptables-fip-rules", "iptables-dnat-rules", "iptables-snat-rules"):
         for item in cluster.source.list(kube_ovn(plural)).items:
-            address, spec = str(item.status.get("v4ip") or ""), item.spec
+            address = str(item.status.get("v4ip") or "")
+            spec = item.spec
             if not address or not item.status.get("ready") or item.status.get("natGwDp") != gateway:
                 continue
             inside = str(spec.get("internalIp") or spec.get("internalCIDR") or "")
@@ -141,7 +142,8 @@ def _pass(cluster: Connection, pod: KubeObject, flow: Flow, cancel: Cancel | Non
     cluster.pool.submit(interface_to, cluster, pod, flow.destination, cancel)  # while the rules are read
     forwards = cluster.pool.submit(_forwards, cluster, pod, family, cancel)
     rules = rules_of(cluster, pod, family, cancel)
-    inward, translated = translating_rule(rules, "PREROUTING", flow), flow
+    inward = translating_rule(rules, "PREROUTING", flow)
+    translated = flow
     if inward is not None:
         translated = replace(flow, destination=split_port(inward.to[0])[0], asked=flow.destination)
     interface = interface_to(cluster, pod, translated.destination, cancel)
@@ -166,7 +168,8 @@ def pass_gateway(cluster: Connection, result: TraceResult, *, cancel: Cancel | N
 
     The headline then tells how the packet leaves the cluster, or that no answer comes back.
     """
-    explained, packet = result.explained, result.plan.packet
+    explained = result.explained
+    packet = result.plan.packet
     last = explained.last_packet
     target = last.get(f"ip{packet.family}.dst", packet.ip_dst)
     port = next((end.port for end in explained.outcomes if end.verdict is Verdict.DELIVERED), "")
@@ -238,7 +241,10 @@ def pass_gateway(cluster: Connection, result: TraceResult, *, cancel: Cancel | N
 
 def _why_lost(cluster: Connection, kind: str, way: Passed) -> tuple[str, str] | None:
     """Return why a packet or its answer is lost at a gateway, and what to do; None when it passes."""
-    flow, gateway, source, target = way.flow, way.pod.key, way.flow.source, way.flow.destination
+    flow = way.flow
+    gateway = way.pod.key
+    source = way.flow.source
+    target = way.flow.destination
     if way.interface == "lo" and way.inward is None:
         if flow.protocol == "icmp":
             return None

@@ -94,7 +94,8 @@ def _chosen(mac: str, why: str, /, *commands: CommandRun, **values: object) -> C
 
 def _neighbour(cluster: Connection, source: Endpoint, address: str) -> ChosenMac:
     """Return the MAC of an address in the sender's subnet."""
-    bindings, owner = read_bindings(cluster), owner_of_address(cluster, address)
+    bindings = read_bindings(cluster)
+    owner = owner_of_address(cluster, address)
     where: dict[str, Any] = {"address": address, "switch": source.switch, "cidr": source.cidr}
     if owner and owner.switch == source.switch and owner.mac:
         return _chosen(owner.mac, "tracing.on_same_switch", key=owner.key, **where)
@@ -167,7 +168,8 @@ def check_gateway(cluster: Connection, source: Endpoint, address: str) -> None:
 
     That is so after a change of the subnet's gateway: a pod keeps the one that it started with.
     """
-    gateway, name = _own_gateway(source, address), f"{source.vpc}-{source.switch}"
+    gateway = _own_gateway(source, address)
+    name = f"{source.vpc}-{source.switch}"
     bindings = read_bindings(cluster)
     if source.kind == "node" or not gateway or name not in bindings.ports:
         return

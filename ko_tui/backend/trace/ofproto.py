@@ -81,7 +81,10 @@ def trace_datapath(
 
 class _Tracer:
     def __init__(self, cluster: Connection, result: TraceResult, cancel: Cancel | None, seconds: int) -> None:
-        self.cluster, self.result, self.cancel, self.seconds = cluster, result, cancel, seconds
+        self.cluster = cluster
+        self.result = result
+        self.cancel = cancel
+        self.seconds = seconds
         self.trace = DatapathTrace([])
         self.traces: list[OfTrace] = []
         self.ct_passes = 0  # passes through conntrack so far
@@ -116,7 +119,8 @@ class _Tracer:
 
     def _in_pod(self, port: SwitchPort) -> Diagnosis | None:
         """Return why the kernel of the sending pod does not send the packet: no route, or another MAC address."""
-        plan, links = self.result.plan, ("ip", "link", "show")
+        plan = self.result.plan
+        links = ("ip", "link", "show")
         if plan.source.kind != "pod" or not port.netns or plan.packet.protocol not in IP_PROTOCOLS:
             return None
         facts = {"end": plan.source.key, "target": plan.packet.ip_dst, "mac": plan.source.mac}
@@ -145,7 +149,8 @@ class _Tracer:
         why: str = "",
         states: tuple[str, ...] | None = None,
     ) -> NodePass:
-        states, flow = self._states() if states is None else states, packet.openflow(port.number)
+        states = self._states() if states is None else states
+        flow = packet.openflow(port.number)
         options = [word for state in states for word in ("--ct-next", state)]
         argv = ("ovs-appctl", f"--timeout={self.seconds}", "ofproto/trace", *options, BRIDGE, flow)
         traced, run = self._run(ports, argv)
@@ -173,10 +178,12 @@ class _Tracer:
         run = self.cluster.run(
             self.cluster.ovs(ports.node), argv, timeout=self.seconds + 5, cancel=self.cancel
         )
-        traced, kind = parse(run.stdout), NoDatapathTrace
+        traced = parse(run.stdout)
+        kind = NoDatapathTrace
         problem: str | None = None
         if run.exit_code != 0 and gave_up(run.stderr):
-            silent, kind = tr("ovs-vswitchd did not respond within {seconds} s: {stuck}."), NoTraceInTime
+            silent = tr("ovs-vswitchd did not respond within {seconds} s: {stuck}.")
+            kind = NoTraceInTime
             problem = tr(silent, seconds=self.seconds, stuck=STUCK)
         elif run.exit_code != 0:
             problem = " ".join((run.stderr or run.stdout).split())
@@ -268,7 +275,8 @@ class _Tracer:
             return tr("The bucket of the group depends on a hash of real packets: not followed.")
         to = f"{after.ip_dst}:{after.dst_port}" if after.dst_port else after.ip_dst
         why = tr("The switch chooses by a hash; followed on with the logical trace's choice, {to}.", to=to)
-        ports, passed = self._ports(last.node), self.ct_passes
+        ports = self._ports(last.node)
+        passed = self.ct_passes
         self.ct_passes = 0
         states = self._states()  # the pass in which the packet is rewritten for the choice is not made
         states = states[:passed] + states[passed + 1 :]
@@ -451,7 +459,10 @@ class _Walk:
     def __init__(
         self, trace: DatapathTrace, stages: Sequence[ExplainedStage], first: Mapping[str, int]
     ) -> None:
-        self.trace, self.stages, self.at, self._first = trace, stages, 0, first
+        self.trace = trace
+        self.stages = stages
+        self.at = 0
+        self._first = first
         self._parted = self._beyond = self._lost = False
         self._assumed: NodePass | None = None
         self._choice: object = None  # the pipeline pass in which the logical trace's choice is followed
@@ -465,9 +476,11 @@ class _Walk:
             self._beyond = not quiet
             return quiet
         expected = self.stages[self.at]
-        own, here = expected.stage, step.logical and step.stage == expected.stage.name
+        own = expected.stage
+        here = step.logical and step.stage == expected.stage.name
         if part.assumed and self._assumed is not part:
-            self._assumed, self._choice = part, _pipeline_pass(expected)
+            self._assumed = part
+            self._choice = _pipeline_pass(expected)
             self._excused = self._choice
         if (step.logical and step.uuid == own.uuid) or (step.rule.no_match and own.no_match):
             step.fit = "same"
@@ -477,7 +490,8 @@ class _Walk:
             step.fit = "quiet"
             return True
         elif step.logical and any("group:" in action for action in step.rule.actions):
-            step.fit, step.why = "follows", tr("The logical trace was given this choice.")
+            step.fit = "follows"
+            step.why = tr("The logical trace was given this choice.")
             return True
         elif step.logical and self._is_before(step, expected):
             self._other_flow(part, step, expected, printed=False)
@@ -502,7 +516,8 @@ class _Walk:
     def _other_flow(
         self, part: NodePass, step: Step, expected: ExplainedStage, *, printed: bool = True
     ) -> None:
-        block, logical = _pipeline_pass(expected), expected.stage
+        block = _pipeline_pass(expected)
+        logical = expected.stage
         state = self.stages[self.at - 1].packet.get("ct_state", "") if self.at else ""
         tracked = step.tracking != frozenset(state.replace(",", "|").split("|")) & _STATES
         if tracked or self._excused == block:
@@ -516,7 +531,8 @@ class _Walk:
             elif block == self._choice:
                 step.why = tr("The switch's choice of a backend was not followed, but the logical trace's.")
             return
-        step.fit, takes = "other-flow", tr("one that only goes on")
+        step.fit = "other-flow"
+        takes = tr("one that only goes on")
         if printed:
             flow = {"uuid": logical.uuid, "match": logical.match, "priority": logical.priority}
             takes = tr("{uuid} ({match}, priority {priority})", **flow)
@@ -538,7 +554,8 @@ class _Walk:
         if step.logical and _pipeline_pass(expected) == self._choice:
             self._lost = True  # the switch takes another way here than a packet to the backend itself
             return
-        step.fit, step.at = "parts", self.at
+        step.fit = "parts"
+        step.at = self.at
         where = step.stage or tr("table {table}", table=step.rule.table)
         if step.rule.no_match:
             here = tr("finds no flow in {where}", where=where)
@@ -566,8 +583,12 @@ class _Walk:
 
     def judge(self, verdict: Verdict, *, flooded: bool, unbound: bool) -> None:
         """Compare how both traces end, and sum up."""
-        trace, last, left, what = self.trace, self.trace.passes[-1], self.stages[self.at :], ""
-        drops, sends = last.end == "dropped", last.end == "delivered"
+        trace = self.trace
+        last = self.trace.passes[-1]
+        left = self.stages[self.at :]
+        what = ""
+        drops = last.end == "dropped"
+        sends = last.end == "delivered"
         if self._parted:
             pass
         elif self._beyond and not flooded:
@@ -602,7 +623,8 @@ class _Walk:
                 **flow,
             )
         elif left and (drops or sends):
-            how, there = tr("drops it") if drops else tr("sends it out"), left[0]
+            how = tr("drops it") if drops else tr("sends it out")
+            there = left[0]
             on = tr(
                 "the logical trace goes on in {name} of {datapath}",
                 name=there.stage.name,
@@ -626,7 +648,8 @@ class _Walk:
         trace.summary = self._summary(last, flooded=flooded)
 
     def _summary(self, last: NodePass, *, flooded: bool) -> str:
-        trace, nodes = self.trace, list(dict.fromkeys(part.node for part in self.trace.passes))
+        trace = self.trace
+        nodes = list(dict.fromkeys(part.node for part in self.trace.passes))
         if trace.findings:
             first = trace.findings[0]
             return tr("{heading}: {problem}", heading=first.title, problem=first.what)

@@ -120,7 +120,10 @@ class _Planner:
     def __init__(
         self, cluster: Connection, request: TraceRequest, source: Endpoint, destination: Endpoint
     ) -> None:
-        self.cluster, self.request, self.source, self.destination = cluster, request, source, destination
+        self.cluster = cluster
+        self.request = request
+        self.source = source
+        self.destination = destination
         self.reasons: list[Reason] = []
         self.warnings: list[str] = []
 
@@ -134,7 +137,9 @@ class _Planner:
     def plan(self) -> TracePlan:
         if self.source.kind == "address":
             self._enter()
-        request, source, destination = self.request, self.source, self.destination
+        request = self.request
+        source = self.source
+        destination = self.destination
         client_port, client_ip = dhcp_client(request, source, destination) or (0, None)
         src_ip, dst_ip = self._addresses(self._family(), client_ip)
         if client_port and not request.src_port:
@@ -144,7 +149,8 @@ class _Planner:
         try:
             chosen = choose_mac(self.cluster, request, source, destination, dst_ip)
         except NoDestinationMac as error:
-            unknown, chosen = error, ChosenMac(UNKNOWN_MAC, error.what)
+            unknown = error
+            chosen = ChosenMac(UNKNOWN_MAC, error.what)
         self.reasons.append(Reason(N_("dst MAC"), chosen.mac, chosen.why))
         self.reasons.insert(0, Reason(N_("inport"), source.lsp, _about_port(source, request)))
         if request.src_mac and request.src_mac != source.mac:
@@ -202,7 +208,9 @@ class _Planner:
         self.reasons.append(Reason(N_("way in"), self.source.lsp, entrance.why))
 
     def _family(self) -> int:
-        request, source, destination = self.request, self.source, self.destination
+        request = self.request
+        source = self.source
+        destination = self.destination
         if request.protocol in (Protocol.ARP_REQUEST, Protocol.ARP_REPLY):
             return 4
         if request.protocol is Protocol.ND_NS:
@@ -225,8 +233,11 @@ class _Planner:
 
     def _addresses(self, family: int, unconfigured: str | None) -> tuple[str, str]:
         """Return source and destination; ``unconfigured`` is the source of a DHCP client without an address."""
-        request, source, destination = self.request, self.source, self.destination
-        src_ip, dst_ip = request.src_ip or unconfigured or source.ip(family), destination.ip(family)
+        request = self.request
+        source = self.source
+        destination = self.destination
+        src_ip = request.src_ip or unconfigured or source.ip(family)
+        dst_ip = destination.ip(family)
         if source.kind == "node" and not request.src_ip and request.protocol is Protocol.ARP_REQUEST:
             # A node asks with its address in the join subnet.
             src_ip = next((ip for ip in source.ips if within(ip, source.cidr)), src_ip)
@@ -260,7 +271,8 @@ class _Planner:
 
     def _is_balanced(self, number: int) -> bool:
         """Return whether a load balancer may take the packet: a Service's own port, or an address of unknown owner."""
-        protocol, end = self.request.protocol, self.destination
+        protocol = self.request.protocol
+        end = self.destination
         served = any((port.number, port.protocol) == (number, protocol) for port in service_ports(end))
         return protocol in PORT_PROTOCOLS and (end.kind == "address" or (end.kind == "service" and served))
 
@@ -279,12 +291,15 @@ class _Planner:
         return with_port(host, given)
 
     def _destination_port(self) -> int:
-        request, key, listed = self.request, self.destination.key, ", ".join(self.destination.ports)
+        request = self.request
+        key = self.destination.key
+        listed = ", ".join(self.destination.ports)
         if request.protocol not in PORT_PROTOCOLS:
             return 0
         if request.dst_port:
             if self.destination.kind == "service" and not self._is_balanced(request.dst_port):
-                why, listed = "tracing.not_serve", listed or tr("no ports")
+                why = "tracing.not_serve"
+                listed = listed or tr("no ports")
                 self.because(N_("dst port"), request.dst_port, why, key=key, ports=listed)
             return request.dst_port
         name = request.port_name
@@ -381,7 +396,9 @@ class _Outside(Struct, frozen=True):
     def entrance(self) -> Entrance:
         """Return the first way. Raises NotTraceable when there is none."""
         wanted = {ip for ip in self.destination.ips if (":" in ip) == (":" in self.source.ips[0])}
-        ports, port, key = port_bindings(self.cluster), self.request.dst_port, self.destination.key
+        ports = port_bindings(self.cluster)
+        port = self.request.dst_port
+        key = self.destination.key
         ways = chain(
             self._by_physical_network(ports, wanted),
             self._by_router(ports, wanted),
@@ -423,7 +440,8 @@ class _Outside(Struct, frozen=True):
                 if way_in := ports.way_out(str(row["name"])):
                     gates.append((replace(self.source, lsp=way_in, mac=STRANGER), str(row["mac"])))
             for row in (nats[key] for key in map(str, many(router["nat"])) if gates and key in nats):
-                external, internal = str(row["external_ip"]), str(row["logical_ip"])
+                external = str(row["external_ip"])
+                internal = str(row["logical_ip"])
                 if external in wanted or (internal in wanted and row["type"] == "dnat_and_snat"):
                     mac = next(map(str, many(row["external_mac"])), "")
                     is_snat = row["type"] == "snat"
@@ -451,7 +469,8 @@ class _Outside(Struct, frozen=True):
 
     def _by_gateway_pod(self, wanted: set[str]) -> Iterator[Entrance]:
         """Yield the ways through the NAT gateway of a VPC, by the rules in its pod."""
-        cluster, request = self.cluster, self.request
+        cluster = self.cluster
+        request = self.request
         for eip in listed(cluster, kube_ovn("iptables-eips")):
             address = next(iter(eip.values("ip v4ip")), "")
             if (six := str(eip.spec.get("v6ip") or "")) and six in wanted:
@@ -499,12 +518,14 @@ class _Outside(Struct, frozen=True):
 
     def _by_node(self, wanted: set[str]) -> Iterator[Entrance]:
         """Yield the ways by which kube-proxy of a node sends on what comes to a NodePort or an external address."""
-        source, number = self.cluster.source, self.request.dst_port
+        source = self.cluster.source
+        number = self.request.dst_port
         nodes = {node.name: node_endpoint(node) for node in source.list(NODES).items if node_is_ready(node)}
         for service in source.list(SERVICES).items if nodes else ():
             external = {*service_endpoint(service).outside}
             for port in service.spec.get("ports") or ():
-                here, node_port = port.get("port"), port.get("nodePort")
+                here = port.get("port")
+                node_port = port.get("nodePort")
                 named = self.destination.key == f"svc/{service.key}" and number in (0, here)
                 balanced = bool(external & wanted) and here == number
                 entered = [name for name in nodes if wanted & {*nodes[name].ips} and node_port == number]

@@ -126,7 +126,8 @@ def run_trace(
 
         age = cluster.pool.submit(flow_since, cluster, flow.uuid)
     found = Cause() if decides else cause(cluster, plan, explained)
-    explained.cause, explained.cause_object = found.text, found.thing if found.text else None
+    explained.cause = found.text
+    explained.cause_object = found.thing if found.text else None
     asks = not cluster.live or not explained.arrives or plan.destination.kind == "address"  # it takes queries
     with suppress(KoError):
         unused = passed_over(cluster, explained.stages, src=plan.packet.ip_src, dst=plan.packet.ip_dst)
@@ -163,7 +164,8 @@ def _sent_back(
     try:
         plan = plan_between(cluster, replace(request, src_ip=""), gateway, target)
     except NoDestinationMac as error:  # no pod has the address of the DNAT rule
-        explained.verdict, explained.reason = Verdict.DROPPED, error.what
+        explained.verdict = Verdict.DROPPED
+        explained.reason = error.what
         explained.headline += f" {error.what}"
         explained.next_steps = []
         return result
@@ -193,7 +195,8 @@ def _run(
         ends = (plan.packet.inport, plan.destination.lsp)
         bindings = cluster.pool.submit(current_bindings, cluster, ends)
         cluster.pool.submit(node_names, cluster)  # for nodes_passed, while ovn-trace runs
-        flight, made = cluster.pool.submit(_run_ovn_trace, cluster, plan, cancel), None
+        flight = cluster.pool.submit(_run_ovn_trace, cluster, plan, cancel)
+        made = None
         if ready:
             made = simulated_alike(cluster, plan, lambda: flight.result()[0], finished(bindings), cancel)
         detailed, run, leader, plan = flight.result()
@@ -209,7 +212,8 @@ def _run(
     if ports.ports and plan.packet.inport not in ports.ports:
         raise missing_port(plan.packet.inport)
     if made is None:
-        trace, notes = parse(detailed), list[str]()
+        trace = parse(detailed)
+        notes = list[str]()
         check_trace(trace, run)
         if not at_hand(cluster) and is_doubtful(trace, plan):
             if cluster.read_ahead is None:
@@ -321,14 +325,16 @@ def check_trace(trace: Trace, run: CommandRun) -> None:
 def by_all_hops(result: TraceResult, run: Callable[[TracePlan], TraceResult]) -> TraceResult:
     """Return the trace by the worst next hop of an ECMP route, since a connection may take any; others as they are."""
     choices = (text for text in result.explained.trace.actions if "select(" in text)
-    plan, chosen_from = result.plan, map(_SELECT.search, choices)
+    plan = result.plan
+    chosen_from = map(_SELECT.search, choices)
     hops = next((re.findall(r"(\d+)(?:=\d+)?", found[1]) for found in chosen_from if found), [])
     if plan.request.select_id or len(hops) < 2:
         return result
     made = [run(replace(plan, request=replace(plan.request, select_id=int(hop)))) for hop in hops]
     worst = min(made, key=lambda one: (one.explained.arrives, one.explained.verdict is not Verdict.DROPPED))
     worst = replace(worst, plan=replace(worst.plan, request=plan.request))
-    explained, arriving = worst.explained, sum(one.explained.arrives for one in made)
+    explained = worst.explained
+    arriving = sum(one.explained.arrives for one in made)
     if arriving in (0, len(made)):
         explained.notes.append(
             Remark(tr("The route has {count} ECMP next hops; the trace shows one.", count=len(made)))
@@ -363,7 +369,8 @@ def settled(result: TraceResult, trace_again: Callable[..., TraceResult]) -> Tra
                 )
             ),
         )
-    explained, plan = result.explained, result.plan
+    explained = result.explained
+    plan = result.plan
     outcome = main_outcome(explained.trace)
     if outcome is None or outcome.reason != "affinity":
         return _second_if_lost(result, trace_again)
@@ -375,7 +382,9 @@ def settled(result: TraceResult, trace_again: Callable[..., TraceResult]) -> Tra
     if address in plan.source.ips:  # a hairpin: it returns to the sender
         for end in explained.trace.outcomes:
             if end.verdict is Verdict.DROPPED:
-                end.verdict, end.reason, end.port = Verdict.DELIVERED, "output", plan.packet.inport
+                end.verdict = Verdict.DELIVERED
+                end.reason = "output"
+                end.port = plan.packet.inport
         explained.trace.verdict = whole(explained.trace)
         there = explain_trace(explained.trace, backend=plan.lb_dst)
         there.notes = explained.notes
@@ -395,7 +404,8 @@ def _second_if_lost(result: TraceResult, trace_again: Callable[..., TraceResult]
 
     Conntrack gives the second the endpoint's address before the ACLs; the first has the Service's address there.
     """
-    plan, explained = result.plan, result.explained
+    plan = result.plan
+    explained = result.explained
     address = explained.last_packet.get(f"ip{plan.packet.family}.dst", plan.packet.ip_dst)
     begun = result.connections is not None and not plan.request.ct
     if not begun or explained.verdict is not Verdict.DELIVERED or address == plan.packet.ip_dst:
@@ -426,7 +436,9 @@ def reply_request(
 
     Raises UsageError when the packet was not delivered to a known endpoint.
     """
-    plan, packet, last = result.plan, result.plan.packet, result.explained.last_packet
+    plan = result.plan
+    packet = result.plan.packet
+    last = result.explained.last_packet
     ends = result.explained.outcomes
     port = next((o.port for o in ends if o.verdict is Verdict.DELIVERED and o.port and not o.port_type), "")
     if not port:
@@ -513,7 +525,8 @@ def trace_way_back(
     if result.explained.endpoints or result.continued is not None or not may_be_judged(result):
         return None
     try:
-        request, destination = reply_request(cluster, result, known), result.plan.destination
+        request = reply_request(cluster, result, known)
+        destination = result.plan.destination
     except UsageError:  # a hairpin, or an unknown receiver
         return None
     try:
@@ -543,7 +556,8 @@ def may_be_judged(result: TraceResult) -> bool:
 
     A translated address is translated back by conntrack, which only a simulated trace has.
     """
-    plan, explained = result.plan, result.explained
+    plan = result.plan
+    explained = result.explained
     one = explained.verdict is not Verdict.LEFT and len(set(explained.trace.outputs)) == 1
     if not one or not explained.arrives or plan.request.ct:
         return False
@@ -655,7 +669,8 @@ def _plan_there(other: Connection, result: TraceResult, end: Outcome) -> TracePl
     Raises ClusterError when that is not the cluster where it goes, or when a field of the packet is unknown.
     """
     last = next(stage for stage in result.explained.stages if stage.stage is end.stage)
-    sent, inport = result.plan.packet, last.block.inport if last.block is not None else ""
+    sent = result.plan.packet
+    inport = last.block.inport if last.block is not None else ""
     _check_port(other, end)
 
     def left(field: str, value: object) -> str:
@@ -668,7 +683,8 @@ def _plan_there(other: Connection, result: TraceResult, end: Outcome) -> TracePl
             )
         return text
 
-    ip, protocol = f"ip{sent.family}", sent.protocol
+    ip = f"ip{sent.family}"
+    protocol = sent.protocol
     packet = replace(
         sent,
         inport=inport,
@@ -703,7 +719,8 @@ def _plan_there(other: Connection, result: TraceResult, end: Outcome) -> TracePl
 
 def _check_port(other: Connection, end: Outcome) -> None:
     """Raise ClusterError unless the port by which the packet leaves belongs to the ``other`` cluster."""
-    port, zone = port_bindings(other).ports.get(end.port), remote_zone(end)
+    port = port_bindings(other).ports.get(end.port)
+    zone = remote_zone(end)
     right = (
         tr("Name the context of availability zone {zone}: --continue-in CONTEXT", zone=zone)
         if zone

@@ -107,7 +107,8 @@ def _flows(
     whole: Database, part: Database, wanted: Callable[[str], object] = len
 ) -> set[tuple[FlowRow, str]]:
     """Return each flow of a part of a database whose match is ``wanted``, with one of its datapaths."""
-    groups, found = datapath_groups(whole), set()
+    groups = datapath_groups(whole)
+    found = set()
     for _, row in part.table("Logical_Flow").structs(FlowRow):
         if wanted(row.match):
             bare = FlowRow(row.match, row.actions, row.pipeline, row.table_id, row.priority)
@@ -118,7 +119,8 @@ def _flows(
 
 def _all_flows(before: Database, after: Database) -> Iterator[FlowRow]:
     """Yield the flows that either state has."""
-    old, new = before.table("Logical_Flow"), after.table("Logical_Flow")
+    old = before.table("Logical_Flow")
+    new = after.table("Logical_Flow")
     return (row for table in (old, new.without(old)) for _, row in table.structs(FlowRow))
 
 
@@ -251,7 +253,9 @@ class Affected:
         if name not in fields or (name.endswith("reg0") and not _are_addresses(term)):
             return self.all
         if term not in self._terms:
-            found, known, full = 0, fields[name], (1 << self._scope.symbols[name].width) - 1
+            found = 0
+            known = fields[name]
+            full = (1 << self._scope.symbols[name].width) - 1
             for value, mask in (pair for each in term.values for pair in self._scope.constants(each)):
                 if mask & full == full:
                     found |= known.get(value, 0)
@@ -303,7 +307,8 @@ def _scopes() -> dict[tuple[str, ...], Scope]:
 def _first_packet(family: int, protocol: Protocol, reply: bool) -> tuple[tuple[str, ...], State]:
     """Return what is known of a packet beside its protocol, and the packet. A ping has a type and a code."""
     address, answer = ("0.0.0.0", 0) if family == 4 else ("::", 129)
-    ends, port = (BROADCAST, BROADCAST, protocol, address, address), DEFAULT_SOURCE_PORT
+    ends = (BROADCAST, BROADCAST, protocol, address, address)
+    port = DEFAULT_SOURCE_PORT
     packet = Packet("", "", *ends, port, port, icmp_type=answer if reply else None)
     known = ("tp_dst" if reply else "tp_src",) if protocol in TRANSPORTS else ("tp_src", "tp_dst")
     return known, state_of(packet)

@@ -141,7 +141,8 @@ def compare(
     count = sum(bits.bit_count() for rows in touched.values() for bits in rows.values())
     found: dict[tuple[int, int, str, str], list[Ports]] = {}
     alike: dict[tuple[int, int, int], tuple[str, str]] = {}  # outcomes of all protocols
-    done, only_flows = 0, changes.only_flows and not translated
+    done = 0
+    only_flows = changes.only_flows and not translated
     for (family, protocol), rows in touched.items():
         for source, bits in rows.items():
             for destination in bits_of(bits):
@@ -183,7 +184,8 @@ def compare(
 
 def _from_outside(states: Sequence[NetworkState], address: str, edges: Distinctions) -> list[Effect]:
     """Return what changes for a client outside at an external address of a router."""
-    family, found = 6 if ":" in address else 4, dict[tuple[str, ...], list[Ports]]()
+    family = 6 if ":" in address else 4
+    found = dict[tuple[str, ...], list[Ports]]()
     words = (word for state in states for rule in state.translations for word in rule[3].split())
     edges.outside = {int(word) + more for word in words if word.isdecimal() for more in (0, 1)}
     client = Endpoint("address", WORLD[family == 6], ips=(str(START[family]),))
@@ -202,10 +204,8 @@ def _translations(cluster: Connection, northbound: Database) -> Iterator[tuple[s
     vpcs = {one.name: str(one.spec.get("vpc")) for one in listed(cluster, KINDS["VpcNatGateway"])}
     for rule in (one for kind in GATEWAY_RULES if vpcs for one in listed(cluster, KINDS[kind])):
         if rule.status.get("ready") and (vpc := vpcs.get(rule.status.get("natGwDp", ""))):
-            inside, ports = (
-                rule.values("internalIp internalCIDR"),
-                rule.values("protocol externalPort internalPort"),
-            )
+            inside = rule.values("internalIp internalCIDR")
+            ports = rule.values("protocol externalPort internalPort")
             yield str(rule.status.get("v4ip")), "".join(inside[:1]), vpc, " ".join(ports)
     for router in northbound.table("Logical_Router").rows():
         for row in filter(None, map(northbound.table("NAT").get, many(router["nat"]))):
@@ -269,7 +269,8 @@ def _two(
     sources: Sequence[Endpoint], destinations: Sequence[Endpoint], family: int
 ) -> tuple[Endpoint, Endpoint] | None:
     """Return one endpoint of each group, not the same; None when there are no two, or one has no such address."""
-    source, destination = sources[0], destinations[-1]
+    source = sources[0]
+    destination = destinations[-1]
     if not source.lsp or source is destination or not source.ip(family) or not destination.ip(family):
         return None
     if source.kind == "node" and not destination.lsp:
@@ -394,7 +395,8 @@ class CopiedSource:
 
     def list(self, resource: Resource, **options: Any) -> Listing:
         """See Source.list."""
-        ask, key = partial(self._objects.list, resource, **options), (resource, *options.items())
+        ask = partial(self._objects.list, resource, **options)
+        key = (resource, *options.items())
         found = ask() if options.get("on_page") else self._lists.get(key, ask, max_age=math.inf).value
         changed = {key: thing for (kind, key), thing in self._changed.items() if kind == resource}
         if any(options.values()):  # of a part of the objects, those that it has
@@ -454,7 +456,8 @@ class NetworkState:
         self._macs: dict[Hashable, str | None] = {}
         self._owners = by_address(inventory.endpoints)
         ports = {e.lsp: (*e.ips, e.mac) if e.mac else e.ips for e in inventory.endpoints if e.lsp}
-        self._base, index = base, self.simulator.index
+        self._base = base
+        index = self.simulator.index
         self._likeness = Likeness(
             index, ports, index.rows.without(base.simulator.index.rows) if base else None
         )
@@ -517,7 +520,8 @@ class NetworkState:
     ) -> Outcome:
         """Return which endpoints of a Service respond. Of those that the flows treat alike, one is tried for all."""
         responds: dict[Hashable, bool] = {}
-        texts, steps = list[str](), list[Step]()
+        texts = list[str]()
+        steps = list[Step]()
         for backend in backends:
             host, port = split_port(backend)
             end = next(iter(self._owners.get(host, ())), Endpoint("address", host))
@@ -564,13 +568,12 @@ class NetworkState:
     ) -> Simulation | None:
         """Send the first packet of a connection, or with ``connections`` its reply; None when it cannot be sent."""
         family, protocol, port = service
-        mac, inport = (
-            self._next_mac(sender, receiver, family),
-            self.simulator.southbound.ports.get(sender.lsp),
-        )
+        mac = self._next_mac(sender, receiver, family)
+        inport = self.simulator.southbound.ports.get(sender.lsp)
         if not mac or not sender.ip(family) or not receiver.ip(family) or inport is None:
             return None
-        ports, is_reply = (DEFAULT_SOURCE_PORT, port), connections is not None
+        ports = (DEFAULT_SOURCE_PORT, port)
+        is_reply = connections is not None
         packet = Packet(
             inport=sender.lsp,
             datapath=sender.switch,

@@ -78,7 +78,8 @@ def check_fields(manifest: Manifest) -> None:
         tree = {"spec": manifest.spec}
         for path, item in (found for place in known["at"] for found in _places(tree, place, "")):
             if unknown := sorted(item.keys() - known["fields"]):
-                thing, fields = f"{manifest.kind} {manifest.key}", ", ".join(known["fields"])
+                thing = f"{manifest.kind} {manifest.key}"
+                fields = ", ".join(known["fields"])
                 raise Unsupported(
                     tr("Unknown field in {thing}: {path}.", thing=thing, path=f"{path}.{unknown[0]}"),
                     tr("Check its spelling. what-if can apply these fields there: {fields}.", fields=fields),
@@ -92,8 +93,10 @@ def check_by_server(cluster: Connection, manifests: Sequence[Manifest]) -> list[
     """
     notes: list[str] = []
     for manifest in manifests:
-        resource, thing = KINDS[manifest.kind], f"{manifest.kind} {manifest.key}"
-        place, body = manifest.namespace, content_of(manifest.kind, manifest.as_object(), to_apply=True)
+        resource = KINDS[manifest.kind]
+        thing = f"{manifest.kind} {manifest.key}"
+        place = manifest.namespace
+        body = content_of(manifest.kind, manifest.as_object(), to_apply=True)
         try:
             may = cluster.options.mode != "strict" and cluster.source.may("patch", resource, namespace=place)
             if may:
@@ -116,7 +119,8 @@ def _places(tree: Item, path: str, where: str) -> Iterator[tuple[str, Item]]:
     """Yield each part of an object that ``spec.ingress[].ports[]`` names, with its own path."""
     first, _, rest = path.partition(".")
     name = first.removesuffix("[]")
-    place, value = f"{where}.{name}".lstrip("."), tree.get(name)
+    place = f"{where}.{name}".lstrip(".")
+    value = tree.get(name)
     parts = [(place, value)]
     if name != first:
         parts = [(f"{place}[{number}]", each) for number, each in enumerate(value or [])]
@@ -137,7 +141,8 @@ def _problem(known: Known, manifest: Manifest, limit: Item, path: str, item: Ite
             "" if any(item.get(name) not in (None, []) for name in names) else _say("one_of", path, "", names)
         )
     field = limit["field"].removesuffix("[]")
-    path, value = f"{path}.{field}", item.get(field)
+    path = f"{path}.{field}"
+    value = item.get(field)
     if value in (None, "", [], {}):
         return _say("needed", path, value, "") if limit.get("needed") else ""
     each = [(path, value)]

@@ -53,7 +53,8 @@ class Manifest(Struct, frozen=True):
 
     def as_object(self) -> KubeObject:
         """Return the object as the API would have it."""
-        labels, annotations = dict(self.labels), dict(self.annotations)
+        labels = dict(self.labels)
+        annotations = dict(self.annotations)
         place = replace(self.old.metadata, name=self.name, namespace=self.namespace)
         metadata = replace(place, labels=labels, annotations=annotations)
         return KubeObject(metadata, self.kind, spec=dict(self.spec), status=self.status or self.old.status)

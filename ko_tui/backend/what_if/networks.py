@@ -30,8 +30,11 @@ from ko_tui.ovn.packet import with_port
 
 # -- Security groups --
 
-SAME_GROUP, BASE, DENY = 2004, 2005, 2003
-HIGHEST, HIGHEST_BEFORE = 18484, 2300  # since 1.16, and before
+SAME_GROUP = 2004
+BASE = 2005
+DENY = 2003
+HIGHEST = 18484  # since 1.16, and before
+HIGHEST_BEFORE = 2300
 TWO_TIERS = (1, 16)
 _SIDES: tuple[tuple[str, Direction, str, str, str], ...] = (
     ("ingressRules", "to-lport", "outport", "src", "dst"),
@@ -209,7 +212,11 @@ def _patched(old: Mapping[str, Any], new: Mapping[str, Any], last: Iterable[str]
     return {name: value for name, value in both.items() if value is not None}
 
 
-EAST_WEST, NODE, SUBNET, PRIVATE, GATEWAY = 1900, 3000, 1001, 1000, 29000
+EAST_WEST = 1900
+NODE = 3000
+SUBNET = 1001
+PRIVATE = 1000
+GATEWAY = 29000
 
 
 def put_subnet(cluster: Connection, subnet: Manifest, to: Transaction) -> None:
@@ -246,7 +253,8 @@ def gateway_nodes(cluster: Connection, spec: Mapping[str, Any]) -> list[Endpoint
 
 def _put_gateway(cluster: Connection, subnet: Manifest, cidrs: Sequence[str], to: Transaction) -> None:
     """Write the policies of a centralized gateway in the default VPC. Raises Unsupported for any other."""
-    spec, nodes = subnet.spec, gateway_nodes(cluster, subnet.spec)
+    spec = subnet.spec
+    nodes = gateway_nodes(cluster, subnet.spec)
     if spec.get("gatewayType") != "centralized" or spec.get("vlan") or spec.get("vpc") != DEFAULT_VPC:
         raise cannot_apply(f"Subnet {subnet.name}: spec.gatewayType")
     if not nodes:
@@ -256,7 +264,8 @@ def _put_gateway(cluster: Connection, subnet: Manifest, cidrs: Sequence[str], to
         return
     active = [node for node in nodes if node.name == subnet.old.status.get("activateGateway")]
     nodes = nodes if spec.get("enableEcmp") else active or nodes[:1]
-    ids, made = {**VENDOR, "subnet": subnet.name}, []
+    ids = {**VENDOR, "subnet": subnet.name}
+    made = []
     for cidr in cidrs:
         hops = [ip for node in nodes for ip in node.ips if _ip(ip) == _ip(cidr) and within(ip, node.cidr)]
         row = {
@@ -329,7 +338,8 @@ def put_vpc(cluster: Connection, vpc: Manifest, to: Transaction) -> None:
 
 def _peering(vpc: str, peering: Mapping[str, Any]) -> dict[str, Any]:
     """Return the columns of the router port that leads to another VPC. Kube-OVN chooses its MAC address at random."""
-    name, peer = f"{vpc}-{peering['remoteVpc']}", f"{peering['remoteVpc']}-{vpc}"
+    name = f"{vpc}-{peering['remoteVpc']}"
+    peer = f"{peering['remoteVpc']}-{vpc}"
     mac = f"02:00:{crc32(name.encode()).to_bytes(4).hex(':')}"
     return {"name": name, "peer": peer, "networks": tuple(peering["localConnectIP"].split(",")), "mac": mac}
 
@@ -387,10 +397,8 @@ def with_eip(cluster: Connection, rule: Manifest) -> Manifest:
 def _note_translated(cluster: Connection, rule: Manifest, to: Transaction) -> None:
     """Note which pods a rule of a VpcNatGateway is for, and that its EIP is not ready."""
     gateways = (one for one in listed(cluster, KINDS["VpcNatGateway"]) if one.name == rule.status["natGwDp"])
-    vpc, inside = (
-        next(gateways, KubeObject()).spec.get("vpc"),
-        rule.spec.get("internalIp") or rule.spec["internalCIDR"],
-    )
+    vpc = next(gateways, KubeObject()).spec.get("vpc")
+    inside = rule.spec.get("internalIp") or rule.spec["internalCIDR"]
     ends = [
         end
         for end in cluster.inventory().endpoints
@@ -409,7 +417,8 @@ def _note_translated(cluster: Connection, rule: Manifest, to: Transaction) -> No
 
 def put_nat_rule(cluster: Connection, rule: Manifest, to: Transaction) -> None:
     """Write an OvnFip, OvnSnatRule or OvnDnatRule; the others have no row. Raises Unsupported for one in use."""
-    spec, get = rule.spec, cluster.source.get
+    spec = rule.spec
+    get = cluster.source.get
     if rule.old.status.get("ready") and spec != rule.old.spec:
         raise Unsupported(
             tr(
@@ -423,7 +432,8 @@ def put_nat_rule(cluster: Connection, rule: Manifest, to: Transaction) -> None:
         _note_translated(cluster, rule, to)
     if rule.old.status.get("ready") or rule.kind not in NAT_RULES:
         return
-    inside, vpc = rule.as_object().values("v4Ip v6Ip v4IpCidr v6IpCidr"), spec.get("vpc")
+    inside = rule.as_object().values("v4Ip v6Ip v4IpCidr v6IpCidr")
+    vpc = spec.get("vpc")
     if (spec.get("ipName") or spec.get("vpcSubnet")) and not spec.get("v4IpCidr"):
         kind, field = ("Subnet", "vpcSubnet") if spec.get("vpcSubnet") else ("IP", "ipName")
         owner = get(KINDS[kind], "", spec[field])

@@ -136,9 +136,11 @@ class Transaction:
         """Give every row the contents that it has in another copy of the database, except the counters of waits."""
         for name, table in old.tables.items():
             new = self.database.table(name)
-            was, now = dict(table.without(new).structs(dict)), dict(new.without(table).structs(dict))
+            was = dict(table.without(new).structs(dict))
+            now = dict(new.without(table).structs(dict))
             for uuid in was.keys() | now.keys() if name != "NB_Global" else ():
-                row, current = was.get(uuid), now.get(uuid)
+                row = was.get(uuid)
+                current = now.get(uuid)
                 where = {"table": name, "where": _where({"_uuid": uuid})}
                 if row is None:
                     self.operations.append({"op": "delete", **where})

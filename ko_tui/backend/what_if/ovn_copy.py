@@ -268,7 +268,8 @@ def _listens(path: Path) -> bool:
 
 def _ask(path: Path, request: dict[str, Any]) -> dict[str, Any]:
     """Send one request to an ovsdb-server and return its reply."""
-    decoder, received = json.JSONDecoder(), ""
+    decoder = json.JSONDecoder()
+    received = ""
     with socket.socket(socket.AF_UNIX) as connection:
         connection.settimeout(NORTHD_SECONDS)
         connection.connect(str(path))
@@ -305,7 +306,8 @@ class PodCopy(OvnCopy):
 
     def _begin(self) -> None:
         self._objects.__enter__()
-        name, command = self._objects.name("what-if"), ("sleep", str(LIFE_SECONDS))
+        name = self._objects.name("what-if")
+        command = ("sleep", str(LIFE_SECONDS))
         self._objects.create(PODS, pod_body(name, self._image, command, LIFE_SECONDS))
         wait_for_pods(Waiting(self._cluster, READY_SECONDS, self._cancel or Cancel()), [name])
         self._pod = PodRef(self._cluster.namespace, name, CONTAINER)
@@ -347,7 +349,8 @@ class PodCopy(OvnCopy):
 
     def database(self, name: Database) -> Contents:
         """Return what a database of the copy holds now."""
-        received, where = bytearray(), f"unix:{self._place}/db.sock"
+        received = bytearray()
+        where = f"unix:{self._place}/db.sock"
         words = ("ovsdb-client", "-t", "120", "backup", where, SCHEMA[name])
         check(self._run(*words, on_stdout=received.extend, max_output=MAX_BYTES))
         return loads(bytes(received), tr("the copy of {database}", database=SCHEMA[name]))

@@ -18,7 +18,8 @@ from ko_tui.backend.what_if.northbound import DENY_ALL, TIERED, Acl, Direction, 
 from ko_tui.catalog import text_for
 from ko_tui.i18n import tr
 
-ALLOW, DROP = 2001, 2000
+ALLOW = 2001
+DROP = 2000
 NAMED = 3  # pods in a note
 ENFORCEMENT = "ovn.kubernetes.io/network_policy_enforcement"
 FOR_NETWORKS = "ovn.kubernetes.io/network_policy_for"
@@ -30,8 +31,10 @@ KINDS = {
     "ClusterNetworkPolicy": "cnp",
 }
 RULES = {"AdminNetworkPolicy": 100, "ClusterNetworkPolicy": 25}  # at most, each with its own priority
-ADMIN_TOP, BASELINE_TOP = 30000, 1800
-ADMIN_TIER, BASELINE_TIER = 1, 3
+ADMIN_TOP = 30000
+BASELINE_TOP = 1800
+ADMIN_TIER = 1
+BASELINE_TIER = 3
 WAYS: tuple[tuple[str, str, Direction, str, str], ...] = (
     ("ingress", "from", "to-lport", "outport", "src"),
     ("egress", "to", "from-lport", "inport", "dst"),
@@ -144,10 +147,8 @@ def put_network_policy(cluster: Connection, policy: Manifest, to: Transaction) -
                 sets = [f"{group}.{way}.{kind}.{family}.{number}" for kind in ("allow", "except")]
                 for each, addresses in zip(sets, (allowed, excepted), strict=True):
                     to.put_address_set(each, addresses, {kind: f"{key}/{way}"})
-                begin, title = (
-                    f"{port} == @{group} && ip",
-                    f"np/{name}.{policy.namespace}/{way}/{family}/{number}",
-                )
+                begin = f"{port} == @{group} && ip"
+                title = f"np/{name}.{policy.namespace}/{way}/{family}/{number}"
                 field = f"{ip}.{end}"
                 matches = [(f"{field} == ${sets[0]} && {field} != ${sets[1]}", title)] if allowed else []
                 if blocks:
@@ -273,7 +274,8 @@ def _port_matches(ports: Sequence[Mapping[str, Any]], workloads: Workloads, name
     matches = []
     for port in ports:
         protocol = str(port.get("protocol") or "TCP").lower()
-        number, last = port.get("port", port.get("start")), port.get("endPort", port.get("end"))
+        number = port.get("port", port.get("start"))
+        last = port.get("endPort", port.get("end"))
         if number is None:
             matches.append(f" && {protocol}")
         elif isinstance(number, str):

@@ -102,7 +102,8 @@ def find_repairs(
     source = find_source(cluster, request.source, request.namespace)
     destination = find_destination(cluster, request.destination, request.namespace)
     leaves = destination.kind == "address" != source.kind
-    found, listing = dict[tuple[object, ...], Repair](), cluster.pool.submit(cluster.inventory)
+    found = dict[tuple[object, ...], Repair]()
+    listing = cluster.pool.submit(cluster.inventory)
     with copy, closing(NetworkState(cluster, listing.result(), databases := copy.databases())) as before:
         inventory = listing.result()
         first, waiting = _tried(before, request, source, destination, {})
@@ -252,7 +253,9 @@ class Case(Struct, frozen=True):
 
 def ways(case: Case) -> Iterator[Sequence[Edit]]:
     """Yield the changes that may let a packet through, the smallest first; each has one object or two."""
-    cluster, cause, thing = case.state.cluster, case.cause, case.cause.thing
+    cluster = case.state.cluster
+    cause = case.cause
+    thing = case.cause.thing
     if case.found.reached is None and case.destination.kind == "address":
         thing = None  # it leaves the cluster already
     if thing is not None and thing.kind in _HOLDERS:
@@ -285,10 +288,12 @@ def _pod_edit(pod: KubeObject, **metadata: Any) -> Edit:
 
 def _annotations(case: Case) -> Iterator[Edit]:
     """Yield the pod whose security groups refuse the packet with one more group, and without each of its own."""
-    cluster, cause = case.state.cluster, case.cause
+    cluster = case.state.cluster
+    cause = case.cause
     end = owner_of_address(cluster, cause.target) if cause.direction == "ingress" else case.source
     if end is not None and cause.thing is not None and cause.thing.name in (own := end.security_groups):
-        pod, key = cluster.source.get(PODS, end.namespace, end.name), f"{end.provider}.kubernetes.io/"
+        pod = cluster.source.get(PODS, end.namespace, end.name)
+        key = f"{end.provider}.kubernetes.io/"
         more = ((*own, name) for name in case.all("SecurityGroup") if name not in own)
         for groups in (*islice(more, 2), *combinations(own, len(own) - 1)):
             yield _pod_edit(pod, annotations=pod.annotations | {f"{key}security_groups": ",".join(groups)})
@@ -296,8 +301,11 @@ def _annotations(case: Case) -> Iterator[Edit]:
 
 def _way_out(case: Case) -> Iterator[Edit]:
     """Yield what a packet needs to leave the cluster: a route of its VPC, a gateway node that is ready, or SNAT."""
-    end, address, external = case.source, case.destination.ips[0], _external(case, case.source.vpc)
-    subnet, family = case.all("Subnet").get(end.switch, KubeObject()), 6 if ":" in address else 4
+    end = case.source
+    address = case.destination.ips[0]
+    external = _external(case, case.source.vpc)
+    subnet = case.all("Subnet").get(end.switch, KubeObject())
+    family = 6 if ":" in address else 4
     gateways = {
         name: one for name, one in case.all("VpcNatGateway").items() if one.spec.get("vpc") == end.vpc
     }
@@ -341,7 +349,8 @@ def _mistyped(case: Case) -> Iterator[Edit]:
 
 def _way_in(case: Case) -> Iterator[Sequence[Edit]]:
     """Yield a DNAT rule for the port, and a floating IP for the pod."""
-    end, eips = case.destination, {"ovnEip": case.all("OvnEip"), "eip": case.all("IptablesEIP")}
+    end = case.destination
+    eips = {"ovnEip": case.all("OvnEip"), "eip": case.all("IptablesEIP")}
     port = {"protocol": str(case.request.protocol), "externalPort": str(case.request.dst_port)}
     unused = {name for name, eip in eips["ovnEip"].items() if eip.spec.get("type") == "nat"}
     for kind, rule in _rules(case):
@@ -368,7 +377,8 @@ def _external(case: Case, vpc: str) -> dict[str, KubeObject]:
 
 def _peering(case: Case) -> Iterator[Sequence[Edit]]:
     """Yield the VPCs of both ends with a peering, and each with a route to the other end; none where they overlap."""
-    ends, vpcs = (case.source, case.destination), case.all("Vpc")
+    ends = (case.source, case.destination)
+    vpcs = case.all("Vpc")
     overlap = any(one.overlaps(other) for one in networks(ends[0].cidr) for other in networks(ends[1].cidr))
     if overlap or len(vpcs.keys() & {end.vpc for end in ends if end.ip(4)}) < 2:
         return
@@ -378,9 +388,11 @@ def _peering(case: Case) -> Iterator[Sequence[Edit]]:
     free = next(f"169.254.{n}.0/30" for n in range(256) if f"169.254.{n}." not in str(known))
     link = networks(known.get(sides[0]) or known.get(sides[1]) or free)[0]
     unused = (ip for host in link.hosts() if (ip := f"{host}/{link.prefixlen}") not in known.values())
-    own, edits = {side[0]: known.get(side) or next(unused) for side in sides}, []
+    own = {side[0]: known.get(side) or next(unused) for side in sides}
+    edits = []
     for (here, there), end in zip(sides, ends[::-1], strict=True):
-        route, routes = _route(end.ip(4), own[there]), vpcs[here].spec.get("staticRoutes") or ()
+        route = _route(end.ip(4), own[there])
+        routes = vpcs[here].spec.get("staticRoutes") or ()
         routed = any(r["nextHopIP"] == route["nextHopIP"] and within(end.ip(4), r["cidr"]) for r in routes)
         items = {} if routed else {"staticRoutes": route}
         if (here, there) not in known:
@@ -405,7 +417,8 @@ def _removal(cluster: Connection, thing: ObjectRef) -> Iterator[Edit]:
 
 def _labels(cluster: Connection, policy: KubeObject, cause: Cause) -> Iterator[Edit]:
     """Yield the pod at the other end with the labels that a rule for its packet asks for."""
-    peer, side = cause.peer, SIDES[cause.direction]
+    peer = cause.peer
+    side = SIDES[cause.direction]
     for rule in policy.spec.get(cause.direction) or ():
         if rule.get("ports") and not any(is_port(each, peer) for each in rule["ports"]):
             continue
@@ -421,12 +434,15 @@ def _labels(cluster: Connection, policy: KubeObject, cause: Cause) -> Iterator[E
 
 def _network_policy(cluster: Connection, policy: KubeObject, cause: Cause) -> Iterator[Spec]:
     """Yield the spec with the peer, or with the port, in a rule that has the other; then with a rule of its own."""
-    peer, way = cause.peer, cause.direction
-    side, rules = SIDES[way], policy.spec.get(way) or []
+    peer = cause.peer
+    way = cause.direction
+    side = SIDES[way]
+    rules = policy.spec.get(way) or []
     own = _peer(cluster, peer, policy.namespace)
     port: Spec = {"protocol": peer.protocol, "port": int(peer.port)} if peer.port.isdecimal() else {}
     for number, rule in enumerate(rules):
-        peers, ports = rule.get(side) or [], rule.get("ports") or []
+        peers = rule.get(side) or []
+        ports = rule.get("ports") or []
         if not ports or any(is_port(each, peer) for each in ports):
             changed = {**rule, side: [*peers, own]}
         elif port and (not peers or any(is_peer(each, peer, policy.namespace) for each in peers)):
@@ -454,7 +470,8 @@ def _network(address: str) -> str:
 
 def _match(peer: Peer, direction: str, target: str) -> str:
     """Return the match of an ACL for the packet alone. Replies go to another port each time, and come from the same."""
-    ip, protocol = "ip6" if ":" in target else "ip4", peer.protocol.lower()
+    ip = "ip6" if ":" in target else "ip4"
+    protocol = peer.protocol.lower()
     source = f"{ip}.src == {peer.address} && " if direction == "ingress" else ""
     is_reply = peer.port == str(DEFAULT_SOURCE_PORT)
     side, number = ("src", peer.source_port) if is_reply else ("dst", peer.port)
@@ -475,7 +492,8 @@ def _workload_labels(labels: Mapping[str, str], pods: Sequence[Mapping[str, str]
 
 def _admin_policy(cluster: Connection, policy: KubeObject, cause: Cause) -> Iterator[Spec]:
     """Yield the spec with a first rule that leaves the packet to NetworkPolicies, or that allows it."""
-    peer, way = cause.peer, cause.direction
+    peer = cause.peer
+    way = cause.direction
     own = _peer(cluster, peer, "")
     block = own.get("ipBlock")
     rule: dict[str, Any] = {SIDES[way]: [{"networks": [block["cidr"]]} if block else {"pods": own}]}
@@ -488,7 +506,8 @@ def _admin_policy(cluster: Connection, policy: KubeObject, cause: Cause) -> Iter
 def _security_group(_: Connection, group: KubeObject, cause: Cause) -> Iterator[Spec]:
     """Yield the spec with a rule for the address, after those that there are, then before them."""
     peer = cause.peer
-    side, port = f"{cause.direction}Rules", int(peer.port) if peer.port.isdecimal() else 0
+    side = f"{cause.direction}Rules"
+    port = int(peer.port) if peer.port.isdecimal() else 0
     rules = group.spec.get(side) or []
     taken = [int(each.get("priority") or 0) for each in rules] or [0]
     for priority in (max(taken) + 1, min(taken) - 1):
@@ -506,7 +525,9 @@ def _security_group(_: Connection, group: KubeObject, cause: Cause) -> Iterator[
 
 def _subnet(_: Connection, subnet: KubeObject, cause: Cause) -> Iterator[Spec]:
     """Yield the spec of a private subnet that lets the other end in, or that of one whose ACLs allow the packet."""
-    spec, peer, match = subnet.spec, cause.peer, _match(cause.peer, cause.direction, cause.target)
+    spec = subnet.spec
+    peer = cause.peer
+    match = _match(cause.peer, cause.direction, cause.target)
     if spec.get("private"):
         inside = within(peer.address, str(spec.get("cidrBlock") or ""))
         other = cause.target if inside else peer.address
@@ -534,8 +555,11 @@ def _vpc(_: Connection, vpc: KubeObject, cause: Cause) -> Iterator[Spec]:
 
 def _service(cluster: Connection, service: KubeObject, cause: Cause) -> Iterator[Spec]:
     """Yield the spec with a selector or a name of a port that pods have, where they have not; and with the port."""
-    spec, pods = service.spec, cluster.source.list(PODS, namespace=service.namespace).items
-    selector, ports, peer = spec.get("selector") or {}, spec.get("ports") or [], cause.peer
+    spec = service.spec
+    pods = cluster.source.list(PODS, namespace=service.namespace).items
+    selector = spec.get("selector") or {}
+    ports = spec.get("ports") or []
+    peer = cause.peer
     chosen = [pod for pod in pods if selects({"matchLabels": selector}, pod.labels)]
     if not selector and not backends(
         listed(cluster, ENDPOINT_SLICES, namespace=service.namespace), service.name

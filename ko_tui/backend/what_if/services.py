@@ -21,13 +21,15 @@ from ko_tui.ovn.packet import with_port
 
 def put_service(cluster: Connection, service: Manifest, to: Transaction) -> None:
     """Write the ports and endpoints of a Service with a selector. Raises Unsupported."""
-    spec, workloads = service.spec, Workloads(cluster, to.notes)
+    spec = service.spec
+    workloads = Workloads(cluster, to.notes)
     if not spec.get("selector") or not spec.get("clusterIPs"):
         raise cannot_apply(f"Service {service.key} without selector or cluster IP")
     selector = {"matchLabels": spec["selector"]}
     ends = [end for end in workloads.pods(selector, None, service.namespace) if end.ready]
     note_selected(service, ends, selector, to)
-    vpc, lasting = ends[0].vpc if ends else DEFAULT_VPC, spec.get("sessionAffinity") == "ClientIP"
+    vpc = ends[0].vpc if ends else DEFAULT_VPC
+    lasting = spec.get("sessionAffinity") == "ClientIP"
     name = f"cluster-{{}}-{'session-' * lasting}loadbalancer"
     name = name if vpc == DEFAULT_VPC else f"vpc-{vpc}-{{}}-{'sess-' * lasting}load"
     for balancer in to.database.table("Load_Balancer").rows():
@@ -35,10 +37,8 @@ def put_service(cluster: Connection, service: Manifest, to: Transaction) -> None
             vip: behind for vip, behind in balancer["vips"].items() if host_of(vip) not in spec["clusterIPs"]
         }
         for port in spec.get("ports") or []:
-            protocol, target = (
-                str(port.get("protocol") or "TCP").lower(),
-                port.get("targetPort") or port["port"],
-            )
+            protocol = str(port.get("protocol") or "TCP").lower()
+            target = port.get("targetPort") or port["port"]
             number = workloads.port(service.namespace, target) if isinstance(target, str) else target
             if balancer["name"] != name.format(protocol) or number is None:
                 continue

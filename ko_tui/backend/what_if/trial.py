@@ -87,7 +87,8 @@ def applying(
 
     Raises Unsupported, and Refused when no object would take effect, before anything is tried.
     """
-    release, whole = kube_ovn_release(cluster), list[Manifest]()
+    release = kube_ovn_release(cluster)
+    whole = list[Manifest]()
     for manifest in manifests:
         writer = WRITERS.get(manifest.kind)
         if writer is None:
@@ -95,7 +96,8 @@ def applying(
         if delete and writer.delete is None:
             raise cannot_apply(f"--delete {manifest.kind} {manifest.key}")
         whole.append(manifest if delete else as_applied(cluster, manifest))
-    notes, refused = list[str](), list[Refused]()
+    notes = list[str]()
+    refused = list[Refused]()
     while whole and not delete:
         try:
             with _readable(whole):
@@ -195,7 +197,8 @@ def try_change(
     after = NetworkState(cluster, inventory, changed, applied.objects, before)
     try:
         result = compare(before, after, senders(inventory.endpoints), on_progress)
-        result.selected, result.refused = applied.notes, applied.refused
+        result.selected = applied.notes
+        result.refused = applied.refused
         leaders = [cluster.leader(name) for name in DATABASES] if cluster.live else []
         result.notes = [leader.why for leader in leaders if not leader.certain]
         result.notes += _release_notes(cluster, release_of(unchanged["sb"]))

@@ -67,7 +67,8 @@ def _text(action: Action, context: Context) -> str | None:
         case Assign(field, value):
             return _assign(field, value, context)
         case Exchange(left, right):
-            first, second = context.title(str(left)), context.title(str(right))
+            first = context.title(str(left))
+            second = context.title(str(right))
             return text_for("do.swap", first=first, second=second)
         case Call():
             return _call(action, context)
@@ -96,7 +97,8 @@ def _assign(field: FieldRef, value: Value | FieldRef, context: Context) -> str:
         if name == "outport" and str(value) == "inport":
             return tr("choose the input port as output port: the packet goes back")
         if context.kind(name) == "bool":
-            source, into = context.plain(str(value)), context.plain(name)
+            source = context.plain(str(value))
+            into = context.plain(name)
             return tr(
                 "copy {from_name} ({source}) to {name} ({field})",
                 source=source,
@@ -129,7 +131,8 @@ def outport_words(port: str, context: Context) -> str:
 
 
 def _call(action: Call, context: Context) -> str | None:
-    name, given = action.name, action.arguments
+    name = action.name
+    given = action.arguments
     if find_text(f"act.{name}"):  # with the arguments in its blanks
         return text_for(
             f"act.{name}", **{"name": "-"} | {key: _value(each, context) for key, each in given.items()}

@@ -153,5 +153,6 @@ def infer_version(seen: Iterable[tuple[str, int]]) -> OvnVersion | None:
         hits = sum(1 for name, table in pairs if release.numbers.get(name) == table)
         score = (hits, release.version == DEFAULT, KNOWN.index(release.version))
         if hits and (best is None or score >= best):
-            best, version = score, release.version
+            best = score
+            version = release.version
     return version

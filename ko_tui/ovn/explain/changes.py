@@ -111,7 +111,8 @@ def changes(
             for version in filter(None, (old, new)):
                 versions.setdefault(version.table, []).append(version.columns)
     known = NbRows(lambda table: [*history.begin.table(table).rows(), *versions.get(table, ())])
-    found, moving = Changes(), set[str]()
+    found = Changes()
+    moving = set[str]()
     for old, new in (pair for _, rows in steps for pair in rows):
         row = None if old and new else old or new
         if row and row.table == "Logical_Switch_Port" and row.mapping("external_ids").get("pod"):
@@ -139,7 +140,8 @@ def changes(
             if one is None or abs(transaction.time - one.time) > together:
                 found.listed += _closed(one)
                 one = current[key] = _Open(thing, transaction.number)
-            one.number, one.time = transaction.number, transaction.time
+            one.number = transaction.number
+            one.time = transaction.time
             one.rows |= uuids
             for fact, count in facts.items():
                 one.facts[fact] += count
@@ -162,7 +164,8 @@ def _names(port: NbRow) -> set[str]:
 
 def moves(south: History, port: str = "") -> list[Change]:
     """Return the ports and gateways that went from one node to another, or only a ``port``, newest first."""
-    found, database = list[Change](), south.begin
+    found = list[Change]()
+    database = south.begin
     nodes = {row["_uuid"]: row["hostname"] for row in database.table("Chassis").rows()}
     last = {row["_uuid"]: row["chassis"] for row in database.table("Port_Binding").rows(("chassis",))}
     for transaction in south.transactions:
@@ -173,7 +176,8 @@ def moves(south: History, port: str = "") -> list[Change]:
                 nodes[uuid] = row["hostname"]
             elif row.get("chassis"):
                 old, new = (nodes.get(each, "") for each in (last.get(uuid), row["chassis"]))
-                last[uuid], name = row["chassis"], row["logical_port"]
+                last[uuid] = row["chassis"]
+                name = row["logical_port"]
                 if old and new and old != new and port in ("", name):
                     thing = port_object(name) or ObjectRef(table, name)
                     parts = [tr("moved from {old} to {new}", old=old, new=new)]
@@ -183,9 +187,11 @@ def moves(south: History, port: str = "") -> list[Change]:
 
 def learned(south: History) -> list[Change]:
     """Return the MAC addresses that routers learned for their neighbours, newest first."""
-    found, database = list[Change](), south.begin
+    found = list[Change]()
+    database = south.begin
     for transaction in south.transactions:
-        before, database = database, database.after([transaction.data], only=("MAC_Binding",))
+        before = database
+        database = database.after([transaction.data], only=("MAC_Binding",))
         for table, uuid, _ in transaction.rows(only=("MAC_Binding",)):
             old, row = (each.table(table).get(uuid) or {"mac": ""} for each in (before, database))
             if row["mac"] not in ("", old["mac"]):
@@ -308,7 +314,8 @@ def _rule(text: str, direction: str = "") -> str:
 
 def traffic(match: str, blocked: bool = False) -> str:
     """Return what the match of an ACL selects beside its policy's own pods and peers: ``TCP 80``."""
-    ports, others = list[str](), list[str]()
+    ports = list[str]()
+    others = list[str]()
     for part in match.strip("() ").split(" && "):
         if _GROUP.fullmatch(part):
             continue

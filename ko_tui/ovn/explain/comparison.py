@@ -82,7 +82,8 @@ def compare(a: ExplainedTrace, b: ExplainedTrace) -> Comparison:
     for kind, a_from, a_to, b_from, b_to in matcher.get_opcodes():
         if kind == "equal":
             for number in range(a_to - a_from):
-                one, other = a_from + number, b_from + number
+                one = a_from + number
+                other = b_from + number
                 same = _says(a, one) == _says(b, other)
                 pairs.append(Pair(a.stages[one], b.stages[other], same))
             continue

@@ -87,7 +87,8 @@ def _number(cell: Any) -> int:
 
 def _json_rows(text: str) -> list[dict[str, Any]]:
     rows: list[dict[str, Any]] = []
-    read, at = json.JSONDecoder().raw_decode, 0
+    read = json.JSONDecoder().raw_decode
+    at = 0
     text = text.strip()
     while at < len(text):
         try:
@@ -167,8 +168,10 @@ def explain_lines(text: str, *, version: OvnVersion | None = None) -> Iterator[E
         version = infer_version((line.stage, line.table) for line in lines) or DEFAULT
     for line in lines:
         flow = explain_flow(line.stage, line.match, line.actions, priority=line.priority, version=version)
-        flow.datapath, flow.pipeline = line.datapath, line.pipeline
-        flow.table, flow.uuid = line.table, line.uuid
+        flow.datapath = line.datapath
+        flow.pipeline = line.pipeline
+        flow.table = line.table
+        flow.uuid = line.uuid
         yield flow
 
 

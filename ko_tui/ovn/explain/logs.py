@@ -24,7 +24,8 @@ QUOTED = 200  # and that are shown
 _LEVELS = {"EMER": "bad", "ERR": "bad", "E": "bad", "F": "bad", "WARN": "warn", "W": "warn"}
 _WEIGHTS = ("bad", "warn", "info")
 _BLANK = regex(r"\\{(\w+)\\}")
-_VALUES, _WORD = {"what": ".+?", "why": ".+"}, r"""[^\s,'"\\]+"""
+_VALUES = {"what": ".+?", "why": ".+"}
+_WORD = r"""[^\s,'"\\]+"""
 _catalogue = cache(lambda: load_toml(Path(__file__).parent / "data" / "logs.toml"))
 _VARIES = regex(r"""(?<!\S)[^\s\d/.'"-]*+[\d/.'"-]\S*""")  # a word that may be a value
 
@@ -69,7 +70,8 @@ def messages(texts: Iterable[str]) -> Iterator[Message]:
         year = time[:5] or year
         if klog := line["klog_time"]:
             time = f"{year}{klog[:2]}-{klog[2:]}"
-        level, place = _LEVELS.get(line["level"] or line["klog_level"], "info"), line["file"] or module
+        level = _LEVELS.get(line["level"] or line["klog_level"], "info")
+        place = line["file"] or module
         for _, fixed, form, key, weight, source in _forms(module):
             if fixed in words and (found := form.match(words)):
                 yield Message(key, weight, place, words, found.groupdict(), source, time, time)
@@ -85,7 +87,10 @@ def grouped(lines: Iterable[Message]) -> list[Message]:
         cause = line.values.get("why", "" if line.key or line.weight == "info" else line.text)
         cause = cause and _VARIES.sub("*", cause[:QUOTED])[:80]
         kind = kinds.setdefault((line.key or line.weight, cause), line)
-        kind.text, kind.values, kind.source, kind.module = line.text, line.values, line.source, line.module
+        kind.text = line.text
+        kind.values = line.values
+        kind.source = line.source
+        kind.module = line.module
         kind.first = min(kind.first or line.first, line.first or kind.first)
         kind.last = max(kind.last, line.last)
         kind.count += kind is not line
@@ -136,12 +141,14 @@ def _some(names: list[str]) -> str:
 @cache
 def _forms(module: str) -> list[tuple[int, str, re.Pattern[str], str, str, str]]:
     """Return rank, longest fixed words, pattern, key, weight and source of a module's messages, by rank."""
-    forms, catalogue = [], _catalogue()
+    forms = []
+    catalogue = _catalogue()
     for weight, key in ((one, key) for one in _WEIGHTS for key in catalogue[one]):
         for form, source in catalogue[weight][key].items():
             modules, _, words = form.partition(": ")
             if modules == "*" or module in modules.split("|"):
-                fixed, escaped = re.split(r"\*|\{\w+\}", words), re.escape(words)
+                fixed = re.split(r"\*|\{\w+\}", words)
+                escaped = re.escape(words)
                 whole = _BLANK.sub(lambda blank: f"(?P<{blank[1]}>{_VALUES.get(blank[1], _WORD)})", escaped)
                 start, *rest = whole.split(r"\*")
                 pattern = start + "".join(f"(?>.*?{part})" for part in rest)  # atomic: no backtracking

@@ -154,9 +154,11 @@ def _told(tree: Expression, context: Context, *, negated: bool = False) -> Sente
         case Not(term):
             return _told(term, context, negated=not negated)
         case And():
-            parts, how = _clauses(tree, context), "all"
+            parts = _clauses(tree, context)
+            how = "all"
         case Or():
-            parts, how = [_told(term, context) for term in tree.terms], "any"
+            parts = [_told(term, context) for term in tree.terms]
+            how = "any"
     return Sentence(text_for(f"match.not_{how}"), source, parts) if negated else _joined(parts, how, source)
 
 
@@ -267,7 +269,8 @@ def _compare(term: Compare, context: Context) -> str:
 
 def _flags(value: Constant, name: str, context: Context) -> str:
     """Explain which of a field's flags are set, and which are not."""
-    kind, title = context.kind(name), context.title(name)
+    kind = context.kind(name)
+    title = context.title(name)
     if value.mask is None:
         return text_for("match.flags", field=title, flags=show(kind, str(value.value)))
     flags = {"match.flags_set": value.value, "match.flags_clear": value.mask & ~value.value}
@@ -279,7 +282,8 @@ def _flags(value: Constant, name: str, context: Context) -> str:
 
 def _range(term: Range, context: Context) -> str:
     name = str(term.field)
-    low, high = term.low, term.high
+    low = term.low
+    high = term.high
     if isinstance(low, Constant) and term.low_op == "<" and low.format is Format.DECIMAL:
         low = Constant(low.value + 1)
     if isinstance(high, Constant) and term.high_op == "<" and high.format is Format.DECIMAL:

@@ -304,7 +304,8 @@ def release_by_tables(tables: Iterable[int], rules: Iterable[int] = ()) -> OvnVe
     ``rules`` are those that belong to logical stages. None for no such release, where several releases have other
     stages there, and for so many tables that a known release would have been recognized by them.
     """
-    seen, logical = set(tables), sorted(rules)
+    seen = set(tables)
+    logical = sorted(rules)
     if len(seen) > _MANY_TABLES:
         return None
     fitting = [
@@ -497,7 +498,8 @@ def _tracking(action: str) -> Iterator[str]:
 def _change(field: str, value: str, bits: str | None, logical: bool) -> str:
     name = _NAMES["fields"].get(_field(field), _field(field))
     if (masked := _MASKED.match(value)) is not None and (mask := int(masked["mask"], 0)):
-        first, last = (mask & -mask).bit_length() - 1, mask.bit_length() - 1
+        first = (mask & -mask).bit_length() - 1
+        last = mask.bit_length() - 1
         if mask == (1 << last + 1) - (1 << first):
             value = str(int(masked["value"], 0) >> first)
             bits = f"{first}..{last}" if first != last else str(first)

@@ -346,14 +346,16 @@ def _terms(match: str) -> list[str]:
 
 
 def _holds(wide: str, narrow: str) -> bool:
-    first, second = _ONE_ADDRESS.fullmatch(wide), _ONE_ADDRESS.fullmatch(narrow)
+    first = _ONE_ADDRESS.fullmatch(wide)
+    second = _ONE_ADDRESS.fullmatch(narrow)
     if first is None or second is None or first["field"] != second["field"]:
         return narrow.startswith(f"{wide}.") or (wide == "ip" and narrow.startswith(("ip4", "ip6")))
     return _within(second["value"], first["value"])
 
 
 def _within(narrow: str, wide: str) -> bool:
-    inner, outer = _network(narrow), _network(wide)
+    inner = _network(narrow)
+    outer = _network(wide)
     return bool(inner and outer and inner.prefixlen >= outer.prefixlen and inner.network_address in outer)
 
 
@@ -625,7 +627,8 @@ _CNI_ERROR = regex(r"no address allocated|route is not ready|not ready after|res
 def _sandbox(text: str) -> ExplainedState:
     errors: dict[tuple[str, str], None] = {}
     for line in filter(_SANDBOX.search, text.splitlines()):
-        error, pod = _CNI_ERROR.search(line), _OF_POD.search(line)
+        error = _CNI_ERROR.search(line)
+        pod = _OF_POD.search(line)
         errors[error[0] if error else "other", pod[1] if pod else "NAMESPACE/POD"] = None
     rows = [text_for(f"sandbox.{error.replace(' ', '_')}", pod=pod) for error, pod in errors]
     return ExplainedState("", text_for("sandbox.summary", count=len(errors)), [], rows)
@@ -745,11 +748,14 @@ def iptables(text: str) -> ExplainedState:
 
 def _rule(rule: NatRule, callers: Mapping[str, NatRule]) -> str:
     """Return a rule in words, with the conditions of the jumps to it; those without words stay as they are written."""
-    match, chain = dict(rule.matches), rule.chain
+    match = dict(rule.matches)
+    chain = rule.chain
     for _ in range(MAX_JUMPS):
         if caller := callers.get(chain):
-            match, chain = {**caller.matches, **match}, caller.chain
-    protocol, port = match.pop("-p", ""), match.pop("--dport", "")
+            match = {**caller.matches, **match}
+            chain = caller.chain
+    protocol = match.pop("-p", "")
+    port = match.pop("--dport", "")
     source, target = (
         match.pop(option, "").removesuffix("/32") or text_for("host.any") for option in ("-s", "-d")
     )
@@ -813,7 +819,8 @@ def neighbours(text: str) -> ExplainedState | None:
 
 def devices(text: str) -> ExplainedState | None:
     """Explain ``ip address`` or ``ip link``."""
-    problems, rows = [], []
+    problems = []
+    rows = []
     for name, flags, mtu, rest in _DEVICE.findall(text):
         addresses = re.findall(r"\binet6? (\S+)", rest)
         if ("UP" not in flags.split(",") or "NO-CARRIER" in flags) and name not in _ALWAYS_DOWN:
@@ -841,7 +848,8 @@ def contradictions(outputs: Iterable[Section]) -> Iterator[str]:
                     address=address,
                     mac=mac,
                 )
-    nat, node = texts["iptables"], texts["devices"] + texts["host_routes"]
+    nat = texts["iptables"]
+    node = texts["devices"] + texts["host_routes"]
     if "SHARED_SNAT" in nat and "net1" in node and "net2" not in node:  # then eth0 is in the VPC
         rules = read_rules(nat) or read_listed_rules(nat)
         sources = [one.matches["-s"] for one in rules if one.target == "SNAT" and "-s" in one.matches]

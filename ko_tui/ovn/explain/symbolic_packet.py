@@ -164,7 +164,8 @@ def apply_action(
                 packet.write(name, str(value))
             return [name]
         case Exchange(left, right):
-            first, second = packet.read(str(left)), packet.read(str(right))
+            first = packet.read(str(left))
+            second = packet.read(str(right))
             packet.write(str(left), second)
             packet.write(str(right), first)
             return [str(left), str(right)]

@@ -290,7 +290,8 @@ def acl_use(stage: Stage) -> str | None:
     """
     if stage.priority is None or not 2000 <= stage.priority < 32768:
         return None
-    key, group = acl_purpose(stage.priority - ACL_OFFSET), port_group(stage.match)
+    key = acl_purpose(stage.priority - ACL_OFFSET)
+    group = port_group(stage.match)
     if group is not None:
         if group[1].startswith("ovn.sg."):  # the node's 3000 lies within the range of its rules
             return "acl_sg_rule" if key == "acl_node_allow" else key
@@ -346,7 +347,8 @@ def note_change(hops: list[Hop], before: RunningPacket, after: RunningPacket, st
         return
     translates = any(part in stage.name for part in _TRANSLATING)
     for side, plain in (("dst", "hop.dnat"), ("src", "hop.snat")) if translates else ():
-        old, new = before.endpoint(side), after.endpoint(side)
+        old = before.endpoint(side)
+        new = after.endpoint(side)
         if old and new and old != new:
             key = "hop.lb" if stage.name.startswith(("ls_in_lb", "ls_in_pre_stateful")) else plain
             new = tr("one of its endpoints") if UNKNOWN in new else new

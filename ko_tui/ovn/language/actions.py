@@ -564,11 +564,15 @@ class ActionReader(ArgumentReader):
 
     def _lenient_statement(self, closing: str) -> Action:
         """Parse one action; one that cannot be parsed is kept as text."""
-        start, depth, scope = self.at, self.depth, self.scope
+        start = self.at
+        depth = self.depth
+        scope = self.scope
         try:
             return self.statement()
         except ActionError as error:
-            self.at, self.depth, self.scope = start, depth, scope
+            self.at = start
+            self.depth = depth
+            self.scope = scope
             open_braces = 0
             while (kind := self.kinds[self.at]) != lexer.END:
                 if kind == "}" and not open_braces and closing == "}":
@@ -592,7 +596,8 @@ class ActionReader(ArgumentReader):
         if name == "next":
             return self._next(form)
         if name == "drop":
-            before, after = self.kinds[start - 1 : start], self.kinds[self.at + 1 : self.at + 2]
+            before = self.kinds[start - 1 : start]
+            after = self.kinds[self.at + 1 : self.at + 2]
             if before not in ([], ["{"]) or after not in ([], [lexer.END], ["}"]):
                 self.fail(tr("drop; stands alone: nothing can come before or after it"), start)
         if form.has_block and self.kinds[self.at] == "{":

@@ -17,16 +17,14 @@ from msgspec import Struct
 from ko_tui.i18n import tr
 from ko_tui.util.regex import regex
 
-END, ID, STRING, INTEGER, ADDRESS_SET, PORT_GROUP, TEMPLATE, ERROR = (
-    "end",
-    "id",
-    "string",
-    "integer",
-    "$",
-    "@",
-    "^",
-    "error",
-)
+END = "end"
+ID = "id"
+STRING = "string"
+INTEGER = "integer"
+ADDRESS_SET = "$"
+PORT_GROUP = "@"
+TEMPLATE = "^"
+ERROR = "error"
 """Kinds of the tokens that carry a value; every other kind is the punctuation itself (``&&``, ``<->``, ``{``)."""
 
 
@@ -40,8 +38,11 @@ class Format(StrEnum):
     ETHERNET = "ethernet"
 
 
-DECIMAL, HEXADECIMAL = Format.DECIMAL, Format.HEXADECIMAL
-IPV4, IPV6, ETHERNET = Format.IPV4, Format.IPV6, Format.ETHERNET
+DECIMAL = Format.DECIMAL
+HEXADECIMAL = Format.HEXADECIMAL
+IPV4 = Format.IPV4
+IPV6 = Format.IPV6
+ETHERNET = Format.ETHERNET
 
 
 class Number(Struct, frozen=True, gc=False):
@@ -101,9 +102,12 @@ def tokenize(text: str) -> Tokens:
         kind: str
         value: object = None
         if group == "id":
-            kind, value, start = ID, token[group], token.start(group)
+            kind = ID
+            value = token[group]
+            start = token.start(group)
         elif group == "op":
-            kind, start = token[group], token.start(group)
+            kind = token[group]
+            start = token.start(group)
         elif group == "integer" or group == "slash":
             start = token.start("integer")
             number = integer(token["integer"], token["slash"])
@@ -113,12 +117,15 @@ def tokenize(text: str) -> Tokens:
             kind, value = unescape(token[group])
         elif group == "name":
             start = token.start(group)
-            kind, value = token[group][0], token[group][1:]
+            kind = token[group][0]
+            value = token[group][1:]
         elif group == "end":
-            kind, start = END, position
+            kind = END
+            start = position
         else:
             start = token.start(group)
-            kind, value = ERROR, _complaint(text, start)
+            kind = ERROR
+            value = _complaint(text, start)
             position = _after_error(text, start)
         kinds.append(kind)
         values.append(value)
@@ -175,7 +182,8 @@ def integer(text: str, slash: str | None = None) -> Number | str:
     elif shape is IPV6 and mask.format is DECIMAL and mask.value & 0xFFFFFFFF <= 128:
         bits = prefix_mask(mask.value & 0xFFFFFFFF, 128)
     elif shape is DECIMAL and mask.format is HEXADECIMAL and number.value == 0:
-        shape, bits = HEXADECIMAL, mask.value
+        shape = HEXADECIMAL
+        bits = mask.value
     else:
         return tr("value and mask are not written the same way, or the prefix length is too large")
     return Number(number.value & bits, shape, bits)

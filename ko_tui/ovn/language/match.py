@@ -446,7 +446,8 @@ class TokenReader:
             elif not width:
                 self.fail(tr("{name} is a string and cannot be compared with a number", name=symbol.name), at)
             elif isinstance(value, Constant) and value.width > width:
-                needed, name = value.width, symbol.name
+                needed = value.width
+                name = symbol.name
                 text = tr(
                     "{value} needs {width} bits but {name} has {available}",
                     value=value,
@@ -577,7 +578,8 @@ class ExpressionReader(TokenReader):
             self.fail(tr("a range has the form low < field < high, with < or <= (or both reversed)"), at)
         self.compare(symbol, field, turned, first, at, at)
         self.compare(symbol, field, cast(Operator, second_op), second, at, second_at)
-        low, high = cast(Value, first), cast(Value, second)
+        low = cast(Value, first)
+        high = cast(Value, second)
         if op[0] == "<":
             return _range(low, op, field, second_op, high)
         return _range(high, _TURNED[second_op], field, turned, low)

@@ -86,6 +86,8 @@ def _implied(declared: Mapping[str, Any], known: SymbolTable) -> dict[str, Any]:
         return {}
     bits = _SUBFIELD.fullmatch(expansion)
     assert bits is not None, expansion
-    parent, low, high = known[bits[1]], int(bits[2]), int(bits[3] or bits[2])
+    parent = known[bits[1]]
+    low = int(bits[2])
+    high = int(bits[3] or bits[2])
     place = {"parent": parent.name, "low": low, "width": high - low + 1}
     return {"kind": "subfield", "level": parent.level, "scope": parent.scope, **place}

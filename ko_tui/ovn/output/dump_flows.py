@@ -75,7 +75,8 @@ def parse_line(line: str) -> OpenFlow:
     match = match.rstrip(" ,")
     priority = 32768  # ovs-ofctl(8): the default, which is not printed
     if (given := _PRIORITY.match(match)) is not None:
-        priority, match = int(given[1]), match[given.end() :]
+        priority = int(given[1])
+        match = match[given.end() :]
     table = groups["table"]
     return OpenFlow(
         raw=line,

@@ -9,7 +9,11 @@ from typing import Any
 
 from msgspec import Struct, field
 
-VERSION, TEMPLATES, OPTIONS, FIRST_DATA, VARIABLE = 10, 2, 3, 256, 0xFFFF
+VERSION = 10
+TEMPLATES = 2
+OPTIONS = 3
+FIRST_DATA = 256
+VARIABLE = 0xFFFF
 ENTERPRISE = 0x8000  # the bit of a field that no standard defines; the number of its enterprise follows
 # Version, length, export time in seconds, sequence number, observation domain.
 _HEADER = struct.Struct("!HHIII")
@@ -78,7 +82,8 @@ def _sets(message: bytes) -> Iterator[tuple[int, bytes]]:
 
 def _templates(content: bytes, kind: int) -> dict[int, tuple[tuple[int, int], ...]]:
     """Return the fields of each template by its number; none for records about the exporter itself."""
-    found, at = {}, 0
+    found = {}
+    at = 0
     while at + _PAIR.size <= len(content):
         number, count = _PAIR.unpack_from(content, at)
         at += _PAIR.size + (2 if kind == OPTIONS else 0)  # the number of fields that are its scope
@@ -100,9 +105,11 @@ def _records(content: bytes, template: tuple[tuple[int, int], ...]) -> Iterator[
         record: dict[str, Any] = {}
         for element, length in template:
             if length == VARIABLE:
-                length, at = content[at], at + 1
+                length = content[at]
+                at = at + 1
                 if length == 255:
-                    length, at = int.from_bytes(content[at : at + 2]), at + 2
+                    length = int.from_bytes(content[at : at + 2])
+                    at = at + 2
             if at + length > len(content):
                 raise ValueError("malformed record")
             if element in _READ:

@@ -54,7 +54,8 @@ def parse_flows(text: str) -> Iterator[Flow]:
     datapath = pipeline = ""
     for line in text.splitlines():
         if header := _HEADER.match(line):
-            datapath, pipeline = header["name"] or header["uuid"], header["pipeline"]
+            datapath = header["name"] or header["uuid"]
+            pipeline = header["pipeline"]
         elif (flow := parse_flow(line)).known:
             yield replace(flow, datapath=datapath, pipeline=pipeline)
 

@@ -129,7 +129,8 @@ _ROUTE_TABLE = regex(r"^Route Table (?P<name>.+):$")
 
 def parse_routes(text: str) -> list[Route]:
     """Return the rows of ``ovn-nbctl lr-route-list``."""
-    routes, table = [], ""
+    routes = []
+    table = ""
     for line in text.splitlines():
         if header := _ROUTE_TABLE.match(line.strip()):
             table = "" if header["name"] == "<main>" else header["name"]
@@ -179,7 +180,8 @@ _VIP = regex(
 
 def parse_vips(text: str) -> list[Vip]:
     """Return the rows of ``ovn-nbctl lb-list``, ``ls-lb-list`` or ``lr-lb-list``."""
-    vips, balancer = [], ""
+    vips = []
+    balancer = ""
     for row in filter(None, map(_VIP.match, text.splitlines())):
         if row["uuid"]:
             balancer = row["name"] or row["uuid"]

@@ -17,7 +17,8 @@ MAX_JUMPS = 20
 _RULE = regex(r"^ *(?:\[(?P<packets>\d+):\d+\] )?-A (?P<chain>\S+)(?P<words> .*)$")
 _OPTION = regex(r' (! )?(--?[\w-]+)((?: (?:"[^"]*"|[^\s!-]\S*))*)')
 _IGNORED = {"-m", "--comment", "--random-fully", "--random", "--persistent"}  # they select nothing
-_LISTED, _WORDS = regex(f"{form('listed_rule')}$"), regex(form("rule_words"))
+_LISTED = regex(f"{form('listed_rule')}$")
+_WORDS = regex(form("rule_words"))
 _PROTOCOLS = {"1": "icmp", "6": "tcp", "17": "udp", "58": "icmp6", "132": "sctp"}
 _ANY = ("", "*", "0", "all", "any", "anywhere", "0.0.0.0/0", "::/0")
 
@@ -80,7 +81,8 @@ def read_listed_rules(text: str) -> Iterator[NatRule]:
         for word in _WORDS.finditer(rest := facts.pop("rest")):
             facts |= {name: value for name, value in word.groupdict().items() if value}
         if target := facts.pop("j", "").upper():
-            to, count = facts.pop("to", ""), facts.pop("count", "") or "0"
+            to = facts.pop("to", "")
+            count = facts.pop("count", "") or "0"
             facts["p"] = _PROTOCOLS.get(facts.get("p", ""), facts.get("p", ""))
             matches = {"-" * len(name[:2]) + name: text for name, text in facts.items() if text not in _ANY}
             packets = int(count.rstrip("KMG")) * 1000 ** ("KMG".find(count[-1]) + 1)

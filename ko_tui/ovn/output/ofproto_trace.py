@@ -120,7 +120,8 @@ class _Builder:
             self._bridge = bridge["name"]
         elif (recirc := _RECIRC.match(stripped)) is not None:
             block = self._fresh()
-            block.recirculation, block.resumed_because = recirc["id"], recirc["why"] or ""
+            block.recirculation = recirc["id"]
+            block.resumed_because = recirc["why"] or ""
         elif stripped.startswith("This flow is handled by the userspace slow path"):
             self._slow = True
         elif self._slow and stripped.startswith("- "):
@@ -175,7 +176,8 @@ def _judge(trace: OfTrace, text: str) -> None:
         trace.problem = text.strip().splitlines()[0] if text.strip() else "it printed nothing"
         return
     if (failed := _FAILED.search(text)) is not None:
-        trace.problem, trace.verdict = failed[0], OfVerdict.DROPPED
+        trace.problem = failed[0]
+        trace.verdict = OfVerdict.DROPPED
         _give_reason(trace, text)
         return
     words = [word for block in blocks for word in carried_out(block.datapath_actions)]
@@ -210,7 +212,8 @@ def _give_reason(trace: OfTrace, text: str) -> None:
         trace.tunnel_to = found[-1]
     trace.drop_reason = next((key for key, sign in _DROP_REASONS.items() if sign.search(text)), "")
     if not trace.drop_reason and (complaints := _COMPLAINT.findall(text)):
-        trace.drop_reason, trace.problem = "complaint", complaints[-1].strip(" *")
+        trace.drop_reason = "complaint"
+        trace.problem = complaints[-1].strip(" *")
     if not trace.drop_reason and trace.last is not None:
         trace.drop_reason = "no_match" if trace.last.no_match else "drop"
 
@@ -270,7 +273,8 @@ def sent(block: OfBlock) -> Iterator[Sent]:
 
 
 def _walk(actions: str, protocol: str, fields: dict[str, str], depth: int) -> Iterator[Sent]:
-    now, tunnel = dict(fields), None
+    now = dict(fields)
+    tunnel = None
     for word in split_actions(actions):
         name, bracket, rest = word.partition("(")
         if bracket and name in ("clone", "check_pkt_len", "gt", "le") and depth < DEEPEST:
@@ -285,7 +289,9 @@ def _walk(actions: str, protocol: str, fields: dict[str, str], depth: int) -> It
 
 def read_tunnel(action: str) -> Tunnel:
     """``set(tunnel(...))`` of the kernel's datapath, or ``tnl_push(...)`` of the one in userspace."""
-    outer, key, option = _OUTER.search(action), _KEY.search(action), _OPTION.search(action)
+    outer = _OUTER.search(action)
+    key = _KEY.search(action)
+    option = _OPTION.search(action)
     if outer is None:
         source = re.search(r"\b(?:ipv6_)?src=([0-9a-fA-F.:]+)", action)
         target = re.search(r"\b(?:ipv6_)?dst=([0-9a-fA-F.:]+)", action)

@@ -109,7 +109,8 @@ class Builder:
             if self._over and not _PIPELINE.match(line):
                 self._trace.children.append(Line("other", line.strip()))
             elif _OVER.match(line) and self._open:
-                self._over, self._stage = True, None
+                self._over = True
+                self._stage = None
                 self._open.clear()
                 self._trace.children.append(Line("other", line.strip()))
             else:
@@ -231,8 +232,10 @@ def _new_block(header: str, around: Block | None) -> Block:
 
 
 def _inherit(block: Block, before: Block) -> None:
-    block.datapath, block.pipeline = before.datapath, before.pipeline
-    block.inport, block.outport = before.inport, before.outport
+    block.datapath = before.datapath
+    block.pipeline = before.pipeline
+    block.inport = before.inport
+    block.outport = before.outport
 
 
 @lru_cache(maxsize=4096)

@@ -35,7 +35,8 @@ _COLUMNS = (
 )
 _LONG = regex("|".join(forms("long").values()))
 _ENDS = {kind: regex(form(kind, "ends")) for kind in forms("long")}
-_BLANK, _EDGE = _ENDS["packet"], _ENDS["switch"]
+_BLANK = _ENDS["packet"]
+_EDGE = _ENDS["switch"]
 _BEGINS = regex(form("begins"))
 _TABLE_END = regex(r", priority \d+, uuid [0-9a-f]{8}$")
 _TIGHT = regex(r"(?:==|&&|\|\|)[^ =&|]|[^ =&|!<>](?:==|&&|\|\|)")  # OVN puts blanks around them
@@ -155,7 +156,8 @@ def _unwrapped(lines: Sequence[str]) -> list[str]:
     made: list[str] = []
     at = 0
     while at < len(lines):
-        line, end = lines[at], _end_of(lines[at])
+        line = lines[at]
+        end = _end_of(lines[at])
         at += 1
         if _DASHES.match(line) and made and made[-1].strip():
             while at < len(lines) and _DASHES.match(lines[at]):
@@ -163,7 +165,8 @@ def _unwrapped(lines: Sequence[str]) -> list[str]:
             indent = len(made[-1]) - len(made[-1].lstrip())
             line = " " * indent + "-" * (len(made[-1]) - indent)
         elif end is not None and not _ends(line, end):
-            pieces, tail = [line], line
+            pieces = [line]
+            tail = line
             while at + len(pieces) - 1 < len(lines) and not _ends(tail, end):
                 following = lines[at + len(pieces) - 1]
                 if not _goes_on(following) or (end is _BLANK and following.endswith((";", "{"))):

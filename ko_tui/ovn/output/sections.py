@@ -20,7 +20,8 @@ _PROMPT = regex(rf"{form('prompt')}(?P<command>\S.*)$")
 LOOKUP = regex(f"^{form('lookup')}", re.MULTILINE)
 _MARK = regex(f"^(?:{'|'.join(forms('marks').values())})", re.MULTILINE)
 NOISE = regex(f"^ *{form('noise')}$", re.MULTILINE)
-_WORDS_BELOW, _ANOTHER = regex(form("words_below")), regex(form("another"))
+_WORDS_BELOW = regex(form("words_below"))
+_ANOTHER = regex(form("another"))
 # The end of the first packet or its last copy; what is further in ends another copy.
 _ENDED = regex(r'^ {4}(?:drop;|/\* output to ".*", type "(?!patch|l3gateway)\w*" \*/)$')
 LONGEST_LINE = 10_000  # characters that are looked at above a header
@@ -92,15 +93,20 @@ def whole_log(text: str) -> Section | None:
 
 def _by_form(section: Section) -> Iterator[Section]:
     """Split off the lists and trees, also from below a trace. A list ends where a line has another form."""
-    text, kind, start, end = section.text, section.kind, 0, 0
+    text = section.text
+    kind = section.kind
+    start = 0
+    end = 0
     for found in FORMS.finditer(text):
         now = found.lastgroup or ""
         if kind in _LISTS and NOISE.sub("", text[end : found.start()]).strip():
             yield Section(kind, text[start:end], section.command)
-            start, kind = end, ""
+            start = end
+            kind = ""
         if now != kind or _ANOTHER.match(found[0]):
             yield from _ended(kind, text[start : found.start()], end - start, section.command)
-            start, kind = found.start(), now
+            start = found.start()
+            kind = now
         end = found.end()
     yield from _ended(kind, text[start:], end - start, section.command)
 
@@ -116,7 +122,9 @@ def _ended(kind: Kind, text: str, end: int, command: str) -> Iterator[Section]:
 
 
 def _split(text: str) -> Iterator[Section]:
-    start, kind, command = 0, "", ""
+    start = 0
+    kind = ""
+    command = ""
     packet = tables = False  # of the present trace: printed already
     finished = False  # the switch's pass ended, and no other has begun
     for mark in _MARK.finditer(text):
@@ -124,24 +132,35 @@ def _split(text: str) -> Iterator[Section]:
         line = mark[0]
         if found == "prompt":
             yield Section(kind, text[start : mark.start()], command)
-            start, kind, packet, tables, finished = mark.end(), "", False, False, False
+            start = mark.end()
+            kind = ""
+            packet = False
+            tables = False
+            finished = False
             command = shell_command(line)
             continue
         if found == "trace":
             another = kind != "trace" or (tables and _begins_alone(text, mark.start(), line))
-            now, packet, tables = "trace", packet and not another, True
+            now = "trace"
+            packet = packet and not another
+            tables = True
         elif found in ("warning", "packet"):
             another = kind != "trace" or packet or tables
-            now, packet, tables = "trace", found == "packet", False
+            now = "trace"
+            packet = found == "packet"
+            tables = False
         elif found == "ofproto":
             another = kind != "ofproto" or (finished and line.startswith(("Flow: ", 'bridge("')))
-            now, finished = "ofproto", line.startswith("Datapath actions: ")
+            now = "ofproto"
+            finished = line.startswith("Datapath actions: ")
         else:
-            another, now = kind != found, found
+            another = kind != found
+            now = found
         if another:
             yield Section(kind, text[start : mark.start()], command)
             command = command if kind == "" else ""  # what was printed before it was no output of its own
-            start, kind = mark.start(), now
+            start = mark.start()
+            kind = now
     yield Section(kind, text[start:], command)
 
 

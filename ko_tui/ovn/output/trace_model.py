@@ -184,7 +184,8 @@ class Trace(Struct, dict=True):
 
 
 ANSWERS = frozenset({"icmp4.type = 0;", "icmp6.type = 129;"})  # echo reply (RFC 792, RFC 4443)
-REQUEST_STATE, ANSWER_STATE = "est", "est,rpl"
+REQUEST_STATE = "est"
+ANSWER_STATE = "est,rpl"
 PASSES = 4  # through the tracker on the answer's way
 
 
@@ -197,7 +198,9 @@ def states_for_answer(trace: Trace) -> tuple[str, ...]:
     """
     if trace.verdict is not Verdict.DROPPED:
         return ()
-    passes, answered, tracked = 0, -1, False
+    passes = 0
+    answered = -1
+    tracked = False
     for node in trace.walk():
         if isinstance(node, Block) and node.kind.startswith("ct_"):
             # NAT of a packet that was tracked before takes no state of its own.
@@ -335,7 +338,8 @@ class _Judge:
         at_start = replace(branch)
         for node in nodes:
             if isinstance(node, Stage):
-                branch.stage, branch.began = node, True
+                branch.stage = node
+                branch.began = True
                 self._stage(node, branch)
             elif isinstance(node, Line):
                 self._line(node, branch)
@@ -374,7 +378,9 @@ class _Judge:
             branch.impossible = branch.is_new
         elif block.kind == "ct_next":
             branch.is_new = branch.impossible = False
-        branch.ended, branch.began, branch.block = False, True, block
+        branch.ended = False
+        branch.began = True
+        branch.block = block
         self._follow(block.children, branch)
         if block.kind == "clone" and any(isinstance(child, Block) for child in block.children):
             branch.ended = True  # the copy: it went on in those
@@ -451,7 +457,8 @@ class _Judge:
         if branch.resolving:
             branch.ended = True
             return
-        port, kind = line.output.port, line.output.type
+        port = line.output.port
+        kind = line.output.type
         if branch.refused:
             self._end(branch, Verdict.REPLIED, branch.refused, port, kind)
         elif branch.replied:
@@ -500,16 +507,19 @@ class _Judge:
     ) -> str:
         """Add how the branch ended, and return its reason: of a drop that of the flow that decided."""
         branch.ended = True
-        block, stage = branch.block, branch.stage
+        block = branch.block
+        stage = branch.stage
         decided = stage
         if stage is not None and verdict is Verdict.DROPPED and not reason:
             judges = (judge for register, judge in branch.judges.items() if f"{register} == 1" in stage.match)
             decided = next(judges, stage)
             reason = reason_of(decided.name, decided.match, " ".join([*decided.actions, sent]))
         if verdict is Verdict.DROPPED and branch.impossible and stage is not None and "_acl" in stage.name:
-            verdict, reason = Verdict.UNKNOWN, IMPOSSIBLE_STATE
+            verdict = Verdict.UNKNOWN
+            reason = IMPOSSIBLE_STATE
         elif verdict is Verdict.DROPPED and stage is None:
-            reason, port = NO_TABLE, block.outport if block else ""
+            reason = NO_TABLE
+            port = block.outport if block else ""
         datapath, pipeline = (block.datapath, block.pipeline) if block else ("", "")
         self.outcomes.append(Outcome(verdict, datapath, pipeline, port, kind, stage, reason, decided))
         return reason

@@ -100,7 +100,9 @@ def missing_end(path: Path) -> str:
 
     A server that was stopped while it wrote leaves such a file too. Raises OSError.
     """
-    size, position, whole = path.stat().st_size, 0, 0
+    size = path.stat().st_size
+    position = 0
+    whole = 0
     with path.open("rb") as stream:
         while header := stream.readline(HEADER_LIMIT):
             fields = _HEADER.fullmatch(header)
@@ -117,7 +119,8 @@ def missing_end(path: Path) -> str:
                     size=size,
                 )
             stream.seek(end)
-            position, whole = end, whole + 1
+            position = end
+            whole = whole + 1
     return ""
 
 
@@ -181,13 +184,15 @@ class Table:
 
     def without(self, other: Table) -> Table:
         """Return the rows that another state of the table does not have, or has in another form."""
-        found, theirs = Table(self.name, self.columns), other._rows.get
+        found = Table(self.name, self.columns)
+        theirs = other._rows.get
         found._rows = {uuid: row for uuid, row in self._rows.items() if row != theirs(uuid)}
         return found
 
     def structs(self, kind: type[T]) -> Iterator[tuple[str, T]]:
         """Yield UUID and row for every row, decoded as ``kind`` (a msgspec.Struct in the file's own spelling)."""
-        decode, uuid = msgspec.json.Decoder(kind).decode, ""
+        decode = msgspec.json.Decoder(kind).decode
+        uuid = ""
         try:
             for uuid, stored in self._rows.items():
                 yield uuid, (msgspec.convert(stored, kind) if isinstance(stored, dict) else decode(stored))
@@ -280,7 +285,8 @@ class Database:
 
     def after(self, transactions: Iterable[msgspec.Raw], only: Sequence[str] = ()) -> Database:
         """Return this database after these transactions, or ``only`` some tables. What did not change is shared."""
-        base, tables = self, dict(self.tables)
+        base = self
+        tables = dict(self.tables)
         for transaction in transactions:
             changes = _RawRows.decode(transaction)
             if CONVERSION in changes:

@@ -70,7 +70,8 @@ class History(Struct, frozen=True, dict=True):
     def after(self, time: float) -> History:
         """Return the part of the history after a time; all of it when it begins later."""
         count = self.count_until(time)
-        rest, since = self.transactions[count:], max(time, self.since)
+        rest = self.transactions[count:]
+        since = max(time, self.since)
         return History(self.at(count), since, rest, self.gaps) if count else self
 
     def known_from(self, time: float) -> float:
@@ -85,7 +86,9 @@ class History(Struct, frozen=True, dict=True):
         if later.since <= self.since:
             return later
         last = self.transactions[-1] if self.transactions else Transaction(0, self.since, "", msgspec.Raw())
-        later, end, gaps = later.after(last.time), self.at(), self.gaps
+        later = later.after(last.time)
+        end = self.at()
+        gaps = self.gaps
         rest = [*later.transactions]
         if written := _difference(end, later.begin):
             data = msgspec.Raw(msgspec.json.encode({**written, "_is_whole": True}))

@@ -59,7 +59,8 @@ def find_rows(
 
 def guess_types(rows: Sequence[Row], known: Iterable[str]) -> dict[str, Column]:
     """Return the types of columns of rows that came without a schema, as far as their values show them."""
-    kinds, types = {bool: "boolean", int: "integer", float: "real"}, {}
+    kinds = {bool: "boolean", int: "integer", float: "real"}
+    types = {}
     for name in known:
         value = next((value for row in rows if (value := row.get(name)) is not None), "")
         kind = kinds.get(type(many(value)[0]), "string") if not isinstance(value, dict) else ""
@@ -193,7 +194,8 @@ def datum(column: Column, value: Any) -> Datum:
 _WORD = r'(?:"(?:[^"\\]|\\.)*+"|\\.|[^":=, \[\]{}!<>\\])++'  # with its quotes
 _KEY = rf"({_WORD})(?::({_WORD}))?"
 _CONDITION = regex(rf"{_KEY}({'|'.join(map(re.escape, _OPERATORS))})(.+)", re.DOTALL)
-_MEMBER, _PAIR = rf"({_WORD})", rf"({_WORD}) *+= *+({_WORD})"
+_MEMBER = rf"({_WORD})"
+_PAIR = rf"({_WORD}) *+= *+({_WORD})"
 
 
 def parse_condition(text: str, types: Mapping[str, Column], table: str) -> Condition:
@@ -272,7 +274,8 @@ def _atom(word: str, kind: str) -> Any:
 
 def _read_datum(text: str, column: Column) -> Datum:
     """Return a value as it is written on the command line: ``a``, ``[a, b]``, ``{k=v, l=w}``."""
-    is_map, text = column.shape == "map", text.strip(" ")
+    is_map = column.shape == "map"
+    text = text.strip(" ")
     opening, closing = "{}" if is_map else "[]"
     item = _PAIR if is_map else _MEMBER
     inside = text[1:-1] if len(text) > 1 and text[0] == opening and text[-1] == closing else text
@@ -292,7 +295,8 @@ def _read_datum(text: str, column: Column) -> Datum:
         )
     if column.choices and (other := [key for key in keys if key not in column.choices]):
         if isinstance(column.choices, range):
-            low, high = column.choices[0], column.choices[-1]
+            low = column.choices[0]
+            high = column.choices[-1]
             raise ValueError(tr("{key} is not between {low} and {high}", key=other[0], low=low, high=high))
         choices = ", ".join(map(str, column.choices))
         raise ValueError(tr("{key!r} is not one of {choices}", key=other[0], choices=choices))

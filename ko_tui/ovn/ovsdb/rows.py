@@ -99,7 +99,8 @@ def _changes(line: bytes) -> Iterator[Change]:
             raise ValueError("no changes")
         uuid = ""
         for row in table.data:
-            uuid, action = row[0] or uuid, row[1]
+            uuid = row[0] or uuid
+            action = row[1]
             if action == "delete":
                 yield table.caption, uuid, None
             elif action in ("insert", "new", "initial"):

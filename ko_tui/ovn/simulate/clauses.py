@@ -294,12 +294,14 @@ _PROTOCOLS = {Protocol.TCP: Proto.TCP, Protocol.UDP: Proto.UDP, Protocol.SCTP: P
 
 def state_of(packet: Packet) -> State:
     """Return the state of a packet whose fields are known, without its port."""
-    state, protocol = dict(EMPTY), packet.protocol
+    state = dict(EMPTY)
+    protocol = packet.protocol
     for name, value in packet.fields():
         number = parse_number(str(value))
         assert number is not None, value
         state[table()[name].key or name] = number.value
-    v4, is_ip = packet.family == 4, protocol not in (Protocol.ARP_REQUEST, Protocol.ARP_REPLY)
+    v4 = packet.family == 4
+    is_ip = protocol not in (Protocol.ARP_REQUEST, Protocol.ARP_REPLY)
     if is_ip:
         state["nw_proto"] = _PROTOCOLS.get(protocol, Proto.ICMP if v4 else Proto.ICMPV6)
     return state | {"eth.type": (Eth.IP if v4 else Eth.IPV6) if is_ip else Eth.ARP}

@@ -279,7 +279,8 @@ class _Sentence:
         if make is not None:
             return make()
         known = find_text(f"drop.{self.reason}")
-        flow, state = self.step.flow, self.state
+        flow = self.step.flow
+        state = self.state
         incoming = self.step.pipeline == "ingress"
         return text_for(
             f"drop.{self.reason if known else 'implicit' if flow is None else 'explicit'}",
@@ -437,7 +438,8 @@ class _Sentence:
     def loopback(self) -> str:
         """Return that the packet was sent on, but only to where it came from."""
         flooded = self.step.flow is not None and '"_MC_' in self.step.flow.actions_text
-        port, ether = self.view.port_name(self.state["inport"]), mac(self.state["eth.dst"])
+        port = self.view.port_name(self.state["inport"])
+        ether = mac(self.state["eth.dst"])
         key = "switch.only_port" if flooded else "switch.same_port"
         return text_for(key, switch=self.place, mac=ether, port=port, packet=self.packet())
 
@@ -481,14 +483,17 @@ class _Sentence:
 
 def describe(state: State, name: Callable[[str], str] = str) -> str:
     """Return ``TCP 8080 from 10.16.0.9 to 10.16.0.12``; for non-IP packets their kind and MACs."""
-    kind, proto, fields = state["eth.type"], state["nw_proto"], fields_of(state)
+    kind = state["eth.type"]
+    proto = state["nw_proto"]
+    fields = fields_of(state)
     if kind == Eth.ARP:
         asked = proto == 1
         return text_for(
             f"packet.arp_{'request' if asked else 'reply'}", address=fields["arp.tpa" if asked else "arp.spa"]
         )
     family = {Eth.IP: "ip4", Eth.IPV6: "ip6"}.get(kind, "eth")
-    source, to = fields[f"{family}.src"], fields[f"{family}.dst"]
+    source = fields[f"{family}.src"]
+    to = fields[f"{family}.dst"]
     if family == "eth":
         return tr("Ethernet type {type} from {source} to {to}", type=f"{kind:#x}", source=source, to=to)
     proto_name = PROTOCOLS.get(proto) or tr("IP protocol {number}", number=proto)

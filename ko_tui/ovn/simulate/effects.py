@@ -142,7 +142,8 @@ class Effects:
     # -- assignments ------------------------------------------------------------------------------------------
 
     def _assign(self, action: Assign, datapath: Datapath, state: State) -> None:
-        target, value = self.place(action.field), action.value
+        target = self.place(action.field)
+        value = action.value
         if target is None or not self._allows(target, state):
             return
         if isinstance(value, FieldRef):
@@ -160,9 +161,11 @@ class Effects:
         return nameless().predicate(place.prerequisite)(state)
 
     def _exchange(self, action: Exchange, state: State) -> None:
-        left, right = self.place(action.left), self.place(action.right)
+        left = self.place(action.left)
+        right = self.place(action.right)
         if left and right and self._allows(left, state) and self._allows(right, state):
-            first, second = left.read(state), right.read(state)
+            first = left.read(state)
+            second = right.read(state)
             left.write(state, second)
             right.write(state, first)
 
@@ -206,7 +209,8 @@ class Effects:
 
     def _neighbour(self, action: Call, state: State) -> tuple[int, int]:
         """Return port key and address that are looked up."""
-        port, address = self._read(action, "port", state), self._read(action, "address", state)
+        port = self._read(action, "port", state)
+        address = self._read(action, "address", state)
         place = self.place(action.arguments["address"])
         return port & 0xFFFF, V4_MAPPED | address if place and place.width == 32 else address
 
@@ -254,7 +258,8 @@ class Effects:
                 parent.add("/* The remote FDB table is different per each chassis. */")
             case "chk_evpn_arp":
                 self.choices.assume(action.name)
-                address, place = self._read(action, "address", state), self.place(action.arguments["address"])
+                address = self._read(action, "address", state)
+                place = self.place(action.arguments["address"])
                 text = ip4(address) if place and place.width == 32 else ip6(address)
                 note = f"/* EVPN ARP lookup for {text}: not available in trace. */"
                 self._answer(action, state, parent, 0, note)
@@ -298,7 +303,8 @@ class Effects:
 
     def _vip(self, state: State) -> Vip | None:
         """Return the load balancer address that the packet was sent to before its translation."""
-        v4, v6 = V4_MAPPED | state["ct_nw_dst"], state["ct_ipv6_dst"]
+        v4 = V4_MAPPED | state["ct_nw_dst"]
+        v6 = state["ct_ipv6_dst"]
         for vip in self.southbound.vips():
             if (vip.family == 4 and vip.address == v4) or vip.address == v6:
                 return vip
@@ -349,7 +355,8 @@ class Effects:
                 "set to broadcast. Dest MAC is set to broadcast but in real network this is unicast which is "
                 "extracted from DHCP header. */"
             )
-            state["nw_dst"], state["eth.dst"] = 0xFFFFFFFF, 0xFFFFFFFFFFFF
+            state["nw_dst"] = 0xFFFFFFFF
+            state["eth.dst"] = 0xFFFFFFFFFFFF
         self.write(action.field, state, 1)
 
     def _log(self, action: Call, state: State, pipeline: Pipeline, parent: TraceNode) -> None:
@@ -383,8 +390,10 @@ def nested_packet(name: str, state: State, *, whole: bool = False) -> tuple[str,
         packet.update({"nw_proto": 1, "arp_sha": packet["eth.src"], "arp_tha": 0})
         return "arp", packet
     if name in ("nd_na", "nd_na_router"):
-        packet["eth.src"], packet["eth.dst"] = state["eth.dst"], state["eth.src"]
-        packet["ipv6_dst"], packet["ipv6_src"] = state["ipv6_src"], state["nd_target"]
+        packet["eth.src"] = state["eth.dst"]
+        packet["eth.dst"] = state["eth.src"]
+        packet["ipv6_dst"] = state["ipv6_src"]
+        packet["ipv6_src"] = state["nd_target"]
         packet.update({"tp_src": 136, "arp_sha": 0, "arp_tha": state["eth.dst"]})
         return "nd_na", packet
     if name == "nd_ns":
@@ -405,8 +414,10 @@ def nested_packet(name: str, state: State, *, whole: bool = False) -> tuple[str,
         if state[first] == changed[first]:
             return None  # an answer is not answered
         way = "nw_" if state["eth.type"] == Eth.IP else "ipv6_"
-        packet["eth.dst"], packet["eth.src"] = state["eth.src"], state["eth.dst"]
-        packet[f"{way}dst"], packet[f"{way}src"] = state[f"{way}src"], state[f"{way}dst"]
+        packet["eth.dst"] = state["eth.src"]
+        packet["eth.src"] = state["eth.dst"]
+        packet[f"{way}dst"] = state[f"{way}src"]
+        packet[f"{way}src"] = state[f"{way}dst"]
     packet.update({"nw_ttl": 255, **changed})
     if name == "sctp_abort" and state["eth.type"] != Eth.IP:
         packet["nw_proto"] = Proto.TCP  # as ovn-trace has it

@@ -207,7 +207,8 @@ class Likeness:
                 return
             for network, length in _PREFIX.findall(row.match):
                 self._note_prefix(network, length)
-            in_match, in_actions = self._named_in(_words(row.match)), self._named_in(_words(row.actions))
+            in_match = self._named_in(_words(row.match))
+            in_actions = self._named_in(_words(row.actions))
             if not in_match and not in_actions:
                 continue
             head = row.pipeline, row.table_id, row.priority

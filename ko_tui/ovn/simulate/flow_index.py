@@ -151,7 +151,8 @@ def signature(match: str, scope: Scope) -> tuple[tuple[Dimension, ...], Key] | N
     Matches that differ by their constants alone are parsed once: a cluster has thousands of them.
     """
     texts = _CONSTANT.split(match)
-    shapes, shape = _shapes(scope.version), "?".join(texts[::2])
+    shapes = _shapes(scope.version)
+    shape = "?".join(texts[::2])
     if shape not in shapes:
         tree = parsed(match, scope.version)
         if tree is None:
@@ -353,7 +354,8 @@ class Stage:
 
     def change(self, gone: Container[str], new: Iterable[str], *, every: bool = False) -> None:
         """Remove flows and read others, by their UUIDs."""
-        removed, added = [flow for flow in self.flows if flow.uuid in gone], []
+        removed = [flow for flow in self.flows if flow.uuid in gone]
+        added = []
         self._left_out = [uuid for uuid in self._left_out if uuid not in gone]
         for uuid in new:
             body = self.index.rows.struct(uuid, _body)
@@ -435,7 +437,8 @@ def tables_passed(runs: Iterable[Sequence[Step]]) -> Passed:
         since: dict[tuple[str, str], int] = {}
         for step in steps:
             place = (step.datapath.uuid, step.pipeline)
-            last, since[place] = since.get(place, -1), step.table
+            last = since.get(place, -1)
+            since[place] = step.table
             for table in range((last if last < step.table else -1) + 1, step.table + 1):
                 same = (step.datapath.uuid, *step.state.values())
                 passed.setdefault((step.pipeline, table), {})[same] = step
@@ -470,11 +473,13 @@ class FlowIndex:
 
         This one is not to be used any more. Stages that were looked at are brought up to date.
         """
-        homes, mine = dict(self._homes), set[str]()
+        homes = dict(self._homes)
+        mine = set[str]()
         rows = southbound.database.table("Logical_Flow")
         touched: dict[tuple[str, StageKey], set[str]] = {}
         for uuid in flows:
-            before, after = self._home_set(self.rows, uuid), self._home_set(rows, uuid)
+            before = self._home_set(self.rows, uuid)
+            after = self._home_set(rows, uuid)
             for each in before | after:
                 touched.setdefault(each, set()).add(uuid)
             for home, place in before ^ after:
@@ -487,11 +492,15 @@ class FlowIndex:
                     homes[home][place].remove(uuid)
         index = FlowIndex(southbound, homes)
         if southbound is self.southbound:
-            index._scopes, index._members, index._actions = self._scopes, self._members, self._actions
+            index._scopes = self._scopes
+            index._members = self._members
+            index._actions = self._actions
             for (datapath, pipeline, table), stage in self._stages.items():
-                stage.index, place = index, (pipeline, table)
+                stage.index = index
+                place = (pipeline, table)
                 index._stages[datapath, pipeline, table] = stage
-                changed, present = set[str](), set[str]()
+                changed = set[str]()
+                present = set[str]()
                 for home in (datapath, *self._groups.get(datapath, ())):
                     if (home, place) in touched:
                         changed |= touched[home, place]
@@ -562,7 +571,8 @@ class FlowIndex:
         groups = self._members.get(datapath.uuid)
         if groups is None:
             prefix = f"{datapath.tunnel_key}_"
-            sb, gathered = self.southbound, dict[int, list[str]]()
+            sb = self.southbound
+            gathered = dict[int, list[str]]()
             for name, ports in sb.port_groups.items():
                 if name.startswith(prefix):
                     for port in ports:

@@ -69,9 +69,13 @@ class Scope:
         resident: Callable[[str], bool],
         chassis: Callable[[str], int] = lambda _: 0,
     ) -> None:
-        self.version, self.symbols = version, symbol_tables.table(version)
-        self.address_set, self.port_group, self.port_number = address_set, port_group, port_number
-        self.resident, self.chassis = resident, chassis
+        self.version = version
+        self.symbols = symbol_tables.table(version)
+        self.address_set = address_set
+        self.port_group = port_group
+        self.port_number = port_number
+        self.resident = resident
+        self.chassis = chassis
         self.unknown: bool | None = None
         """What a comparison with something unknown counts as; None: everything is known."""
         self.known: Mapping[str, int] | None = None
@@ -88,9 +92,13 @@ class Scope:
 
         In both a match may name sets that are unknown, and ask where a port is.
         """
-        must, may = copy(self), copy(self)
+        must = copy(self)
+        may = copy(self)
         for scope, other in ((must, may), (may, must)):
-            scope.unknown, scope.known, scope.opposite, scope._predicates = scope is may, known, other, {}
+            scope.unknown = scope is may
+            scope.known = known
+            scope.opposite = other
+            scope._predicates = {}
         return must, may
 
     def number(self, port: str) -> int | None:
@@ -160,7 +168,8 @@ def _compile_term(scope: Scope, term: match.Term, negated: bool) -> Test:
         return _CONSTANT[term.value is not negated]
     if scope.unknown is not None:
         return _CONSTANT[scope.unknown]
-    anywhere, chassis = scope.resident(term.port), scope.chassis(term.port)
+    anywhere = scope.resident(term.port)
+    chassis = scope.chassis(term.port)
     return lambda state: (chassis == state["chassis"] if state["chassis"] > 0 else anywhere) is not negated
 
 
@@ -199,7 +208,9 @@ def any_of(tests: Iterable[Test]) -> Test:
 
 
 def _compare(term: match.Compare, scope: Scope) -> Test:
-    ref, op, values = term.field, term.op, term.values
+    ref = term.field
+    op = term.op
+    values = term.values
     symbol = scope.symbols[ref.name]
     if symbol.kind == "predicate":
         positive = [(v.value & 1 == 1) is not (op == "!=") for v in values if isinstance(v, match.Constant)]
@@ -223,7 +234,9 @@ def _compare(term: match.Compare, scope: Scope) -> Test:
     if scope.doubts is not None and any(
         isinstance(value, match.AddressSet | match.PortGroup) for value in values
     ):
-        key, by_members, doubts = place.key, test, scope.doubts
+        key = place.key
+        by_members = test
+        doubts = scope.doubts
         test = lambda state: doubts(key, state[key]) or by_members(state)  # noqa: E731
     if ref.name in UNMATCHED:
         as_written = test
@@ -245,7 +258,9 @@ def _negation(test: Test) -> Test:
 
 def _test(place: Place, op: str, values: tuple[match.Value, ...], scope: Scope) -> Test:
     """Compare some bits of a field. OVN truncates a longer value to its lowest bits."""
-    key, shift, field_mask = place.key, place.shift, place.mask
+    key = place.key
+    shift = place.shift
+    field_mask = place.mask
     found = [constant for value in values for constant in scope.constants(value)]
     wanted = [
         (value << shift & mask << shift & field_mask, mask << shift & field_mask)
@@ -255,7 +270,8 @@ def _test(place: Place, op: str, values: tuple[match.Value, ...], scope: Scope) 
     if op != "==" and len(wanted) < len(found):
         return never  # a name that is no port here compares as false, for != too
     if op in _COMPARE:  # ovn-trace compares with each member of a set in turn
-        relation, ignored = _COMPARE[op], {">=": 0, "<=": field_mask}.get(op)
+        relation = _COMPARE[op]
+        ignored = {">=": 0, "<=": field_mask}.get(op)
 
         def beyond(bound: int) -> Test:
             return lambda state: relation(state[key] & field_mask, bound)

@@ -48,7 +48,8 @@ from ko_tui.ovn.simulate.southbound import (
 )
 from ko_tui.ovn.simulate.walker import Walker
 
-_RST, _ACK = 4, 16
+_RST = 4
+_ACK = 16
 FORCE_SNAT = 0b1100
 """Flags that ask for the source NAT of what was translated or balanced (include/ovn/logical-fields.h)."""
 _PROTOCOLS = {"tcp": Proto.TCP, "udp": Proto.UDP, "sctp": Proto.SCTP}
@@ -91,7 +92,8 @@ def allowed_addresses(texts: tuple[str, ...], *, incoming: bool) -> tuple[Allowe
 
 
 def _prefixes(words: Iterable[str], width: int, *, incoming: bool) -> Prefixes:
-    exact, nets = set[int](), []
+    exact = set[int]()
+    nets = []
     for word in words:
         text, _, length = word.partition("/")
         number = parse_address(text)
@@ -151,7 +153,8 @@ class NetworkEffects(Effects):
         """Return (datapath, port key, address) -> MAC, and whether it counts before learned ones."""
         found = {}
         for row in table.rows():
-            port, address = self.southbound.ports.get(row["logical_port"]), parse_address(row["ip"])
+            port = self.southbound.ports.get(row["logical_port"])
+            address = parse_address(row["ip"])
             number = parse_mac(row["mac"])
             if port is not None and address is not None and number is not None:
                 key = (port.datapath.uuid, port.tunnel_key, address)
@@ -236,7 +239,8 @@ class NetworkWalker(Walker):
 
         A port of type remote is on a node of another availability zone.
         """
-        port, sb = datapath.ports.get(state["inport"] & 0xFFFF), self.southbound
+        port = datapath.ports.get(state["inport"] & 0xFFFF)
+        sb = self.southbound
         if port and port.type != "remote" and (chassis := sb.chassis_of(port.name)):
             return state | {"chassis": chassis}
         names = []
@@ -274,7 +278,8 @@ class NetworkWalker(Walker):
         The repeat finds its endpoint where the client is looked up: the table behind has a flow for it.
         """
         self.choices.correct("affinity")
-        ends, repeat = ends_of(state), dict(state)
+        ends = ends_of(state)
+        repeat = dict(state)
         looked_up = (
             each for each in reversed(self.steps) if each.flow and "chk_lb_aff(" in each.flow.actions_text
         )
@@ -348,7 +353,8 @@ class NetworkWalker(Walker):
                 self.choices.correct("gateway_snat")
             self.tracker.look(zone, tracked, translate=True)
         else:
-            ends, value = ends_of(state), action.arguments["address"].value
+            ends = ends_of(state)
+            value = action.arguments["address"].value
             to = ends._replace(source=value) if way == "src" else ends._replace(destination=value)
             if "ports" in action.arguments and way == "dst":
                 to = to._replace(destination_port=action.arguments["ports"].first)
@@ -379,7 +385,8 @@ class NetworkWalker(Walker):
     def balance(self, action: Call, step: Step, state: State, parent: TraceNode) -> None:
         """Carry out ``ct_lb_mark``: choose a backend for a new connection, apply the known one to others."""
         renew(state)
-        tracked, zone = dict(state), self.zone(step, state)
+        tracked = dict(state)
+        zone = self.zone(step, state)
         family = 4 if state["eth.type"] == Eth.IP else 6
         backends = action.arguments.get("backends", ())
         chosen = self._backend(backends, family, parent) if backends else None
@@ -411,4 +418,5 @@ class NetworkWalker(Walker):
         for each in (*action.actions, *given):
             if isinstance(each, Assign):
                 self.effects.apply(each, step.datapath, marks, step.pipeline, TraceNode(), [])
-        connection.mark, connection.label = marks["ct_mark"], marks["ct_label"]
+        connection.mark = marks["ct_mark"]
+        connection.label = marks["ct_label"]

@@ -84,7 +84,8 @@ def choices(options: Options) -> Choices:
                 tr("Invalid address: {lb_dst}.", lb_dst=options.lb_dst),
                 tr("Write 10.0.0.1:80 or [fd00::1]:80."),
             )
-        choices.lb_family, choices.lb_port = vip.family, vip.port
+        choices.lb_family = vip.family
+        choices.lb_port = vip.port
         choices.lb_address = vip.address ^ V4_MAPPED if vip.family == 4 else vip.address
     return choices
 

@@ -28,13 +28,21 @@ State = dict[str, int]
 class Eth:
     """Types of Ethernet frames."""
 
-    IP, ARP, RARP, IPV6 = 0x0800, 0x0806, 0x8035, 0x86DD
+    IP = 0x0800
+    ARP = 0x0806
+    RARP = 0x8035
+    IPV6 = 0x86DD
 
 
 class Proto:
     """Protocols above IP."""
 
-    ICMP, IGMP, TCP, UDP, ICMPV6, SCTP = 1, 2, 6, 17, 58, 132
+    ICMP = 1
+    IGMP = 2
+    TCP = 6
+    UDP = 17
+    ICMPV6 = 58
+    SCTP = 132
 
 
 class Ct:
@@ -43,7 +51,8 @@ class Ct:
     NEW, EST, REL, RPL, INV, TRK, SNAT, DNAT = (1 << n for n in range(8))
 
 
-FRAG_ANY, FRAG_LATER = 1, 2
+FRAG_ANY = 1
+FRAG_LATER = 2
 LOOPBACK = 1 << 0
 """``flags.loopback``: the packet may leave by the port it came in by."""
 _KEYS = """
@@ -93,7 +102,8 @@ def place_of(version: OvnVersion, field: FieldRef) -> Place | None:
     while symbol.parent:
         first += symbol.low
         symbol = symbols[symbol.parent]
-    key, shift = symbol.key or symbol.name, symbol.shift + first
+    key = symbol.key or symbol.name
+    shift = symbol.shift + first
     if key not in EMPTY:
         return None
     return Place(key, shift, width, ((1 << width) - 1) << shift, symbol.written, key in _REGISTERS)
@@ -140,7 +150,9 @@ def renew(state: State) -> None:
 
 _ECHO = {8: 0, 0: 8, 128: 129, 129: 128}
 _REQUESTS = (8, 128)
-_SYN, _RST, _ACK = 2, 4, 16
+_SYN = 2
+_RST = 4
+_ACK = 16
 
 
 class Ends(NamedTuple):
@@ -205,7 +217,8 @@ class Tracker(Struct):
         reply = connection.reply == ends and connection.original != ends
         connection.answered |= reply
         state["ct_state"] = Ct.TRK | (Ct.EST if connection.answered else Ct.NEW) | (Ct.RPL if reply else 0)
-        state["ct_mark"], state["ct_label"] = connection.mark, connection.label
+        state["ct_mark"] = connection.mark
+        state["ct_label"] = connection.label
         self._remember(state, connection.original)
         if translate:
             _translate(state, ends, (connection.original if reply else connection.reply).turned())
@@ -244,8 +257,10 @@ class Tracker(Struct):
     def _remember(self, state: State, original: Ends) -> None:
         way = "ct_nw_" if state["eth.type"] == Eth.IP else "ct_ipv6_"
         state["ct_nw_proto"] = original.protocol
-        state[f"{way}src"], state[f"{way}dst"] = original.source, original.destination
-        state["ct_tp_src"], state["ct_tp_dst"] = original.source_port, original.destination_port
+        state[f"{way}src"] = original.source
+        state[f"{way}dst"] = original.destination
+        state["ct_tp_src"] = original.source_port
+        state["ct_tp_dst"] = original.destination_port
 
 
 def _translate(state: State, ends: Ends, to: Ends) -> None:
@@ -254,9 +269,11 @@ def _translate(state: State, ends: Ends, to: Ends) -> None:
         state["ct_state"] |= Ct.SNAT
     if (ends.destination, ends.destination_port) != (to.destination, to.destination_port):
         state["ct_state"] |= Ct.DNAT
-    state[f"{way}src"], state[f"{way}dst"] = to.source, to.destination
+    state[f"{way}src"] = to.source
+    state[f"{way}dst"] = to.destination
     if ends.protocol not in (Proto.ICMP, Proto.ICMPV6):
-        state["tp_src"], state["tp_dst"] = to.source_port, to.destination_port
+        state["tp_src"] = to.source_port
+        state["tp_dst"] = to.destination_port
 
 
 # -- The tree that a trace builds, and its printing exactly as ``ovn-trace`` prints it (utilities/ovn-trace.c) --
@@ -342,7 +359,8 @@ def ct_text(state: int) -> str:
 
 def flow_text(state: State) -> str:
     """Return the packet as ``flow_format`` writes it."""
-    kind, proto = state["eth.type"], state["nw_proto"]
+    kind = state["eth.type"]
+    proto = state["nw_proto"]
     out: list[str] = []
     for key in ("pkt.mark", "ct_state", "ct_mark", "ct_label"):
         if value := state[key]:
@@ -394,7 +412,9 @@ def _original(state: State) -> list[str]:
 
 
 def _ip(out: list[str], state: State, named: bool) -> None:
-    kind, proto, frag = state["eth.type"], state["nw_proto"], state["nw_frag"]
+    kind = state["eth.type"]
+    proto = state["nw_proto"]
+    frag = state["nw_frag"]
     way, show = ("nw_", ip4) if kind == Eth.IP else ("ipv6_", ip6)
     out += [f"{way}{end}={show(state[way + end])}" for end in ("src", "dst")]
     if kind == Eth.IPV6:

@@ -69,10 +69,12 @@ class Simulation(Struct):
 
     def stages(self) -> list[ExplainedStage]:
         """Return the tables visited without words: the packet as it came where a way ended, else its next hop."""
-        trace, stages = self.tree(), []
+        trace = self.tree()
+        stages = []
         ends = {id(end.stage) for end in trace.outcomes} | {id(step.visited) for step in self.steps[-1:]}
         for (block, stage), step in zip(trace.stages(), self.steps, strict=True):
-            place, packet = step.datapath, next_hop_of(step.state) if step.datapath.kind == "router" else {}
+            place = step.datapath
+            packet = next_hop_of(step.state) if step.datapath.kind == "router" else {}
             if id(stage) in ends:
                 packet |= fields_of(step.state)
             made = ExplainedStage(stage, block, 0, place.friendly, step.pipeline, "", "", known=True)
@@ -134,7 +136,8 @@ class Simulator:
 
         Raises UsageError for options that are wrong; a microflow that is wrong gives a failed simulation.
         """
-        options, sb = options or Options(), self.southbound
+        options = options or Options()
+        sb = self.southbound
         choices(options)  # refuses wrong options first, as ovn-trace does
         try:
             packet = read(microflow, sb.version)
@@ -155,7 +158,8 @@ class Simulator:
         name = port.friendly if port is not None else "(unnamed)"
         entrance = f'ingress(dp="{datapath.friendly}", inport="{name}")'
         for wary in (False, True):
-            root, settled = TraceNode(), choices(options)
+            root = TraceNode()
+            settled = choices(options)
             if wary:
                 settled.assume("loop")
             walker = Walker(self.index, settled, wary=wary)
@@ -285,7 +289,8 @@ def closest(
         return first  # a loop has no complete trace to compare with
     # Best first: a way on which the dice fall a dozen times (a loop) has thousands of ends.
     waiting: list[tuple[int, int, tuple[int, ...]]] = [(0, 0, ())]
-    nearest, most_alike = first, likeness(first.text)
+    nearest = first
+    most_alike = likeness(first.text)
     known: dict[tuple[int, ...], Simulation] = {(): first}
     for _ in range(MAX_THROWS):
         if not waiting:
@@ -298,7 +303,8 @@ def closest(
             return simulation
         alike = likeness(simulation.text)
         if alike > most_alike:
-            nearest, most_alike = simulation, alike
+            nearest = simulation
+            most_alike = alike
         if len(picks) < len(simulation.alternatives):
             known[*picks, 0] = simulation  # which takes the first alternative
             for n in range(simulation.alternatives[len(picks)]):
@@ -308,7 +314,8 @@ def closest(
 
 def _alike(one: str, other: str) -> int:
     """Return the length of the common beginning of two texts."""
-    low, high = 0, min(len(one), len(other))
+    low = 0
+    high = min(len(one), len(other))
     while low < high:
         middle = (low + high + 1) // 2
         if one[low:middle] == other[low:middle]:

@@ -161,9 +161,11 @@ class Southbound:
     def _read_datapaths(self) -> None:
         for row in ordered(self.database, "Datapath_Binding"):
             ids: Mapping[str, str] = row["external_ids"]
-            switch, router = ids.get("logical-switch", ""), ids.get("logical-router", "")
+            switch = ids.get("logical-switch", "")
+            router = ids.get("logical-router", "")
             nb_uuid = next((u for u in (switch, router) if _UUID.fullmatch(u)), row["_uuid"])
-            name, name2 = ids.get("name", nb_uuid), ids.get("name2", "")
+            name = ids.get("name", nb_uuid)
+            name2 = ids.get("name2", "")
             friendly = self._friendly(name2 or name)
             kind = "router" if router and not switch else "switch"
             self.datapaths[row["_uuid"]] = Datapath(
@@ -179,7 +181,8 @@ class Southbound:
             if datapath is None or name in self.ports:
                 self.warnings.append(f"port {name} has no datapath, or there are two of that name")
                 continue
-            ids, options = _map(row.external_ids), _map(row.options)
+            ids = _map(row.external_ids)
+            options = _map(row.options)
             # An empty name is a name too: ovn-trace then shows none.
             friendly = self._friendly(ids.get("name", name))
             port = Port(
@@ -191,7 +194,8 @@ class Southbound:
                 datapath.has_l3gateway |= port.type == "l3gateway"
                 peer = self.ports.get(options.get("peer", ""))
                 if peer is not None:
-                    port.peer, peer.peer = peer, port
+                    port.peer = peer
+                    peer.peer = port
             elif port.type == "chassisredirect":
                 redirects.append((port, options.get("distributed-port", "")))
             port.allowed = tuple(_set(row.port_security))
@@ -212,13 +216,15 @@ class Southbound:
     def _read_bindings(self) -> None:
         for row in ordered(self.database, "MAC_Binding"):
             port = self.ports.get(row["logical_port"])
-            address, mac = parse_address(row["ip"]), parse_mac(row["mac"])
+            address = parse_address(row["ip"])
+            mac = parse_mac(row["mac"])
             if port and address is not None and mac is not None and port.datapath.uuid == row["datapath"]:
                 # The newest of equal keys is found first.
                 port.datapath.neighbours.setdefault((port.tunnel_key, address), []).insert(0, mac)
         by_key = {d.tunnel_key: d for d in reversed(self.datapaths.values())}
         for row in ordered(self.database, "FDB"):
-            datapath, mac = by_key.get(row["dp_key"]), parse_mac(row["mac"])
+            datapath = by_key.get(row["dp_key"])
+            mac = parse_mac(row["mac"])
             if datapath is not None and mac is not None:
                 datapath.stations[mac] = row["port_key"] & 0xFFFF
 

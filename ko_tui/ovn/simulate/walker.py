@@ -118,12 +118,14 @@ class Walker:
         else:
             flow = flow.filled.get(state["chassis"], flow) if flow.filled else flow
             if flow.shown is None:
-                match, lines = self.index.friendly(flow.match), self._lines(flow.actions, pipeline, table)
+                match = self.index.friendly(flow.match)
+                lines = self._lines(flow.actions, pipeline, table)
                 place = (table, flow.name, flow.source)
                 flow.shown = Visited(*place, match, flow.priority, flow.uuid[:8], lines=lines)
             shown = flow.shown
             visited = replace(shown, lines=[])
-        node, step = TraceNode(stage=visited), Step(datapath, pipeline, table, dict(state), flow, visited)
+        node = TraceNode(stage=visited)
+        step = Step(datapath, pipeline, table, dict(state), flow, visited)
         parent.children.append(node)
         self.steps.append(step)
         if flow is None:
@@ -257,7 +259,8 @@ class Walker:
 
     def output(self, step: Step, state: State, parent: TraceNode) -> None:
         """Carry out ``output``: on to the egress pipeline of each port, or out of the datapath."""
-        datapath, key = step.datapath, state["outport"] & 0xFFFF
+        datapath = step.datapath
+        key = state["outport"] & 0xFFFF
         if not key:
             parent.add("*** output to null logical port")
             return
@@ -329,10 +332,13 @@ class Walker:
             return
         tracked["ct_nw_proto"] = state["nw_proto"]
         if state["eth.type"] == Eth.IP:
-            tracked["ct_nw_src"], tracked["ct_nw_dst"] = state["nw_src"], state["nw_dst"]
+            tracked["ct_nw_src"] = state["nw_src"]
+            tracked["ct_nw_dst"] = state["nw_dst"]
         elif state["eth.type"] == Eth.IPV6:
-            tracked["ct_ipv6_src"], tracked["ct_ipv6_dst"] = state["ipv6_src"], state["ipv6_dst"]
-        tracked["ct_tp_src"], tracked["ct_tp_dst"] = state["tp_src"], state["tp_dst"]
+            tracked["ct_ipv6_src"] = state["ipv6_src"]
+            tracked["ct_ipv6_dst"] = state["ipv6_dst"]
+        tracked["ct_tp_src"] = state["tp_src"]
+        tracked["ct_tp_dst"] = state["tp_dst"]
 
     def track(self, step: Step, state: State, parent: TraceNode) -> None:
         """Carry out ``ct_next``."""
@@ -427,7 +433,8 @@ class Walker:
         """Carry out ``select``: one member of several, by ``--select-id`` or the first."""
         members = [member for member, _ in action.arguments["members"].weights]
         if self.choices.select_id in members:
-            chosen, note = self.choices.select_id, ""
+            chosen = self.choices.select_id
+            note = ""
         else:
             chosen = members[self.choices.pick(len(members), "random_choice")]
             note = " /* Randomly selected. Use --select-id to specify. */"

@@ -142,10 +142,13 @@ def headline(health: Health, *, cluster: str = "", current: bool = True) -> Line
     severity = str(health.severity or "")
     sign, tone = {"critical": (g.bad, "bad"), "warning": (g.warn, "warn")}.get(severity, (g.ok, "good"))
     if health.unknown:
-        sign, tone = g.unknown, "warn"
+        sign = g.unknown
+        tone = "warn"
     text = visible(tr(health.headline))
     if not current:
-        sign, tone, text = g.unknown, "warn", f"{text} - {tr('at the last query')}"
+        sign = g.unknown
+        tone = "warn"
+        text = f"{text} - {tr('at the last query')}"
     text = tr("{name}: {text}", name=visible(cluster), text=text) if cluster else text[:1].upper() + text[1:]
     return [(f" {sign} ", tone), (text, tone)]  # type: ignore[list-item]
 
@@ -256,7 +259,8 @@ def _member(member: Member | None, columns: Sequence[Column], agreed: bool) -> l
     if member is None or member.problem:
         return [(padded(tr("no reply") if member else "-", room), "bad" if member else "dim")]
     status = member.status
-    role, lag = status.role or status.kind, status.not_committed + status.not_applied
+    role = status.role or status.kind
+    lag = status.not_committed + status.not_applied
     cells: dict[str, Piece] = {
         "ROLE": (role, _ROLES.get(role, "warn")),
         "TERM": (str(status.term), "dim"),
@@ -410,7 +414,8 @@ def sparkline(values: Sequence[float], most: int = 30) -> str:
 
 
 LABEL = 13  # columns before the bars
-SHORTEST, LONGEST = 10, 60  # columns of a bar
+SHORTEST = 10  # columns of a bar
+LONGEST = 60
 DAY = 86_400
 
 
@@ -444,8 +449,10 @@ def timeline_lines(timeline: Timeline | None, now: float, width: int) -> list[Li
 
 
 def _since(leaders: Sequence[Leader], began: float, now: float) -> str:
-    last, elections = leaders[-1], sum(one.since > began for one in leaders if one.pod)
-    name, at = short_name(last.pod), _clock(last.since, now)
+    last = leaders[-1]
+    elections = sum(one.since > began for one in leaders if one.pod)
+    name = short_name(last.pod)
+    at = _clock(last.since, now)
     if not elections:
         return tr("{name} since {time}", name=name, time=at)
     one = N_("{name} since {time}, {count} election")
@@ -458,7 +465,8 @@ def _led(leaders: Sequence[Leader], began: float, now: float, room: int) -> str:
     starts = [int(max(0.0, one.since - began) / (now - began) * (room - 1)) for one in leaders]
     bar = ""
     for one, start, end in zip(leaders, starts, [*starts[1:], room], strict=True):
-        mark, name = glyphs().tee_left if start else "", f"{short_name(one.pod)} "
+        mark = glyphs().tee_left if start else ""
+        name = f"{short_name(one.pod)} "
         part = f"{mark} {name}".lstrip() if len(mark) + len(name) + 2 <= end - start else mark
         bar += part[: end - start] + glyphs().heavy * (end - start - len(part))
     return bar
