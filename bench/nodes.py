@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 
-from ko_tui.backend.finding import Check, Level
+from ko_tui.backend.finding import Finding, Level
 from ko_tui.backend.kube.client import LiveSource
 from ko_tui.backend.kube.kubeconfig import load
 from ko_tui.backend.operations.env_check import SECONDS, env_check
@@ -30,7 +30,7 @@ def main() -> None:
         began = time.perf_counter()
         others = [0.0]
 
-        def came(checks: list[Check]) -> None:
+        def came(checks: list[Finding]) -> None:
             if checks[0].place not in silent:
                 others[0] = time.perf_counter() - began
 

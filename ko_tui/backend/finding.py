@@ -1,4 +1,4 @@
-"""Results of checks and operations as data, the same for screens, command line and JSON."""
+"""Findings: the one type for everything that a check, a rule or a trace finds."""
 
 from __future__ import annotations
 
@@ -13,6 +13,8 @@ from msgspec import Struct, field, to_builtins
 
 from ko_tui.catalog import has_text, text_for
 from ko_tui.i18n import encode_phrase, join, tr
+from ko_tui.ovn.explain.model import ObjectRef
+from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.util.data_files import load_toml
 
 
@@ -31,11 +33,13 @@ RANK = {severity: rank for rank, severity in enumerate(Severity)}
 PASSED = frozenset({Severity.OK, Severity.SKIPPED})
 
 
-class Check(Struct, frozen=True):
-    """One thing that was looked at: what was seen, what it does to people, and what to do next.
+class Finding(Struct, frozen=True):
+    """One result of a check or rule: what was seen, what effect it has, and what to do next.
 
-    ``key`` is that of its texts, ``checks.KEY.title`` and so on; ``object`` the node, pod or other object that it is
-    about, or "".
+    Code decides by ``key``, ``severity``, ``facts`` and ``verdict``, and never by the texts. ``key`` is stable and
+    appears in JSON. ``object`` is the name of the node, pod or other object that the finding is about, or "".
+    ``facts`` holds plain values only, since they appear in JSON. ``cause`` is the object that a person would change.
+    ``verdict`` is set if the finding decides what happens to a packet.
     """
 
     severity: Severity
@@ -45,6 +49,9 @@ class Check(Struct, frozen=True):
     effect: str = ""
     next_step: str = ""
     object: str = ""
+    facts: Mapping[str, Any] = field(default_factory=dict)
+    cause: ObjectRef | None = None
+    verdict: Verdict | None = None
 
 
 @cache
@@ -75,26 +82,26 @@ def _entry(name: str) -> dict[str, str]:
     return entry | ({"severity": severities()[name]} if name in severities() else {})
 
 
-def found(key: str, /, *cases: str, about: str = "", **facts: object) -> Check:
+def make_finding(key: str, /, *cases: str, about: str = "", **facts: object) -> Finding:
     """Return the check ``key`` about an object. The case ``many`` applies when the fact ``count`` is not 1."""
     texts = declared(key, ("many" if facts.get("count", 1) != 1 else "", *cases))
     title, evidence, effect, step = (
         text_for(texts[part], **facts) if part in texts else ""
         for part in ("title", "evidence", "effect", "next")
     )
-    return Check(Severity(texts["severity"]), key, title, evidence, effect, step, about)
+    return Finding(Severity(texts["severity"]), key, title, evidence, effect, step, about)
 
 
-def unread(name: str, why: str, advice: str = "", *, about: str = "") -> Check:
+def unread(name: str, why: str, advice: str = "", *, about: str = "") -> Finding:
     """Return the check of something that did not answer."""
-    return found("unread", about=about, name=name, why=why, advice=advice)
+    return make_finding("unread", about=about, name=name, why=why, advice=advice)
 
 
 class Report(Struct):
     """All checks of a run."""
 
     title: str
-    checks: list[Check] = field(default_factory=list)
+    checks: list[Finding] = field(default_factory=list)
 
     @property
     def partial(self) -> list[str]:
@@ -124,7 +131,7 @@ class Report(Struct):
         }
 
 
-OnChecks = Callable[[list[Check]], None]
+OnFindings = Callable[[list[Finding]], None]
 OnText = Callable[[str], None]
 
 

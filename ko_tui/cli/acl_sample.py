@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.drops.sampling import AclSample
     from ko_tui.backend.session import Session
 
-SUMMARY = """Tell which ACL and NetworkPolicy a sample comes from (decode), or list the samples of a node as they come
+SUMMARY = """Show which ACL and NetworkPolicy a sample comes from (decode), or list the samples of a node as they come
 (listen). OVN takes samples where Kube-OVN runs with --enable-acl-sampling."""
 OPTIONS = {
     "action {decode,listen}": "",

@@ -24,7 +24,7 @@ from ko_tui.util.files import output_path
 if TYPE_CHECKING:
     import argparse
 
-    from ko_tui.backend.finding import Check
+    from ko_tui.backend.finding import Finding
     from ko_tui.backend.operations.members import Member
     from ko_tui.backend.session import Session
 
@@ -112,7 +112,7 @@ def _is_well(member: Member) -> bool | None:
     return member.well and member.storage == "ok"
 
 
-def _raft_findings(session: Session, members: dict[Database, list[Member]]) -> list[Check]:
+def _raft_findings(session: Session, members: dict[Database, list[Member]]) -> list[Finding]:
     """Return what is wrong with these databases as ``ko-tui status`` finds it, such as a lost quorum."""
     from ko_tui.backend.cluster.pods import CENTRAL
     from ko_tui.backend.status.findings_databases import raft

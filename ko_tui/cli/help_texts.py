@@ -160,7 +160,7 @@ HELP = (
     N_("list each dropped packet (OVN 22.12 or later, --allow-write)"),
     N_("with --packets: only from this node; repeatable"),
     N_(
-        "Tell which ACL and NetworkPolicy a sample comes from (decode), or list the samples of a node as they come (listen). OVN takes samples where Kube-OVN runs with --enable-acl-sampling."
+        "Show which ACL and NetworkPolicy a sample comes from (decode), or list the samples of a node as they come (listen). OVN takes samples where Kube-OVN runs with --enable-acl-sampling."
     ),
     N_("for decode: 0x640abcde000000c8"),
     N_("for listen"),

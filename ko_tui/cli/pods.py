@@ -27,7 +27,7 @@ OPTIONS: Options = {
 def run(args: argparse.Namespace) -> int:
     from msgspec.structs import asdict
 
-    from ko_tui.backend.finding import PASSED, Check, Severity
+    from ko_tui.backend.finding import PASSED, Finding, Severity
     from ko_tui.backend.inventory.port_states import groups_of, read_states
     from ko_tui.cli.output import exit_status, print_result
     from ko_tui.render.endpoint import state_lines, state_rank
@@ -42,7 +42,7 @@ def run(args: argparse.Namespace) -> int:
         (end, states[end.key]) for end in ends if not (args.problems and states[end.key].severity in well)
     ]
     found.sort(key=lambda pair: state_rank(pair[1]))
-    rows: list[tuple[dict[str, object], Check]] = []
+    rows: list[tuple[dict[str, object], Finding]] = []
     for end, state in found:
         address = next(iter(end.ips), "")
         rows.append(

@@ -17,7 +17,7 @@ from ko_tui.cli.messages import note, progress
 from ko_tui.i18n import tr
 
 if TYPE_CHECKING:
-    from ko_tui.backend.finding import Check, OnChecks
+    from ko_tui.backend.finding import Finding, OnFindings
     from ko_tui.backend.session import Session
 
 
@@ -150,7 +150,7 @@ def cancelled_by_signals(word: str) -> Iterator[Cancel]:
 
 
 @contextlib.contextmanager
-def looking() -> Iterator[tuple[OnChecks, Cancel]]:
+def looking() -> Iterator[tuple[OnFindings, Cancel]]:
     """``on_checks`` for an operation, and the cancel that signals set. The line of progress goes at the end."""
     from ko_tui.backend.finding import PASSED
 
@@ -159,7 +159,7 @@ def looking() -> Iterator[tuple[OnChecks, Cancel]]:
     ill = 0
     lock = threading.Lock()
 
-    def take(checks: list[Check]) -> None:
+    def take(checks: list[Finding]) -> None:
         nonlocal count, ill
         with lock:
             count += len(checks)

@@ -13,7 +13,7 @@ from ko_tui.util.escaping import one_line
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.endpoints import Endpoint
     from ko_tui.backend.cluster.policies import RelatedObject
-    from ko_tui.backend.finding import Check
+    from ko_tui.backend.finding import Finding
     from ko_tui.backend.inventory.whois import Owner, Whose
 
 
@@ -41,7 +41,7 @@ _STATES: dict[str, tuple[str, Tone]] = {
 }
 
 
-def state_piece(state: Check | None, *, brief: bool = True) -> Piece:
+def state_piece(state: Finding | None, *, brief: bool = True) -> Piece:
     """Return the sign of a network's state and the reason, which ``brief`` leaves out where all is well."""
     if state is None:
         return "", ""
@@ -51,12 +51,12 @@ def state_piece(state: Check | None, *, brief: bool = True) -> Piece:
     return (sign if brief and is_obvious else f"{sign} {tr(state.title)}"), tone
 
 
-def state_rank(state: Check | None) -> tuple[int, str]:
+def state_rank(state: Finding | None) -> tuple[int, str]:
     """Return the sort key of a state: the worst first, then by reason."""
     return (list(_STATES).index(state.severity), state.title) if state is not None else (len(_STATES), "")
 
 
-def state_lines(rows: Sequence[tuple[Mapping[str, Any], Check]]) -> list[Line]:
+def state_lines(rows: Sequence[tuple[Mapping[str, Any], Finding]]) -> list[Line]:
     """Return a table of what is known of endpoints or groups, with the state of their networks."""
     pieces = [state_piece(state) for _, state in rows]
     cells = [[*map(str, facts.values()), words] for (facts, _), (words, _) in zip(rows, pieces, strict=True)]
@@ -64,7 +64,7 @@ def state_lines(rows: Sequence[tuple[Mapping[str, Any], Check]]) -> list[Line]:
     return table_lines(headings, cells, tones=(tone for _, tone in pieces))
 
 
-def endpoint_lines(endpoint: Endpoint, state: Check | None = None) -> list[Line]:
+def endpoint_lines(endpoint: Endpoint, state: Finding | None = None) -> list[Line]:
     """Return the state of its network, then its own facts, as the annotations say them."""
     title = tr(_TITLES.get(endpoint.kind, endpoint.kind))
     lines: list[Line] = [[(f"{title} ", "dim"), (one_line(endpoint.title), "strong")]]

@@ -26,7 +26,7 @@ from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.pods import Database
-    from ko_tui.backend.finding import Check
+    from ko_tui.backend.finding import Finding
     from ko_tui.backend.operations.members import Member
     from ko_tui.backend.operations.perf import PerfResult
     from ko_tui.backend.reach.reachability import Reach
@@ -35,7 +35,7 @@ MANY = 5  # places that may have the same result in a line each
 
 
 def report_lines(
-    checks: Sequence[Check], width: int, *, well: bool, keys: bool = False, in_order: bool = False
+    checks: Sequence[Finding], width: int, *, well: bool, keys: bool = False, in_order: bool = False
 ) -> list[Line]:
     """Checks, the most serious first unless ``in_order``. Many places with the same result are one.
 
@@ -45,7 +45,7 @@ def report_lines(
     from ko_tui.backend.finding import PASSED, RANK, Severity
 
     shown = [c for c in checks if well or c.severity is not Severity.OK]
-    places: defaultdict[Check, list[str]] = defaultdict(list)
+    places: defaultdict[Finding, list[str]] = defaultdict(list)
     if not in_order:
         shown.sort(key=lambda c: (RANK[c.severity], c.key, c.object))
     for check in shown:

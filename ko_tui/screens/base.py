@@ -43,7 +43,7 @@ if TYPE_CHECKING:
     from ko_tui.ovn.explain.model import ObjectRef
     from ko_tui.screens.links import Found
     from ko_tui.screens.notices import Step
-    from ko_tui.widgets.search import Finding
+    from ko_tui.widgets.search import LineSearch
 
 
 RETRY_SECONDS = (5, 10, 20, 30)
@@ -942,7 +942,7 @@ class BaseScreen(AskingScreen):
         if view.finding is not None:
             self.look(view, view.finding)
 
-    def look(self, view: LineView, finding: Finding) -> None:
+    def look(self, view: LineView, finding: LineSearch) -> None:
         """Go to the first match and tell how many there are; a long search continues between keys."""
         jumped = False
 

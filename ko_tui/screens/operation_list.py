@@ -13,7 +13,7 @@ from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, join, tr
 
 if TYPE_CHECKING:
-    from ko_tui.backend.finding import Check, Report
+    from ko_tui.backend.finding import Finding, Report
     from ko_tui.backend.operations.perf import PerfRow, PerfSection
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
@@ -28,7 +28,7 @@ class Run(Struct, frozen=True):
     session: Session
     cancel: Cancel
     argument: str
-    checks: Callable[[list[Check]], None]
+    checks: Callable[[list[Finding]], None]
     words: Callable[[str], None]
 
 

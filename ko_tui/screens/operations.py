@@ -25,7 +25,7 @@ from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.prompt import PromptLine
 
 if TYPE_CHECKING:
-    from ko_tui.backend.finding import Check, Report
+    from ko_tui.backend.finding import Finding, Report
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
 
@@ -59,7 +59,7 @@ class OperationsScreen(TableScreen["Operation"]):
         self.argument = ""
         self._asked: Operation | None = None  # whose argument is being typed
         self._members: list[tuple[str, str]] = []  # of the database whose member is being typed
-        self.checks: list[Check] = []
+        self.checks: list[Finding] = []
         self.words: list[str] = []
         self.well = False
         self._stopped = False  # the one whose results are shown was stopped by ctrl+c
@@ -227,7 +227,7 @@ class OperationsScreen(TableScreen["Operation"]):
         self._stopped |= running is not None and running.stopping
         super().asking_changed()
 
-    def _heard(self, part: list[Check] | str) -> None:
+    def _heard(self, part: list[Finding] | str) -> None:
         if isinstance(part, str):
             self.words.append(part)
         else:

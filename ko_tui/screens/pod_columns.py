@@ -14,7 +14,7 @@ from ko_tui.screens.pod_filter import KIND_CELLS
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.endpoints import Endpoint
-    from ko_tui.backend.finding import Check
+    from ko_tui.backend.finding import Finding
 
 TITLE = tr("Pods, nodes and Services")
 _WELL = frozenset({"Running", "Ready", "Succeeded", "Completed", ""})
@@ -54,7 +54,7 @@ def _name_tone(endpoint: Endpoint) -> Tone:
     return "dim" if endpoint.traceable and endpoint.kind != "service" else ""
 
 
-def problem_count(states: Mapping[str, Check]) -> str:
+def problem_count(states: Mapping[str, Finding]) -> str:
     """Return how many endpoints have a problem, and the key that lists them first; "" for none."""
     count = sum(state.severity in ("critical", "warning") for state in states.values())
     return (
@@ -64,7 +64,7 @@ def problem_count(states: Mapping[str, Check]) -> str:
     )
 
 
-def usual_columns(states: Mapping[str, Check]) -> list[Column[Endpoint]]:
+def usual_columns(states: Mapping[str, Finding]) -> list[Column[Endpoint]]:
     """Return the columns; ``states`` are those of the networks, by the keys of the endpoints."""
     return [
         Column(N_("KIND"), lambda e: KIND_CELLS.get(e.kind, e.kind), "dim", 4, 4, rank=2),

@@ -12,7 +12,7 @@ from ko_tui.util.regex import regex
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.endpoints import Endpoint
-    from ko_tui.backend.finding import Check
+    from ko_tui.backend.finding import Finding
 
 # What the kinds of row are called in a filter (-k pod), and to a person.
 KINDS = {
@@ -50,7 +50,7 @@ class Wanted:
     by: str = ""
 
     def test(
-        self, uids: frozenset[str] | None, states: Mapping[str, Check]
+        self, uids: frozenset[str] | None, states: Mapping[str, Finding]
     ) -> Callable[[Endpoint], bool] | None:
         """Return the test for a row; ``uids``: the objects with the labels of the selector, None if not known."""
         if not (self.namespace or self.kind or self.problems or uids is not None):

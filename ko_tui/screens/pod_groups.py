@@ -17,7 +17,7 @@ from ko_tui.widgets.panel import ListPanel
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.endpoints import Endpoint
-    from ko_tui.backend.finding import Check
+    from ko_tui.backend.finding import Finding
     from ko_tui.backend.inventory.port_states import Group
 
 SECONDS = 1.0  # between two looks at the states
@@ -36,7 +36,7 @@ class PodGroupsScreen(TableScreen["Group"]):
     )
 
     def __init__(
-        self, states: Callable[[], Iterable[tuple[Endpoint, Check]]], *, by_workload: bool = True
+        self, states: Callable[[], Iterable[tuple[Endpoint, Finding]]], *, by_workload: bool = True
     ) -> None:
         super().__init__()
         self._states = states

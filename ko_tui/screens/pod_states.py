@@ -13,7 +13,7 @@ from ko_tui.screens.questions import AskingScreen, beside_keys
 from ko_tui.widgets.bars import age_words
 
 if TYPE_CHECKING:
-    from ko_tui.backend.finding import Check
+    from ko_tui.backend.finding import Finding
     from ko_tui.backend.inventory.port_states import Known
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
@@ -26,12 +26,12 @@ RETRY_SECONDS = 60.0  # after an error
 class StateReader:
     """Reads the states while ``screen`` is in front. ``show`` gets them by the keys of the endpoints."""
 
-    def __init__(self, screen: AskingScreen, show: Callable[[dict[str, Check]], None]) -> None:
+    def __init__(self, screen: AskingScreen, show: Callable[[dict[str, Finding]], None]) -> None:
         self.screen = screen
         self.show = show
         self.known: Known | None = None
         self.parts_read: set[str] = set()
-        self._states: dict[str, Check] = {}
+        self._states: dict[str, Finding] = {}
         self._age = ""  # of the states that are shown; "" while they are current
 
     def read(self, part: str) -> None:
@@ -68,7 +68,7 @@ class StateReader:
         if self.screen.session is not None and self.screen.session.live:
             self._read_later(part, READ_AGAIN[part])
 
-    def _arrived(self, states: dict[str, Check]) -> None:
+    def _arrived(self, states: dict[str, Finding]) -> None:
         self._states = states
         self._show()
 

@@ -47,7 +47,7 @@ from ko_tui.widgets.side_pane import SidePane
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.endpoints import Endpoint, Inventory
     from ko_tui.backend.cluster.inventory_updates import InventoryNews
-    from ko_tui.backend.finding import Check
+    from ko_tui.backend.finding import Finding
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
     from ko_tui.screens.links import Found
@@ -130,11 +130,11 @@ class EndpointDetails(SidePane):
         super().__init__(id="details", title=tr("Details"))
         self._base = base
         self._endpoint: Endpoint | None = None
-        self._state: Check | None = None  # of its network
+        self._state: Finding | None = None  # of its network
         self._parts: dict[str, Sequence[Line]] = {}  # by topic; those still awaited are missing
         self._rest_timer: Timer | None = None
 
-    def show_endpoint(self, endpoint: Endpoint | None, state: Check | None = None) -> None:
+    def show_endpoint(self, endpoint: Endpoint | None, state: Finding | None = None) -> None:
         """Show another endpoint, or a change of the same one; ask nothing while the pane is closed."""
         if not self.display:
             self._stop_asking()
@@ -428,7 +428,7 @@ class PodsScreen(EndpointListScreen):
     def __init__(self) -> None:
         super().__init__()
         self.inventory: Inventory | None = None
-        self.states: dict[str, Check] = {}  # of the networks, by the endpoints' keys
+        self.states: dict[str, Finding] = {}  # of the networks, by the endpoints' keys
         self.state_reader = StateReader(self, self._show_states)
         self.told_of_list = False  # the message at the foot is about the list, not another screen's
         self.told_of_state = False  # it is about the network of the current row
@@ -518,7 +518,7 @@ class PodsScreen(EndpointListScreen):
             self.guide("pods")
         self._show_state()
 
-    def _show_states(self, states: dict[str, Check]) -> None:
+    def _show_states(self, states: dict[str, Finding]) -> None:
         if states == self.states:
             return
         self.states.clear()
@@ -629,7 +629,7 @@ class PodsScreen(EndpointListScreen):
     def action_groups(self, by: str = "") -> None:
         """Open the groups of all rows; with ``by``, which a command names, of those that its filter leaves."""
 
-        def pairs() -> Iterator[tuple[Endpoint, Check]]:
+        def pairs() -> Iterator[tuple[Endpoint, Finding]]:
             rows = (self.table.rows[place] for place in (self.table.kept if by else self.table.order))
             return ((end, self.states[end.key]) for end in rows if end.key in self.states)
 
@@ -713,7 +713,7 @@ class PodsScreen(EndpointListScreen):
             self.tell("")
             self.guide("pods")
 
-    def _show_state(self) -> Check | None:
+    def _show_state(self) -> Finding | None:
         """Show the details of the current row; return the state of its network."""
         current = self.table.current
         state = self.states.get(current.key) if current is not None else None

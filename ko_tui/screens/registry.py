@@ -148,7 +148,7 @@ def help_lines(screen: Screen[Any], mode: str) -> list[Line]:
             lines.append([("", "")])
     about = (
         N_("Keys can be changed by the id on the right, under [keys] in the configuration file"),
-        N_("(ko-tui config --path says where it is)."),
+        N_("(ko-tui config --path prints where it is)."),
     )
     lines += [[(tr(words), "dim")] for words in about]
     return lines

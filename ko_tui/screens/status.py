@@ -23,7 +23,7 @@ from ko_tui.widgets.commands import Command, object_command
 from ko_tui.widgets.line_view import LineView, TextView
 
 if TYPE_CHECKING:
-    from ko_tui.backend.finding import Check
+    from ko_tui.backend.finding import Finding
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
     from ko_tui.backend.status.overview import Overview, RecentChanges
@@ -54,7 +54,7 @@ class StatusScreen(OverviewScreen):
     def __init__(self) -> None:
         super().__init__()
         self.board = Board()
-        self._tests: Check | None = None  # of the file of connectivity tests
+        self._tests: Finding | None = None  # of the file of connectivity tests
         self._changes: RecentChanges | None = None
         self._changes_read = 0.0
 
@@ -79,7 +79,7 @@ class StatusScreen(OverviewScreen):
             self._changes_read = now()
             self.ask("changes", _read_changes, self._changes_arrived)
 
-    def _run_tests(self, session: Session, cancel: Cancel) -> Check:
+    def _run_tests(self, session: Session, cancel: Cancel) -> Finding:
         from ko_tui.render.status.problems import failed_tests_check, tests_check
 
         try:
@@ -87,7 +87,7 @@ class StatusScreen(OverviewScreen):
         except KoError as error:
             return failed_tests_check(error)
 
-    def _tests_arrived(self, check: Check) -> None:
+    def _tests_arrived(self, check: Finding) -> None:
         self._tests = check
         self._draw()
 

@@ -27,7 +27,7 @@ from ko_tui.i18n import N_
 from ko_tui.render.lines import Line, fold, folded, in_use, plain
 from ko_tui.util.escaping import one_line
 from ko_tui.widgets.commands import Command, bindings
-from ko_tui.widgets.search import ALL, Filter, Finding, read_filter
+from ko_tui.widgets.search import ALL, Filter, LineSearch, read_filter
 
 MOVES: tuple[Command, ...] = (
     Command("list.down", "down,j", N_("Next line"), action="step(1)"),
@@ -86,7 +86,7 @@ class LineView(ScrollView, can_focus=True):
         self.shift = 0
         self.filter: Filter = ALL
         self.pattern: re.Pattern[str] | None = None  # of the filter, for marking
-        self.finding: Finding | None = None
+        self.finding: LineSearch | None = None
 
     # -- what subclasses say --------------------------------------------------------------------------------
 
@@ -302,10 +302,10 @@ class LineView(ScrollView, can_focus=True):
         self.search()
         return self.filter
 
-    def search(self) -> Finding | None:
+    def search(self) -> LineSearch | None:
         """Return the search for what the filter matches, begun again when lines have changed; None without a filter."""
         if self.finding is None and (test := self.filter.test) is not None:
-            self.finding = Finding(test, self.plain, self.line_count(), self.cursor)
+            self.finding = LineSearch(test, self.plain, self.line_count(), self.cursor)
         return self.finding
 
     def action_match(self, step: int) -> None:

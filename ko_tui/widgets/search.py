@@ -13,7 +13,7 @@ SLICE_SECONDS = 0.02
 _BETWEEN_LOOKS_AT_THE_CLOCK = 1024
 
 
-class Finding:
+class LineSearch:
     """Looks through ``count`` lines, from the line ``start`` on and round the end.
 
     ``plain`` gives the text of a line, ``test`` whether it is one of those that are looked for.

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.finding import Check
+from ko_tui.backend.finding import Finding
 from ko_tui.backend.inventory.port_states import Known, read_connections, read_findings, read_ports
 from ko_tui.backend.session import Session
 from ko_tui.cli import main
@@ -17,7 +17,7 @@ from tests.unit.test_port_states import demo
 __all__ = ["demo"]
 
 
-def look(session: Session) -> list[dict[str, Check]]:
+def look(session: Session) -> list[dict[str, Finding]]:
     """Return the states after each part of what decides them."""
     known = Known()
     return [

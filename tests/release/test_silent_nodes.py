@@ -18,7 +18,7 @@ from typing import Any
 import pytest
 
 from ko_tui.backend.cluster import all_nodes
-from ko_tui.backend.finding import Check, Severity
+from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.kube.exec import ExecTiming
 from ko_tui.backend.operations import env_check, logs
 from ko_tui.backend.session import Session, SessionOptions
@@ -83,7 +83,7 @@ def test_the_others_are_there_while_the_silent_ones_are_waited_for(
     came: set[str] = set()
     cancel = Cancel()
 
-    def take(checks: list[Check]) -> None:
+    def take(checks: list[Finding]) -> None:
         came.update(check.object for check in checks if check.severity is not Severity.UNKNOWN)
         if came >= OTHERS:
             cancel.cancel()

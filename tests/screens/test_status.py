@@ -11,7 +11,7 @@ from typing import Any, Literal
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.finding import Check, Severity
+from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.operations.members import Member
 from ko_tui.backend.source import ApiUnavailable
 from ko_tui.backend.status.collect import collect
@@ -62,7 +62,7 @@ def health(findings: int = 0, active: int = 2) -> Health:
     found.components = [ComponentHealth("ovs-ovn", "DaemonSet", 3, 2, 3, 0, ("kube-ovn:v1.12.22",))]
     found.chassis = [ChassisHealth("kube-ovn-worker", True, "172.18.0.3", 0, "connected", 1434)]
     found.findings = [
-        Check(
+        Finding(
             Severity.WARNING, f"f{n}", f"Something is wrong, number {n}", "seen so", "it may hurt", "mend it"
         )
         for n in range(findings)

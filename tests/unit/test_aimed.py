@@ -5,7 +5,6 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.catalog import text_for
 from ko_tui.i18n import set_language, tr
 
 
@@ -40,7 +39,7 @@ def test_commands_that_a_sentence_names() -> None:
 
 def test_a_phrase_stays_translatable() -> None:
     """Status shows its next steps in Chinese too."""
-    said = text_for("operations.see_kubectl_describe_and_events_in", namespace="kube-system")
+    said = tr("See kubectl describe and the events in {namespace}.", namespace="kube-system")
     aimed = SessionOptions(context="prod").aimed_within(said)
     assert aimed == "See kubectl --context prod describe and the events in kube-system."
     set_language("zh")

@@ -10,7 +10,7 @@ from string import Formatter
 
 import pytest
 
-from ko_tui.backend.finding import Check, Report, Severity, declared, found
+from ko_tui.backend.finding import Finding, Report, Severity, declared, make_finding
 from ko_tui.catalog import read_texts, texts_by_key
 from ko_tui.cli.output import print_report
 from ko_tui.render.lines import plain
@@ -24,7 +24,7 @@ Assigned = dict[str, list[ast.expr]]
 def calls() -> Iterator[tuple[str, ast.Call, Assigned]]:
     """Yield the place and the call of each ``found``, with what its function assigns to names."""
     for path in sorted(PACKAGE.rglob("*.py")):
-        if "found(" not in path.read_text(encoding="utf-8"):
+        if "make_finding(" not in path.read_text(encoding="utf-8"):
             continue
         for function in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
             if not isinstance(function, ast.FunctionDef):
@@ -39,7 +39,7 @@ def calls() -> Iterator[tuple[str, ast.Call, Assigned]]:
                     for name, one in pairs:
                         assigned.setdefault(getattr(name, "id", ""), []).append(one)
             for node in ast.walk(function):
-                if isinstance(node, ast.Call) and getattr(node.func, "id", "") == "found":
+                if isinstance(node, ast.Call) and getattr(node.func, "id", "") == "make_finding":
                     yield f"{path.name}:{node.lineno}", node, assigned
 
 
@@ -81,14 +81,14 @@ def test_every_call_names_a_check_and_gives_the_values_of_its_texts() -> None:
 
 
 def test_a_case_that_is_a_severity_keeps_the_title_alone() -> None:
-    check = found("ipv4.tcp_mtu_probing", "ok", about="n1", value="1")
+    check = make_finding("ipv4.tcp_mtu_probing", "ok", about="n1", value="1")
     assert (check.severity, check.title, check.evidence) == (Severity.OK, "tcp_mtu_probing", "1")
     assert not check.next_step and check.object == "n1"
 
 
 @pytest.mark.parametrize(("nodes", "said"), [(2, " on n01"), (9, " 9 places (n00, n01, n02 and others)")])
 def test_many_places_with_the_same_result_are_one(nodes: int, said: str) -> None:
-    checks = [found("geneve.port", about=f"n{number:02}", program="") for number in range(nodes)]
+    checks = [make_finding("geneve.port", about=f"n{number:02}", program="") for number in range(nodes)]
     lines = [plain(line) for line in report_lines(checks, 100, well=False)]
     assert sum("Geneve port" in line for line in lines) == (nodes if nodes == 2 else 1)
     assert f" INFO     Geneve port (UDP 6081){said}" in lines
@@ -98,10 +98,10 @@ def test_many_places_with_the_same_result_are_one(nodes: int, said: str) -> None
     ("checks", "status"),
     [
         ([], 3),
-        ([found("northd.many", active=2, states="")], 1),
-        ([found("geneve.port", program="")], 0),
-        ([found("unread", name="x", why="", advice="")], 3),
+        ([make_finding("northd.many", active=2, states="")], 1),
+        ([make_finding("geneve.port", program="")], 0),
+        ([make_finding("unread", name="x", why="", advice="")], 3),
     ],
 )
-def test_the_exit_status_of_a_report(checks: list[Check], status: int) -> None:
+def test_the_exit_status_of_a_report(checks: list[Finding], status: int) -> None:
     assert print_report(Report("", checks)) == status

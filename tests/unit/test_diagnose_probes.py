@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.finding import Check, Severity
+from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.status import diagnose
 
@@ -19,7 +19,7 @@ def test_a_daemonset_without_pods_is_a_failed_check(monkeypatch: pytest.MonkeyPa
     objects: Any = SimpleNamespace(create=lambda *_: made, name=lambda part: part, run="run1")
     cluster: Any = SimpleNamespace(source=SimpleNamespace(list=lambda *_, **__: SimpleNamespace(items=[])))
     plan: Any = SimpleNamespace(scope="subnet", namespace="prod", argument="net1")
-    checks: list[Check] = []
+    checks: list[Finding] = []
     diagnose._make(cluster, plan, objects, checks, [], lambda _text: None, Cancel())
     (failed,) = [check for check in checks if check.severity is Severity.WARNING]
     assert "got no pod" in failed.evidence and "get events -n prod" in failed.next_step

@@ -5,15 +5,15 @@ from __future__ import annotations
 from hypothesis import given
 from hypothesis import strategies as st
 
-from ko_tui.widgets.search import Finding, read_filter
+from ko_tui.widgets.search import LineSearch, read_filter
 
 LINES = st.lists(st.text("ab[*", max_size=3), min_size=1, max_size=60)
 
 
-def _finding(lines: list[str], text: str, start: int = 0) -> Finding:
+def _finding(lines: list[str], text: str, start: int = 0) -> LineSearch:
     test = read_filter(text).test
     assert test is not None
-    return Finding(test, lines.__getitem__, len(lines), start)
+    return LineSearch(test, lines.__getitem__, len(lines), start)
 
 
 @given(lines=LINES, text=st.sampled_from(["a", "!a", "a.", "[", "!["]), data=st.data())

@@ -13,7 +13,7 @@ import pytest
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.pods import NO_OVS, Database
-from ko_tui.backend.finding import Check, Severity
+from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.operations.members import Member
 from ko_tui.backend.status.components import History
 from ko_tui.backend.status.findings import find
@@ -349,10 +349,10 @@ def test_a_blind_controller_is_told_from_a_dead_database() -> None:
     assert "renews" not in waiting.evidence
 
 
-def looks(*states: tuple[float, int, int, int]) -> tuple[list[Check], History]:
+def looks(*states: tuple[float, int, int, int]) -> tuple[list[Finding], History]:
     """Findings after several looks: (time, MAC bindings, logical flows, raft term)."""
     history = History(5)
-    found: list[Check] = []
+    found: list[Finding] = []
     for at, bindings, flows, term in states:
         health = healthy()
         health.mac_bindings, health.logical_flows = bindings, flows

@@ -23,7 +23,7 @@ from ko_tui.render.lines import plain
 from ko_tui.util.data_files import load_toml
 from ko_tui.util.escaping import utc_time
 
-CATALOGUE = load_toml(Path(catalogue.__file__).parent / "logs.toml")
+CATALOGUE = load_toml(Path(catalogue.__file__).parent / "data" / "logs.toml")
 ENTRIES = {key: forms for entries in CATALOGUE.values() for key, forms in entries.items()}
 HEADS = {"kube-ovn": "E0112 07:00:30.000000       7 pod.go:76] ", "kernel": "[1.2] nf_conntrack: "}
 OVS = "2026-01-12T07:00:24.213Z|00033|"

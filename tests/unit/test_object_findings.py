@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.finding import Check, Severity
+from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.inventory.network_map import network_map
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.snapshot.source import SnapshotSource
@@ -18,7 +18,7 @@ from ko_tui.backend.status.model import Health
 from tests.changed_demo import changed_demo
 
 
-def found(monkeypatch: pytest.MonkeyPatch, **objects: dict[str, Any]) -> list[Check]:
+def found(monkeypatch: pytest.MonkeyPatch, **objects: dict[str, Any]) -> list[Finding]:
     """Return the findings on the demo with these objects instead of its own: KIND__NAME={"spec": .., "status": ..}."""
     made: dict[str, list[KubeObject]] = {}
     for key, parts in objects.items():

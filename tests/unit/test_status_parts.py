@@ -9,7 +9,7 @@ import pytest
 from rich.cells import cell_len
 
 from ko_tui.backend.cluster.cache import Answer
-from ko_tui.backend.finding import Check, Severity
+from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.operations.members import Member
 from ko_tui.backend.status.dns_check import DnsCheck
 from ko_tui.backend.status.model import ChassisHealth, ComponentHealth, Fault, Health, NorthdHealth
@@ -27,8 +27,8 @@ from ko_tui.widgets.past_banner import past_text
 
 NOW = 1_800_000_000.0
 TILES = ("databases", "control", "nodes", "pods")
-WARNING = Check(Severity.WARNING, "chassis.lag", "Lag", "seen " * 40, "effect", "step " * 40)
-CRITICAL = Check(Severity.CRITICAL, "raft.no_leader", "No leader")
+WARNING = Finding(Severity.WARNING, "chassis.lag", "Lag", "seen " * 40, "effect", "step " * 40)
+CRITICAL = Finding(Severity.CRITICAL, "raft.no_leader", "No leader")
 EMPTY = Fault("service.empty", "prod/api", "")
 
 

@@ -22,7 +22,7 @@ from ko_tui.backend.cluster.database_size import is_large
 from ko_tui.backend.cluster.endpoints import NODE_PORT, Endpoint
 from ko_tui.backend.cluster.port_bindings import MAX_AGE, PortBindings, port_bindings
 from ko_tui.backend.cluster.unasked import unasked
-from ko_tui.backend.finding import PASSED, RANK, Check, Report, Severity, found
+from ko_tui.backend.finding import PASSED, RANK, Finding, Report, Severity, make_finding
 from ko_tui.backend.reach.reachability import Reach, Reachability, place_of, senders
 from ko_tui.backend.source import PODS, Cancel
 from ko_tui.backend.status.collect import collect
@@ -61,9 +61,9 @@ class Known(Struct):
 
     bindings: PortBindings | None = None
     health: Health | None = None
-    steps: Mapping[str, Check] = {}  # endpoint -> the first missing step to its network
+    steps: Mapping[str, Finding] = {}  # endpoint -> the first missing step to its network
     dns: DnsCheck = DnsCheck()
-    blocked: Mapping[str, Check] = {}  # endpoint -> which policy keeps it from others
+    blocked: Mapping[str, Finding] = {}  # endpoint -> which policy keeps it from others
     complete: bool = False
     judged: bool = False  # the connections were traced, or are not going to be
     trace_failed: bool = False  # the last attempt to trace the connections could not read the cluster
@@ -78,13 +78,13 @@ class Known(Struct):
     read_at: dict[str, float] = {}  # "ports", "findings", "connections" -> when last confirmed, by clock.now
 
 
-def port_states(ends: Iterable[Endpoint], known: Known) -> dict[str, Check]:
+def port_states(ends: Iterable[Endpoint], known: Known) -> dict[str, Finding]:
     """Return the state of each endpoint with a network, by its key; none for those whose state is not known yet."""
     wrong = dict(_faults(known))
     bindings = known.bindings
     usual = _state_without_faults(known)
-    unrecorded = dict.fromkeys(_unrecorded_nodes(known), found("network.unrecorded"))
-    states: dict[str, Check] = {}
+    unrecorded = dict.fromkeys(_unrecorded_nodes(known), make_finding("network.unrecorded"))
+    states: dict[str, Finding] = {}
     for end in ends:
         if end.kind == "service" and (state := wrong.get(("service", f"{end.namespace}/{end.name}"))):
             states[end.key] = state
@@ -97,7 +97,7 @@ def port_states(ends: Iterable[Endpoint], known: Known) -> dict[str, Check]:
         )  # fmt: skip
         causes = [wrong[place] for place in places if place in wrong]
         if end.phase == "Pending" and not known.is_past:
-            causes = [found("network.starting")]
+            causes = [make_finding("network.starting")]
         elif bindings is not None and port not in bindings.ports:
             causes = [_without_port(end, known)]
         if end.key in known.steps and causes and causes[0].key in UNEXPLAINED:
@@ -109,16 +109,16 @@ def port_states(ends: Iterable[Endpoint], known: Known) -> dict[str, Check]:
     return states
 
 
-def _state_without_faults(known: Known) -> Check | None:
+def _state_without_faults(known: Known) -> Finding | None:
     """Return the state of an endpoint for which no fault was found; None while the first reads are under way."""
     if known.is_past and known.bindings is not None:
-        return found("network.unrecorded")
+        return make_finding("network.unrecorded")
     is_read = known.bindings is not None and known.health is not None and "ports" not in known.health.unread
     if not is_read or known.trace_failed:
-        return found("network.unread") if known.complete else None
+        return make_finding("network.unread") if known.complete else None
     if not known.judged:
-        return found("network.checking")
-    return found("network.well" if known.basis else "network.untraced")
+        return make_finding("network.checking")
+    return make_finding("network.well" if known.basis else "network.untraced")
 
 
 def _unrecorded_nodes(known: Known) -> set[str]:
@@ -128,21 +128,21 @@ def _unrecorded_nodes(known: Known) -> set[str]:
     return {node.node for node in known.health.chassis if node.unreached}
 
 
-def aged(states: Mapping[str, Check], age: str) -> dict[str, Check]:
+def aged(states: Mapping[str, Finding], age: str) -> dict[str, Finding]:
     """Return the states with ``age`` in place of "no known problem", which may not be true any more."""
-    old = found("connection.old", age=age)
+    old = make_finding("connection.old", age=age)
     return {key: old if state.key == "network.well" else state for key, state in states.items()}
 
 
-def _without_port(end: Endpoint, known: Known) -> Check:
+def _without_port(end: Endpoint, known: Known) -> Finding:
     """Return the state of an endpoint whose port is not in the bindings: it may be newer than they are."""
     if known.is_past:
-        return found("network.port.absent")
+        return make_finding("network.port.absent")
     is_new = known.started is not None and end.key not in known.started
-    return found("network.unread" if is_new else "network.port.missing")
+    return make_finding("network.unread" if is_new else "network.port.missing")
 
 
-def _faults(known: Known) -> Iterator[tuple[tuple[str, str], Check]]:
+def _faults(known: Known) -> Iterator[tuple[tuple[str, str], Finding]]:
     """Yield what is wrong, with the kind and the name of what it concerns."""
     bindings = known.bindings or PortBindings({})
     health = known.health or Health(0.0)
@@ -156,10 +156,12 @@ def _faults(known: Known) -> Iterator[tuple[tuple[str, str], Check]]:
     faults += [("chassis.silent", node) for node in silent]
     for key, name in faults:
         if has_text(f"checks.network.{key}.title"):
-            yield (key.partition(".")[0], name), found(f"network.{key}")
+            yield (key.partition(".")[0], name), make_finding(f"network.{key}")
 
 
-def read_ports(cluster: Connection, known: Known, cancel: Cancel | None = None) -> Iterator[dict[str, Check]]:
+def read_ports(
+    cluster: Connection, known: Known, cancel: Cancel | None = None
+) -> Iterator[dict[str, Finding]]:
     """Read where the ports are bound, then what endpoints without a network lack; yield the states that have changed.
 
     Where the southbound database is followed, only its size is read. On a large cluster no missing step is looked
@@ -199,18 +201,18 @@ def _read_bindings(cluster: Connection, known: Known, ends: Sequence[Endpoint], 
     known.table = table
 
 
-def _steps(cluster: Connection, ends: Iterable[Endpoint]) -> Iterator[tuple[str, Check]]:
+def _steps(cluster: Connection, ends: Iterable[Endpoint]) -> Iterator[tuple[str, Finding]]:
     """Yield the first missing step to the network of each endpoint that has lacked one for a while."""
 
     @unasked()
-    def ask(end: Endpoint) -> Check | None:
+    def ask(end: Endpoint) -> Finding | None:
         pod = cluster.source.get(PODS, end.namespace, end.name)
         if end.node and cluster.live and scheduled_seconds(cluster, pod) < STARTING:
             return None
         steps = (step for step in pod_network(cluster, end).checks if step.severity not in PASSED)
         step = next(steps, None)
         short = step is not None and has_text(f"checks.network.{step.key}.title")
-        return found(f"network.{step.key}") if step is not None and short else step
+        return make_finding(f"network.{step.key}") if step is not None and short else step
 
     if cluster.is_past:  # the steps are read on the nodes
         return
@@ -222,7 +224,7 @@ def _steps(cluster: Connection, ends: Iterable[Endpoint]) -> Iterator[tuple[str,
 
 def read_findings(
     cluster: Connection, known: Known, cancel: Cancel | None = None
-) -> Iterator[dict[str, Check]]:
+) -> Iterator[dict[str, Finding]]:
     """Read the findings of Status, which an earlier time does not have; yield the states."""
     if not cluster.is_past:
         with suppress(KoError):
@@ -236,7 +238,7 @@ def read_findings(
 
 def read_connections(
     cluster: Connection, known: Known, cancel: Cancel | None = None
-) -> Iterator[dict[str, Check]]:
+) -> Iterator[dict[str, Finding]]:
     """Trace who resolves names, then whom policies keep from others, if something has changed; yield the states.
 
     That takes a tenth of a processor at most. Clusters with more than MOST_PORTS are left out, and those whose
@@ -262,7 +264,9 @@ def _is_due(cluster: Connection, known: Known) -> bool:
     return at_hand(cluster) or not is_large(cluster)
 
 
-def _read_connections(cluster: Connection, known: Known, cancel: Cancel | None) -> Iterator[dict[str, Check]]:
+def _read_connections(
+    cluster: Connection, known: Known, cancel: Cancel | None
+) -> Iterator[dict[str, Finding]]:
     with unasked():
         flows = simulator(cluster, cancel=cancel)
     contents = flows.value.southbound.database
@@ -312,17 +316,17 @@ def _judge_dns(dns: str, results: Iterable[Reach]) -> DnsCheck:
     return DnsCheck(dns, len(judged), failures)
 
 
-def _dns_failure(dns: str, result: Reach) -> Check:
+def _dns_failure(dns: str, result: Reach) -> Finding:
     thing = result.thing or ObjectRef("", "")
     hop = thing.detail.rpartition(" via ")[2] if result.key == "misrouted" else ""
     case = "policy" if result.key == "acl" and thing.name else ""
     facts = {"hop": hop, "name": thing.path, "pod": result.source.key, "dns": dns}
-    return found("connection.dns", "route" if hop else case, why=result.why, **facts)
+    return make_finding("connection.dns", "route" if hop else case, why=result.why, **facts)
 
 
 def _blocked(
     cluster: Connection, tracer: Reachability, ends: Sequence[Endpoint]
-) -> Iterator[tuple[str, Check]]:
+) -> Iterator[tuple[str, Finding]]:
     """Yield the endpoints that a policy keeps from others, by a port that they serve or it allows, else by ping.
 
     Of those that the flows treat alike, one is traced for all.
@@ -347,14 +351,14 @@ def _blocked(
             if one.key in ("acl", "nic_sends") and one.thing is not None:
                 blocked[one.thing.path] += counts[one.source.key]
         for name, count in blocked.most_common(1):
-            check = found("connection.blocked", name=name, blocked=count, total=total)
+            check = make_finding("connection.blocked", name=name, blocked=count, total=total)
             yield from ((end.key, check) for end in group)
 
 
-def read_states(cluster: Connection, cancel: Cancel | None = None) -> dict[str, Check]:
+def read_states(cluster: Connection, cancel: Cancel | None = None) -> dict[str, Finding]:
     """Return the state of each endpoint, judged by all that can be read."""
     known = Known()
-    states = dict[str, Check]()
+    states = dict[str, Finding]()
     for read in (read_ports, read_findings, read_connections):
         *_, states = states, *read(cluster, known, cancel)
     return states
@@ -391,12 +395,12 @@ class Group(Struct, frozen=True):
     workload: str
     pods: int
     problems: int
-    worst: Check
+    worst: Finding
 
 
-def groups_of(states: Iterable[tuple[Endpoint, Check]], *, by_workload: bool) -> list[Group]:
+def groups_of(states: Iterable[tuple[Endpoint, Finding]], *, by_workload: bool) -> list[Group]:
     """Return the groups of all endpoints but nodes, the worst first."""
-    members = defaultdict[tuple[str, str], list[tuple[Endpoint, Check]]](list)
+    members = defaultdict[tuple[str, str], list[tuple[Endpoint, Finding]]](list)
     for end, state in states:
         if end.namespace:
             members[end.namespace, (end.workload or end.name) * by_workload].append((end, state))

@@ -18,7 +18,7 @@ from ko_tui.backend.cluster.connection import Connection
 from ko_tui.backend.cluster.pods import CNI, is_ready, node_of, ref
 from ko_tui.backend.cluster.routes import Link, read_links
 from ko_tui.backend.cluster.runner import CommandRun
-from ko_tui.backend.finding import Check, OnChecks, OnText, Report, found, quiet, unread
+from ko_tui.backend.finding import Finding, OnFindings, OnText, Report, make_finding, quiet, unread
 from ko_tui.backend.source import NODES, Cancel, Forbidden, NotInSnapshot, PodRef
 from ko_tui.errors import ClusterError, KoError, UsageError
 from ko_tui.i18n import N_, tr
@@ -33,7 +33,7 @@ _HARMLESS = regex(r"^(?:systemd|polkit|gnome|apparmor)", re.IGNORECASE)
 
 
 def env_check(
-    cluster: Connection, *, tuning: bool = False, on_checks: OnChecks = quiet, cancel: Cancel | None = None
+    cluster: Connection, *, tuning: bool = False, on_checks: OnFindings = quiet, cancel: Cancel | None = None
 ) -> Report:
     """Check the environment of every node, or with ``tuning`` its performance settings, through its kube-ovn-cni pod.
 
@@ -47,7 +47,7 @@ def env_check(
         title = tr("Performance settings of the nodes")
     report = Report(title)
 
-    def take(checks: list[Check]) -> None:
+    def take(checks: list[Finding]) -> None:
         report.checks += checks
         on_checks(checks)
 
@@ -75,13 +75,13 @@ def env_check(
         else:
             take(answer)
     if not saved:
-        take([found("saved.cluster", checks=title)])
+        take([make_finding("saved.cluster", checks=title)])
     if cancel is not None and cancel.cancelled:
-        take([found("stopped", "nodes", answered=answered, count=len(ready))])
+        take([make_finding("stopped", "nodes", answered=answered, count=len(ready))])
     return report
 
 
-def check_node(cluster: Connection, node: str, cni: PodRef, cancel: Cancel | None = None) -> list[Check]:
+def check_node(cluster: Connection, node: str, cni: PodRef, cancel: Cancel | None = None) -> list[Finding]:
     """Return the six groups of checks for one node. Raises the source's errors when its pod does not respond."""
     run = run_within(cluster, node, cancel)
 
@@ -100,22 +100,22 @@ def check_node(cluster: Connection, node: str, cni: PodRef, cancel: Cancel | Non
     return checks
 
 
-def cni_configuration(run: CommandRun, node: str) -> Check:
+def cni_configuration(run: CommandRun, node: str) -> Finding:
     """Check that Kube-OVN's is the only CNI configuration; ``run`` lists the directory."""
     files = run.stdout.split()
     others = [f for f in files if "kube-ovn.conflist" not in f and not f.endswith((".d", ".bak"))]
     case = "warning" if run.exit_code != 0 else "" if others else "ok"
-    return found("cni.configuration", case, about=node, files=", ".join(others))
+    return make_finding("cni.configuration", case, about=node, files=", ".join(others))
 
 
-def ipv4_setting(run: CommandRun, name: str, node: str) -> Check:
+def ipv4_setting(run: CommandRun, name: str, node: str) -> Finding:
     """Check a setting of HARMFUL; newer kernels have no tcp_tw_recycle."""
     value = run.stdout.strip()
     case = "" if value == HARMFUL[name] else "ok" if value else "absent"
-    return found(f"ipv4.{name}", case, about=node, value=value)
+    return make_finding(f"ipv4.{name}", case, about=node, value=value)
 
 
-def checksum_errors(run: CommandRun, node: str) -> Check:
+def checksum_errors(run: CommandRun, node: str) -> Finding:
     """Check InCsumErrors in /proc/net/snmp (proc(5)), which has a line of names and one of values a protocol."""
     counts: dict[str, int] = {}
     for names, values in pairwise(run.stdout.splitlines()):
@@ -126,10 +126,10 @@ def checksum_errors(run: CommandRun, node: str) -> Check:
                 counts[protocol] = int(count)
     errors = ", ".join(f"{protocol} {count}" for protocol, count in counts.items() if count)
     case = "unknown" if not counts else "" if errors else "ok"
-    return found("checksum.errors", case, about=node, errors=errors)
+    return make_finding("checksum.errors", case, about=node, errors=errors)
 
 
-def dns_search(run: CommandRun, node: str) -> Check:
+def dns_search(run: CommandRun, node: str) -> Finding:
     """Check /etc/resolv.conf for public search domains."""
     lines = [line.split() for line in run.stdout.splitlines() if line.startswith(("search", "domain"))]
     domains = [domain for line in lines for domain in line[1:]]
@@ -138,17 +138,17 @@ def dns_search(run: CommandRun, node: str) -> Check:
     ]
     case = "unknown" if run.exit_code != 0 else "" if public else "ok"
     names = ", ".join(public or domains) or tr("none")
-    return found("dns.search", case, about=node, domains=names)
+    return make_finding("dns.search", case, about=node, domains=names)
 
 
-def agents(run: CommandRun, node: str) -> Check:
+def agents(run: CommandRun, node: str) -> Finding:
     """Check the process list for security agents that drop or rewrite packets."""
     names = sorted({n for n in run.stdout.split()[1:] if _AGENTS.match(n) and not _HARMLESS.match(n)})
     case = "unknown" if run.exit_code != 0 else "" if names else "ok"
-    return found("firewall.agents", case, about=node, agents=", ".join(names))
+    return make_finding("firewall.agents", case, about=node, agents=", ".join(names))
 
 
-def geneve(udp: CommandRun, udp6: CommandRun, tunnels: CommandRun, node: str) -> Check:
+def geneve(udp: CommandRun, udp6: CommandRun, tunnels: CommandRun, node: str) -> Finding:
     """Check that the kernel (/proc/net/udp) or Open vSwitch listens on the Geneve port."""
     socket = f":{GENEVE_PORT:04X} "
     program = ""
@@ -156,7 +156,7 @@ def geneve(udp: CommandRun, udp6: CommandRun, tunnels: CommandRun, node: str) ->
         program = tr("the kernel")
     elif f"({GENEVE_PORT})" in tunnels.stdout or f"_sys_{GENEVE_PORT}" in tunnels.stdout:
         program = "Open vSwitch"
-    return found("geneve.port", "ok" if program else "", about=node, program=program)
+    return make_finding("geneve.port", "ok" if program else "", about=node, program=program)
 
 
 # -- Performance settings --
@@ -185,7 +185,9 @@ class TooNew(ClusterError):
     exit_code = 2
 
 
-def check_settings(cluster: Connection, node: str, cni: PodRef, cancel: Cancel | None = None) -> list[Check]:
+def check_settings(
+    cluster: Connection, node: str, cni: PodRef, cancel: Cancel | None = None
+) -> list[Finding]:
     """Raises the typed errors of the source when the node cannot be asked."""
     run_there = run_within(cluster, node, cancel)
 
@@ -195,7 +197,7 @@ def check_settings(cluster: Connection, node: str, cni: PodRef, cancel: Cancel |
 
     value = ask("cat", GOVERNOR).strip()
     case = "skipped" if not value else "ok" if value == "performance" else ""
-    checks = [found("cpu.governor", case, about=node, value=value)]
+    checks = [make_finding("cpu.governor", case, about=node, value=value)]
     # The NIC that carries the tunnels, as kube-ovn-cni recorded it on the node.
     nic = cluster.source.get(NODES, "", node).annotations.get("ovn.kubernetes.io/tunnel_interface", "")
     nic = nic if _NIC.match(nic) else ""
@@ -207,11 +209,11 @@ def check_settings(cluster: Connection, node: str, cni: PodRef, cancel: Cancel |
     checks.append(mtu(mtu_facts(read_links(ask("ip", "link", "show")), nic), node))
     words = ("ovs-vsctl", "--timeout=10", "get", "Open_vSwitch", ".", "other_config")
     settings = run_there(cluster.ovs(node), words)
-    checks.append(found("ovs.other_config", about=node, value=settings.stdout.strip() or "{}"))
+    checks.append(make_finding("ovs.other_config", about=node, value=settings.stdout.strip() or "{}"))
     return checks
 
 
-def ring(text: str, nic: str, node: str) -> Check:
+def ring(text: str, nic: str, node: str) -> Finding:
     """Check the ring buffers in ``ethtool -g``: maximums first, then "Current hardware settings"."""
     most, _, now = text.partition("Current hardware settings")
     limits, sizes = (dict(re.findall(r"^(RX|TX):\s+(\d+)", part, re.MULTILINE)) for part in (most, now))
@@ -221,13 +223,13 @@ def ring(text: str, nic: str, node: str) -> Check:
         if int(size) < int(limits.get(which, 0))
     ]
     case = "skipped" if not limits else "" if low else "ok"
-    return found("nic.ring", case, about=node, nic=nic, low=", ".join(low))
+    return make_finding("nic.ring", case, about=node, nic=nic, low=", ".join(low))
 
 
-def offloads(text: str, nic: str, node: str) -> list[Check]:
+def offloads(text: str, nic: str, node: str) -> list[Finding]:
     states = dict(re.findall(r"^\s*([\w-]+): (on|off)", text, re.MULTILINE))
     return [
-        found(
+        make_finding(
             f"offload.{name}", "ok" if states[name] == "on" else "", about=node, nic=nic, state=states[name]
         )
         for name in ("tx-udp_tnl-segmentation", "generic-receive-offload")
@@ -242,11 +244,11 @@ def mtu_facts(links: Iterable[Link], nic: str, protocol: str = "geneve") -> dict
     return {"inner": sizes.get("ovn0", 0), "nic": nic, "outer": outer, "highest": outer - OVERHEAD[protocol]}
 
 
-def mtu(facts: dict[str, Any], node: str) -> Check:
+def mtu(facts: dict[str, Any], node: str) -> Finding:
     """Check that the device of the tunnels takes the largest packets of pods."""
     case = "ok" if facts["inner"] <= facts["highest"] else ""
     case = case if facts["inner"] and facts["outer"] else "skipped"
-    return found("mtu.ovn0", case, about=node, node=node, **facts)
+    return make_finding("mtu.ovn0", case, about=node, node=node, **facts)
 
 
 def module_plan(cluster: Connection, action: str, system: str, arguments: tuple[str, ...] = ()) -> list[str]:

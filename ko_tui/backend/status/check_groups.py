@@ -5,22 +5,22 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from ko_tui.backend.cluster.all_nodes import ask_all
-from ko_tui.backend.finding import Check, OnChecks, unread
+from ko_tui.backend.finding import Finding, OnFindings, unread
 from ko_tui.backend.source import Cancel, NotInSnapshot
 from ko_tui.errors import KoError
 
-CheckGroup = tuple[str, str, Callable[[], list[Check]]]
+CheckGroup = tuple[str, str, Callable[[], list[Finding]]]
 """A name, the node or "", and the function that makes the checks."""
 
 
 def run_groups(
-    groups: Sequence[CheckGroup], on_checks: OnChecks, not_saved: list[str], cancel: Cancel | None
-) -> list[Check]:
+    groups: Sequence[CheckGroup], on_checks: OnFindings, not_saved: list[str], cancel: Cancel | None
+) -> list[Finding]:
     """Return the checks in the order of their groups; ``on_checks`` gets each group's as soon as it has finished.
 
     An error becomes a check. The names of groups that a snapshot lacks are added to ``not_saved``.
     """
-    checks: dict[CheckGroup, list[Check]] = {}
+    checks: dict[CheckGroup, list[Finding]] = {}
     missing: set[str] = set()
     for group, answer in ask_all(groups, lambda group: group[2](), cancel=cancel):
         name, node, _ = group

@@ -13,7 +13,7 @@ from ko_tui.backend.cluster.connection import Connection
 from ko_tui.backend.cluster.endpoints import DEFAULT_VPC, PRIMARY, has_port, is_routed, networks, within
 from ko_tui.backend.cluster.pods import node_is_ready
 from ko_tui.backend.cluster.static_routes import unused_routes
-from ko_tui.backend.finding import Check, found
+from ko_tui.backend.finding import Finding, make_finding
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import (
     KUBE_OVN_KINDS,
@@ -302,7 +302,7 @@ def _rows_of(kind: str, item: KubeObject) -> Iterator[tuple[str, str]]:
             yield "Logical_Switch_Port", f"{item.name}-{vpc}"
 
 
-def custom_resources(health: Health) -> Iterator[Check]:
+def custom_resources(health: Health) -> Iterator[Finding]:
     """Find objects that are not ready, those of NAT together since one cause stops several."""
     if nat := [one for one in health.unready if one.kind.startswith(NAT)]:
         first = next((one for one in nat if one.missing), nat[0])
@@ -316,12 +316,12 @@ def custom_resources(health: Health) -> Iterator[Check]:
 
 def _not_ready(
     health: Health, key: str, objects: Sequence[UnreadyObject], first: UnreadyObject, case: str
-) -> Check:
+) -> Finding:
     """Return a finding on objects; the next step is about ``first``."""
     kind = KINDS[first.kind]
     (namespace, _, name) = first.name.rpartition("/")
     words = ["kubectl", "describe", *(["-n", namespace] if namespace else [])]
-    return found(
+    return make_finding(
         key,
         case,
         count=len(objects),

@@ -21,7 +21,7 @@ from ko_tui.backend.cluster.all_nodes import SilentNodes, ask_all, run_within
 from ko_tui.backend.cluster.connection import Connection, check
 from ko_tui.backend.cluster.pods import is_ready, node_of, ref
 from ko_tui.backend.cluster.policies import LIST_INTERFACES
-from ko_tui.backend.finding import Check, OnChecks, OnText, Report, Severity, found, quiet, unread
+from ko_tui.backend.finding import Finding, OnFindings, OnText, Report, Severity, make_finding, quiet, unread
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.operations.rollout import RolloutStuck, Waiting, rollout_of
 from ko_tui.backend.operations.temporary_objects import RUN_LABEL, TemporaryObjects, need_write
@@ -66,7 +66,7 @@ def diagnose(
     *,
     probes: bool = True,
     targets: str = "",
-    on_checks: OnChecks = quiet,
+    on_checks: OnFindings = quiet,
     cancel: Cancel | None = None,
 ) -> Report:
     """Look at everything in ``scope``. ``target`` is a node, a subnet, or ``proto-ip-port,...`` for IPPorts.
@@ -78,7 +78,7 @@ def diagnose(
     not_saved: list[str] = []
     silent = SilentNodes()
 
-    def take(checks: Sequence[Check]) -> None:
+    def take(checks: Sequence[Finding]) -> None:
         report.checks += checks
         on_checks(list(checks))
 
@@ -92,7 +92,7 @@ def diagnose(
     if scope == "subnet":
         take([subnet(find_subnet(cluster, target))])  # first: without the subnet nothing else is checked
 
-    def status() -> list[Check]:
+    def status() -> list[Finding]:
         health = collect(cluster, nodes=nodes, subnet=target if scope == "subnet" else "", cancel=cancel)
         for node in health.chassis:
             if node.unreached:
@@ -115,10 +115,10 @@ def diagnose(
     }
     take_all([(tr("Node"), node, look) for node, look in looks.items()])
     if cancel is not None and cancel.cancelled:
-        take([found("stopped")])
+        take([make_finding("stopped")])
         return report
     if not cluster.live:
-        take([found("saved.cluster", checks=join(", ", [*map(tr, not_saved), PINGER]))])
+        take([make_finding("saved.cluster", checks=join(", ", [*map(tr, not_saved), PINGER]))])
         return report
     only = target if scope == "node" else ""
     run_pingers(
@@ -140,20 +140,22 @@ def find_nodes(cluster: Connection, scope: Scope, target: str) -> list[str]:
     return [target]
 
 
-def kinds(cluster: Connection) -> list[Check]:
+def kinds(cluster: Connection) -> list[Finding]:
     """Check that the API server has Kube-OVN's kinds."""
     try:
         known = {crd.name for crd in cluster.source.list(CRDS).items}
     except Forbidden as error:
         why = tr("listing kinds is not allowed")
-        return [found("kinds.missing", "skipped", why=why, advice=error.next_step)]
+        return [make_finding("kinds.missing", "skipped", why=why, advice=error.next_step)]
     missing = [r.plural for r in KUBE_OVN_KINDS.values() if f"{r.plural}.{r.group}" not in known]
     core = [name for name in missing if name in ("vpcs", "subnets", "ips", "vlans", "provider-networks")]
     case = "" if core else "older" if missing else "ok"
-    return [found("kinds.missing", case, missing=", ".join(core or missing), number=len(KUBE_OVN_KINDS))]
+    return [
+        make_finding("kinds.missing", case, missing=", ".join(core or missing), number=len(KUBE_OVN_KINDS))
+    ]
 
 
-def accounts(cluster: Connection) -> list[Check]:
+def accounts(cluster: Connection) -> list[Finding]:
     """Check Kube-OVN's service account and roles, and the Services that its pods use."""
     checks = []
     for resource, namespace, name in (
@@ -172,30 +174,30 @@ def accounts(cluster: Connection) -> list[Check]:
         except Forbidden as error:
             case = "skipped"
             why = error.what
-        checks.append(found("account.missing", case, plural=resource.plural, name=name, why=why))
+        checks.append(make_finding("account.missing", case, plural=resource.plural, name=name, why=why))
     return checks
 
 
-def services(cluster: Connection) -> list[Check]:
+def services(cluster: Connection) -> list[Finding]:
     """Check CoreDNS and kube-proxy; WITHOUT_KUBE_PROXY=true skips the second, as in kubectl ko."""
     skip = os.environ.get("WITHOUT_KUBE_PROXY") == "true"
     return [
         _workload(cluster, "coredns", (DEPLOYMENTS, DAEMONSETS)),
-        found("workload.available", "skipped", name="kube-proxy", why=tr("WITHOUT_KUBE_PROXY is set"))
+        make_finding("workload.available", "skipped", name="kube-proxy", why=tr("WITHOUT_KUBE_PROXY is set"))
         if skip
         else _workload(cluster, "kube-proxy", (DAEMONSETS,)),
     ]
 
 
-def _workload(cluster: Connection, name: str, resources: Sequence[Resource]) -> Check:
+def _workload(cluster: Connection, name: str, resources: Sequence[Resource]) -> Finding:
     for resource in resources:
         try:
             state = rollout_of(cluster.source.get(resource, NAMESPACE, name), resource)
         except NotFound:
             continue
         except Forbidden as error:
-            return found("workload.available", "skipped", name=name, why=error.what)
-        return found(
+            return make_finding("workload.available", "skipped", name=name, why=error.what)
+        return make_finding(
             "workload.available",
             "ok" if state.available >= max(state.desired, 1) else "",
             name=name,
@@ -203,10 +205,10 @@ def _workload(cluster: Connection, name: str, resources: Sequence[Resource]) -> 
             wanted=state.desired,
             namespace=NAMESPACE,
         )
-    return found(f"absent.{name}")
+    return make_finding(f"absent.{name}")
 
 
-def northbound(cluster: Connection) -> list[Check]:
+def northbound(cluster: Connection) -> list[Finding]:
     """Check the router and the switch that Kube-OVN makes first."""
     columns = ("name", "policies", "static_routes")
     routers = cluster.rows("nb", "Logical_Router", columns, where=("name=ovn-cluster",)).value
@@ -218,25 +220,25 @@ def northbound(cluster: Connection) -> list[Check]:
         policies = len(many(row["policies"]))
         routes = len(many(row["static_routes"]))
         if policies and routes:  # else the status tells it
-            checks.append(found("router.policies", "ok", policies=policies, routes=routes))
+            checks.append(make_finding("router.policies", "ok", policies=policies, routes=routes))
     for row in switches:
         number = len(many(row["load_balancer"]))
-        checks.append(found("switch.load_balancers", "ok" if number else "", number=number))
+        checks.append(make_finding("switch.load_balancers", "ok" if number else "", number=number))
     sets, acls = (
         len(cluster.rows("nb", table, (column,)).value)
         for table, column in (("Address_Set", "name"), ("ACL", "priority"))
     )
-    return [*checks, found("northbound.rows", sets=sets, acls=acls)]
+    return [*checks, make_finding("northbound.rows", sets=sets, acls=acls)]
 
 
-def controller_log(cluster: Connection) -> list[Check]:
+def controller_log(cluster: Connection) -> list[Finding]:
     checks = []
     for pod in filter(is_ready, cluster.app_pods("kube-ovn-controller")):
         text = cluster.source.logs(ref(pod), tail=200).decode("utf-8", "replace")
         errors = [line for line in text.splitlines() if _ERROR_LINE.match(line)]
         last = errors[-1] if errors else ""
         case = "" if errors else "ok"
-        checks.append(found("controller.log", case, about=pod.name, errors=len(errors), line=last))
+        checks.append(make_finding("controller.log", case, about=pod.name, errors=len(errors), line=last))
     return checks
 
 
@@ -250,24 +252,24 @@ def find_subnet(cluster: Connection, name: str) -> KubeObject:
         ) from error
 
 
-def subnet(item: KubeObject) -> Check:
+def subnet(item: KubeObject) -> Finding:
     free = item.status.get("v4availableIPs", item.status.get("v6availableIPs", "?"))
     cidr = item.spec.get("cidrBlock")
     vpc = item.spec.get("vpc")
-    return found("subnet.addresses", about=item.name, name=item.name, cidr=cidr, vpc=vpc, free=free)
+    return make_finding("subnet.addresses", about=item.name, name=item.name, cidr=cidr, vpc=vpc, free=free)
 
 
-def check_node(cluster: Connection, node: str, *, cancel: Cancel | None = None) -> list[Check]:
+def check_node(cluster: Connection, node: str, *, cancel: Cancel | None = None) -> list[Finding]:
     """Raises NoSuchPart or an exec error when the node's pod cannot be asked."""
     listed = run_within(cluster, node, cancel)(cluster.ovs(node), LIST_INTERFACES)
     checks = _interfaces(cluster, node, parse_table(check(listed).stdout))
     with contextlib.suppress(KoError):
         for one in [one for one in node_messages(cluster, node) if one.weight != "info"][:1]:
-            checks.append(found("log.errors", about=node, lines=one.count, line=one.words()[0]))
+            checks.append(make_finding("log.errors", about=node, lines=one.count, line=one.words()[0]))
     return checks
 
 
-def _interfaces(cluster: Connection, node: str, rows: Sequence[Row]) -> list[Check]:
+def _interfaces(cluster: Connection, node: str, rows: Sequence[Row]) -> list[Finding]:
     """Check interfaces with an error: those of pods that run on the node, and what deleted pods left behind."""
     working = {_pod_of(row) for row in rows if not row["error"]}
     broken = [row for row in rows if row["error"]]
@@ -278,10 +280,14 @@ def _interfaces(cluster: Connection, node: str, rows: Sequence[Row]) -> list[Che
     checks = []
     if cut_off := sorted({_pod_of(row) for row in broken} & running):
         namespace, _, name = cut_off[0].partition("/")
-        checks = [found("interface.pods", about=node, pods=_some(cut_off), namespace=namespace, pod=name)]
+        checks = [
+            make_finding("interface.pods", about=node, pods=_some(cut_off), namespace=namespace, pod=name)
+        ]
     left = [f"{row['name']}: {row['error']}" for row in broken if _pod_of(row) not in running]
     if left or not checks:
-        checks.append(found("interface.errors", "" if left else "ok", about=node, interfaces=_some(left)))
+        checks.append(
+            make_finding("interface.errors", "" if left else "ok", about=node, interfaces=_some(left))
+        )
     return checks
 
 
@@ -383,13 +389,13 @@ def diagnose_creating(
     cluster: Connection,
     plan: ProbePlan,
     *,
-    on_checks: OnChecks = quiet,
+    on_checks: OnFindings = quiet,
     on_text: OnText = quiet,
     cancel: Cancel,
 ) -> Report:
     """Run the diagnosis with the probes of ``plan``, which a person has agreed to, and remove them at the end."""
     need_write(cluster, tr("These probes make objects in the cluster"))
-    checks: list[Check] = []
+    checks: list[Finding] = []
     targets: list[str] = []
     objects = TemporaryObjects(cluster, "diagnose", seconds=LONGEST, on_text=on_text)
     report: Report | None = None
@@ -401,7 +407,7 @@ def diagnose_creating(
                 if cancel.cancelled:
                     raise
                 problem = join(": ", (error.title, error.what))
-                checks.append(found("probe.created", problem=problem, advice=error.next_step))
+                checks.append(make_finding("probe.created", problem=problem, advice=error.next_step))
             on_checks(checks)
             report = diagnose(
                 cluster,
@@ -419,7 +425,9 @@ def diagnose_creating(
                     left="; ".join(objects.left),
                 )
             )
-    removal = [found("probe.removed", left=text) for text in objects.left] or [found("probe.removed", "ok")]
+    removal = [make_finding("probe.removed", left=text) for text in objects.left] or [
+        make_finding("probe.removed", "ok")
+    ]
     on_checks(removal)
     report.checks = [*checks, *report.checks, *removal]
     return report
@@ -429,7 +437,7 @@ def _make(
     cluster: Connection,
     plan: ProbePlan,
     objects: TemporaryObjects,
-    checks: list[Check],
+    checks: list[Finding],
     targets: list[str],
     on_text: OnText,
     cancel: Cancel,
@@ -442,26 +450,26 @@ def _make(
     used = nodes[:MOST_NODES]
     targets += [f"tcp-{address}-{number}" for _, address in used]
     case = "ok" if len(used) == len(nodes) else "some"
-    checks.append(found("probe.created", case, port=number, tried=len(used), nodes=len(nodes)))
+    checks.append(make_finding("probe.created", case, port=number, tried=len(used), nodes=len(nodes)))
     if plan.scope != "subnet":
         return
     daemons = objects.create(DAEMONSETS, servers)
     try:
         on_text(str(Waiting(cluster, READY_SECONDS, cancel, on_text).rollout(DAEMONSETS, daemons.name)))
     except RolloutStuck as error:
-        checks.append(found("probe.server", "rollout", about=plan.argument, problem=error.what))
+        checks.append(make_finding("probe.server", "rollout", about=plan.argument, problem=error.what))
     pods = cluster.source.list(
         PODS, namespace=plan.namespace, label_selector=f"{RUN_LABEL}={objects.run}"
     ).items
     if not pods:  # a quota, Pod Security, or no node that fits: the rollout of none has succeeded
-        checks.append(found("probe.server", "no_pod", about=plan.argument, namespace=plan.namespace))
+        checks.append(make_finding("probe.server", "no_pod", about=plan.argument, namespace=plan.namespace))
     for pod in pods:
         addresses = [str(ip.get("ip")) for ip in pod.status.get("podIPs") or []]
         where = node_of(pod)
         if not is_ready(pod) or not addresses:
-            checks.append(found("probe.server", about=where))
+            checks.append(make_finding("probe.server", about=where))
             continue
-        checks.append(found("probe.server", "ok", about=where, addresses=", ".join(addresses)))
+        checks.append(make_finding("probe.server", "ok", about=where, addresses=", ".join(addresses)))
         for address in addresses[: 2 if len(pods) <= MOST_NODES else 0]:
             targets += [f"tcp-{address}-{TCP}", f"udp-{address}-{UDP}"]
 
@@ -505,7 +513,7 @@ _GOOD = regex(r"success|loss count 0|^resolve dns|(is|are) up$")
 
 def run_pingers(
     cluster: Connection,
-    take: Callable[[Sequence[Check]], None],
+    take: Callable[[Sequence[Finding]], None],
     *,
     node: str = "",
     target_ip_ports: str = "",
@@ -516,19 +524,21 @@ def run_pingers(
     """Run the pinger on every node (or one) and ``take`` what it says. ``silent`` are not asked."""
     known = silent or SilentNodes()
     if not probes or cluster.options.mode == "strict":
-        take([found("pinger.run", "skipped")])
+        take([make_finding("pinger.run", "skipped")])
         return
     pods = [p for p in cluster.app_pods("kube-ovn-pinger") if not node or node_of(p) == node]
     ready = [p for p in pods if is_ready(p)]
-    take([found("pinger.run", "unready", about=node_of(p), pod=p.name) for p in pods if not is_ready(p)])
+    take(
+        [make_finding("pinger.run", "unready", about=node_of(p), pod=p.name) for p in pods if not is_ready(p)]
+    )
     if not pods:
-        take([found("pinger.run", "absent", about=node)])
+        take([make_finding("pinger.run", "absent", about=node)])
     argv = [PINGER_PROGRAM, "--mode=job"]
     if target_ip_ports:
         argv.append(f"--target-ip-ports={target_ip_ports}")
     limited = ("timeout", "-k", "2", str(int(PINGER_SECONDS)), *argv)
 
-    def one(pod: KubeObject) -> list[Check]:
+    def one(pod: KubeObject) -> list[Finding]:
         run = known.ask(
             node_of(pod), lambda: cluster.run(ref(pod), limited, timeout=PINGER_SECONDS + 10, cancel=cancel)
         )
@@ -536,7 +546,7 @@ def run_pingers(
 
     for pod, answer in ask_all(ready, one, cancel=cancel):
         if isinstance(answer, CouldNotStart):
-            answer = [found("pinger.run", "no_program", about=node_of(pod))]
+            answer = [make_finding("pinger.run", "no_program", about=node_of(pod))]
         elif isinstance(answer, KoError):
             answer = [unread(tr("Pinger"), answer.what, about=node_of(pod))]
         take(answer)
@@ -562,9 +572,9 @@ def check_targets(text: str) -> str:
     return text
 
 
-def read_pinger(text: str, exit_code: int | None, node: str) -> list[Check]:
+def read_pinger(text: str, exit_code: int | None, node: str) -> list[Finding]:
     """Return a check for each connection that the pinger's output reports (kube-ovn pkg/pinger/ping.go)."""
-    checks: list[Check] = []
+    checks: list[Finding] = []
     error = ""  # in the line before
     for line in text.splitlines():
         match = _LINE.match(line)
@@ -575,9 +585,9 @@ def read_pinger(text: str, exit_code: int | None, node: str) -> list[Check]:
             message = f"{message}: {error}"
         error = message if line.startswith("E") else ""
         if error or _BAD.search(low):
-            checks.append(found("pinger.reached", about=node, line=message))
+            checks.append(make_finding("pinger.reached", about=node, line=message))
         elif _GOOD.search(low):
-            checks.append(found("pinger.reached", "ok", about=node, line=message))
+            checks.append(make_finding("pinger.reached", "ok", about=node, line=message))
     if exit_code not in (0, None) and all(check.severity is Severity.OK for check in checks):
-        checks.append(found("pinger.run", about=node, status=exit_code))
-    return checks or [found("pinger.run", "unknown", about=node)]
+        checks.append(make_finding("pinger.run", about=node, status=exit_code))
+    return checks or [make_finding("pinger.run", "unknown", about=node)]

@@ -8,7 +8,7 @@ from msgspec import Struct
 
 from ko_tui.backend.cluster.cache import Answer
 from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.finding import Check
+from ko_tui.backend.finding import Finding
 
 _KEY = "dns check"
 
@@ -18,7 +18,7 @@ class DnsCheck(Struct, frozen=True):
 
     service: str = ""
     traced: int = 0
-    failures: Mapping[str, Check] = {}
+    failures: Mapping[str, Finding] = {}
 
 
 def keep_dns_check(cluster: Connection, check: DnsCheck, taken_at: float) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 
 from ko_tui.backend.cluster.pods import CENTRAL, CONTROLLER, NO_OVS, SCHEMA
-from ko_tui.backend.finding import RANK, Check, Severity, found
+from ko_tui.backend.finding import RANK, Finding, Severity, make_finding
 from ko_tui.backend.status import findings_databases as databases
 from ko_tui.backend.status.components import History
 from ko_tui.backend.status.custom_resources import custom_resources
@@ -25,7 +25,7 @@ GROWN_BY = {"mac_bindings": 1_000, "logical_flows": 10_000}  # ... when it is al
 ELECTIONS_MANY = 3
 
 
-def find(health: Health, history: History | None = None) -> list[Check]:
+def find(health: Health, history: History | None = None) -> list[Finding]:
     """Return all findings, the most serious first; ``history`` includes the present state."""
     findings = [finding for rule in RULES for finding in rule(health)]
     if history is not None:
@@ -33,11 +33,11 @@ def find(health: Health, history: History | None = None) -> list[Check]:
     return sorted(findings, key=lambda f: RANK[f.severity])
 
 
-def passed(health: Health) -> Iterator[Check]:
+def passed(health: Health) -> Iterator[Finding]:
     """Return what is healthy by itself, for a list of all checks."""
     for component in health.components:
         if not component.short:
-            yield found(
+            yield make_finding(
                 f"component.{component.name}",
                 "ok",
                 name=component.name,
@@ -46,20 +46,24 @@ def passed(health: Health) -> Iterator[Check]:
             )
     for each in health.endpoints:
         if len(each.addresses) == 1:
-            yield found("endpoint.count", "ok", services=each.service, evidence=each.addresses[0])
+            yield make_finding("endpoint.count", "ok", services=each.service, evidence=each.addresses[0])
     for database, members in health.members.items():
         for member in filter(lambda m: m.well, members):
             name = SCHEMA[database]
             role = member.status.role
-            yield found("raft.status", "ok", about=member.pod, name=name, role=role or member.status.kind)
+            yield make_finding(
+                "raft.status", "ok", about=member.pod, name=name, role=role or member.status.kind
+            )
     for node in health.chassis:
         if node.well and node.node not in health.not_ready:
-            yield found("node.not_ready", "ok", about=node.node, node=node.node, address=node.tunnel_ip)
+            yield make_finding(
+                "node.not_ready", "ok", about=node.node, node=node.node, address=node.tunnel_ip
+            )
     if "ports" not in health.unread and not any(f.key.startswith("port.") for f in health.findings):
-        yield found("port.unbound", "ok")
+        yield make_finding("port.unbound", "ok")
 
 
-def controllers(health: Health) -> Iterator[Check]:
+def controllers(health: Health) -> Iterator[Finding]:
     ill = any(finding.severity is Severity.CRITICAL for finding in databases.raft(health))
     healthy = "databases_healthy" if health.members and not ill else ""
     gone = [c.name for c in health.components if c.short and not c.available]  # that is told
@@ -71,9 +75,9 @@ def controllers(health: Health) -> Iterator[Check]:
         }
         stale = lease.age is not None and lease.age > max(LEASE_STALE, 4 * lease.duration)
         if stale and lease.name not in gone:
-            yield found("controller.blind", healthy, age=lease.age, **facts)
+            yield make_finding("controller.blind", healthy, age=lease.age, **facts)
         if lease.behind:
-            yield found("clock.skew", behind=_span(lease.behind), **facts)
+            yield make_finding("clock.skew", behind=_span(lease.behind), **facts)
     # Pods without an address: with healthy databases kube-ovn-controller may have lost its connection.
     late = sorted((p for p in health.waiting if p.seconds > WAITING_LONG), key=lambda p: -p.seconds)
     if not late:
@@ -83,7 +87,7 @@ def controllers(health: Health) -> Iterator[Check]:
     renewed = any(lease.age is not None and lease.age <= LEASE_STALE for lease in health.leases)
     namespace, _, name = first.pod.partition("/")
     cause = f"{first.pod}: {first.cause}"
-    yield found(
+    yield make_finding(
         "controller.pods_wait",
         "cause" if first.cause else healthy if renewed else "",
         about=first.pod,
@@ -99,18 +103,18 @@ def _span(seconds: float) -> str:
     return f"{seconds:.0f} s" if seconds < 120 else tr("{seconds:.0f} min", seconds=seconds / 60)
 
 
-def versions(health: Health) -> Iterator[Check]:
+def versions(health: Health) -> Iterator[Finding]:
     tags = {c.name: [image.rpartition(":")[2] for image in c.images] for c in health.components if c.images}
     different = {tag for of in tags.values() for tag in of}
     if len(different) > 1:
         by_component = ", ".join(f"{name} {'/'.join(of)}" for name, of in tags.items())
-        yield found("version.skew", versions=len(different), components=by_component)
+        yield make_finding("version.skew", versions=len(different), components=by_component)
 
 
-def growth(health: Health) -> Iterator[Check]:
+def growth(health: Health) -> Iterator[Finding]:
     for key, number in zip(MANY, (health.mac_bindings, health.logical_flows), strict=True):
         if number is not None and number > MANY[key]:
-            yield found(key, _estimated(health), number=number, limit=MANY[key])
+            yield make_finding(key, _estimated(health), number=number, limit=MANY[key])
 
 
 def _estimated(health: Health) -> str:
@@ -118,13 +122,13 @@ def _estimated(health: Health) -> str:
     return "estimated" if health.flows_estimated else ""
 
 
-def changes(health: Health, history: History) -> Iterator[Check]:
+def changes(health: Health, history: History) -> Iterator[Finding]:
     """Find what grew or changed since the first remembered look."""
     for name, least in GROWN_BY.items():
         grown = history.change(name)
         if grown is None or grown.last < grown.first * GROWTH or grown.last - grown.first < least:
             continue
-        yield found(
+        yield make_finding(
             f"growth.{name}_fast",
             _estimated(health),
             more=grown.last - grown.first,
@@ -135,7 +139,7 @@ def changes(health: Health, history: History) -> Iterator[Check]:
     for database in health.members:
         terms = history.change(f"{database}_term")
         if terms is not None and terms.rises >= ELECTIONS_MANY:
-            yield found(
+            yield make_finding(
                 "raft.elections",
                 elections=terms.rises,
                 database=database.upper(),
@@ -153,12 +157,12 @@ STUCK = 60.0  # seconds that a node may need for a configuration that others hav
 _PLACE = regex(r" in \S+/\S+(?= (?:within|was) )")  # a pod's name, where the reason is the same for all
 
 
-def nodes(health: Health) -> Iterator[Check]:
+def nodes(health: Health) -> Iterator[Finding]:
     """Find nodes that are not ready, not reachable or under pressure, with what follows from that."""
     yield from _unreached(health)
     for pressure, names in health.node_pressure.items():
         nodes = ", ".join(names)
-        yield found(
+        yield make_finding(
             "node.pressure", pressure, pressure=pressure, count=len(names), node=names[0], nodes=nodes
         )
     if not health.not_ready:
@@ -166,7 +170,7 @@ def nodes(health: Health) -> Iterator[Check]:
     ill = list(health.not_ready.items())
     reasons = _reasons(health)
     databases = lost_with_nodes(health)
-    yield found(
+    yield make_finding(
         "node.not_ready",
         "databases" if databases else "",
         "unreached" if all(node in reasons for node, _ in ill) else "",
@@ -180,12 +184,12 @@ def nodes(health: Health) -> Iterator[Check]:
     )
 
 
-def chassis(health: Health) -> Iterator[Check]:
+def chassis(health: Health) -> Iterator[Finding]:
     """Find problems of ovn-controller, ovs-vswitchd and the nodes' chassis rows."""
     missing = [c.node for c in health.chassis if not c.registered]
     if missing:
         every = "all" if len(missing) == len(health.chassis) else ""
-        yield found("chassis.missing", every, count=len(missing), nodes=listed(missing, ", "))
+        yield make_finding("chassis.missing", every, count=len(missing), nodes=listed(missing, ", "))
     # A DaemonSet without all its pods is a finding of its own.
     pods_reported = any(c.name.startswith("ovs-ovn") and c.short for c in health.components)
     silent = [
@@ -243,7 +247,7 @@ def is_stuck(health: Health, chassis: ChassisHealth) -> bool:
     return connected and chassis.stuck > STUCK
 
 
-def faults(health: Health) -> Iterator[Check]:
+def faults(health: Health) -> Iterator[Finding]:
     """Find what was seen wrong with single objects; one finding a key and case. What is not ready is told."""
     told = health.not_ready.keys() | {one.name for one in health.unready}
     stuck = {c.node for c in health.chassis if is_stuck(health, c)}  # they make no tunnels
@@ -259,7 +263,7 @@ def faults(health: Health) -> Iterator[Check]:
         yield finding(those, health.namespace)
 
 
-def finding(faults: Sequence[Fault], namespace: str = "") -> Check:
+def finding(faults: Sequence[Fault], namespace: str = "") -> Finding:
     """Return the finding on objects with the same fault."""
     first = faults[0]
     count = len(faults)
@@ -267,10 +271,12 @@ def finding(faults: Sequence[Fault], namespace: str = "") -> Check:
     if count > 1:
         facts["where"] = tr("{count} nodes", count=count)
     evidence = seen([(fault.name, fault.seen) for fault in faults])
-    return found(first.key, first.case, count=count, kind=first.case, seen=evidence, **(facts | first.facts))
+    return make_finding(
+        first.key, first.case, count=count, kind=first.case, seen=evidence, **(facts | first.facts)
+    )
 
 
-def components(health: Health) -> Iterator[Check]:
+def components(health: Health) -> Iterator[Finding]:
     for component in health.components:
         if not component.short or (component.name == CENTRAL and not component.wanted):
             continue
@@ -279,7 +285,7 @@ def components(health: Health) -> Iterator[Check]:
         if of_nodes or (component.name == CENTRAL and all_silent(health)):
             continue  # that is told
         pod, why = component.down or ("", "")
-        yield found(
+        yield make_finding(
             f"component.{component.name}",
             "" if component.available else "none",
             "" if component.wanted else "stopped",
@@ -297,14 +303,14 @@ def components(health: Health) -> Iterator[Check]:
         )
 
 
-def _unreached(health: Health) -> Iterator[Check]:
+def _unreached(health: Health) -> Iterator[Finding]:
     told = {member.node for member in missed_members(health)} - {
         c.node for c in health.chassis if c.unreached
     }
     reasons = {n: why for n, why in _reasons(health).items() if n not in health.not_ready.keys() | told}
     if reasons:
         steps = [c.unreached for c in (*health.chassis, *health.central()) if c.node in reasons]
-        yield found(
+        yield make_finding(
             "node.unreached",
             "databases" if health.blind else "",
             about=next(iter(reasons)),
@@ -349,7 +355,7 @@ def seen(nodes: Sequence[tuple[str, str]]) -> str:
     return listed([f"{node}: {state}" if state else node for node, state in nodes])
 
 
-RULES: tuple[Callable[[Health], Iterator[Check]], ...] = (
+RULES: tuple[Callable[[Health], Iterator[Finding]], ...] = (
     databases.restore,
     databases.stopped,
     databases.raft,

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from msgspec import Struct
 
 from ko_tui.backend.cluster.pods import CENTRAL, SCHEMA, Database
-from ko_tui.backend.finding import Check, found
+from ko_tui.backend.finding import Finding, make_finding
 from ko_tui.backend.operations.members import Member
 from ko_tui.backend.status.model import Health
 from ko_tui.i18n import join, tr
@@ -21,7 +21,7 @@ RAFT_PORT: dict[Database, int] = {"nb": 6643, "sb": 6644}  # between the members
 _PLACE = regex(r': cannot connect to "[^"]*"')  # it differs between the databases, and says no more
 
 
-def restore(health: Health) -> Iterator[Check]:
+def restore(health: Health) -> Iterator[Finding]:
     state = health.restore
     if state is None:
         return
@@ -35,18 +35,18 @@ def restore(health: Health) -> Iterator[Check]:
     if state.state == "stopped":
         stopped = state.central_stopped or not central_asked_for(health)
         without = "no_databases" if state.central_stopped else ""
-        yield found("restore.stopped", "central_stopped" if stopped else "", without, **facts)
+        yield make_finding("restore.stopped", "central_stopped" if stopped else "", without, **facts)
     else:
-        yield found("restore.under_way", state.state, **facts)
+        yield make_finding("restore.under_way", state.state, **facts)
 
 
-def stopped(health: Health) -> Iterator[Check]:
+def stopped(health: Health) -> Iterator[Finding]:
     if not central_asked_for(health):
         restoring = "restoring" if health.restore is not None else ""
-        yield found("central.stopped", restoring, namespace=health.central_namespace)
+        yield make_finding("central.stopped", restoring, namespace=health.central_namespace)
 
 
-def raft(health: Health) -> Iterator[Check]:
+def raft(health: Health) -> Iterator[Finding]:
     yield from _silent(health)
     yield from _no_leader(health)
     yield from _stale_members(health)
@@ -59,14 +59,14 @@ def raft(health: Health) -> Iterator[Check]:
     yield from _cut_off(health)
 
 
-def northd(health: Health) -> Iterator[Check]:
+def northd(health: Health) -> Iterator[Finding]:
     led = bool(health.northd) and is_led(health, "nb") and is_led(health, "sb")  # else that is told
     states = ", ".join(f"{n.pod} {n.state or n.problem or 'silent'}" for n in health.northd)
     active = [n for n in health.northd if n.state == "active"]
     paused = [n for n in health.northd if n.state == "paused"]
     silent = [n for n in health.northd if not n.state and not n.unreached]
     if active and silent:
-        yield found(
+        yield make_finding(
             "northd.silent",
             count=len(silent),
             all=len(health.northd),
@@ -78,7 +78,7 @@ def northd(health: Health) -> Iterator[Check]:
             pod=silent[0].pod,
         )
     if paused:
-        yield found(
+        yield make_finding(
             "northd.paused",
             "standby" if active else "",
             states=states,
@@ -86,12 +86,12 @@ def northd(health: Health) -> Iterator[Check]:
             pod=paused[0].pod,
         )
     elif len(active) > 1:
-        yield found("northd.many", active=len(active), states=states)
+        yield make_finding("northd.many", active=len(active), states=states)
     elif not active and led and not any(n.unreached for n in health.northd):  # it may be among those
-        yield found("northd.none", states=states)
+        yield make_finding("northd.none", states=states)
 
 
-def labels(health: Health) -> Iterator[Check]:
+def labels(health: Health) -> Iterator[Finding]:
     """Find leader labels on dead pods or followers; one finding a dead pod."""
     if all_silent(health):
         return
@@ -102,7 +102,7 @@ def labels(health: Health) -> Iterator[Check]:
                 dead.setdefault(pod, []).append(label)
     for pod, carried in dead.items():
         alone = [label.removesuffix("-leader") for label in carried if _leads_nowhere(health, label)]
-        yield found(
+        yield make_finding(
             "label.dead_pod",
             ("", "service", "services")[min(len(alone), 2)],
             count=len(carried),
@@ -117,7 +117,7 @@ def labels(health: Health) -> Iterator[Check]:
         leading = {m.pod for m in health.members.get(database, []) if m.status.is_leader}  # type: ignore[call-overload]
         marked = {pod for pod, ready in carriers if ready}
         if leading and marked and not marked & leading:
-            yield found(
+            yield make_finding(
                 "label.stale",
                 label=label,
                 marked=", ".join(sorted(marked)),
@@ -125,7 +125,7 @@ def labels(health: Health) -> Iterator[Check]:
             )
 
 
-def endpoints(health: Health) -> Iterator[Check]:
+def endpoints(health: Health) -> Iterator[Finding]:
     """Find leader Services without exactly one endpoint; those without any are one finding."""
     if not central_asked_for(health) or all_silent(health):
         return  # that alone says it
@@ -148,8 +148,8 @@ def endpoints(health: Health) -> Iterator[Check]:
         yield _endpoints(health, nowhere, 0, labels, "none", "several" if len(nowhere) > 1 else "")
 
 
-def _endpoints(health: Health, services: list[str], addresses: int, evidence: str, *cases: str) -> Check:
-    return found(
+def _endpoints(health: Health, services: list[str], addresses: int, evidence: str, *cases: str) -> Finding:
+    return make_finding(
         "endpoint.count",
         *cases,
         services=", ".join(services),
@@ -160,7 +160,7 @@ def _endpoints(health: Health, services: list[str], addresses: int, evidence: st
     )
 
 
-def _no_leader(health: Health) -> Iterator[Check]:
+def _no_leader(health: Health) -> Iterator[Finding]:
     """Find databases without a leader; both in one finding when they lost it for the same reason."""
     lost: dict[tuple[int, int], list[Database]] = {}
     for database, members in health.members.items():
@@ -175,7 +175,7 @@ def _no_leader(health: Health) -> Iterator[Check]:
             role = member.status.role or ("unknown" if member.unreached else tr("no reply"))
             roles.setdefault(member.pod, {})[role] = None
         restorable = all(may_be_restored(health.members[database]) for database in databases)
-        yield found(
+        yield make_finding(
             "raft.no_leader" if answering >= quorum(size) else "raft.no_quorum",
             "lost" if restorable else "",
             count=len(databases),
@@ -206,7 +206,7 @@ def _how_to_find_the_silent(health: Health, members: Sequence[Member], missing: 
     )
 
 
-def _stale_members(health: Health) -> Iterator[Check]:
+def _stale_members(health: Health) -> Iterator[Finding]:
     by_pod: dict[str, list[_Missed]] = {}
     for missed in _missed(health):
         if not missed.others and len(missed.waiting) == 1:
@@ -308,14 +308,14 @@ def _missed(health: Health) -> Iterator[_Missed]:
             yield _Missed(database, server, len(silent) - 1, waiting, len(clustered), len(leader.servers))
 
 
-def _stale(health: Health, missed: list[_Missed], *cases: str) -> Check:
+def _stale(health: Health, missed: list[_Missed], *cases: str) -> Finding:
     first = missed[0]
     waiting = missed[0].waiting
     theirs = ", ".join(
         tr("{pod} on {node}{note}", pod=m.pod, node=m.node, note=f": {m.problem}" if m.problem else "")
         for m in waiting
     )
-    return found(
+    return make_finding(
         "raft.stale_member",
         *cases,
         count=len(missed),
@@ -362,7 +362,7 @@ def is_silent(members: Sequence[Member]) -> bool:
     return bool(members) and not answered and not is_unknown(members)
 
 
-def _silent(health: Health) -> Iterator[Check]:
+def _silent(health: Health) -> Iterator[Finding]:
     """Find databases of which no server responds; both in one finding."""
     down = {database: members for database, members in health.members.items() if is_silent(members)}
     if not down:
@@ -373,7 +373,7 @@ def _silent(health: Health) -> Iterator[Check]:
             why = _PLACE.sub("", member.problem or member.status.kind)
             pods.setdefault(why, {})[member.pod] = None
     first = next(iter(down.values()))[0]
-    yield found(
+    yield make_finding(
         "database.silent",
         "lost" if all(map(may_be_restored, down.values())) else "",
         names=" or ".join(SCHEMA[database] for database in down),
@@ -384,7 +384,7 @@ def _silent(health: Health) -> Iterator[Check]:
     )
 
 
-def _leadership(database: Database, clustered: list[Member]) -> Iterator[Check]:
+def _leadership(database: Database, clustered: list[Member]) -> Iterator[Finding]:
     name = SCHEMA[database]
     leaders = [m for m in clustered if m.status.is_leader]
     clusters = {m.status.cluster_id for m in clustered if m.status.cluster_id}
@@ -392,28 +392,28 @@ def _leadership(database: Database, clustered: list[Member]) -> Iterator[Check]:
         members = ", ".join(
             tr("{pod} is in {cluster_id}", pod=m.pod, cluster_id=m.status.cluster_id[:8]) for m in clustered
         )
-        yield found("raft.two_clusters", name=name, clusters=len(clusters), members=members)
+        yield make_finding("raft.two_clusters", name=name, clusters=len(clusters), members=members)
     newest = max((m.status.term for m in leaders), default=0)
     same_term = [m for m in leaders if m.status.term == newest]
     if len(same_term) > 1:
         members = ", ".join(tr("{pod} (term {term})", pod=m.pod, term=m.status.term) for m in same_term)
-        yield found("raft.split_brain", name=name, leaders=len(same_term), members=members)
+        yield make_finding("raft.split_brain", name=name, leaders=len(same_term), members=members)
     elif len(leaders) > 1:
         old = [m for m in leaders if m.status.term < newest]
         members = ", ".join(
             tr("{pod} (term {term}, now {newest})", pod=m.pod, term=m.status.term, newest=newest) for m in old
         )
-        yield found("raft.old_leader", name=name, members=members)
+        yield make_finding("raft.old_leader", name=name, members=members)
     followed = {m.status.leader_nick for m in clustered if m.status.leader_nick}
     if any(map(leads, clustered)) and len(followed) > 1:
         members = ", ".join(
             tr("{pod} follows {leader_nick}", pod=m.pod, leader_nick=m.status.leader_nick or "no leader")
             for m in clustered
         )
-        yield found("raft.disagreement", name=name, members=members)
+        yield make_finding("raft.disagreement", name=name, members=members)
 
 
-def _membership(database: Database, clustered: list[Member], members: list[Member]) -> Iterator[Check]:
+def _membership(database: Database, clustered: list[Member], members: list[Member]) -> Iterator[Finding]:
     name = SCHEMA[database]
     leader = next((m for m in clustered if m.status.is_leader), None)
     if leader is not None:
@@ -422,23 +422,27 @@ def _membership(database: Database, clustered: list[Member], members: list[Membe
             nick = member.status.nick
             # One that joins has no cluster yet; another cluster is a finding of its own.
             if nick not in listed and member.status.cluster_id == leader.status.cluster_id:
-                yield found("raft.not_a_member", name=name, pod=member.pod, nick=nick, leader=leader.pod)
+                yield make_finding(
+                    "raft.not_a_member", name=name, pod=member.pod, nick=nick, leader=leader.pod
+                )
         for member in members:
             if member.status.kind == "unknown cluster":
-                yield found("raft.removed", name=name, pod=member.pod, node=member.node)
+                yield make_finding("raft.removed", name=name, pod=member.pod, node=member.node)
         for member in clustered:
             at = member.status.log_next
             newest = leader.status.log_next
             if newest - at > LOG_LAG_MANY:
-                yield found("raft.log_lag", name=name, lag=newest - at, pod=member.pod, at=at, leader=newest)
+                yield make_finding(
+                    "raft.log_lag", name=name, lag=newest - at, pod=member.pod, at=at, leader=newest
+                )
     for member in clustered:
         status = member.status.status
         if status not in ("", "cluster member", CUT_OFF[1]):
             severe = "failed" if status == "failed" else ""
-            yield found("raft.status", severe, name=name, pod=member.pod, status=status)
+            yield make_finding("raft.status", severe, name=name, pod=member.pod, status=status)
 
 
-def _cut_off(health: Health) -> Iterator[Check]:
+def _cut_off(health: Health) -> Iterator[Finding]:
     """Find members that lost their cluster while others have a leader; one finding a pod."""
     lost: dict[tuple[str, str], list[Database]] = {}
     for database, members in health.members.items():
@@ -448,17 +452,17 @@ def _cut_off(health: Health) -> Iterator[Check]:
                     lost.setdefault((member.pod, member.node), []).append(database)
     for (pod, node), databases in lost.items():
         ports = " and ".join(str(RAFT_PORT[database]) for database in databases)
-        yield found(
+        yield make_finding(
             "raft.cut_off", pod=pod, node=node, names=_names(databases), status=CUT_OFF[1], ports=ports
         )
 
 
-def _storage(database: Database, members: list[Member]) -> Iterator[Check]:
+def _storage(database: Database, members: list[Member]) -> Iterator[Finding]:
     replaceable = "replaceable" if any(m.storage == "ok" for m in members) else ""
     lost = "lost" if all(m.ended or m.storage for m in members) else ""
     for member in members:
         if member.storage not in ("", "ok") and member.status.kind in ("clustered", "standalone"):
-            yield found(
+            yield make_finding(
                 "storage.inconsistent",
                 replaceable or lost,
                 name=SCHEMA[database],

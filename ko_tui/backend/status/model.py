@@ -10,7 +10,7 @@ from msgspec import Struct, field
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.pods import Database
-from ko_tui.backend.finding import RANK, Check, Severity
+from ko_tui.backend.finding import RANK, Finding, Severity
 from ko_tui.backend.operations.members import Member, silent_members
 from ko_tui.i18n import encode_phrase, join, tr
 from ko_tui.util.escaping import utc_time
@@ -214,7 +214,7 @@ class Health(Struct):
     mac_bindings: int | None = None
     logical_flows: int | None = None
     flows_estimated: bool = False  # logical_flows is an upper bound for the rows of Logical_Flow
-    findings: list[Check] = field(default_factory=list)
+    findings: list[Finding] = field(default_factory=list)
     unread: dict[str, str] = field(default_factory=dict)  # what could not be read, and why
     not_asked: str = ""  # what a large cluster is not asked for
     blind: bool = False  # the databases could not be read: their state is unknown

@@ -17,7 +17,7 @@ from ko_tui.backend.cluster.endpoints import PRIMARY, Endpoint, addresses, logic
 from ko_tui.backend.cluster.pods import CNI, SwitchNotReady, is_ready, node_is_ready, node_of, ref, why_down
 from ko_tui.backend.cluster.policies import interface_of
 from ko_tui.backend.cluster.port_bindings import node_names
-from ko_tui.backend.finding import Check, Report, Severity, found
+from ko_tui.backend.finding import Finding, Report, Severity, make_finding
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import KUBE_OVN_KINDS, NAMESPACES, NODES, PODS, SUBNETS
 from ko_tui.backend.status.collect import last_event
@@ -46,7 +46,7 @@ def pod_network(cluster: Connection, nic: Endpoint, *others: Endpoint) -> Report
         why = tr(
             "it uses the network of its node (hostNetwork)" if nic.host_network else "it is being deleted"
         )
-        return Report(nic.key, [found("pod.outside", name=nic.key, why=nic.traceable or why)])
+        return Report(nic.key, [make_finding("pod.outside", name=nic.key, why=nic.traceable or why)])
     vm = (owner.name for owner in pod.metadata.owner_references if owner.kind == "VirtualMachineInstance")
     port = nic.lsp or logical_port(next(vm, nic.name), nic.namespace, nic.provider)
     nics = (replace(nic, lsp=port), *others)
@@ -70,24 +70,24 @@ def pod_network(cluster: Connection, nic: Endpoint, *others: Endpoint) -> Report
     return report
 
 
-def _unreadable_step(pod: KubeObject, error: KoError) -> Check:
+def _unreadable_step(pod: KubeObject, error: KoError) -> Finding:
     """Return the check of a step that could not be read: unknown, unless the error explains a pod without an address.
 
     A running pod keeps its network while the databases, or the container of Open vSwitch, cannot be read.
     """
     is_cause = isinstance(error, SwitchNotReady) and not pod.status.get("podIP")
-    return found("pod.part", "" if is_cause else "unknown", why=error.what, advice=error.next_step)
+    return make_finding("pod.part", "" if is_cause else "unknown", why=error.what, advice=error.next_step)
 
 
-def _scheduled(cluster: Connection, pod: KubeObject, nic: Endpoint) -> Iterator[Check]:
+def _scheduled(cluster: Connection, pod: KubeObject, nic: Endpoint) -> Iterator[Finding]:
     place = cluster.source.get(NODES, "", nic.node) if nic.node else pod
     told = {str(one.get("type")): str(one.get("message", "")) for one in place.status.get("conditions") or ()}
     why = told.get("Ready" if nic.node else "PodScheduled", "")
     case = "" if not nic.node else "ok" if node_is_ready(place) else "lost"
-    yield found("pod.node", case, name=nic.name, namespace=nic.namespace, node=nic.node, why=why)
+    yield make_finding("pod.node", case, name=nic.name, namespace=nic.namespace, node=nic.node, why=why)
 
 
-def _allocated(cluster: Connection, pod: KubeObject, nic: Endpoint) -> Iterator[Check]:
+def _allocated(cluster: Connection, pod: KubeObject, nic: Endpoint) -> Iterator[Finding]:
     """Yield the steps of kube-ovn-controller."""
     prefix = f"{nic.provider}.kubernetes.io/"
     namespace = cluster.source.get(NAMESPACES, "", nic.namespace)
@@ -99,21 +99,23 @@ def _allocated(cluster: Connection, pod: KubeObject, nic: Endpoint) -> Iterator[
     ]
     names = names or ", ".join(one.name for one in subnets)
     case = "ok" if subnets else "missing" if names else ""
-    yield found("pod.subnet", case, name=names, namespace=nic.namespace)
+    yield make_finding("pod.subnet", case, name=names, namespace=nic.namespace)
     rows = cluster.rows("nb", "Logical_Switch_Port", ("name",), where=(f'name="{nic.lsp}"',)).value
     notes = {f"{prefix}{key}": pod.annotations.get(f"{prefix}{key}") for key in ("allocated", "routed")}
     if not rows and not any(notes.values()):
         yield from _free_address(cluster, subnets, nic)
-    yield found("port.missing", "ok" if rows else "", name=nic.key, seen=nic.lsp)
+    yield make_finding("port.missing", "ok" if rows else "", name=nic.key, seen=nic.lsp)
     health = Health(0.0, cluster.namespace)
     health.faults = [fault for fault in disabled_ports(cluster) if fault.name == nic.lsp]
     yield from faults(health)
     written = cluster.source.list(IPS, field_selector=f"metadata.name={nic.lsp}").items
     for name, value in {f"ips.kubeovn.io/{nic.lsp}": written, **notes}.items():
-        yield found("pod.written", "ok" if value else "", name=name, pod=nic.key, namespace=cluster.namespace)
+        yield make_finding(
+            "pod.written", "ok" if value else "", name=name, pod=nic.key, namespace=cluster.namespace
+        )
 
 
-def _free_address(cluster: Connection, subnets: list[KubeObject], nic: Endpoint) -> Iterator[Check]:
+def _free_address(cluster: Connection, subnets: list[KubeObject], nic: Endpoint) -> Iterator[Finding]:
     """Yield why a pod cannot have an address of these subnets, or the one that its annotation asks for."""
     unready = filter(None, (unready_object(cluster, "Subnet", one) for one in subnets))
     full = list(filter(None, map(full_subnet, subnets)))
@@ -125,10 +127,10 @@ def _free_address(cluster: Connection, subnets: list[KubeObject], nic: Endpoint)
         taken = {*nic.ips} & {*addresses(str(one.spec.get("ipAddress")))}
         if taken and one.spec.get("subnet") in names and one.name != nic.lsp:
             owner = f"{one.spec.get('namespace')}/{one.spec.get('podName')}"
-            yield found("pod.address", name=taken.pop(), owner=owner, ip=one.name)
+            yield make_finding("pod.address", name=taken.pop(), owner=owner, ip=one.name)
 
 
-def _connected(cluster: Connection, pod: KubeObject, nic: Endpoint) -> Iterator[Check]:
+def _connected(cluster: Connection, pod: KubeObject, nic: Endpoint) -> Iterator[Finding]:
     """Yield the steps of kube-ovn-cni, and of ovn-controller on the same node."""
     rows = sorted(interface_of(cluster, nic), key=lambda row: bool(row["error"]))
     row = rows[0] if rows else {"name": "", "error": ""}
@@ -136,7 +138,7 @@ def _connected(cluster: Connection, pod: KubeObject, nic: Endpoint) -> Iterator[
     since = _released(cluster, nic) if not rows else ""
     case = "released" if since else "" if not rows else "error" if row["error"] else "down" if down else "ok"
     facts = {"port": nic.lsp, "node": nic.node, "time": since}
-    yield found("pod.interface", case, name=row["name"], why=row["error"], **facts)
+    yield make_finding("pod.interface", case, name=row["name"], why=row["error"], **facts)
     bound = cluster.rows("sb", "Port_Binding", where=(f'logical_port="{nic.lsp}"',)).value
     chassis = [node_names(cluster).get(str(one), "") for row in bound for one in many(row["chassis"])]
     kept = ",".join(str((row["options"] or {}).get("requested-chassis", "")) for row in bound)
@@ -144,12 +146,12 @@ def _connected(cluster: Connection, pod: KubeObject, nic: Endpoint) -> Iterator[
     if chassis:
         case = "other" if nic.node not in chassis else "late" if bound[0].get("up") is False else "ok"
     facts = {"port": nic.lsp, "node": nic.node, "there": ", ".join(chassis), "kept": kept}
-    yield found("pod.binding", case, **facts)
+    yield make_finding("pod.binding", case, **facts)
 
 
-def _started(_cluster: Connection, pod: KubeObject, nic: Endpoint) -> Iterator[Check]:
+def _started(_cluster: Connection, pod: KubeObject, nic: Endpoint) -> Iterator[Finding]:
     address = pod.status.get("podIP")
-    yield found("pod.started", "ok" if address else "", node=nic.node, address=address)
+    yield make_finding("pod.started", "ok" if address else "", node=nic.node, address=address)
 
 
 def _released(cluster: Connection, nic: Endpoint) -> str:
@@ -162,12 +164,12 @@ def _released(cluster: Connection, nic: Endpoint) -> str:
     return f"{day} {time}" if last == "Releasing" else ""
 
 
-def _logged(cluster: Connection, component: str, pod: KubeObject) -> Iterator[Check]:
+def _logged(cluster: Connection, component: str, pod: KubeObject) -> Iterator[Finding]:
     """Yield that a component does not run, and the last line about a pod in its logs, an error rather than others."""
     pods = [one for one in cluster.app_pods(component) if component != CNI or node_of(one) == node_of(pod)]
     if not any(map(is_ready, pods)):
         why = next(filter(None, map(why_down, pods)), "")
-        yield found("pod.component", name=component, why=why, namespace=cluster.namespace)
+        yield make_finding("pod.component", name=component, why=why, namespace=cluster.namespace)
     names = "|".join(map(re.escape, (pod.key, f"{pod.name}.{pod.namespace}")))
     about = re.compile(rf"(?<![\w-])({names})(?![\w-])")
     lines = list[tuple[str, str, str]]()
@@ -179,4 +181,4 @@ def _logged(cluster: Connection, component: str, pod: KubeObject) -> Iterator[Ch
             lines += [line.partition(" ") for line in log.splitlines() if about.search(line)]
     *_, line = max([one for one in lines if _ERROR.match(one[2])] or lines, default=[""])
     if line := line or last_event(cluster, pod.key):
-        yield found("pod.log", name=component, line=line)
+        yield make_finding("pod.log", name=component, line=line)

@@ -210,7 +210,7 @@ class NodePass(Struct):
     assumed: bool = False  # it goes on with what the logical trace chose, not with what the switch did
 
 
-class Finding(Struct, frozen=True):
+class NodeDifference(Struct, frozen=True):
     """Where the node differs: what, and what to do about it. ``at`` is the stage of the logical trace, or -1."""
 
     title: str
@@ -227,7 +227,7 @@ class DatapathTrace(Struct):
     agrees: bool | None = None
     compared: int = 0  # stages of the logical trace that were met
     stages: int = 0  # how many it has
-    findings: list[Finding] = field(default_factory=list)
+    findings: list[NodeDifference] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
     commands: list[CommandRun] = field(default_factory=list)
     unread: dict[str, ClusterError] = field(default_factory=dict)  # node -> why its OpenFlow is unknown

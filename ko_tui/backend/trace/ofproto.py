@@ -29,7 +29,7 @@ from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.diagnosis.endpoints import conclude
 from ko_tui.backend.flows.openflow import flows_by_cookie
 from ko_tui.backend.source import Cancel
-from ko_tui.backend.trace.model import DatapathTrace, Finding, NodePass, Step, TraceResult
+from ko_tui.backend.trace.model import DatapathTrace, NodeDifference, NodePass, Step, TraceResult
 from ko_tui.backend.trace.request import is_address
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.i18n import N_, join, tr
@@ -511,7 +511,7 @@ class _Walk:
 
     def _differ(self, what: str, node: str, table: int) -> None:
         at = min(self.at, len(self.stages) - 1)
-        self.trace.findings.append(Finding(_DIFFERS, what, tr(_STALE, node=node, table=table), at))
+        self.trace.findings.append(NodeDifference(_DIFFERS, what, tr(_STALE, node=node, table=table), at))
 
     def _other_flow(
         self, part: NodePass, step: Step, expected: ExplainedStage, *, printed: bool = True
@@ -605,7 +605,9 @@ class _Walk:
                 "tnl/neigh/show, and ping the address."
             )
             at = min(self.at, len(self.stages) - 1)
-            trace.findings.append(Finding(tr("The tunnel's next hop does not respond"), silent, step, at))
+            trace.findings.append(
+                NodeDifference(tr("The tunnel's next hop does not respond"), silent, step, at)
+            )
         elif unbound and drops:
             pass
         elif (

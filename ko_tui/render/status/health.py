@@ -13,7 +13,7 @@ from ko_tui.render.lines import BLANK, Line, Piece, Tone, cut, glyphs, padded, s
 from ko_tui.util.escaping import one_line, visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.finding import Check
+    from ko_tui.backend.finding import Finding
     from ko_tui.backend.operations.members import Member
     from ko_tui.backend.status.model import Health, Lag, Leader, NorthdHealth, Timeline
 
@@ -31,11 +31,11 @@ COLUMNS = (
 _SEVERITIES = {"critical": N_("CRITICAL"), "warning": N_("WARNING"), "unknown": N_("UNKNOWN"), "info": "INFO"}
 
 
-def _severity(finding: Check) -> str:
+def _severity(finding: Finding) -> str:
     return tr(_SEVERITIES.get(finding.severity, finding.severity.upper()))
 
 
-def finding_parts(finding: Check) -> list[tuple[str, str]]:
+def finding_parts(finding: Finding) -> list[tuple[str, str]]:
     """Return the label and the text of each part that a finding has."""
     parts = (
         (tr("details"), finding.evidence),
@@ -45,14 +45,14 @@ def finding_parts(finding: Check) -> list[tuple[str, str]]:
     return [(label, one_line(tr(text))) for label, text in parts if text]
 
 
-def finding_text(finding: Check) -> str:
+def finding_text(finding: Finding) -> str:
     """A finding as text for somebody else, nothing folded: a command in it can be pasted."""
     told = [tr("{label}: {text}", label=tr(label), text=text) for label, text in finding_parts(finding)]
     head = f"{_severity(finding)} {one_line(tr(finding.title))}"
     return "\n".join([head, *told]) + "\n"
 
 
-def finding_page(finding: Check) -> list[Line]:
+def finding_page(finding: Finding) -> list[Line]:
     """Return a finding with a heading above each part, not folded."""
     tone = _TONES.get(str(finding.severity), "warn")
     lines: list[Line] = [[(_severity(finding), tone), (f" {one_line(tr(finding.title))}", "strong")]]
@@ -184,7 +184,7 @@ def _unread(words: str, width: int) -> list[Line]:
     return [[(f" {' ' if number else glyphs().unknown} {row}", "warn")] for number, row in enumerate(rows)]
 
 
-def finding_lines(finding: Check, width: int, where: str = "") -> list[Line]:
+def finding_lines(finding: Finding, width: int, where: str = "") -> list[Line]:
     """Return a finding after an empty line: severity, title and ``where``, what was seen, effect and next step."""
     tone = _TONES.get(str(finding.severity), "warn")
     severity = padded(_severity(finding), 9)

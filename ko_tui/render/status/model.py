@@ -13,7 +13,7 @@ from ko_tui.render.status.signs import signed
 from ko_tui.render.status.watch import Watch
 
 if TYPE_CHECKING:
-    from ko_tui.backend.finding import Check
+    from ko_tui.backend.finding import Finding
     from ko_tui.backend.status.overview import Overview, RecentChanges
 
 
@@ -26,7 +26,7 @@ class StatusModel:
         self.changes: RecentChanges | None = None  # None: the log was not read
         self.is_old = False  # it may not be true any more
 
-    def add(self, overview: Overview, tests: Check | None = None, dns_age: str = "") -> None:
+    def add(self, overview: Overview, tests: Finding | None = None, dns_age: str = "") -> None:
         """Take the result of a query. ``dns_age`` is "" unless its trace to DNS is old."""
         self.assessment = problems.assess(overview, self.watch, tests, dns_age)
 

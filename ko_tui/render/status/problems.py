@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from rich.cells import cell_len
 
-from ko_tui.backend.finding import Check, Severity
+from ko_tui.backend.finding import Finding, Severity
 from ko_tui.i18n import plural, tr
 from ko_tui.render.connectivity import NAMED, summary, told
 from ko_tui.render.lines import BLANK, Line, Piece, named, padded, wrapped
@@ -34,7 +34,7 @@ UNREAD = "unread"
 class ListedProblem(NamedTuple):
     """A problem, when it appeared (0: not observed), and the ``:`` command that shows more, if any."""
 
-    check: Check
+    check: Finding
     since: float = 0.0
     command: str = ""
 
@@ -66,7 +66,7 @@ class Assessment(NamedTuple):
         return sum(RANKS[entry.check.severity] < RANKS["info"] for entry in self.entries)
 
 
-def assess(overview: Overview, watch: Watch, tests: Check | None = None, dns_age: str = "") -> Assessment:
+def assess(overview: Overview, watch: Watch, tests: Finding | None = None, dns_age: str = "") -> Assessment:
     """Return the problems of an overview, and add it to what ``watch`` has observed."""
     entries = [ListedProblem(tests, command="check")] if tests is not None else []
     subjects: list[Hashable] = []
@@ -94,10 +94,12 @@ def _findings(health: Health) -> Iterator[ListedProblem]:
         is_port = finding.key.startswith("port.") and finding.object
         yield ListedProblem(finding, command=f"why {finding.object}" if is_port else "")
     for names, why in health.not_read:
-        yield ListedProblem(Check(Severity.UNKNOWN, UNREAD, tr("Could not read: {names}", names=names), why))
+        yield ListedProblem(
+            Finding(Severity.UNKNOWN, UNREAD, tr("Could not read: {names}", names=names), why)
+        )
     if health.not_asked:
         title = tr("The nodes of a large cluster are not queried")
-        yield ListedProblem(Check(Severity.INFO, "node.not_asked", title, health.not_asked))
+        yield ListedProblem(Finding(Severity.INFO, "node.not_asked", title, health.not_asked))
 
 
 def empty_services(health: Health) -> list[str]:
@@ -123,7 +125,7 @@ def _empty_services(health: Health, watch: Watch, now: float) -> Iterator[Listed
         )
         evidence = named(names, NAMED) if len(names) > 1 else ""
         yield ListedProblem(
-            Check(severity, EMPTY, title, evidence, object=names[0]), command=f"pods {names[0]}"
+            Finding(severity, EMPTY, title, evidence, object=names[0]), command=f"pods {names[0]}"
         )
 
 
@@ -141,15 +143,15 @@ def _dns(dns: DnsCheck, age: str) -> Iterator[ListedProblem]:
     if len(pods) == dns.traced:
         title = tr("No pod can reach DNS")
     evidence = tr("{name}: {text}", name=named(pods, 3), text=tr(first.title))
-    check = Check(dns_state(dns), DNS, title, evidence, next_step=first.next_step, object=pods[0])
+    check = Finding(dns_state(dns), DNS, title, evidence, next_step=first.next_step, object=pods[0])
     if age:
         title = tr("{problem} (checked {age})", problem=title, age=age)
         step = tr("Press 2: Pods checks it again.")
-        check = Check(Severity.UNKNOWN, DNS, title, evidence, next_step=step, object=pods[0])
+        check = Finding(Severity.UNKNOWN, DNS, title, evidence, next_step=step, object=pods[0])
     yield ListedProblem(check, command=f"trace {pods[0]} {dns.service} udp 53")
 
 
-def tests_check(results: Sequence[ConnectivityResult]) -> Check:
+def tests_check(results: Sequence[ConnectivityResult]) -> Finding:
     """Return the results of the network tests as one check."""
     severities = {False: Severity.WARNING, None: Severity.UNKNOWN, True: Severity.OK}
     severity = Severity(worst(severities[result.passed] for result in results))
@@ -159,13 +161,13 @@ def tests_check(results: Sequence[ConnectivityResult]) -> Check:
         if result.passed is False
     ]
     title = tr("Network tests: {text}", text=summary(results))
-    return Check(severity, TESTS, title, " ".join(broken[:NAMED]))
+    return Finding(severity, TESTS, title, " ".join(broken[:NAMED]))
 
 
-def failed_tests_check(error: KoError) -> Check:
+def failed_tests_check(error: KoError) -> Finding:
     """Return the check of network tests that could not be run."""
     title = tr("Network tests: {text}", text=error.what)
-    return Check(Severity.UNKNOWN, TESTS, title, next_step=error.next_step)
+    return Finding(Severity.UNKNOWN, TESTS, title, next_step=error.next_step)
 
 
 def headline_of(assessment: Assessment, *, old: bool = False) -> Headline:
@@ -229,7 +231,7 @@ def _title(entry: ListedProblem, width: int) -> Line:
     return fitted([sign(entry.check.severity), onset, title], width)
 
 
-def _details(check: Check, width: int) -> list[list[Line]]:
+def _details(check: Finding, width: int) -> list[list[Line]]:
     """Return the rows of each part of a check."""
     parts = []
     for name, text in finding_parts(check):
