@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import time
 
-from ko_tui.backend.finding import Finding, Level
+from ko_tui.backend.cluster.all_nodes import SECONDS
+from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.kube.client import LiveSource
 from ko_tui.backend.kube.kubeconfig import load
-from ko_tui.backend.operations.env_check import SECONDS, env_check
+from ko_tui.backend.operations.env_check import env_check
 from ko_tui.backend.session import Session, SessionOptions
 from tests.lab.scale import ScaleLab, node_name
 
@@ -37,7 +38,7 @@ def main() -> None:
         report = env_check(session, on_checks=came)
         whole = time.perf_counter() - began
         session.close()
-    named = {c.place for c in report.checks if c.level is Level.UNKNOWN and c.place in silent}
+    named = {c.place for c in report.checks if c.level is Severity.UNKNOWN and c.place in silent}
     goal = NODES * QUESTIONS * EACH
     print(
         f"nodes.env_check_of_the_others {others[0]:.1f}s <={goal:.0f}s {'ok' if others[0] <= goal else 'short'}"
