@@ -9,8 +9,8 @@ import shlex
 
 from ko_tui.backend.reach.baseline import baseline
 from ko_tui.backend.reach.connectivity import check_connectivity, parse_tests
+from ko_tui.backend.reach.network_state import NetworkState
 from ko_tui.backend.session import SessionOptions, open_session
-from ko_tui.backend.what_if.comparison import NetworkState
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
 from ko_tui.render.connectivity import tests_text
 

@@ -37,7 +37,7 @@ def run(args: argparse.Namespace) -> int:
 
 def _to_all(args: argparse.Namespace) -> int:
     """Print the table of Services."""
-    from ko_tui.backend.reach.grid import Column, grid_json, reach_grid, targets
+    from ko_tui.backend.reach.grid import GridColumn, grid_json, grid_targets, reach_grid
     from ko_tui.cli.output import layout_width, print_json, print_lines
     from ko_tui.render.grid import grid_csv, grid_html, grid_lines, reason_lines
 
@@ -45,9 +45,9 @@ def _to_all(args: argparse.Namespace) -> int:
     is_source = selection(pattern("--from", args.sources), args.namespace if args.sources else "")
     is_target = selection(pattern("--to", args.to), "" if args.sources else args.namespace)
     args.by = args.by or ("pod" if args.sources else "namespace")
-    columns: list[Column] = []
+    columns: list[GridColumn] = []
     with opened(args) as session, cancelled_by_signals(N_("stopping; results so far:")) as cancel:
-        wanted = targets(session, is_target=is_target, cancel=cancel)
+        wanted = grid_targets(session, is_target=is_target, cancel=cancel)
         if not wanted:
             raise UsageError(tr("No Service matches."), tr("Omit --to and -n for all Services."))
         progress(tr("0 of {count:,} Services traced", count=len(wanted)))

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.reach.connectivity import ConnectivityResult
     from ko_tui.backend.session import Session
     from ko_tui.backend.what_if.ovn_copy import OvnCopy
-    from ko_tui.backend.what_if.trial import Applied
+    from ko_tui.backend.what_if.trial import AppliedChange
 
 SUMMARY = """Show which connections a change would break and which it would allow: that of a file, or of commands of
 ovn-nbctl behind --, as in ko-tui what-if -- nbctl acl-del ovn-default. The OVN databases are copied to
@@ -49,11 +49,11 @@ OPTIONS = {
 
 
 def run(args: argparse.Namespace) -> int:
+    from ko_tui.backend.reach.comparison import NetworkComparison, comparison_json
     from ko_tui.backend.reach.connectivity import check_connectivity, read_tests
-    from ko_tui.backend.what_if.comparison import Comparison, comparison_json
-    from ko_tui.backend.what_if.limits import Refused
+    from ko_tui.backend.what_if.limits import ObjectRefusedError
     from ko_tui.backend.what_if.manifests import read_manifests, read_text
-    from ko_tui.backend.what_if.trial import applying, try_change
+    from ko_tui.backend.what_if.trial import prepare_change, try_change
     from ko_tui.cli.output import exit_status, print_json, print_lines
     from ko_tui.render.connectivity import connectivity_json, connectivity_lines
     from ko_tui.render.lines import BLANK
@@ -71,16 +71,16 @@ def run(args: argparse.Namespace) -> int:
     with opened(args) as session:
         copy = copy_for(session, args)
         try:
-            change: Callable[[], Applied | None] = partial(copy.nbctl, commands)
+            change: Callable[[], AppliedChange | None] = partial(copy.nbctl, commands)
             if not commands:
                 manifests = read_manifests(text, args.file, session.default_namespace)
-                change = applying(session, copy, manifests, delete=args.delete)
+                change = prepare_change(session, copy, manifests, delete=args.delete)
             compared = counter(tr("{done:,} of {count:,} pairs compared"))
             result = try_change(session, copy, change, compared, check)
-        except Refused as error:
+        except ObjectRefusedError as error:
             if not args.json:
                 raise
-            result = Comparison(refused=[error.what])
+            result = NetworkComparison(refused=[error.what])
         finally:
             progress()
             note_left(getattr(copy, "left", ()))

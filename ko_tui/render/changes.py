@@ -16,7 +16,7 @@ from ko_tui.util.escaping import one_line, utc_time
 if TYPE_CHECKING:
     from ko_tui.backend.history.connection_history import Fate, Turn
     from ko_tui.backend.history.database_log import Past
-    from ko_tui.backend.what_if.comparison import Comparison
+    from ko_tui.backend.reach.comparison import NetworkComparison
     from ko_tui.ovn.explain.changes import Change, Changes
 
 LONGEST = 120  # characters of a command
@@ -49,7 +49,7 @@ def detail_lines(change: Change, now: float) -> list[Line]:
     return [head, *text_lines(*change.parts), *text_lines(*change.by, tone="dim"), BLANK]
 
 
-def effect_lines(effect: Comparison | None) -> list[Line]:
+def effect_lines(effect: NetworkComparison | None) -> list[Line]:
     """Return which connections a change broke or allowed."""
     return (
         comparison_lines(effect) if effect else text_lines(N_("Effect on connections: unknown."), tone="warn")
@@ -62,7 +62,7 @@ def shortened(command: str) -> str:
 
 
 def changes_lines(
-    found: Changes, past: Past, now: float, effects: Sequence[Comparison | None] = ()
+    found: Changes, past: Past, now: float, effects: Sequence[NetworkComparison | None] = ()
 ) -> list[Line]:
     """A line for each change and its effect, then what is not listed, and how far the history goes back."""
     lines = list[Line]()
@@ -181,9 +181,11 @@ def change_json(change: Change) -> dict[str, object]:
     }
 
 
-def changes_json(found: Changes, past: Past, effects: Sequence[Comparison | None]) -> dict[str, object]:
+def changes_json(
+    found: Changes, past: Past, effects: Sequence[NetworkComparison | None]
+) -> dict[str, object]:
     """Return the changes as JSON."""
-    from ko_tui.backend.what_if.comparison import comparison_json
+    from ko_tui.backend.reach.comparison import comparison_json
 
     return {
         "since": utc_time(past.history.since),

@@ -16,7 +16,7 @@ from ko_tui.render.report import reach_groups, reach_reason, reach_state
 from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.reach.grid import Cell, Column, Grouping
+    from ko_tui.backend.reach.grid import GridCell, GridColumn, Grouping
 
 NAME_WIDTH = (9, 24)  # of the first column, at least and at most
 CELL_WIDTH = (4, 18)
@@ -34,7 +34,7 @@ th{color:#7aa2d6;position:sticky;top:0;background:#14171d}
 .good{color:#8fbf7f}.bad{color:#ec7a7a}.warn{color:#e0b46c}.dim{color:#8b93a1}"""
 
 
-def cell_line(cell: Cell | None) -> Line:
+def cell_line(cell: GridCell | None) -> Line:
     """Return ``yes``, ``no``, ``partly`` or ``unknown``; where the sources differ, ``8 yes, 1 no, 3 unknown``."""
     if cell is None or not cell.count:
         return [("-", "dim")]
@@ -54,13 +54,13 @@ def cell_line(cell: Cell | None) -> Line:
     return [*((f"{text}, ", tone) for text, tone in pieces[:-1]), pieces[-1]]
 
 
-def cell_piece(cell: Cell | None) -> Piece:
+def cell_piece(cell: GridCell | None) -> Piece:
     """Return the words of a cell in one tone."""
     line = cell_line(cell)
     return plain(line), line[0][1] if len(line) == 1 else "warn"
 
 
-def cell_reason_lines(column: Column, by: Grouping, name: str) -> list[Line]:
+def cell_reason_lines(column: GridColumn, by: Grouping, name: str) -> list[Line]:
     """Return each result and reason among the sources of a cell, and below it these sources."""
     if column.problem:
         return warnings([column.problem], "")
@@ -87,17 +87,17 @@ def column_width(title: str, cells: Iterable[str]) -> int:
     return max(CELL_WIDTH[0], min(CELL_WIDTH[1], cell_len(title)), *map(cell_len, cells))
 
 
-def grid_lines(columns: Sequence[Column], by: Grouping, width: int) -> list[Line]:
+def grid_lines(columns: Sequence[GridColumn], by: Grouping, width: int) -> list[Line]:
     """Return the grid for ``width`` cells; columns without room follow below, under the same names."""
-    from ko_tui.backend.reach.grid import groups
+    from ko_tui.backend.reach.grid import group_names
 
-    names = groups(columns, by)
+    names = group_names(columns, by)
     first = name_width(names, by)
     lines: list[Line] = []
     waiting = [(column, _width(column, by)) for column in columns]
     while waiting:
         room = width - first
-        shown: list[tuple[Column, int]] = []
+        shown: list[tuple[GridColumn, int]] = []
         while waiting and (not shown or waiting[0][1] + 2 <= room):
             room -= waiting[0][1] + 2
             shown.append(waiting.pop(0))
@@ -116,14 +116,14 @@ def grid_lines(columns: Sequence[Column], by: Grouping, width: int) -> list[Line
     return lines
 
 
-def reason_lines(columns: Sequence[Column], most: int = 8) -> list[Line]:
+def reason_lines(columns: Sequence[GridColumn], most: int = 8) -> list[Line]:
     """Return the reasons why sources cannot connect, the most frequent first, with the Services that they are about."""
-    from ko_tui.backend.reach.grid import reasons
+    from ko_tui.backend.reach.grid import failure_reasons
 
     found: dict[str, tuple[int, list[str]]] = {}
     for column in columns:
         problem = [(column.problem, [""])] if column.problem else []
-        for why, sources in problem or reasons(column.results):
+        for why, sources in problem or failure_reasons(column.results):
             count, titles = found.get(why, (0, []))
             found[why] = (count + len(sources), [*titles, column.target.title])
     ordered = sorted(found.items(), key=lambda pair: -pair[1][0])
@@ -135,40 +135,40 @@ def reason_lines(columns: Sequence[Column], most: int = 8) -> list[Line]:
     return [[(tr("Why others cannot connect"), "head")], *lines] if lines else []
 
 
-def _width(column: Column, by: Grouping) -> int:
+def _width(column: GridColumn, by: Grouping) -> int:
     return column_width(column.target.title, (cell_piece(cell)[0] for cell in column.cells(by).values()))
 
 
-def why_words(column: Column, by: Grouping, name: str, most: int = 1) -> str:
+def why_words(column: GridColumn, by: Grouping, name: str, most: int = 1) -> str:
     """Return the most frequent reasons of one cell, with their number of sources."""
-    from ko_tui.backend.reach.grid import reasons
+    from ko_tui.backend.reach.grid import failure_reasons
 
-    found = reasons(column.of(by, name))
+    found = failure_reasons(column.of(by, name))
     if len(found) == 1:
         return tr(found[0][0])
     return "; ".join(f"{tr(why)} ({len(sources)})" for why, sources in found[:most])
 
 
-def grid_csv(columns: Sequence[Column], by: Grouping) -> str:
+def grid_csv(columns: Sequence[GridColumn], by: Grouping) -> str:
     """Return the grid as CSV, with a heading."""
-    from ko_tui.backend.reach.grid import groups
+    from ko_tui.backend.reach.grid import group_names
 
     target = io.StringIO()
     writer = csv.writer(target, lineterminator="\n")
     writer.writerow([by, *(column.target.title for column in columns)])
-    for name in groups(columns, by):
+    for name in group_names(columns, by):
         writer.writerow([name, *(cell_piece(column.cells(by).get(name))[0] for column in columns)])
     return target.getvalue()
 
 
-def grid_html(columns: Sequence[Column], by: Grouping, cluster: str = "") -> str:
+def grid_html(columns: Sequence[GridColumn], by: Grouping, cluster: str = "") -> str:
     """Return the grid as a page; the reasons are shown when the mouse is on a cell."""
-    from ko_tui.backend.reach.grid import groups
+    from ko_tui.backend.reach.grid import group_names
 
     title = html.escape(visible(tr("Reachability of Services {cluster}", cluster=cluster)).strip())
     heads = "".join(f"<th>{html.escape(visible(column.target.title))}</th>" for column in columns)
     rows = []
-    for name in groups(columns, by):
+    for name in group_names(columns, by):
         cells = []
         for column in columns:
             text, tone = cell_piece(column.cells(by).get(name))

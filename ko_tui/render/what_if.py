@@ -15,9 +15,9 @@ from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.endpoints import Endpoint
+    from ko_tui.backend.reach.comparison import NetworkComparison, PortRange
     from ko_tui.backend.reach.reachability import Reach
     from ko_tui.backend.trace.request import TraceRequest
-    from ko_tui.backend.what_if.comparison import Comparison, Ports
     from ko_tui.backend.what_if.repairs import Repair
 
 FEW = 6  # endpoints that are listed by name; of more, the namespaces are
@@ -35,7 +35,7 @@ class _Entry(NamedTuple):
     way: str
 
 
-def comparison_lines(result: Comparison, *, everyone: bool = False) -> list[Line]:
+def comparison_lines(result: NetworkComparison, *, everyone: bool = False) -> list[Line]:
     """A summary, then each endpoint that is concerned; with ``everyone`` all are listed by name."""
     notes = [*text_lines(*result.selected), *text_lines(*result.notes, tone="warn")]
     entries = _entries(result)
@@ -98,9 +98,9 @@ def _words(entry: _Entry, called: bool, count: int) -> str:
     return plural(count, "now reaches {count:,} destination", "now reaches {count:,} destinations")
 
 
-def _entries(result: Comparison) -> list[_Entry]:
+def _entries(result: NetworkComparison) -> list[_Entry]:
     """Return the effects with as few entries as say the same."""
-    found: dict[tuple[Any, ...], list[Ports]] = {}
+    found: dict[tuple[Any, ...], list[PortRange]] = {}
     for effect in result.effects:  # of a Service, each port has outcomes of its own
         way = effect.after if effect.kind == "moved" else ""
         way = tr("{hop} without SNAT", hop=way) if way and effect.before.startswith(f"{way} (SNAT") else way
@@ -147,7 +147,7 @@ def _names(ends: Iterable[Endpoint], most: int) -> str:
     return f"{', '.join(shown)} {tr(more)}".rstrip()
 
 
-def traffic_text(ranges: Sequence[Ports], source: Endpoint, destination: Endpoint) -> str:
+def traffic_text(ranges: Sequence[PortRange], source: Endpoint, destination: Endpoint) -> str:
     """Return ``TCP 80, UDP 53``, ``all traffic except TCP 80``, and the IP version where the other differs."""
     families = {r.family for r in ranges}
     texts = {family: _of_family([r for r in ranges if r.family == family]) for family in sorted(families)}
@@ -157,7 +157,7 @@ def traffic_text(ranges: Sequence[Ports], source: Endpoint, destination: Endpoin
     return join("; ", [tr("{traffic} over IPv{family}", family=f, traffic=text) for f, text in texts.items()])
 
 
-def _of_family(ranges: Sequence[Ports]) -> str:
+def _of_family(ranges: Sequence[PortRange]) -> str:
     named = [_range(str(r.protocol), r.low, r.high) for r in ranges]
     others = []
     if {r.protocol for r in ranges} == {"tcp"} and all(r.low == r.high for r in ranges):

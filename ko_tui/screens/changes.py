@@ -24,10 +24,10 @@ from ko_tui.widgets.side_pane import SidePane
 if TYPE_CHECKING:
     from ko_tui.backend.history.connection_history import Fate, Turn
     from ko_tui.backend.history.database_log import Past
+    from ko_tui.backend.reach.comparison import NetworkComparison
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
     from ko_tui.backend.trace.request import TraceRequest
-    from ko_tui.backend.what_if.comparison import Comparison
     from ko_tui.ovn.explain.changes import Change, Changes
     from ko_tui.screens.links import Found
 
@@ -165,12 +165,12 @@ class ChangesScreen(DetailsScreen["Change"]):
         more = self._effects.get(key) or text_lines(N_("Comparing connections."), tone="dim")
         self.pane.show_titled(render.detail_lines(change, self.found[2]) + more, stay=True)
 
-        def question(session: Session, cancel: Cancel) -> Comparison | None:
+        def question(session: Session, cancel: Cancel) -> NetworkComparison | None:
             from ko_tui.backend.history.connection_history import effect
 
             return effect(session, change, cancel=cancel)
 
-        def arrived(answer: Comparison | None) -> None:
+        def arrived(answer: NetworkComparison | None) -> None:
             self._effects[key] = render.effect_lines(answer)
             self.show_details()
 

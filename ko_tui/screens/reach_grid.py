@@ -31,8 +31,8 @@ from ko_tui.widgets.line_view import TextView
 from ko_tui.widgets.panel import ListPanel
 
 if TYPE_CHECKING:
-    from ko_tui.backend.reach.grid import Column as GridColumn
-    from ko_tui.backend.reach.grid import Grouping, Target
+    from ko_tui.backend.reach.grid import GridColumn
+    from ko_tui.backend.reach.grid import GridTarget, Grouping
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
     from ko_tui.screens.links import Found
@@ -101,13 +101,13 @@ class GridScreen(BaseScreen):
         super().load(fresh=fresh)
 
     def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> None:
-        from ko_tui.backend.reach.grid import reach_grid, targets
+        from ko_tui.backend.reach.grid import grid_targets, reach_grid
 
         # As on the command line, -n is the namespace of the sources where some are named, else of the Services.
         namespace = self.given.value("-n")
         is_source = selection(self.sources, namespace if self.sources else "")
         is_target = selection(self.given.value("--to"), "" if self.sources else namespace)
-        wanted = targets(session, is_target=is_target, cancel=cancel)
+        wanted = grid_targets(session, is_target=is_target, cancel=cancel)
         self.heard(cancel, wanted)
         with beside_keys():
             for column in reach_grid(session, wanted, is_source=is_source, cancel=cancel):
@@ -118,7 +118,7 @@ class GridScreen(BaseScreen):
             self.grid.empty = tr("No Service matches.")
         self._show()
 
-    def progressed(self, part: GridColumn | list[Target]) -> None:
+    def progressed(self, part: GridColumn | list[GridTarget]) -> None:
         if isinstance(part, list):
             self._wanted = len(part)
         else:
@@ -126,9 +126,9 @@ class GridScreen(BaseScreen):
         self._show()
 
     def _show(self) -> None:
-        from ko_tui.backend.reach.grid import groups
+        from ko_tui.backend.reach.grid import group_names
 
-        names = groups(self.columns, self.grouping)
+        names = group_names(self.columns, self.grouping)
         titles = [column.target.title for column in self.columns]
         self._turned = len(names) <= self._wanted
 

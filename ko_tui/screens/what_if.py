@@ -17,14 +17,14 @@ if TYPE_CHECKING:
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
     from ko_tui.backend.trace.request import TraceRequest
-    from ko_tui.backend.what_if.trial import Applied
+    from ko_tui.backend.what_if.trial import AppliedChange
 
 
 def what_if(words: str, session: Session, cancel: Cancel) -> list[Line]:
     """Return the effects of a file of manifests, or of ``nbctl COMMAND``, in lines. Raises as ``try_change`` does."""
     from ko_tui.backend.what_if.manifests import read_manifests, read_text
     from ko_tui.backend.what_if.ovn_copy import OvnCopy
-    from ko_tui.backend.what_if.trial import applying, try_change
+    from ko_tui.backend.what_if.trial import prepare_change, try_change
     from ko_tui.render.what_if import comparison_lines
 
     given = read_words("what-if", words)
@@ -37,10 +37,10 @@ def what_if(words: str, session: Session, cancel: Cancel) -> list[Line]:
     if first == "-":  # standard input is the keyboard
         raise UsageError(tr("Name a file, or commands of ovn-nbctl."), tr("For example: policy.yaml"))
     copy = OvnCopy(session, cancel=cancel)
-    change: Callable[[], Applied | None] = partial(copy.nbctl, others)
+    change: Callable[[], AppliedChange | None] = partial(copy.nbctl, others)
     if first not in NBCTL:
         manifests = read_manifests(read_text(first), first, given.value("-n") or session.default_namespace)
-        change = applying(session, copy, manifests, delete="--delete" in given.options)
+        change = prepare_change(session, copy, manifests, delete="--delete" in given.options)
     comparison = try_change(session, copy, change, partial(_check, cancel))
     return comparison_lines(comparison, everyone="--all" in given.options)
 

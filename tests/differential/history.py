@@ -18,8 +18,8 @@ from ko_tui.backend.history.connection_history import fate, session_of
 from ko_tui.backend.history.database_log import Past
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.trace.request import TraceRequest, parse_words
-from ko_tui.backend.what_if.manifests import Manifest
-from ko_tui.backend.what_if.northbound import Transaction
+from ko_tui.backend.what_if.manifests import ObjectManifest
+from ko_tui.backend.what_if.northbound import NorthboundTransaction
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.what_if.trial import WRITERS
 from ko_tui.errors import KoError
@@ -62,7 +62,7 @@ class Traffic:
         self.running: list[int] = []
         self.last = 0
 
-    def step(self, to: Transaction) -> None:
+    def step(self, to: NorthboundTransaction) -> None:
         if len(self.running) > 5 or (self.running and self.random.random() < 0.4):
             number, how = self.running.pop(self.random.randrange(len(self.running))), "delete"
         else:
@@ -82,7 +82,7 @@ class Traffic:
             mutate(to, "Address_Set", PEERS, ["addresses", how, ip])
 
 
-def mutate(to: Transaction, table: str, name: str, *mutations: list[object]) -> None:
+def mutate(to: NorthboundTransaction, table: str, name: str, *mutations: list[object]) -> None:
     to.operations.append(
         {"op": "mutate", "table": table, "where": [["name", "==", name]], "mutations": list(mutations)}
     )
@@ -113,7 +113,7 @@ def aimed(changes: Changes) -> list[Aimed]:
     def policy(pod: Pod, direction: str) -> tuple[Change, Change]:
         spec = {"podSelector": {"matchLabels": pod.labels}, "policyTypes": [direction], direction.lower(): []}
         manifest, remove = (
-            Manifest("NetworkPolicy", "aimed", "default", spec),
+            ObjectManifest("NetworkPolicy", "aimed", "default", spec),
             WRITERS["NetworkPolicy"].delete,
         )
         assert remove is not None
@@ -173,7 +173,7 @@ def one_history(seed: int, steps: int) -> list[str]:
         did, north = works(session, copy, request), copy.databases()["nb"]
         for number in range(steps):
             change, began = planned.get(number), time.time()
-            transaction = Transaction(copy.databases()["nb"] if change else north, RELEASE)
+            transaction = NorthboundTransaction(copy.databases()["nb"] if change else north, RELEASE)
             (change.make if change else traffic.step)(transaction)
             copy.transact(transaction.operations)
             ended = time.time()

@@ -24,14 +24,14 @@ from typing import Any
 
 import yaml
 
+from ko_tui.backend.reach.network_state import LOST
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.trace.request import parse_line
-from ko_tui.backend.what_if.comparison import LOST
-from ko_tui.backend.what_if.manifests import Manifest, read_manifests
+from ko_tui.backend.what_if.manifests import ObjectManifest, read_manifests
 from ko_tui.backend.what_if.networks import NAT_RULES
 from ko_tui.backend.what_if.ovn_copy import OvnCopy, copy_database
 from ko_tui.backend.what_if.repairs import Repair, find_repairs
-from ko_tui.backend.what_if.trial import applying
+from ko_tui.backend.what_if.trial import prepare_change
 from ko_tui.ovn.ovsdb.file import Database, loads
 from tests.lab.places import LabFailed
 from tests.lab.running import RunningLab
@@ -199,9 +199,9 @@ class Trial:
         else:
             store.create(kind, item)
 
-    def apply(self, manifests: Sequence[Manifest]) -> None:
+    def apply(self, manifests: Sequence[ObjectManifest]) -> None:
         """Do as ``kubectl apply`` and kube-ovn-controller."""
-        made = applying(self.session, self.database, manifests)().objects.values()
+        made = prepare_change(self.session, self.database, manifests)().objects.values()
         for each in filter(None, made):
             place = {"name": each.name, **({"namespace": each.namespace} if each.namespace else {})}
             metadata = {**place, "labels": each.labels, "annotations": each.annotations}
@@ -248,7 +248,7 @@ def judge(trial: Trial, random: Random, sample: int) -> tuple[str, str]:
         about = f"{fault.text or fault.objects}\n  {request.line()}: {found.why}"
         if not repairs:
             return kind, f"no repair: {about}"
-        trial.apply([Manifest.of(edit.kind, edit.changed) for edit in repairs[0].edits])
+        trial.apply([ObjectManifest.of(edit.kind, edit.changed) for edit in repairs[0].edits])
         told = predicted(repairs[0]) | {wanted}
         expected = {pair: broken[pair] != (pair in told) for pair in pairs}
         mended = trial.surely(expected)

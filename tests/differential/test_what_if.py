@@ -8,9 +8,10 @@ from random import Random
 import pytest
 
 from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.reach.changed_flows import WITH_PORT, port_boundaries
+from ko_tui.backend.reach.comparison import PROTOCOLS, comparable_endpoints, compare
+from ko_tui.backend.reach.network_state import NetworkState, Traffic
 from ko_tui.backend.session import SessionOptions, open_session
-from ko_tui.backend.what_if.changed_flows import WITH_PORT, edges
-from ko_tui.backend.what_if.comparison import PROTOCOLS, NetworkState, Service, compare, senders
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
 from ko_tui.ovn.language.match import comparisons, parsed
 from ko_tui.ovn.packet import TRANSPORTS, Protocol
@@ -40,7 +41,7 @@ def check(command: tuple[str, ...], ends: int, seed: int) -> int:
         changed = copy.databases()
     before, after = (NetworkState(session, inventory, each) for each in (unchanged, changed))
     random = Random(seed)
-    everybody = [end for end in senders(inventory.endpoints) if end.kind != "node"]
+    everybody = [end for end in comparable_endpoints(inventory.endpoints) if end.kind != "node"]
     chosen = random.sample(everybody, ends)
     found = set()
     for effect in compare(before, after, everybody).effects:
@@ -53,7 +54,7 @@ def check(command: tuple[str, ...], ends: int, seed: int) -> int:
     trees = (tree for text in texts if WITH_PORT.search(text) and (tree := parsed(text)) is not None)
     terms = (term for tree in trees for term in comparisons(tree))
     of_ports = (term for term in terms if term.field.name.partition(".")[0] in TRANSPORTS)
-    ports = sorted({1, *(edge for term in of_ports for edge in edges(term))} - {0, 65536})
+    ports = sorted({1, *(edge for term in of_ports for edge in port_boundaries(term))} - {0, 65536})
     count = 0
     services = [end for end in inventory.endpoints if end.kind == "service" and end.ips]
     for source in chosen:
@@ -64,7 +65,7 @@ def check(command: tuple[str, ...], ends: int, seed: int) -> int:
                 for protocol in PROTOCOLS:
                     numbers = {80, random.choice(ports)} if protocol is not Protocol.ICMP else {0}
                     for port in numbers if end.kind != "service" else _served(end, protocol):
-                        service = Service(family, protocol, port)
+                        service = Traffic(family, protocol, port)
                         was, will = (state.outcome(source, end, service).text for state in (before, after))
                         told = [
                             one[3:]

@@ -17,12 +17,13 @@ from random import Random
 from typing import Any, NamedTuple
 
 from ko_tui.backend.cluster.southbound import backup_argv
+from ko_tui.backend.reach.changed_flows import changes_between
+from ko_tui.backend.reach.comparison import NetworkComparison, comparable_endpoints, compare
+from ko_tui.backend.reach.network_state import NetworkState
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.source import NETWORK_POLICIES, SECURITY_GROUPS
-from ko_tui.backend.what_if.changed_flows import changes_between
-from ko_tui.backend.what_if.comparison import Comparison, NetworkState, compare, senders
-from ko_tui.backend.what_if.manifests import Manifest
-from ko_tui.backend.what_if.northbound import Transaction
+from ko_tui.backend.what_if.manifests import ObjectManifest
+from ko_tui.backend.what_if.northbound import NorthboundTransaction
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.what_if.trial import WRITERS, as_applied, kube_ovn_release
 from ko_tui.ovn.ovsdb.file import loads
@@ -52,7 +53,7 @@ class Change(NamedTuple):
     """What is done, to the copy and to the lab: ``make`` gets the northbound contents and returns operations."""
 
     text: str
-    make: Callable[[Transaction], None]
+    make: Callable[[NorthboundTransaction], None]
 
 
 @dataclass
@@ -135,7 +136,7 @@ class Changes:
         return change
 
     def _object(self, kind: str, name: str, namespace: str, spec: dict[str, Any]) -> Change:
-        manifest = as_applied(self.session, Manifest(kind, name, namespace, spec))
+        manifest = as_applied(self.session, ObjectManifest(kind, name, namespace, spec))
         put = WRITERS[kind].put
         return Change(f"{kind} {name} {json.dumps(spec)}", lambda to: put(self.session, manifest, to))
 
@@ -176,7 +177,7 @@ class Changes:
             if self.random.random() < 0.6 or (way == "egress" and not spec["policyTypes"]):
                 spec["policyTypes"].append(way.capitalize())
                 spec[way] = [self._rule(peers) for _ in range(self.random.randint(0, 2))]
-        manifest = Manifest("NetworkPolicy", f"random-{self._number}", namespace, spec)
+        manifest = ObjectManifest("NetworkPolicy", f"random-{self._number}", namespace, spec)
         remove = WRITERS["NetworkPolicy"].delete
         assert remove is not None
         return (
@@ -221,7 +222,7 @@ class Changes:
         action = self.random.choice(["drop", "drop", "allow"])
         route = {"priority": 31500, "match": match, "action": action}
 
-        def remove(to: Transaction) -> None:
+        def remove(to: NorthboundTransaction) -> None:
             (router,) = to.database.find("Logical_Router", ("_uuid", "policies"), record="ovn-cluster")
             kept = [
                 ("uuid", str(row["_uuid"]))
@@ -262,12 +263,12 @@ class Changes:
     def _acl(self) -> tuple[Change, Change]:
         """ACLs of an existing policy's port group, taken off and put back."""
 
-        def swap(to: Transaction, *, empty: bool) -> None:
+        def swap(to: NorthboundTransaction, *, empty: bool) -> None:
             if empty:
                 to.change("Port_Group", {"name": "np1.prod"}, {"acls": []})
                 return
             (policy,) = self.session.source.list(NETWORK_POLICIES).items
-            manifest = Manifest("NetworkPolicy", policy.name, policy.namespace, policy.spec)
+            manifest = ObjectManifest("NetworkPolicy", policy.name, policy.namespace, policy.spec)
             WRITERS["NetworkPolicy"].put(self.session, manifest, to)
 
         return (
@@ -278,7 +279,7 @@ class Changes:
     def _port(self) -> tuple[Change, Change]:
         pod = self.random.choice([pod for pod in PODS if pod.real])
 
-        def enable(enabled: bool) -> Callable[[Transaction], None]:
+        def enable(enabled: bool) -> Callable[[NorthboundTransaction], None]:
             return lambda to: to.change("Logical_Switch_Port", {"name": pod.lsp}, {"enabled": enabled})
 
         return Change(f"disable {pod.lsp}", enable(False)), Change(f"enable {pod.lsp}", enable(True))
@@ -292,7 +293,7 @@ class Judge:
         self.tally = Tally()
         self.state: NetworkState | None = None
         real = {pod.key for pod in PODS if pod.real}
-        ends = senders(session.inventory().endpoints)
+        ends = comparable_endpoints(session.inventory().endpoints)
         self.sources = [
             end for end in ends if end.kind == "node" or (end.key in real and end.kind != "attachment")
         ]
@@ -355,7 +356,7 @@ class Judge:
         contents = loads(place.run(*backup_argv("sb")).stdout.encode(), "sb")
         return len(changes_between(contents, self.state.simulator.southbound.database).flows)
 
-    def _predict(self, change: Change) -> Comparison:
+    def _predict(self, change: Change) -> NetworkComparison:
         """Do as ``try_change`` does, but keep the last state: it is the next one's to begin with."""
         inventory = self.session.inventory()
         with OvnCopy(self.session) as copy:
@@ -364,11 +365,11 @@ class Judge:
             self._in_copy(copy, change)
             after = NetworkState(self.session, inventory, copy.databases())
         before, self.state = self.state, after
-        result = compare(before, after, senders(inventory.endpoints))
+        result = compare(before, after, comparable_endpoints(inventory.endpoints))
         before.close()
         return result
 
-    def _effects(self, result: Comparison) -> dict[Probe, str]:
+    def _effects(self, result: NetworkComparison) -> dict[Probe, str]:
         """Return what is predicted for each probe that changes."""
         found: dict[tuple[str, str], list[tuple[str, Any]]] = {}
         for effect in result.effects:
@@ -389,7 +390,7 @@ class Judge:
         return {probe: kind for probe in self.everything if (kind := fate(probe))}
 
     def _in_copy(self, copy: OvnCopy, change: Change) -> None:
-        transaction = Transaction(copy.databases()["nb"], kube_ovn_release(self.session))
+        transaction = NorthboundTransaction(copy.databases()["nb"], kube_ovn_release(self.session))
         change.make(transaction)
         copy.transact(transaction.operations)
         copy.settle()
@@ -397,7 +398,7 @@ class Judge:
     def _in_lab(self, change: Change) -> None:
         place = self.cluster.central_place(self.cluster.leader("nb"))
         contents = place.run(*backup_argv("nb")).stdout
-        transaction = Transaction(loads(contents.encode(), "nb"), kube_ovn_release(self.session))
+        transaction = NorthboundTransaction(loads(contents.encode(), "nb"), kube_ovn_release(self.session))
         change.make(transaction)
         words = json.dumps(["OVN_Northbound", *transaction.operations])
         answer = place.run("ovsdb-client", "transact", "unix:/var/run/ovn/ovnnb_db.sock", words).stdout

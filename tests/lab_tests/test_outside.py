@@ -20,7 +20,7 @@ from ko_tui.backend.trace.request import parse_line, parse_words
 from ko_tui.backend.what_if.manifests import read_manifests
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.what_if.repairs import Repair, find_repairs
-from ko_tui.backend.what_if.trial import applying, try_change
+from ko_tui.backend.what_if.trial import prepare_change, try_change
 from ko_tui.ovn.output.trace_model import Verdict
 from tests.lab.cluster import Lab
 from tests.lab.places import NETNS, run, script, until
@@ -329,7 +329,7 @@ def test_a_missing_dnat_rule_is_repaired(lab_cluster: Lab, session: Session, gat
     ]
     (written,) = read_manifests(repair.edits[0].texts()[1], "repair.yaml", "default")
     copy = OvnCopy(session)
-    again = try_change(session, copy, applying(session, copy, [written]), lambda _done, _all: None)
+    again = try_change(session, copy, prepare_change(session, copy, [written]), lambda _done, _all: None)
     assert again.effects == repair.result.effects and again.selected[-1].endswith("1 pod: vpc2/tenant-a")
     assert not connects(outside, 8025)
     rule = f"SHARED_DNAT -d {EIP} -p tcp --dport {spec['externalPort']} -j DNAT --to-destination "

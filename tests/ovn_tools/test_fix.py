@@ -261,7 +261,7 @@ def test_nat_routes_gateways_and_endpoints(
     fault: Fault, packet: str, added: dict[str, str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(
-        "ko_tui.backend.what_if.repairs.senders", lambda ends: []
+        "ko_tui.backend.what_if.repairs.comparable_endpoints", lambda ends: []
     )  # the lab judges side effects
     monkeypatch.setattr("ko_tui.backend.what_if.repairs.MOST", 1)
     with demo_with(fault, tmp_path) as cluster:

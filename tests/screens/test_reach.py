@@ -52,7 +52,7 @@ async def test_the_port_of_a_pod_is_what_its_policy_allows(running: Running) -> 
 
 @drives("go.reach", "grid.by", "grid.filter", "cells.left", "cells.right", "list.choose")
 async def test_the_grid_of_all_services(running: Running, monkeypatch: pytest.MonkeyPatch) -> None:
-    every = grid.targets
+    every = grid.grid_targets
     monkeypatch.setattr(
         grid,
         "targets",

@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 
 from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.reach.comparison import NetworkComparison
 from ko_tui.backend.reach.reachability import Reach
 from ko_tui.backend.trace.request import TraceRequest
-from ko_tui.backend.what_if.comparison import Comparison
 from tests.screens.conftest import Running, open_demo
 from tests.screens.driving import drives
 
@@ -25,8 +25,8 @@ async def test_the_effects_of_a_file_open_as_text(
         assert delete
         tried.extend(map(str, manifests))
 
-    monkeypatch.setattr("ko_tui.backend.what_if.trial.applying", applying)
-    monkeypatch.setattr("ko_tui.backend.what_if.trial.try_change", lambda *_: Comparison())
+    monkeypatch.setattr("ko_tui.backend.what_if.trial.prepare_change", applying)
+    monkeypatch.setattr("ko_tui.backend.what_if.trial.try_change", lambda *_: NetworkComparison())
     file = tmp_path / "policy.yaml"
     file.write_text("{kind: NetworkPolicy, metadata: {name: web}}")
     async with running((80, 24), open_session=open_demo) as driven:

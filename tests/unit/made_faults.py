@@ -13,15 +13,15 @@ import msgspec
 import yaml
 
 from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.copied_source import ChangedObjects, CopiedSource
 from ko_tui.backend.cluster.policies import KINDS
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.source import ENDPOINT_SLICES, Resource
 from ko_tui.backend.trace.lookup import listed
-from ko_tui.backend.what_if.comparison import Changed, CopiedSource
 from ko_tui.backend.what_if.manifests import read_manifests
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
-from ko_tui.backend.what_if.trial import applying
+from ko_tui.backend.what_if.trial import prepare_change
 from tests.lab.topology import mac
 
 
@@ -98,7 +98,7 @@ def mistyped_fip(field: str) -> Fault:
     )
 
 
-def _changed(demo: Session, text: str) -> Changed:
+def _changed(demo: Session, text: str) -> ChangedObjects:
     found: dict[tuple[Resource, str], KubeObject | None] = {}
     for item in yaml.safe_load(text) or ():
         new, kind = msgspec.convert(item, KubeObject), KINDS.get(item["kind"], ENDPOINT_SLICES)
@@ -118,7 +118,9 @@ def demo_with(fault: str | Fault, folder: Path) -> Iterator[Session]:
     with OvnCopy(demo) as copy, contextlib.closing(Connection(prepared, demo.options)) as cluster:
         if commands:
             copy.nbctl(shlex.split(commands))
-        applied = applying(cluster, copy, read_manifests(text, "fault.yaml", "default") if text else [])()
+        applied = prepare_change(
+            cluster, copy, read_manifests(text, "fault.yaml", "default") if text else []
+        )()
         databases = copy.databases()
         for name in databases:
             shutil.copy(copy._directory / f"{name}.db", folder)

@@ -7,7 +7,7 @@ from contextlib import closing
 
 import pytest
 
-from ko_tui.backend.reach.grid import Column, grid_json, groups, reach_grid, targets
+from ko_tui.backend.reach.grid import GridColumn, grid_json, grid_targets, group_names, reach_grid
 from ko_tui.backend.session import SessionOptions, open_session
 from ko_tui.backend.source import Cancel
 from ko_tui.cli import main
@@ -16,22 +16,22 @@ from ko_tui.render.lines import plain
 
 
 @pytest.fixture(scope="module")
-def columns() -> list[Column]:
+def columns() -> list[GridColumn]:
     with closing(open_session(SessionOptions(demo=True))) as demo:
-        wanted = targets(demo, is_target=lambda end: end.name in ("hairpin", "sticky"))
+        wanted = grid_targets(demo, is_target=lambda end: end.name in ("hairpin", "sticky"))
         return list(reach_grid(demo, wanted, is_source=lambda end: end.namespace in ("default", "vpc2")))
 
 
-def test_cells_count_the_sources_of_a_group(columns: list[Column]) -> None:
+def test_cells_count_the_sources_of_a_group(columns: list[GridColumn]) -> None:
     assert [column.target.title for column in columns] == ["hairpin:80", "sticky:80"]
-    assert groups(columns, "namespace") == ["default", "vpc2"]
+    assert group_names(columns, "namespace") == ["default", "vpc2"]
     cell = columns[0].cells("namespace")["default"]
     assert (cell.count, cell.reached, cell.unknown) == (12, 8, 3)
     assert len(columns[0].of("namespace", "vpc2")) == 2
     assert "ovn-default" in columns[0].cells("subnet")
 
 
-def test_a_narrow_terminal_gets_the_other_columns_below(columns: list[Column]) -> None:
+def test_a_narrow_terminal_gets_the_other_columns_below(columns: list[GridColumn]) -> None:
     wide = [plain(line) for line in grid_lines(columns, "namespace", 80)]
     assert wide[0].split() == ["NAMESPACE", "hairpin:80", "sticky:80"] and len(wide) == 3
     assert wide[2].split() == ["vpc2", "no", "no"]
@@ -39,7 +39,7 @@ def test_a_narrow_terminal_gets_the_other_columns_below(columns: list[Column]) -
     assert len(narrow) == 7 and max(map(len, narrow)) <= 34
 
 
-def test_a_cell_tells_what_is_not_certain(columns: list[Column]) -> None:
+def test_a_cell_tells_what_is_not_certain(columns: list[GridColumn]) -> None:
     words = [[cell_piece(cell)[0] for cell in column.cells("namespace").values()] for column in columns]
     assert "8 yes, 1 no, 3 unknown" in words[0]
     assert cell_piece(columns[1].cells("pod")["default/client"]) == ("partly", "warn"), (
@@ -47,7 +47,7 @@ def test_a_cell_tells_what_is_not_certain(columns: list[Column]) -> None:
     )
 
 
-def test_files(columns: list[Column]) -> None:
+def test_files(columns: list[GridColumn]) -> None:
     assert grid_csv(columns, "namespace").splitlines()[2] == "vpc2,no,no"
     page = grid_html(columns, "namespace")
     assert '<td class="bad" title="' in page and "No load balancer of VPC vpc2 serves" in page
@@ -60,7 +60,7 @@ def test_it_ends_when_cancelled() -> None:
     cancel = Cancel()
     cancel.cancel()
     with closing(open_session(SessionOptions(demo=True))) as demo:
-        assert list(reach_grid(demo, targets(demo), cancel=cancel)) == []
+        assert list(reach_grid(demo, grid_targets(demo), cancel=cancel)) == []
 
 
 def test_the_command_line(capsys: pytest.CaptureFixture[str]) -> None:

@@ -12,8 +12,8 @@ import pytest
 
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.what_if import trial
-from ko_tui.backend.what_if.limits import Refused, check_limits
-from ko_tui.backend.what_if.manifests import Manifest, Unsupported, read_manifests
+from ko_tui.backend.what_if.limits import ObjectRefusedError, check_limits
+from ko_tui.backend.what_if.manifests import ObjectManifest, UnsupportedChangeError, read_manifests
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
 
 SG = "{{kind: SecurityGroup, metadata: {{name: a}}, spec: {{ingressRules: [{{ipVersion: ipv4, {}, policy: allow}}]}}}}"
@@ -35,7 +35,7 @@ def refused(demo: Session, text: str, release: tuple[int, int] = (1, 16)) -> str
     """Return why an object is refused, "" when it is not."""
     try:
         check_limits(demo, read_manifests(text, "a.yaml", "default"), release)
-    except Refused as error:
+    except ObjectRefusedError as error:
         return error.what.partition(": ")[2]
     return ""
 
@@ -140,8 +140,8 @@ def test_the_verdicts_of_kube_ovn(demo: Session, tag: str, monkeypatch: pytest.M
         kind, name, spec = (case["object"][part] for part in ("kind", "metadata", "spec"))
         namespace, why = "default" if kind in ("NetworkPolicy", "Service") else "", ""
         try:
-            trial.applying(demo, OvnCopy(demo), [Manifest(kind, name["name"], namespace, spec)])
-        except (Refused, Unsupported) as error:
+            trial.prepare_change(demo, OvnCopy(demo), [ObjectManifest(kind, name["name"], namespace, spec)])
+        except (ObjectRefusedError, UnsupportedChangeError) as error:
             why = error.what
         if bool(why) != bool(case["refused_by"][tag]) and not LATER.search(why):
             wrong.append((kind, spec, why))

@@ -10,15 +10,22 @@ from pathlib import Path
 import pytest
 
 from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.reach.comparison import (
+    Effect,
+    NetworkComparison,
+    PortRange,
+    comparable_endpoints,
+    compare,
+)
+from ko_tui.backend.reach.network_state import NetworkState
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.snapshot.source import demo_path
 from ko_tui.backend.source import NETWORK_POLICIES, SECURITY_GROUPS, SERVICES, Forbidden, Resource
-from ko_tui.backend.what_if.comparison import Comparison, Effect, NetworkState, Ports, compare, senders
-from ko_tui.backend.what_if.manifests import Manifest, Unsupported, read_manifests
+from ko_tui.backend.what_if.manifests import ObjectManifest, UnsupportedChangeError, read_manifests
 from ko_tui.backend.what_if.networks import missing
-from ko_tui.backend.what_if.northbound import Transaction
+from ko_tui.backend.what_if.northbound import NorthboundTransaction
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
-from ko_tui.backend.what_if.trial import WRITERS, applying, as_applied, kube_ovn_release
+from ko_tui.backend.what_if.trial import WRITERS, as_applied, kube_ovn_release, prepare_change
 from ko_tui.cli import main
 from ko_tui.ovn.ovsdb.file import Database
 from ko_tui.ovn.packet import Protocol
@@ -33,12 +40,12 @@ def demo() -> Iterator[Session]:
     found.close()
 
 
-def compared(demo: Session, changed: Database, keys: Sequence[str]) -> Comparison:
+def compared(demo: Session, changed: Database, keys: Sequence[str]) -> NetworkComparison:
     inventory = demo.inventory()
     saved = demo.source.database  # type: ignore[attr-defined]
     before = NetworkState(demo, inventory, {"nb": saved("nb"), "sb": saved("sb")})
     after = NetworkState(demo, inventory, {"nb": saved("nb"), "sb": changed})
-    ends = [end for end in senders(inventory.endpoints) if end.key in keys]
+    ends = [end for end in comparable_endpoints(inventory.endpoints) if end.key in keys]
     return compare(before, after, ends)
 
 
@@ -72,8 +79,8 @@ def test_the_same_flows_change_nothing(demo: Session) -> None:
 
 def test_many_endpoints_are_told_by_namespace() -> None:
     pods = tuple(Endpoint("pod", f"p{n}", f"ns{n % 8}", ("10.0.0.1",), lsp=f"p{n}") for n in range(100))
-    effect = Effect(pods[1:], pods[:1], (Ports(4, Protocol.TCP, 80, 90),), "connected", "")
-    lines = [plain(line) for line in comparison_lines(Comparison([effect], ends=pods))]
+    effect = Effect(pods[1:], pods[:1], (PortRange(4, Protocol.TCP, 80, 90),), "connected", "")
+    lines = [plain(line) for line in comparison_lines(NetworkComparison([effect], ends=pods))]
     assert lines[2:] == [
         "ns0/p0",
         "  - loses 99 callers (TCP 80-90): ns1 (13), ns2 (13), ns3 (13), ns0 (12), ns4 (12), ns5 (12) "
@@ -90,8 +97,8 @@ def test_objects_are_written_as_kube_ovn_has_written_them(
     database: Database = demo.source.database("nb")  # type: ignore[attr-defined]
     assert kube_ovn_release(demo) == (1, 12)
     for thing in demo.source.list(resource).items:
-        transaction = Transaction(database, (1, 12))
-        WRITERS[kind].put(demo, Manifest(kind, thing.name, thing.namespace, thing.spec), transaction)
+        transaction = NorthboundTransaction(database, (1, 12))
+        WRITERS[kind].put(demo, ObjectManifest(kind, thing.name, thing.namespace, thing.spec), transaction)
         written = [one["row"] for one in transaction.operations if one["table"] == "ACL"]
         parents = {dict(row["external_ids"][1])["parent"] for row in written}
         rows = database.table("ACL").rows()
@@ -107,7 +114,7 @@ def test_objects_are_written_as_kube_ovn_has_written_them(
 
 def written(demo: Session, text: str, release: tuple[int, int]) -> list[tuple[str, int, str, str]]:
     (manifest,) = read_manifests(text, "a.yaml", "default")
-    transaction = Transaction(demo.source.database("nb"), release)  # type: ignore[attr-defined]
+    transaction = NorthboundTransaction(demo.source.database("nb"), release)  # type: ignore[attr-defined]
     WRITERS[manifest.kind].put(demo, as_applied(demo, manifest), transaction)
     rows = [one["row"] for one in transaction.operations if one["table"] in ("ACL", "Logical_Router_Policy")]
     return [(row.get("direction", ""), row["priority"], row["match"], row["action"]) for row in rows]
@@ -159,7 +166,7 @@ spec:
     assert written(demo, newer, (1, 16)) == [
         ("to-lport", 29825, match.format(family, family), "allow-related") for family in (4, 6)
     ]
-    with pytest.raises(Unsupported, match=r"needs Kube-OVN 1\.13"):
+    with pytest.raises(UnsupportedChangeError, match=r"needs Kube-OVN 1\.13"):
         written(demo, policy, (1, 12))
 
 
@@ -195,9 +202,9 @@ def test_a_private_subnet_and_a_policy_route(demo: Session) -> None:
     ],
 )
 def test_what_is_not_known_is_refused(demo: Session, text: str, part: str) -> None:
-    with pytest.raises(Unsupported) as refused:
+    with pytest.raises(UnsupportedChangeError) as refused:
         if text.startswith("{kind: Deployment"):
-            applying(demo, OvnCopy(demo), read_manifests(text, "a.yaml", "default"))
+            prepare_change(demo, OvnCopy(demo), read_manifests(text, "a.yaml", "default"))
         else:
             written(demo, text, (1, 12))
     assert refused.value.what in (f"what-if cannot apply {part}.", f"Unknown field in {part}.")
@@ -243,8 +250,8 @@ def test_the_endpoints_of_services_are_those_that_kube_ovn_has_written(demo: Ses
     database: Database = demo.source.database("nb")  # type: ignore[attr-defined]
     for name in ("web", "kube-dns"):
         (service,) = (each for each in demo.source.list(SERVICES).items if each.name == name)
-        transaction = Transaction(database, (1, 12))
-        whole = Manifest("Service", service.name, service.namespace, service.spec)
+        transaction = NorthboundTransaction(database, (1, 12))
+        whole = ObjectManifest("Service", service.name, service.namespace, service.spec)
         WRITERS["Service"].put(demo, whole, transaction)
         assert transaction.operations == []
 

@@ -12,14 +12,16 @@ from msgspec import Struct, field
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.copied_source import CopiedSource
 from ko_tui.backend.history.database_log import NoHistory, Past, both_pasts, moment, present, services
+from ko_tui.backend.reach.comparison import NetworkComparison, comparable_endpoints, compare
+from ko_tui.backend.reach.network_state import NetworkState
 from ko_tui.backend.session import Session
 from ko_tui.backend.trace.local import judge_local, use_simulator
 from ko_tui.backend.trace.model import TracePlan, TraceResult
 from ko_tui.backend.trace.plan import make_plan
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.backend.trace.run import trace_way_back
-from ko_tui.backend.what_if.comparison import Comparison, CopiedSource, NetworkState, compare, senders
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.changes import TOGETHER, Change, changes
@@ -174,7 +176,7 @@ def _causes(
     return sorted(related, key=lambda each: abs(time - each.time))[:1]
 
 
-def effect(cluster: Connection, change: Change, **options: Any) -> Comparison | None:
+def effect(cluster: Connection, change: Change, **options: Any) -> NetworkComparison | None:
     """Return which connections a change broke and which it allowed; None where the logs lack the flows of then."""
     north, south = (past.history for past in both_pasts(cluster, **options))
     begin = north.count_to(change.first - 1)
@@ -190,7 +192,7 @@ def effect(cluster: Connection, change: Change, **options: Any) -> Comparison | 
         for n, s in ((begin, first), (end, last))
     )
     try:
-        return compare(before, after, senders(inventory.endpoints))
+        return compare(before, after, comparable_endpoints(inventory.endpoints))
     finally:
         before.close()
         after.close()

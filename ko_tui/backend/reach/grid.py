@@ -21,7 +21,7 @@ Grouping = Literal["namespace", "subnet", "node", "pod"]
 GROUPINGS: tuple[Grouping, ...] = ("namespace", "subnet", "node", "pod")
 
 
-class Target(Struct, frozen=True):
+class GridTarget(Struct, frozen=True):
     """A Service's first port. ``title`` is its name and port, with the namespace where several have the name."""
 
     service: Endpoint
@@ -29,7 +29,7 @@ class Target(Struct, frozen=True):
     title: str
 
 
-class Cell(Struct, frozen=True):
+class GridCell(Struct, frozen=True):
     """How many of ``count`` sources can connect; ``partly`` only some connections; ``unknown`` could not be traced."""
 
     count: int = 0
@@ -38,15 +38,15 @@ class Cell(Struct, frozen=True):
     partly: int = 0
 
 
-class Column(Struct, frozen=True):
+class GridColumn(Struct, frozen=True):
     """Who reaches one Service. ``problem`` says why nothing could be traced."""
 
-    target: Target
+    target: GridTarget
     results: Sequence[Reach] = ()
     problem: str = ""
-    _cells: dict[Grouping, dict[str, Cell]] = {}
+    _cells: dict[Grouping, dict[str, GridCell]] = {}
 
-    def cells(self, by: Grouping) -> dict[str, Cell]:
+    def cells(self, by: Grouping) -> dict[str, GridCell]:
         """Return a cell for each group with sources."""
         if by not in self._cells:
             found: dict[str, list[bool | str | None]] = {}
@@ -54,7 +54,7 @@ class Column(Struct, frozen=True):
                 state = "partly" if one.partly else one.reached
                 found.setdefault(group_of(one.source, by), []).append(state)
             self._cells[by] = {
-                name: Cell(len(each), *map(each.count, (True, None, "partly")))
+                name: GridCell(len(each), *map(each.count, (True, None, "partly")))
                 for name, each in found.items()
             }
         return self._cells[by]
@@ -75,17 +75,17 @@ def group_of(source: Endpoint, by: Grouping) -> str:
     return own[by]
 
 
-def groups(columns: Iterable[Column], by: Grouping) -> list[str]:
+def group_names(columns: Iterable[GridColumn], by: Grouping) -> list[str]:
     """Return the names of all groups with sources, in order."""
     return sorted({name for column in columns for name in column.cells(by)})
 
 
-def targets(
+def grid_targets(
     cluster: Connection,
     *,
     is_target: Callable[[Endpoint], bool] = lambda _end: True,
     cancel: Cancel | None = None,
-) -> list[Target]:
+) -> list[GridTarget]:
     """Return the Services that have an address and a port, by namespace and name."""
     ends = cluster.inventory(cancel=cancel).endpoints
     services = [end for end in ends if end.kind == "service" and end.ips and end.ports and is_target(end)]
@@ -95,32 +95,32 @@ def targets(
         port = service_ports(end)[0]
         name = end.name if names[end.name] == 1 else f"{end.namespace}/{end.name}"
         request = TraceRequest("everybody", end.key, port.protocol, dst_port=port.number)
-        found.append(Target(end, request, f"{name}:{port.number}"))
+        found.append(GridTarget(end, request, f"{name}:{port.number}"))
     return found
 
 
 def reach_grid(
     cluster: Connection,
-    wanted: Sequence[Target],
+    wanted: Sequence[GridTarget],
     *,
     is_source: Callable[[Endpoint], bool] = lambda _end: True,
     cancel: Cancel | None = None,
-) -> Iterator[Column]:
+) -> Iterator[GridColumn]:
     """Yield a column for each target as it is ready; ends early when cancelled. Raises ClusterError kinds."""
     reachability = Reachability(cluster, cancel=cancel)
     for target in wanted:
         if cancel is not None and cancel.cancelled:
             return
         try:
-            column = Column(target, reachability.to(target.request, is_source=is_source))
+            column = GridColumn(target, reachability.to(target.request, is_source=is_source))
         except (ClusterError, UsageError) as error:
-            column = Column(target, problem=error.what)
+            column = GridColumn(target, problem=error.what)
         if cancel is not None and cancel.cancelled:  # it holds a part of the sources only
             return
         yield column
 
 
-def grid_json(columns: Sequence[Column], by: Grouping) -> list[dict[str, object]]:
+def grid_json(columns: Sequence[GridColumn], by: Grouping) -> list[dict[str, object]]:
     """Return one object for each Service: its cells, each with the reasons of those that cannot connect."""
     return [
         {
@@ -133,7 +133,7 @@ def grid_json(columns: Sequence[Column], by: Grouping) -> list[dict[str, object]
                     "sources": cell.count,
                     "reached": cell.reached,
                     "unknown": cell.unknown,
-                    "reasons": {str(why): keys for why, keys in reasons(column.of(by, name))},
+                    "reasons": {str(why): keys for why, keys in failure_reasons(column.of(by, name))},
                 }
                 for name, cell in sorted(column.cells(by).items())
             },
@@ -142,7 +142,7 @@ def grid_json(columns: Sequence[Column], by: Grouping) -> list[dict[str, object]
     ]
 
 
-def reasons(results: Iterable[Reach]) -> list[tuple[str, list[str]]]:
+def failure_reasons(results: Iterable[Reach]) -> list[tuple[str, list[str]]]:
     """Return each reason why sources cannot connect, with their names, the most frequent first."""
     failed = sorted((one for one in results if not one.reached), key=lambda one: one.why)
     found = [

@@ -14,7 +14,7 @@ from typing import Any
 from ko_tui.backend.cluster.connection import Connection
 from ko_tui.backend.cluster.policies import KINDS, content_of
 from ko_tui.backend.source import NAMESPACES, ApiUnavailable, NotFound, NotInSnapshot
-from ko_tui.backend.what_if.manifests import Manifest, Unsupported
+from ko_tui.backend.what_if.manifests import ObjectManifest, UnsupportedChangeError
 from ko_tui.catalog import text_for
 from ko_tui.errors import ClusterError, UsageError
 from ko_tui.i18n import N_, tr
@@ -28,17 +28,17 @@ LAST_PORT = 65535
 LISTS = {"addresses": "address", "cidrs": "cidr"}
 
 
-class Refused(UsageError):
+class ObjectRefusedError(UsageError):
     """An object that would not take effect."""
 
     title = N_("No connection changes")
 
-    manifest: Manifest
+    manifest: ObjectManifest
 
 
-def _refused(by: str, manifest: Manifest, problem: str) -> Refused:
+def _refused(by: str, manifest: ObjectManifest, problem: str) -> ObjectRefusedError:
     thing = f"{manifest.kind} {manifest.key}"
-    error = Refused(
+    error = ObjectRefusedError(
         tr("{by} refuses {thing}: {problem}.", by=text_for(f"what_if.by.{by}"), thing=thing, problem=problem),
         tr("Correct the file. What was applied before stays in effect."),
     )
@@ -46,7 +46,7 @@ def _refused(by: str, manifest: Manifest, problem: str) -> Refused:
     return error
 
 
-def check_limits(cluster: Connection, manifests: Sequence[Manifest], release: tuple[int, int]) -> None:
+def check_limits(cluster: Connection, manifests: Sequence[ObjectManifest], release: tuple[int, int]) -> None:
     """Raise Refused when the API server or this release of Kube-OVN would refuse one of the objects of a file."""
 
     def known(kind: str) -> Mapping[str, Item] | None:
@@ -72,7 +72,7 @@ def check_limits(cluster: Connection, manifests: Sequence[Manifest], release: tu
                     raise _refused(limit.get("by", "kube_ovn"), manifest, problem)
 
 
-def check_fields(manifest: Manifest) -> None:
+def check_fields(manifest: ObjectManifest) -> None:
     """Raise Unsupported for a field whose effect is not known: ``fields.toml`` has the others."""
     for known in _rows("fields.toml", manifest.kind):
         tree = {"spec": manifest.spec}
@@ -80,13 +80,13 @@ def check_fields(manifest: Manifest) -> None:
             if unknown := sorted(item.keys() - known["fields"]):
                 thing = f"{manifest.kind} {manifest.key}"
                 fields = ", ".join(known["fields"])
-                raise Unsupported(
+                raise UnsupportedChangeError(
                     tr("Unknown field in {thing}: {path}.", thing=thing, path=f"{path}.{unknown[0]}"),
                     tr("Check its spelling. what-if can apply these fields there: {fields}.", fields=fields),
                 )
 
 
-def check_by_server(cluster: Connection, manifests: Sequence[Manifest]) -> list[str]:
+def check_by_server(cluster: Connection, manifests: Sequence[ObjectManifest]) -> list[str]:
     """Let the API server check the objects that the user may write, without saving them; return a note on the others.
 
     Raises Refused.
@@ -129,7 +129,7 @@ def _places(tree: Item, path: str, where: str) -> Iterator[tuple[str, Item]]:
             yield from _places(part, rest, own) if rest else ((own, part),)
 
 
-def _problem(known: Known, manifest: Manifest, limit: Item, path: str, item: Item) -> str:
+def _problem(known: Known, manifest: ObjectManifest, limit: Item, path: str, item: Item) -> str:
     """Return how a part of an object breaks a limit, "" when it does not."""
     conditions = (
         {**manifest.spec, **item}.get(name, "") in one for name, one in limit.get("when", {}).items()

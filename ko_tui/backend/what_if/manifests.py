@@ -15,7 +15,7 @@ from ko_tui.i18n import N_, tr
 from ko_tui.util.yaml_reader import YAMLError, read_yaml
 
 
-class Unsupported(KoError):
+class UnsupportedChangeError(KoError):
     """A kind or a field whose effect on the databases is not known here: nothing is tried without it."""
 
     title = N_("Not supported")
@@ -23,12 +23,14 @@ class Unsupported(KoError):
     exit_code = 2
 
 
-def cannot_apply(part: str) -> Unsupported:
+def cannot_apply(part: str) -> UnsupportedChangeError:
     """Return the error for a kind or a field, named by its path."""
-    return Unsupported(tr("what-if cannot apply {part}.", part=part), tr("No comparison was made."))
+    return UnsupportedChangeError(
+        tr("what-if cannot apply {part}.", part=part), tr("No comparison was made.")
+    )
 
 
-class Manifest(Struct, frozen=True):
+class ObjectManifest(Struct, frozen=True):
     """An object of a file; ``namespace`` is "" for cluster-scoped kinds. ``old`` is the object that it changes."""
 
     kind: str
@@ -42,7 +44,7 @@ class Manifest(Struct, frozen=True):
     api_version: str = ""
 
     @classmethod
-    def of(cls, kind: str, thing: KubeObject) -> Manifest:
+    def of(cls, kind: str, thing: KubeObject) -> ObjectManifest:
         """Return an object of the API as one of a file."""
         return cls(kind, thing.name, thing.namespace, thing.spec, thing.annotations, thing.labels)
 
@@ -60,7 +62,7 @@ class Manifest(Struct, frozen=True):
         return KubeObject(metadata, self.kind, spec=dict(self.spec), status=self.status or self.old.status)
 
 
-def read_manifests(text: str, name: str, namespace: str) -> list[Manifest]:
+def read_manifests(text: str, name: str, namespace: str) -> list[ObjectManifest]:
     """Return the objects of a YAML or JSON file; those without a namespace get ``namespace``. Raises UsageError."""
     try:
         documents = read_yaml(text, name)
@@ -102,7 +104,7 @@ def _items(document: Any) -> Iterator[Any]:
         yield document
 
 
-def _manifest(content: Any, name: str, namespace: str) -> Manifest:
+def _manifest(content: Any, name: str, namespace: str) -> ObjectManifest:
     metadata = content.get("metadata") if isinstance(content, dict) else None
     spec = content.get("spec") or {} if isinstance(content, dict) else None
     if not isinstance(metadata, dict) or not metadata.get("name") or not content.get("kind"):
@@ -115,7 +117,7 @@ def _manifest(content: Any, name: str, namespace: str) -> Manifest:
             tr("{name}: the spec of {thing} is not a mapping.", name=name, thing=metadata["name"])
         )
     namespaced = content["kind"] in ("NetworkPolicy", "Service", "Pod")
-    return Manifest(
+    return ObjectManifest(
         str(content["kind"]),
         str(metadata["name"]),
         str(metadata.get("namespace") or namespace) if namespaced else "",

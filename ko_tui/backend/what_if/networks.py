@@ -20,8 +20,15 @@ from ko_tui.backend.cluster.policies import KINDS, LAST_APPLIED
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import SUBNETS, NotFound, Resource
 from ko_tui.backend.trace.lookup import listed
-from ko_tui.backend.what_if.manifests import Manifest, Unsupported, cannot_apply
-from ko_tui.backend.what_if.northbound import DENY_ALL, VENDOR, Acl, Direction, Transaction, dhcp_matches
+from ko_tui.backend.what_if.manifests import ObjectManifest, UnsupportedChangeError, cannot_apply
+from ko_tui.backend.what_if.northbound import (
+    DENY_ALL,
+    VENDOR,
+    AclDirection,
+    AclSpec,
+    NorthboundTransaction,
+    dhcp_matches,
+)
 from ko_tui.backend.what_if.policies import note_selected
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
@@ -36,7 +43,7 @@ DENY = 2003
 HIGHEST = 18484  # since 1.16, and before
 HIGHEST_BEFORE = 2300
 TWO_TIERS = (1, 16)
-_SIDES: tuple[tuple[str, Direction, str, str, str], ...] = (
+_SIDES: tuple[tuple[str, AclDirection, str, str, str], ...] = (
     ("ingressRules", "to-lport", "outport", "src", "dst"),
     ("egressRules", "from-lport", "inport", "dst", "src"),
 )
@@ -50,18 +57,20 @@ def missing(cluster: Connection, kind: str, *keys: str) -> list[str]:
     return [tr("{kind} {name} does not exist.", kind=kind, name=key) for key in keys if key not in present]
 
 
-def put_security_group(_: Connection, group: Manifest, to: Transaction) -> None:
+def put_security_group(_: Connection, group: ObjectManifest, to: NorthboundTransaction) -> None:
     """Write a SecurityGroup, new or changed. Raises Unsupported."""
     name = _group(group.name)
     tiers = (2, 3) if to.release >= TWO_TIERS else (2,)
     tier = 2 + int(group.spec.get("tier") or 0)
-    acls: list[Acl] = []
+    acls: list[AclSpec] = []
     for side, direction, port, remote, local in _SIDES:
         begin = f"{port} == @{name}"
-        acls += [Acl(direction, BASE, f"{begin} && {m}", tier=t) for m in _always(direction) for t in tiers]
+        acls += [
+            AclSpec(direction, BASE, f"{begin} && {m}", tier=t) for m in _always(direction) for t in tiers
+        ]
         if group.spec.get("allowSameGroupTraffic"):
             acls += [
-                Acl(
+                AclSpec(
                     direction,
                     SAME_GROUP,
                     f"{begin} && {ip} && {ip}.{remote} == ${name}.associated.{v}",
@@ -82,7 +91,7 @@ def put_security_group(_: Connection, group: Manifest, to: Transaction) -> None:
             priority = _highest(to) - int(rule.get("priority") or 0)
             action = {"allow": "allow-related", "pass": "pass"}.get(rule.get("policy"), "drop")
             match = f"{begin} && {_rule_match(rule, remote, local)}"
-            acls.append(Acl(direction, priority, match, action, tier=tier))
+            acls.append(AclSpec(direction, priority, match, action, tier=tier))
     ports = [row for row in _ports(to) if row["external_ids"].get(f"associated_sg_{group.name}") == "true"]
     addresses = [ip for row in ports for ip in _addresses(row)]
     for version, is_six in (("v4", False), ("v6", True)):
@@ -95,7 +104,7 @@ def put_security_group(_: Connection, group: Manifest, to: Transaction) -> None:
     _put_deny_all(to, added=name)
 
 
-def delete_security_group(group: Manifest, to: Transaction) -> None:
+def delete_security_group(group: ObjectManifest, to: NorthboundTransaction) -> None:
     """Delete what belongs to a SecurityGroup."""
     name = _group(group.name)
     to.delete("Port_Group", {"name": name})
@@ -108,7 +117,7 @@ def _group(name: str) -> str:
     return f"ovn.sg.{name}".replace("-", ".")
 
 
-def _ports(to: Transaction) -> Iterator[Row]:
+def _ports(to: NorthboundTransaction) -> Iterator[Row]:
     return to.database.table("Logical_Switch_Port").rows()
 
 
@@ -117,7 +126,7 @@ def _addresses(port: Row) -> Iterator[str]:
         yield from text.split()[1:]
 
 
-def _highest(to: Transaction) -> int:
+def _highest(to: NorthboundTransaction) -> int:
     """Return the priority from which those of rules are taken off, as the existing rules have it."""
     rules = [
         row["priority"]
@@ -127,7 +136,7 @@ def _highest(to: Transaction) -> int:
     return HIGHEST if to.release >= TWO_TIERS or max(rules, default=0) > HIGHEST_BEFORE else HIGHEST_BEFORE
 
 
-def _always(direction: Direction) -> Iterator[str]:
+def _always(direction: AclDirection) -> Iterator[str]:
     """Yield what every security group lets through: ARP, neighbour discovery, DHCP and VRRP."""
     incoming = direction == "to-lport"
     yield "arp"
@@ -156,7 +165,7 @@ def _rule_match(rule: Mapping[str, Any], remote: str, local: str) -> str:
     return " && ".join(parts)
 
 
-def _put_deny_all(to: Transaction, *, added: str = "", removed: str = "") -> None:
+def _put_deny_all(to: NorthboundTransaction, *, added: str = "", removed: str = "") -> None:
     """Put the ports of all existing security groups into the one that drops the rest."""
     groups = {row["name"] for row in to.database.table("Port_Group").rows()} | {added}
     groups -= {removed, ""}
@@ -171,7 +180,7 @@ def _put_deny_all(to: Transaction, *, added: str = "", removed: str = "") -> Non
     ]
     tiers = (2, 3) if to.release >= TWO_TIERS else (2,)
     acls = [
-        Acl(direction, DENY, f"{port} == @{DENY_ALL} && ip", "drop", tier=tier)
+        AclSpec(direction, DENY, f"{port} == @{DENY_ALL} && ip", "drop", tier=tier)
         for _, direction, port, *_rest in _SIDES
         for tier in tiers
     ]
@@ -181,13 +190,15 @@ def _put_deny_all(to: Transaction, *, added: str = "", removed: str = "") -> Non
 # -- Subnets and VPCs: what differs from the current object --
 
 
-def merged(cluster: Connection, manifest: Manifest, kind: Resource, fields: Sequence[str]) -> Manifest:
+def merged(
+    cluster: Connection, manifest: ObjectManifest, kind: Resource, fields: Sequence[str]
+) -> ObjectManifest:
     """Return an object as ``kubectl apply`` would leave it. Raises Unsupported when another field would change."""
     try:
         old = cluster.source.get(kind, manifest.namespace, manifest.name)
     except NotFound:
         if fields:
-            raise Unsupported(
+            raise UnsupportedChangeError(
                 tr("{kind} {name} does not exist yet.", kind=manifest.kind, name=manifest.key),
                 tr("what-if can only change existing ones."),
             ) from None
@@ -219,7 +230,7 @@ PRIVATE = 1000
 GATEWAY = 29000
 
 
-def put_subnet(cluster: Connection, subnet: Manifest, to: Transaction) -> None:
+def put_subnet(cluster: Connection, subnet: ObjectManifest, to: NorthboundTransaction) -> None:
     """Write the ACLs of a Subnet, and the policies that lead to its gateway nodes. Raises Unsupported."""
     spec = subnet.spec
     cidrs = [cidr for cidr in str(spec.get("cidrBlock") or "").split(",") if cidr]
@@ -228,16 +239,18 @@ def put_subnet(cluster: Connection, subnet: Manifest, to: Transaction) -> None:
         join = str(cluster.source.get(SUBNETS, "", "join").spec.get("cidrBlock") or "")
         acls += to.acls(subnet.name, _private(cidrs, join.split(","), spec.get("allowSubnets") or []))
     if own := spec.get("acls"):
-        wanted: list[Acl] = []
+        wanted: list[AclSpec] = []
         if spec.get("allowEWTraffic"):
             wanted += [
-                Acl(direction, EAST_WEST, f"{_ip(cidr)}.src == {cidr} && {_ip(cidr)}.dst == {cidr}", "allow")
+                AclSpec(
+                    direction, EAST_WEST, f"{_ip(cidr)}.src == {cidr} && {_ip(cidr)}.dst == {cidr}", "allow"
+                )
                 for cidr in cidrs
                 for direction in ("to-lport", "from-lport")
             ]
         for number, acl in enumerate(own):
             to.check_match(f"spec.acls[{number}]", acl["match"])
-            wanted.append(Acl(acl["direction"], int(acl["priority"]), acl["match"], acl["action"]))
+            wanted.append(AclSpec(acl["direction"], int(acl["priority"]), acl["match"], acl["action"]))
         acls += to.acls(subnet.name, wanted, {"subnet": subnet.name})
     to.change("Logical_Switch", {"name": subnet.name}, {"acls": acls})
     if any(spec.get(name) != subnet.old.spec.get(name) for name in ("gatewayType", "gatewayNode")):
@@ -251,7 +264,9 @@ def gateway_nodes(cluster: Connection, spec: Mapping[str, Any]) -> list[Endpoint
     return [ready[name] for name in names if name in ready]
 
 
-def _put_gateway(cluster: Connection, subnet: Manifest, cidrs: Sequence[str], to: Transaction) -> None:
+def _put_gateway(
+    cluster: Connection, subnet: ObjectManifest, cidrs: Sequence[str], to: NorthboundTransaction
+) -> None:
     """Write the policies of a centralized gateway in the default VPC. Raises Unsupported for any other."""
     spec = subnet.spec
     nodes = gateway_nodes(cluster, subnet.spec)
@@ -285,22 +300,22 @@ def _ip(address: str) -> str:
     return "ip6" if ":" in address else "ip4"
 
 
-def _private(cidrs: Iterable[str], join: Iterable[str], allowed: Iterable[str]) -> Iterator[Acl]:
-    yield Acl("to-lport", PRIVATE, "ip", "drop")
+def _private(cidrs: Iterable[str], join: Iterable[str], allowed: Iterable[str]) -> Iterator[AclSpec]:
+    yield AclSpec("to-lport", PRIVATE, "ip", "drop")
     for cidr in cidrs:
         ip = _ip(cidr)
-        yield Acl("to-lport", SUBNET, f"{ip}.src == {cidr} && {ip}.dst == {cidr}")
+        yield AclSpec("to-lport", SUBNET, f"{ip}.src == {cidr} && {ip}.dst == {cidr}")
         for nodes in join:
             if _ip(nodes) == ip:
-                yield Acl("to-lport", NODE, f"{ip}.src == {nodes}")
+                yield AclSpec("to-lport", NODE, f"{ip}.src == {nodes}")
         for other in filter(None, map(str.strip, allowed)):
             if _ip(other) == ip:
                 out = f"{ip}.src == {cidr} && {ip}.dst == {other}"
                 back = f"{ip}.src == {other} && {ip}.dst == {cidr}"
-                yield Acl("to-lport", SUBNET, f"({out}) || ({back})")
+                yield AclSpec("to-lport", SUBNET, f"({out}) || ({back})")
 
 
-def put_vpc(cluster: Connection, vpc: Manifest, to: Transaction) -> None:
+def put_vpc(cluster: Connection, vpc: ObjectManifest, to: NorthboundTransaction) -> None:
     """Write the ``staticRoutes``, ``policyRoutes`` and ``vpcPeerings`` of a Vpc. Raises Unsupported."""
     for number, policy in enumerate(vpc.spec.get("policyRoutes") or []):
         to.check_match(f"spec.policyRoutes[{number}]", policy["match"])
@@ -382,7 +397,7 @@ NAT_RULES = ("OvnFip", "OvnSnatRule", "OvnDnatRule")
 GATEWAY_RULES = ("IptablesFIPRule", "IptablesSnatRule", "IptablesDnatRule")  # of a VpcNatGateway
 
 
-def with_eip(cluster: Connection, rule: Manifest) -> Manifest:
+def with_eip(cluster: Connection, rule: ObjectManifest) -> ObjectManifest:
     """Return a rule of a VpcNatGateway with the status that its IptablesEIP gives it."""
     eips = (one for one in listed(cluster, KINDS["IptablesEIP"]) if one.name == rule.spec.get("eip"))
     eip = next(eips, KubeObject())
@@ -394,7 +409,7 @@ def with_eip(cluster: Connection, rule: Manifest) -> Manifest:
     return replace(rule, status=status)
 
 
-def _note_translated(cluster: Connection, rule: Manifest, to: Transaction) -> None:
+def _note_translated(cluster: Connection, rule: ObjectManifest, to: NorthboundTransaction) -> None:
     """Note which pods a rule of a VpcNatGateway is for, and that its EIP is not ready."""
     gateways = (one for one in listed(cluster, KINDS["VpcNatGateway"]) if one.name == rule.status["natGwDp"])
     vpc = next(gateways, KubeObject()).spec.get("vpc")
@@ -415,12 +430,12 @@ def _note_translated(cluster: Connection, rule: Manifest, to: Transaction) -> No
         )
 
 
-def put_nat_rule(cluster: Connection, rule: Manifest, to: Transaction) -> None:
+def put_nat_rule(cluster: Connection, rule: ObjectManifest, to: NorthboundTransaction) -> None:
     """Write an OvnFip, OvnSnatRule or OvnDnatRule; the others have no row. Raises Unsupported for one in use."""
     spec = rule.spec
     get = cluster.source.get
     if rule.old.status.get("ready") and spec != rule.old.spec:
-        raise Unsupported(
+        raise UnsupportedChangeError(
             tr(
                 "Kube-OVN does not apply changes to {kind} {name} while it is ready.",
                 kind=rule.kind,

@@ -13,7 +13,7 @@ from ko_tui.ovn.language.match import ExpressionError, parse
 from ko_tui.ovn.ovsdb.file import Database
 from ko_tui.ovn.ovsdb.rows import Row
 
-Direction = Literal["to-lport", "from-lport"]
+AclDirection = Literal["to-lport", "from-lport"]
 Reference = tuple[str, str]  # ("uuid", U), or ("named-uuid", NAME) within a transaction
 TIERED = (1, 13)  # the first release that puts ACLs into tiers
 VENDOR = {"vendor": "kube-ovn"}
@@ -21,10 +21,10 @@ DENY_ALL = "ovn.sg.kubeovn_deny_all"  # the port group of all pods that have a s
 LONGEST_NAME = 63
 
 
-class Acl(Struct, frozen=True):
+class AclSpec(Struct, frozen=True):
     """An ACL as Kube-OVN describes it; ``tier`` counts from the release that has tiers on."""
 
-    direction: Direction
+    direction: AclDirection
     priority: int
     match: str
     action: str = "allow-related"
@@ -33,7 +33,7 @@ class Acl(Struct, frozen=True):
     after_lb: bool = False
 
 
-class Transaction:
+class NorthboundTransaction:
     """Operations on a northbound database (RFC 7047, section 5.2) that are carried out together.
 
     ``release`` is Kube-OVN's, as (1, 15).
@@ -87,7 +87,7 @@ class Transaction:
         )
 
     def put_port_group(
-        self, name: str, ports: Iterable[str], acls: Iterable[Acl], ids: Mapping[str, str]
+        self, name: str, ports: Iterable[str], acls: Iterable[AclSpec], ids: Mapping[str, str]
     ) -> None:
         """Make a port group, in place of one of that name. Ports that do not exist are left out."""
         self.delete("Port_Group", {"name": name})
@@ -99,7 +99,9 @@ class Transaction:
         }
         self.insert("Port_Group", row)
 
-    def acls(self, parent: str, acls: Iterable[Acl], ids: Mapping[str, str] | None = None) -> list[Reference]:
+    def acls(
+        self, parent: str, acls: Iterable[AclSpec], ids: Mapping[str, str] | None = None
+    ) -> list[Reference]:
         """Insert ACLs for a port group or switch."""
         made = []
         for acl in acls:
@@ -175,7 +177,7 @@ class Transaction:
         return list(value) if isinstance(value, tuple) else value
 
 
-def dhcp_matches(direction: Direction) -> Iterator[str]:
+def dhcp_matches(direction: AclDirection) -> Iterator[str]:
     """Yield the matches of DHCP for IPv4 and IPv6: to a pod come the replies."""
     for ip, server, client in (("ip4", 67, 68), ("ip6", 547, 546)):
         source, target = (server, client) if direction == "to-lport" else (client, server)

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 from ko_tui.backend.cluster.connection import Connection
 from ko_tui.backend.cluster.endpoints import Endpoint, by_address, networks
 from ko_tui.backend.diagnosis.cause import Cause
-from ko_tui.backend.what_if.comparison import NetworkState
+from ko_tui.backend.reach.network_state import NetworkState
 from ko_tui.backend.what_if.edits import Edit
 from ko_tui.backend.what_if.northbound import DENY_ALL
 from ko_tui.ovn.explain.model import ObjectRef

@@ -26,7 +26,7 @@ from ko_tui.backend.finding import OnText, quiet
 from ko_tui.backend.operations.rollout import Waiting
 from ko_tui.backend.operations.temporary_objects import CONTAINER, TemporaryObjects, pod_body, wait_for_pods
 from ko_tui.backend.source import PODS, Cancel, PodRef
-from ko_tui.backend.what_if.northbound import Transaction
+from ko_tui.backend.what_if.northbound import NorthboundTransaction
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.ovsdb.file import Database as Contents
@@ -67,7 +67,7 @@ ovn-northd --ovnnb-db=unix:"$0"/db.sock --ovnsb-db=unix:"$0"/db.sock --unixctl="
 """
 
 
-class MissingPrograms(KoError):
+class MissingProgramsError(KoError):
     """OVN's own programs are not on this machine."""
 
     title = N_("OVN is not installed here")
@@ -75,7 +75,7 @@ class MissingPrograms(KoError):
     exit_code = 2
 
 
-class CopyFailed(KoError):
+class CopyFailedError(KoError):
     """A program that works on the copy failed."""
 
     title = N_("The change cannot be simulated")
@@ -134,7 +134,7 @@ class OvnCopy:
         """Wait until ovn-northd has written the flows. Raises CopyFailed."""
         status, message = self._nbctl(("--wait=sb", "sync"))
         if status:
-            raise CopyFailed(
+            raise CopyFailedError(
                 tr("ovn-northd did not finish: {message}", message=message.strip() or tr("no message"))
             )
 
@@ -142,20 +142,20 @@ class OvnCopy:
         """Carry out operations on the northbound database in one transaction (RFC 7047, section 4.1.3)."""
         results = self._transact([SCHEMA["nb"], *operations])
         if failed := next((result for result in results if result and result.get("error")), None):
-            raise CopyFailed(
+            raise CopyFailedError(
                 tr("The northbound database refused the change: {error}", error=json.dumps(failed))
             )
 
     def restore(self, database: Contents) -> None:
         """Undo all changes of the northbound database since it had these contents."""
-        transaction = Transaction(self.database("nb"), (0, 0))
+        transaction = NorthboundTransaction(self.database("nb"), (0, 0))
         transaction.restore(database)
         self.transact(transaction.operations)
 
     def _begin(self) -> None:
         missing = [name for name in PROGRAMS if not shutil.which(name, path=self._environment["PATH"])]
         if missing:
-            raise MissingPrograms(
+            raise MissingProgramsError(
                 tr("Not found: {missing}.", missing=", ".join(missing)),
                 tr(
                     "Run apt install ovn-central or dnf install ovn-central, or use ko-tui --allow-write "
@@ -181,7 +181,7 @@ class OvnCopy:
         deadline = time.monotonic() + START_SECONDS
         while not _listens(self._directory / "db.sock"):
             if self._servers.poll() is not None or time.monotonic() > deadline:
-                raise CopyFailed(tr("ovsdb-server cannot serve the copied databases."))
+                raise CopyFailedError(tr("ovsdb-server cannot serve the copied databases."))
             time.sleep(0.02)
         self._start_next(self._servers)
 
@@ -204,14 +204,16 @@ class OvnCopy:
         command = ["ovsdb-tool", "convert", str(path), str(schema)]
         run = self._program(command)
         if run.returncode:
-            raise CopyFailed(
+            raise CopyFailedError(
                 tr("{name} cannot be converted: {message}", name=path.name, message=run.stderr.strip())
             )
 
     def _transact(self, parameters: list[Any]) -> list[Any]:
         reply = _ask(self._directory / "db.sock", {"method": "transact", "params": parameters, "id": 0})
         if reply.get("error"):
-            raise CopyFailed(tr("The northbound database refused the change: {error}", error=reply["error"]))
+            raise CopyFailedError(
+                tr("The northbound database refused the change: {error}", error=reply["error"])
+            )
         return reply.get("result") or []
 
     def _nbctl(self, words: Sequence[str]) -> tuple[int, str]:
@@ -252,7 +254,7 @@ def copy_database(
         cluster.source.copy_database(name, target)  # type: ignore[attr-defined]  # only saved clusters have it
     target.seek(0)
     if target.read(len(STANDALONE)) != STANDALONE:
-        raise CopyFailed(
+        raise CopyFailedError(
             tr("The copy of {database} is the file of a cluster member.", database=SCHEMA[name]),
             tr("Save the cluster with ko-tui snapshot save."),
             exit_code=2,
@@ -277,7 +279,7 @@ def _ask(path: Path, request: dict[str, Any]) -> dict[str, Any]:
         while True:
             part = connection.recv(1 << 20)
             if not part:
-                raise CopyFailed(tr("ovsdb-server closed the connection."))
+                raise CopyFailedError(tr("ovsdb-server closed the connection."))
             received += part.decode()
             try:
                 reply: dict[str, Any] = decoder.raw_decode(received)[0]
@@ -339,7 +341,9 @@ class PodCopy(OvnCopy):
     def _transact(self, parameters: list[Any]) -> list[Any]:
         text = json.dumps(parameters).encode()
         if len(text) > MAX_CHANGE:
-            raise CopyFailed(tr("The change is too large for the pod."), tr("Install OVN on this machine."))
+            raise CopyFailedError(
+                tr("The change is too large for the pod."), tr("Install OVN on this machine.")
+            )
         # The size is given because before Kubernetes 1.30 the end of the input cannot be told.
         script = 'exec ovsdb-client transact unix:"$0"/db.sock "$(head -c "$1")"'
         results: list[Any] = json.loads(
@@ -362,6 +366,6 @@ def ovn_image(cluster: Connection) -> str:
         for container in pod.spec.get("containers") or []:
             if container.get("image"):
                 return str(container["image"])
-    raise CopyFailed(
+    raise CopyFailedError(
         tr("No ovn-central pod shows which image has ovn-northd."), tr("Install OVN on this machine.")
     )

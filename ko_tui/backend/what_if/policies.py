@@ -13,8 +13,15 @@ from ko_tui.backend.cluster.endpoints import Endpoint, pod_endpoints
 from ko_tui.backend.cluster.label_selectors import selector_words
 from ko_tui.backend.cluster.policies import selects
 from ko_tui.backend.source import NAMESPACES, NODES, PODS, SUBNETS
-from ko_tui.backend.what_if.manifests import Manifest, Unsupported, cannot_apply
-from ko_tui.backend.what_if.northbound import DENY_ALL, TIERED, Acl, Direction, Transaction, dhcp_matches
+from ko_tui.backend.what_if.manifests import ObjectManifest, UnsupportedChangeError, cannot_apply
+from ko_tui.backend.what_if.northbound import (
+    DENY_ALL,
+    TIERED,
+    AclDirection,
+    AclSpec,
+    NorthboundTransaction,
+    dhcp_matches,
+)
 from ko_tui.catalog import text_for
 from ko_tui.i18n import tr
 
@@ -35,7 +42,7 @@ ADMIN_TOP = 30000
 BASELINE_TOP = 1800
 ADMIN_TIER = 1
 BASELINE_TIER = 3
-WAYS: tuple[tuple[str, str, Direction, str, str], ...] = (
+WAYS: tuple[tuple[str, str, AclDirection, str, str], ...] = (
     ("ingress", "from", "to-lport", "outport", "src"),
     ("egress", "to", "from-lport", "inport", "dst"),
 )
@@ -107,7 +114,7 @@ class Workloads:
 # -- NetworkPolicy --
 
 
-def put_network_policy(cluster: Connection, policy: Manifest, to: Transaction) -> None:
+def put_network_policy(cluster: Connection, policy: ObjectManifest, to: NorthboundTransaction) -> None:
     """Write a NetworkPolicy, new or changed. Raises Unsupported."""
     if FOR_NETWORKS in policy.annotations and to.release >= (1, 16):
         raise cannot_apply(f"NetworkPolicy {policy.key}: metadata.annotations.{FOR_NETWORKS}")
@@ -121,18 +128,20 @@ def put_network_policy(cluster: Connection, policy: Manifest, to: Transaction) -
     families = _families(chosen)
     lax = to.release >= SEPARATE_BLOCKS and _is_lax(policy, to)
     types = policy.spec.get("policyTypes") or ["Ingress", *(["Egress"] if policy.spec.get("egress") else [])]
-    acls: list[Acl] = []
+    acls: list[AclSpec] = []
     for way, peers, direction, port, end in WAYS:
         # the API drops empty lists
         if not families or not (way.capitalize() in types or policy.spec.get(way)):
             continue
         after = direction == "from-lport"
         what = "(tcp || udp || sctp)" if lax else "ip"
-        acls.append(Acl(direction, DROP, f"{port} == @{group} && {what}", "drop", policy.key, after_lb=after))
+        acls.append(
+            AclSpec(direction, DROP, f"{port} == @{group} && {what}", "drop", policy.key, after_lb=after)
+        )
         if lax:
             begin = f"{port} == @{group} && "
             acls += [
-                Acl(direction, ALLOW, f"{begin}{match}", name=policy.key, after_lb=after)
+                AclSpec(direction, ALLOW, f"{begin}{match}", name=policy.key, after_lb=after)
                 for match in dhcp_matches(direction)
             ]
         for number, rule in enumerate(policy.spec.get(way) or []):
@@ -154,7 +163,7 @@ def put_network_policy(cluster: Connection, policy: Manifest, to: Transaction) -
                 if blocks:
                     matches.append((_blocks_match(field, blocks), f"{title}/ipBlock"))
                 acls += [
-                    Acl(direction, ALLOW, f"{begin} && {match}{ports_match}", name=title, after_lb=after)
+                    AclSpec(direction, ALLOW, f"{begin} && {match}{ports_match}", name=title, after_lb=after)
                     for match, title in matches
                     for ports_match in ports
                 ]
@@ -168,7 +177,9 @@ def put_network_policy(cluster: Connection, policy: Manifest, to: Transaction) -
         )
 
 
-def note_selected(policy: Manifest, ends: Sequence[Endpoint], selector: Any, to: Transaction) -> None:
+def note_selected(
+    policy: ObjectManifest, ends: Sequence[Endpoint], selector: Any, to: NorthboundTransaction
+) -> None:
     """Note whom an object applies to, by a label selector or by addresses."""
     labels = selector if isinstance(selector, str) else selector_words(selector)
     facts = {"thing": f"{policy.kind} {policy.key}", "count": len(ends), "labels": labels}
@@ -177,7 +188,7 @@ def note_selected(policy: Manifest, ends: Sequence[Endpoint], selector: Any, to:
     to.notes.append(text_for("what_if.selected" if ends else none, names=", ".join(names), **facts))
 
 
-def delete_policy(policy: Manifest, to: Transaction) -> None:
+def delete_policy(policy: ObjectManifest, to: NorthboundTransaction) -> None:
     """Delete what belongs to a policy of any kind."""
     kind, key, group = _names(policy)
     to.delete("Port_Group", {"name": group})
@@ -185,7 +196,7 @@ def delete_policy(policy: Manifest, to: Transaction) -> None:
         to.delete_address_sets(kind, f"{key}/{way}")
 
 
-def _names(policy: Manifest) -> tuple[str, str, str]:
+def _names(policy: ObjectManifest) -> tuple[str, str, str]:
     """Return the kind and key of a policy as Kube-OVN's external IDs have them, and the name of its port group."""
     kind = KINDS[policy.kind]
     name = policy.name if policy.name[:1].isalpha() else f"{kind.removeprefix('b')}{policy.name}"
@@ -199,7 +210,7 @@ def _families(ends: Iterable[Endpoint]) -> list[tuple[str, str, str]]:
     return [family for family in FAMILIES if (family[0] == "IPv6") in sixes]
 
 
-def _is_lax(policy: Manifest, to: Transaction) -> bool:
+def _is_lax(policy: ObjectManifest, to: NorthboundTransaction) -> bool:
     """Return whether the policy blocks TCP, UDP and SCTP alone, by its annotation or as the others do."""
     if ENFORCEMENT in policy.annotations:
         return policy.annotations[ENFORCEMENT] == "lax"
@@ -216,13 +227,13 @@ def _gateway_acls(
     ends: Sequence[Endpoint],
     families: Sequence[tuple[str, str, str]],
     release: tuple[int, int],
-) -> Iterator[Acl]:
+) -> Iterator[AclSpec]:
     """Yield what lets a pod find its gateway: until 1.14 the gateway's address, then all ICMPv6."""
     v6 = any(family == "IPv6" for family, *_ in families)
     if release >= SEPARATE_BLOCKS:
         if v6:
-            yield Acl("from-lport", ALLOW, "icmp6", "allow-stateless", after_lb=True)
-            yield Acl("to-lport", ALLOW, "icmp6", "allow-stateless")
+            yield AclSpec("from-lport", ALLOW, "icmp6", "allow-stateless", after_lb=True)
+            yield AclSpec("to-lport", ALLOW, "icmp6", "allow-stateless")
         return
     gateways = {gateway for end in ends for gateway in end.gateway.split(",") if gateway}
     for switch in sorted({end.switch for end in ends}):
@@ -230,10 +241,10 @@ def _gateway_acls(
         gateways |= set(filter(None, str(status.get("u2oInterconnectionIP") or "").split(",")))
     for gateway in sorted(gateways):
         ip = "ip6" if ":" in gateway else "ip4"
-        yield Acl("to-lport", ALLOW, f"{ip}.src == {gateway}", "allow-stateless")
-        yield Acl("from-lport", ALLOW, f"{ip}.dst == {gateway}", "allow-stateless", after_lb=True)
+        yield AclSpec("to-lport", ALLOW, f"{ip}.src == {gateway}", "allow-stateless")
+        yield AclSpec("from-lport", ALLOW, f"{ip}.dst == {gateway}", "allow-stateless", after_lb=True)
     if any(":" in gateway for gateway in gateways):
-        yield Acl("from-lport", ALLOW, "nd || nd_ra || nd_rs", "allow-stateless", after_lb=True)
+        yield AclSpec("from-lport", ALLOW, "nd || nd_ra || nd_rs", "allow-stateless", after_lb=True)
 
 
 def _peers(
@@ -291,12 +302,12 @@ def _port_matches(ports: Sequence[Mapping[str, Any]], workloads: Workloads, name
 # -- Policies of the whole cluster: AdminNetworkPolicy, BaselineAdminNetworkPolicy and ClusterNetworkPolicy --
 
 
-def put_admin_policy(cluster: Connection, policy: Manifest, to: Transaction) -> None:
+def put_admin_policy(cluster: Connection, policy: ObjectManifest, to: NorthboundTransaction) -> None:
     """Write a policy of the whole cluster, new or changed. Raises Unsupported."""
     if to.release < TIERED:
-        raise Unsupported(tr("{kind} needs Kube-OVN 1.13 or later.", kind=policy.kind))
+        raise UnsupportedChangeError(tr("{kind} needs Kube-OVN 1.13 or later.", kind=policy.kind))
     if _is_ignored(cluster):
-        raise Unsupported(
+        raise UnsupportedChangeError(
             tr("kube-ovn-controller ignores {kind}.", kind=policy.kind),
             tr("Start it with --enable-anp=true."),
         )
@@ -305,7 +316,7 @@ def put_admin_policy(cluster: Connection, policy: Manifest, to: Transaction) -> 
     delete_policy(policy, to)
     kind, name, group = _names(policy)
     subject = policy.spec.get("subject") or {}
-    acls: list[Acl] = []
+    acls: list[AclSpec] = []
     first = BASELINE_TOP
     if policy.kind in RULES:
         first = ADMIN_TOP - RULES[policy.kind] * int(policy.spec.get("priority") or 0)
@@ -324,7 +335,7 @@ def put_admin_policy(cluster: Connection, policy: Manifest, to: Transaction) -> 
                 title = f"{kind}/{name}/{way}/{family}/{number}"
                 tier = BASELINE_TIER if baseline else ADMIN_TIER
                 acls += [
-                    Acl(direction, first - number, f"{match}{ports}", action, title, tier, after_lb=True)
+                    AclSpec(direction, first - number, f"{match}{ports}", action, title, tier, after_lb=True)
                     for ports in _port_matches(numbers, workloads, "")
                 ]
     ends = [each for each in _selected(subject, workloads.pods) if not each.traceable]

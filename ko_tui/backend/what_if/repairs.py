@@ -17,32 +17,31 @@ from ko_tui.backend.cluster.policies import KINDS, WIDE, backends, content_of, s
 from ko_tui.backend.diagnosis.cause import NAMESPACE_NAME, SIDES, Cause, Peer, Spec, is_peer, is_port
 from ko_tui.backend.inventory.whois import whose
 from ko_tui.backend.objects import KubeObject, Metadata
+from ko_tui.backend.reach.comparison import (
+    NetworkComparison,
+    OnProgress,
+    PortRange,
+    comparable_endpoints,
+    compare,
+    comparison_json,
+)
 from ko_tui.backend.reach.connectivity import endpoint_addresses
+from ko_tui.backend.reach.network_state import NetworkState, Traffic
 from ko_tui.backend.reach.reachability import Reach, judge
 from ko_tui.backend.source import ENDPOINT_SLICES, PODS
 from ko_tui.backend.trace.lookup import find_destination, find_source, listed, owner_of_address
 from ko_tui.backend.trace.plan import make_plan
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.backend.trace.whole import trace_whole_path
-from ko_tui.backend.what_if.comparison import (
-    Comparison,
-    NetworkState,
-    OnProgress,
-    Ports,
-    Service,
-    compare,
-    comparison_json,
-    senders,
-)
 from ko_tui.backend.what_if.edits import LABELS, Edit, owner_of
-from ko_tui.backend.what_if.limits import Refused
-from ko_tui.backend.what_if.manifests import Manifest, Unsupported
+from ko_tui.backend.what_if.limits import ObjectRefusedError
+from ko_tui.backend.what_if.manifests import ObjectManifest, UnsupportedChangeError
 from ko_tui.backend.what_if.networks import GATEWAY_RULES, NAT_RULES, gateway_nodes
 from ko_tui.backend.what_if.overrides import overridden_objects
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.what_if.policies import Workloads
 from ko_tui.backend.what_if.selections import wide_selections
-from ko_tui.backend.what_if.trial import applying
+from ko_tui.backend.what_if.trial import prepare_change
 from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
@@ -64,7 +63,7 @@ class Repair(Struct, frozen=True):
     """
 
     edits: Sequence[Edit]
-    result: Comparison
+    result: NetworkComparison
     others: int
     opened: int
     selects: Sequence[str] = ()
@@ -114,11 +113,14 @@ def find_repairs(
                 continue  # fewer of these changes are enough
             copy.restore(databases["nb"])
             try:
-                objects = [Manifest.of(e.kind, e.changed) for e in edits.values() if not e.remove]
+                objects = [ObjectManifest.of(e.kind, e.changed) for e in edits.values() if not e.remove]
                 for edit in edits.values():
                     copy.nbctl(edit.remove) if edit.remove else None
-                applied = applying(cluster, copy, objects)()
-            except (Unsupported, Refused):  # a limit of this release, such as the highest priority
+                applied = prepare_change(cluster, copy, objects)()
+            except (
+                UnsupportedChangeError,
+                ObjectRefusedError,
+            ):  # a limit of this release, such as the highest priority
                 continue
             if applied.refused:
                 continue
@@ -128,7 +130,7 @@ def find_repairs(
                 now, more = _tried(after, request, source, destination, edits)
                 waiting += more if len(edits) < TOGETHER else ()
                 if now.reached or (leaves and now.key in LEAVING and not more):
-                    result = compare(before, after, senders(inventory.endpoints), on_progress)
+                    result = compare(before, after, comparable_endpoints(inventory.endpoints), on_progress)
                     result.notes += [
                         tr(
                             "The packets then leave the cluster. Whether {end} responds is unknown.",
@@ -212,7 +214,7 @@ def _repair_json(repair: Repair) -> dict[str, Any]:
 
 
 def _others(
-    cluster: Connection, result: Comparison, source: Endpoint, wanted: Endpoint, request: TraceRequest
+    cluster: Connection, result: NetworkComparison, source: Endpoint, wanted: Endpoint, request: TraceRequest
 ) -> dict[tuple[str, str], bool]:
     """Return the pairs that change beside the wanted connection, and whether they gain. With other ports it counts."""
     behind = endpoint_addresses(cluster) if wanted.kind == "service" else {}
@@ -228,7 +230,7 @@ def _others(
     }
 
 
-def _is_one_port(traffic: Sequence[Ports], protocol: Protocol) -> bool:
+def _is_one_port(traffic: Sequence[PortRange], protocol: Protocol) -> bool:
     port = traffic[0].low  # behind a Service or NAT it is not that of the request
     return all((ports.protocol, ports.low, ports.high) == (protocol, port, port) for ports in traffic)
 
@@ -315,7 +317,7 @@ def _way_out(case: Case) -> Iterator[Edit]:
             yield _edit("Vpc", vpc, staticRoutes=_with(vpc, "staticRoutes", _route(address, hop)))
     if subnet.spec.get("gatewayType") == "centralized" and not gateway_nodes(case.state.cluster, subnet.spec):
         yield _edit("Subnet", subnet, gatewayNode=end.node)
-    way = case.state.outcome(end, case.destination, Service(family, Protocol.ICMP))
+    way = case.state.outcome(end, case.destination, Traffic(family, Protocol.ICMP))
     if way.physical and not case.state.external(end, family):
         yield from (_new("OvnSnatRule", end.lsp, ovnEip=name, ipName=end.lsp) for name in external)
         eips = (name for name, eip in case.all("IptablesEIP").items() if eip.spec.get("natGwDp") in gateways)

@@ -11,15 +11,15 @@ from ko_tui.backend.cluster.connection import Connection
 from ko_tui.backend.cluster.endpoints import DEFAULT_VPC, addresses, pod_endpoints
 from ko_tui.backend.cluster.policies import KINDS, PORT_SETTINGS, host_of
 from ko_tui.backend.trace.lookup import listed
-from ko_tui.backend.what_if.manifests import Manifest, cannot_apply
+from ko_tui.backend.what_if.manifests import ObjectManifest, cannot_apply
 from ko_tui.backend.what_if.networks import missing
-from ko_tui.backend.what_if.northbound import Transaction
+from ko_tui.backend.what_if.northbound import NorthboundTransaction
 from ko_tui.backend.what_if.policies import KINDS as POLICIES
 from ko_tui.backend.what_if.policies import Workloads, note_selected
 from ko_tui.ovn.packet import with_port
 
 
-def put_service(cluster: Connection, service: Manifest, to: Transaction) -> None:
+def put_service(cluster: Connection, service: ObjectManifest, to: NorthboundTransaction) -> None:
     """Write the ports and endpoints of a Service with a selector. Raises Unsupported."""
     spec = service.spec
     workloads = Workloads(cluster, to.notes)
@@ -52,7 +52,7 @@ def put_service(cluster: Connection, service: Manifest, to: Transaction) -> None
             to.change("Load_Balancer", {"_uuid": balancer["_uuid"]}, {"vips": vips})
 
 
-def put_pod(cluster: Connection, pod: Manifest, to: Transaction) -> None:
+def put_pod(cluster: Connection, pod: ObjectManifest, to: NorthboundTransaction) -> None:
     """Write what the annotations of a pod set in its ports. Raises Unsupported for another annotation of Kube-OVN."""
     changed = {name for name, _ in pod.old.annotations.items() ^ pod.annotations.items()}
     for end in pod_endpoints(pod.as_object()):
@@ -74,7 +74,7 @@ def put_pod(cluster: Connection, pod: Manifest, to: Transaction) -> None:
             )
 
 
-def affected_by(cluster: Connection, pod: Manifest) -> Iterator[Manifest]:
+def affected_by(cluster: Connection, pod: ObjectManifest) -> Iterator[ObjectManifest]:
     """Yield the policies and Services that name a changed label of a pod, and the groups that it joins or leaves."""
     names = {name for name, _ in pod.old.labels.items() ^ pod.labels.items()}
     old, new = (
@@ -87,4 +87,4 @@ def affected_by(cluster: Connection, pod: Manifest) -> Iterator[Manifest]:
                 for name in names
             )
             if each.name in old ^ new if kind == "SecurityGroup" else named:
-                yield Manifest.of(kind, each)
+                yield ObjectManifest.of(kind, each)

@@ -7,18 +7,12 @@ from contextlib import closing, contextmanager
 from typing import Any, NamedTuple
 
 from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.copied_source import ChangedObjects, CopiedSource
 from ko_tui.backend.cluster.policies import KINDS, WIDE
-from ko_tui.backend.what_if.comparison import (
-    Changed,
-    Comparison,
-    CopiedSource,
-    NetworkState,
-    OnProgress,
-    compare,
-    senders,
-)
-from ko_tui.backend.what_if.limits import Refused, check_by_server, check_fields, check_limits
-from ko_tui.backend.what_if.manifests import Manifest, Unsupported, cannot_apply
+from ko_tui.backend.reach.comparison import NetworkComparison, OnProgress, comparable_endpoints, compare
+from ko_tui.backend.reach.network_state import NetworkState
+from ko_tui.backend.what_if.limits import ObjectRefusedError, check_by_server, check_fields, check_limits
+from ko_tui.backend.what_if.manifests import ObjectManifest, UnsupportedChangeError, cannot_apply
 from ko_tui.backend.what_if.networks import (
     GATEWAY_RULES,
     NAT_RULES,
@@ -31,7 +25,7 @@ from ko_tui.backend.what_if.networks import (
     put_vpc,
     with_eip,
 )
-from ko_tui.backend.what_if.northbound import Transaction
+from ko_tui.backend.what_if.northbound import NorthboundTransaction
 from ko_tui.backend.what_if.ovn_copy import DATABASES, OvnCopy
 from ko_tui.backend.what_if.policies import delete_policy, put_admin_policy, put_network_policy
 from ko_tui.backend.what_if.services import affected_by, put_pod, put_service
@@ -46,10 +40,10 @@ TIERS = (23, 6, 0)  # the first release of OVN that has tiers of ACLs, and the a
 _RELEASE = regex(r":v?(\d+)\.(\d+)\b")
 
 
-class Applied(NamedTuple):
+class AppliedChange(NamedTuple):
     """What became of the objects of a file: the objects, None for deleted ones; and whom they select, as sentences."""
 
-    objects: Changed
+    objects: ChangedObjects
     notes: Sequence[str]
     refused: Sequence[str] = ()  # why other objects of the file would not take effect
 
@@ -60,8 +54,8 @@ class _Writer(NamedTuple):
     Of objects with ``fields`` only these may change.
     """
 
-    put: Callable[[Connection, Manifest, Transaction], None]
-    delete: Callable[[Manifest, Transaction], None] | None = None
+    put: Callable[[Connection, ObjectManifest, NorthboundTransaction], None]
+    delete: Callable[[ObjectManifest, NorthboundTransaction], None] | None = None
     fields: Sequence[str] = ()
 
 
@@ -80,15 +74,15 @@ WRITERS: dict[str, _Writer] = {
 }
 
 
-def applying(
-    cluster: Connection, copy: OvnCopy, manifests: Sequence[Manifest], *, delete: bool = False
-) -> Callable[[], Applied]:
+def prepare_change(
+    cluster: Connection, copy: OvnCopy, manifests: Sequence[ObjectManifest], *, delete: bool = False
+) -> Callable[[], AppliedChange]:
     """Return what does in a copy as ``kubectl apply`` of these objects, or with ``delete`` as ``kubectl delete``.
 
     Raises Unsupported, and Refused when no object would take effect, before anything is tried.
     """
     release = kube_ovn_release(cluster)
-    whole = list[Manifest]()
+    whole = list[ObjectManifest]()
     for manifest in manifests:
         writer = WRITERS.get(manifest.kind)
         if writer is None:
@@ -97,14 +91,14 @@ def applying(
             raise cannot_apply(f"--delete {manifest.kind} {manifest.key}")
         whole.append(manifest if delete else as_applied(cluster, manifest))
     notes = list[str]()
-    refused = list[Refused]()
+    refused = list[ObjectRefusedError]()
     while whole and not delete:
         try:
             with _readable(whole):
                 check_limits(cluster, whole, release)
             notes += check_by_server(cluster, whole) if cluster.live else []
             break
-        except Refused as error:
+        except ObjectRefusedError as error:
             refused.insert(0, error)
             whole = [manifest for manifest in whole if manifest is not error.manifest]
     if refused and not whole:
@@ -112,7 +106,7 @@ def applying(
     for manifest in whole if delete else ():
         notes += missing(cluster, manifest.kind, manifest.key)
 
-    def change() -> Applied:
+    def change() -> AppliedChange:
         objects = {(KINDS[m.kind], m.key): None if delete else m.as_object() for m in whole}
         source: Any = CopiedSource(cluster.source, {}, objects)
         with closing(Connection(source, cluster.options)) as changed:
@@ -121,11 +115,11 @@ def applying(
             affected = [as_applied(changed, each) for pod in pods for each in affected_by(changed, pod)]
             written = [note for manifest in (*whole, *affected) for note in write(changed, manifest)]
         copy.settle()
-        return Applied(objects, [*notes, *dict.fromkeys(written)], [error.what for error in refused])
+        return AppliedChange(objects, [*notes, *dict.fromkeys(written)], [error.what for error in refused])
 
-    def write(changed: Connection, manifest: Manifest) -> list[str]:
+    def write(changed: Connection, manifest: ObjectManifest) -> list[str]:
         put, remove, _ = WRITERS[manifest.kind]
-        transaction = Transaction(copy.database("nb"), release)
+        transaction = NorthboundTransaction(copy.database("nb"), release)
         with _readable([manifest]):
             if delete and remove is not None:
                 remove(manifest, transaction)
@@ -134,7 +128,7 @@ def applying(
         passes = any(one.get("row", {}).get("action") == "pass" for one in transaction.operations)
         northd = release_of(copy.database("sb")) if passes else ""
         if northd and release_key(northd) < TIERS:
-            raise Unsupported(
+            raise UnsupportedChangeError(
                 tr(
                     "This machine runs ovn-northd {northd}, which does not know the action Pass of {name}.",
                     northd=northd,
@@ -148,7 +142,7 @@ def applying(
     return change
 
 
-def as_applied(cluster: Connection, manifest: Manifest) -> Manifest:
+def as_applied(cluster: Connection, manifest: ObjectManifest) -> ObjectManifest:
     """Return an object as ``kubectl apply`` would leave it. Raises Unsupported."""
     fields = WRITERS[manifest.kind].fields
     with _readable([manifest]):
@@ -159,7 +153,7 @@ def as_applied(cluster: Connection, manifest: Manifest) -> Manifest:
 
 
 @contextmanager
-def _readable(manifests: Sequence[Manifest]) -> Iterator[None]:
+def _readable(manifests: Sequence[ObjectManifest]) -> Iterator[None]:
     """Raise Unsupported for a list where the API has a mapping, or a text for a number."""
     try:
         yield
@@ -179,10 +173,10 @@ def kube_ovn_release(cluster: Connection) -> tuple[int, int]:
 def try_change(
     cluster: Connection,
     copy: OvnCopy,
-    change: Callable[[], Applied | None],
+    change: Callable[[], AppliedChange | None],
     on_progress: OnProgress,
     on_changed: OnChanged = lambda _: None,
-) -> Comparison:
+) -> NetworkComparison:
     """Return what ``change`` does to the connections of a cluster, live or saved; the cluster stays as it is.
 
     ``copy`` is where it is made. ``on_changed`` gets a connection to the changed copy, which is like a saved cluster.
@@ -191,12 +185,12 @@ def try_change(
     inventory = cluster.inventory()
     with copy:
         unchanged = copy.databases()
-        applied = change() or Applied({}, ())
+        applied = change() or AppliedChange({}, ())
         changed = copy.databases()
     before = NetworkState(cluster, inventory, unchanged)
     after = NetworkState(cluster, inventory, changed, applied.objects, before)
     try:
-        result = compare(before, after, senders(inventory.endpoints), on_progress)
+        result = compare(before, after, comparable_endpoints(inventory.endpoints), on_progress)
         result.selected = applied.notes
         result.refused = applied.refused
         leaders = [cluster.leader(name) for name in DATABASES] if cluster.live else []

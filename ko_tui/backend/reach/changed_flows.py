@@ -37,7 +37,7 @@ _FLAGS = frozenset({"up", "chassis", "nb_cfg", "additional_chassis", "encap", "r
 """Columns of Port_Binding that say where a port is."""
 _MET = ("Static_MAC_Binding", "Load_Balancer", "Multicast_Group", "Datapath_Binding")
 """Tables beside the flows that a packet's way depends on."""
-Pair = tuple[int, Protocol]  # IP family and protocol
+_FamilyAndProtocol = tuple[int, Protocol]  # IP family and protocol
 
 
 class ChangedFlow(NamedTuple):
@@ -53,7 +53,7 @@ class ChangedFlow(NamedTuple):
     meets_services: bool
 
 
-class Changes(Struct, frozen=True):
+class FlowChanges(Struct, frozen=True):
     """The flows that differ, and the ports whose own row does. With ``everywhere`` any packet may be affected."""
 
     flows: frozenset[ChangedFlow]
@@ -65,7 +65,7 @@ class Changes(Struct, frozen=True):
         return bool(self.flows or self.ports or self.everywhere)
 
 
-def changes_between(before: Database, after: Database) -> Changes:
+def changes_between(before: Database, after: Database) -> FlowChanges:
     """Compare two southbound databases."""
     old, new = (_differing(*two) for two in ((before, after), (after, before)))
     regrouped = len(old.table("Logical_DP_Group")) or len(new.table("Logical_DP_Group"))
@@ -93,7 +93,7 @@ def changes_between(before: Database, after: Database) -> Changes:
     everywhere = bool(kinds - {"''"}) or not same["Static_MAC_Binding"]
     only_flows = not ports and all(same.values())
     ports_changed = frozenset(name.strip("'\"") for name in names)
-    return Changes(frozenset(flows), ports_changed, everywhere, only_flows)
+    return FlowChanges(frozenset(flows), ports_changed, everywhere, only_flows)
 
 
 def _differing(one: Database, other: Database) -> Database:
@@ -149,7 +149,7 @@ def _changed_sets(before: Database, after: Database) -> set[str]:
 # -- The endpoints that a match may apply to, as bits: endpoints of one kind share a bit --
 
 
-class Affected:
+class EndpointMasks:
     """The endpoints and protocols that matches may apply to, in either of two states."""
 
     def __init__(self, states: Sequence[Southbound], kinds: Sequence[Sequence[Endpoint]]) -> None:
@@ -317,11 +317,11 @@ def _first_packet(family: int, protocol: Protocol, reply: bool) -> tuple[tuple[s
 # -- Protocols and ports that the flows treat otherwise than others --
 
 
-class Distinctions:
+class PortPartition:
     """Which connections depend on their protocol, and at which ports that changes, for all flows of the databases."""
 
     def __init__(
-        self, databases: Iterable[Database], affected: Affected, protocols: Sequence[Protocol]
+        self, databases: Iterable[Database], affected: EndpointMasks, protocols: Sequence[Protocol]
     ) -> None:
         self.outside: set[int] = set()  # edges that no flow has: a NAT gateway translates these ports
         # Of both: (senders, receivers) of the request.
@@ -342,7 +342,7 @@ class Distinctions:
                 name, _, part = term.field.name.partition(".")
                 if name in self._ports and part in ("src", "dst"):
                     area = ends if part == "dst" else ends[::-1]  # replies come from the port
-                    self._ports[Protocol(name)].setdefault(area, set()).update(edges(term))
+                    self._ports[Protocol(name)].setdefault(area, set()).update(port_boundaries(term))
 
     def by_protocol(self, family: int, source: int, destination: int) -> bool:
         """Return whether flows tell protocols apart between two kinds of endpoints, given by their bits' places."""
@@ -357,7 +357,7 @@ class Distinctions:
         return found
 
 
-def edges(term: Compare) -> Iterator[int]:
+def port_boundaries(term: Compare) -> Iterator[int]:
     """Yield the first port of each range in which a comparison may come out otherwise than before it."""
     for value in term.values:
         if isinstance(value, Constant):
@@ -366,13 +366,17 @@ def edges(term: Compare) -> Iterator[int]:
 
 
 def touched_pairs(
-    changes: Changes, affected: Affected, pairs: Iterable[Pair], ports: Mapping[str, int], services: int
-) -> dict[Pair, dict[int, int]]:
+    changes: FlowChanges,
+    affected: EndpointMasks,
+    pairs: Iterable[_FamilyAndProtocol],
+    ports: Mapping[str, int],
+    services: int,
+) -> dict[_FamilyAndProtocol, dict[int, int]]:
     """Return, for each IP family and protocol, source bit -> bits of destinations that the change may affect.
 
     ``ports`` gives the bit of each port, ``services`` are the bits of Services.
     """
-    found: dict[Pair, dict[int, int]] = {}
+    found: dict[_FamilyAndProtocol, dict[int, int]] = {}
     known: list[tuple[Callable[[int, Protocol, bool], bool], int, int]] = []
     for flow in changes.flows:
         if (match := parsed(flow.match)) is not None:
@@ -400,7 +404,7 @@ def touched_pairs(
     return found
 
 
-def changed_prefixes(changes: Changes) -> set[str]:
+def changed_prefixes(changes: FlowChanges) -> set[str]:
     """Return the destinations that changed flows name, as ``10.9.0.0/16``."""
     found = set()
     for flow in changes.flows:
