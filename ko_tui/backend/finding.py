@@ -12,25 +12,26 @@ from typing import Any
 from msgspec import Struct, field, to_builtins
 
 from ko_tui.catalog import has_text, text_for
-from ko_tui.i18n import encode_phrase, join, tr
-from ko_tui.ovn.explain.model import ObjectRef
-from ko_tui.ovn.output.trace_model import Verdict
+from ko_tui.i18n import Phrase, encode_phrase, join, tr
+from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.ovn.verdict import Verdict
 from ko_tui.util.data_files import load_toml
 
 
 class Severity(StrEnum):
-    """The most serious first."""
+    """How serious a finding is, from the most to the least."""
 
     CRITICAL = "critical"
     WARNING = "warning"
-    UNKNOWN = "unknown"  # asked, but no answer came
+    UNKNOWN = "unknown"  # the check ran, but its facts could not be read
     INFO = "info"
-    SKIPPED = "skipped"  # not asked, with the reason
+    SKIPPED = "skipped"  # the check did not run; the evidence gives the reason
     OK = "ok"
 
 
 RANK = {severity: rank for rank, severity in enumerate(Severity)}
 PASSED = frozenset({Severity.OK, Severity.SKIPPED})
+_TEXT_PARTS = ("title", "evidence", "effect", "next")
 
 
 class Finding(Struct, frozen=True):
@@ -54,72 +55,92 @@ class Finding(Struct, frozen=True):
     verdict: Verdict | None = None
 
 
-@cache
-def severities() -> Mapping[str, str]:
-    """Return the severity of each check, and of its cases as ``KEY.CASE``."""
-    return load_toml(Path(__file__).with_name("severities.toml"))
-
-
-def declared(key: str, cases: Iterable[str]) -> dict[str, str]:
-    """Return severity, and the key of each text, of a check in these cases; "" is none.
-
-    What a case lacks is that of the check itself, and what this lacks that of its family, the first part of the key.
-    """
-    family = key.partition(".")[0]
-    entry = _entry(family) | _entry(key)
-    found = entry
-    for case in cases:
-        if case in RANK:
-            found = {"severity": case, "title": entry["title"]}
-        found = found | (_entry(f"{key}.{case}") or _entry(f"{family}.{case}"))
-    return found
-
-
-@cache
-def _entry(name: str) -> dict[str, str]:
-    texts = {part: f"checks.{name}.{part}" for part in ("title", "evidence", "effect", "next")}
-    entry = {part: key for part, key in texts.items() if has_text(key)}
-    return entry | ({"severity": severities()[name]} if name in severities() else {})
-
-
 def make_finding(key: str, /, *cases: str, about: str = "", **facts: object) -> Finding:
-    """Return the check ``key`` about an object. The case ``many`` applies when the fact ``count`` is not 1."""
-    texts = declared(key, ("many" if facts.get("count", 1) != 1 else "", *cases))
-    title, evidence, effect, step = (
-        text_for(texts[part], **facts) if part in texts else ""
-        for part in ("title", "evidence", "effect", "next")
+    """Return the finding ``key``, with its texts from texts/checks.toml and its severity from severities.toml.
+
+    ``cases`` select variants, and a later one overrides an earlier one; "" is ignored. The case ``many`` applies if the
+    fact ``count`` is not 1. ``about`` is the name of the object. ``facts`` fill the placeholders, and those that are
+    plain values (not translated texts) are kept in ``Finding.facts``.
+    """
+    many = "many" if facts.get("count", 1) != 1 else ""
+    definition = definition_of(key, (many, *cases))
+    title, evidence, effect, next_step = (
+        text_for(definition[part], **facts) if part in definition else "" for part in _TEXT_PARTS
     )
-    return Finding(Severity(texts["severity"]), key, title, evidence, effect, step, about)
+    plain_facts = {name: value for name, value in facts.items() if _is_plain(value)}
+    severity = Severity(definition["severity"])
+    return Finding(severity, key, title, evidence, effect, next_step, about, plain_facts)
 
 
 def unread(name: str, why: str, advice: str = "", *, about: str = "") -> Finding:
-    """Return the check of something that did not answer."""
+    """Return the finding, of severity UNKNOWN, that ``name`` could not be read."""
     return make_finding("unread", about=about, name=name, why=why, advice=advice)
 
 
+def definition_of(key: str, cases: Iterable[str]) -> dict[str, str]:
+    """Return the ``severity`` of a finding, and the catalog keys of its ``title``, ``evidence``, ``effect`` and ``next``.
+
+    A case inherits from the finding, and the finding from its family, which is the first part of its key. A case that
+    is named after a severity sets that severity and inherits only the title.
+    """
+    family = key.partition(".")[0]
+    base = _own_definition(family) | _own_definition(key)
+    definition = base
+    for case in cases:
+        if case in RANK:
+            definition = {"severity": case, "title": base["title"]}
+        definition = definition | (_own_definition(f"{key}.{case}") or _own_definition(f"{family}.{case}"))
+    return definition
+
+
+@cache
+def severities() -> Mapping[str, str]:
+    """Return the severity of each finding by its key, and of its cases by ``KEY.CASE``."""
+    return load_toml(Path(__file__).with_name("severities.toml"))
+
+
+@cache
+def _own_definition(name: str) -> dict[str, str]:
+    """Return what a family, finding or case defines itself, without what it inherits."""
+    text_keys = {part: f"checks.{name}.{part}" for part in _TEXT_PARTS}
+    definition = {part: key for part, key in text_keys.items() if has_text(key)}
+    if name in severities():
+        definition["severity"] = severities()[name]
+    return definition
+
+
+def _is_plain(value: object) -> bool:
+    """Return whether a value can be written as JSON and is the same in every language."""
+    if isinstance(value, (list, tuple)):
+        return all(map(_is_plain, value))
+    return value is None or (isinstance(value, (str, int, float)) and not isinstance(value, Phrase))
+
+
 class Report(Struct):
-    """All checks of a run."""
+    """The findings of one run of checks, including those that passed."""
 
     title: str
     checks: list[Finding] = field(default_factory=list)
 
     @property
     def partial(self) -> list[str]:
-        """Return what did not answer, with the reason."""
+        """What could not be read, each with the reason."""
         unknown = (check for check in self.checks if check.severity is Severity.UNKNOWN)
         return [join(": ", filter(None, (check.object or check.title, check.evidence))) for check in unknown]
 
     @property
     def worst(self) -> Severity:
-        """Return the most serious severity among the checks, UNKNOWN for none."""
-        return min((c.severity for c in self.checks), key=RANK.__getitem__, default=Severity.UNKNOWN)
+        """The highest severity among the checks; UNKNOWN if there are none."""
+        return min((check.severity for check in self.checks), key=RANK.__getitem__, default=Severity.UNKNOWN)
 
     @property
     def summary(self) -> str:
-        """Return the number of checks by severity, the most serious first: ``1 critical, 12 ok``."""
-        counts = Counter(c.severity for c in self.checks)
+        """The number of checks by severity, the most serious first: ``1 critical, 12 ok``."""
+        counts = Counter(check.severity for check in self.checks)
         levels = sorted(counts, key=RANK.__getitem__)
-        return join(", ", (tr("{count} {level}", count=counts[e], level=tr(str(e))) for e in levels))
+        return join(
+            ", ", (tr("{count} {level}", count=counts[level], level=tr(str(level))) for level in levels)
+        )
 
     def to_json(self) -> dict[str, Any]:
         return {
@@ -127,7 +148,7 @@ class Report(Struct):
             "worst": str(self.worst),
             "summary": self.summary,
             "partial": self.partial,
-            "checks": [to_builtins(c, enc_hook=encode_phrase) for c in self.checks],
+            "checks": [to_builtins(check, enc_hook=encode_phrase) for check in self.checks],
         }
 
 

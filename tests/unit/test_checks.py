@@ -1,4 +1,4 @@
-"""The declared list of checks: each is made somewhere, with all the values that its texts name."""
+"""The definition_of list of checks: each is made somewhere, with all the values that its texts name."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from string import Formatter
 
 import pytest
 
-from ko_tui.backend.finding import Finding, Report, Severity, declared, make_finding
+from ko_tui.backend.finding import Finding, Report, Severity, definition_of, make_finding
 from ko_tui.catalog import read_texts, texts_by_key
 from ko_tui.cli.output import print_report
 from ko_tui.render.lines import plain
@@ -73,7 +73,7 @@ def test_every_call_names_a_check_and_gives_the_values_of_its_texts() -> None:
         for key in keys(call.args[0]) if None not in values else []:
             made.add(key)
             for chosen in product(*many, *(cases(key, one, assigned) for one in call.args[1:])):
-                texts = declared(key, chosen)
+                texts = definition_of(key, chosen)
                 parts = (texts_by_key("checks")[text] for part, text in texts.items() if part != "severity")
                 blanks = {name for text in parts for _, name, _, _ in Formatter().parse(text) if name}
                 assert blanks <= values, f"{place}: {key} {chosen} lacks {blanks - values}"

@@ -54,7 +54,11 @@ def pod_network(cluster: Connection, nic: Endpoint, *others: Endpoint) -> Report
     for component, steps in (("", _scheduled), (CONTROLLER, _allocated), (CNI, _connected), (CNI, _started)):
         try:
             taken = (step for one in nics for step in steps(cluster, pod, one))
-            for step in (step for step in taken if step not in report.checks):
+            for step in (
+                step
+                for step in taken
+                if replace(step, facts={}) not in [replace(c, facts={}) for c in report.checks]
+            ):
                 report.checks.append(step)
                 if step.severity is not Severity.OK:
                     report.checks += _logged(cluster, component, pod) if component else ()

@@ -13,6 +13,7 @@ from msgspec import Struct, field
 
 from ko_tui.catalog import find_text, text_for
 from ko_tui.i18n import current_language
+from ko_tui.ovn.object_ref import ObjectRef as ObjectRef
 from ko_tui.ovn.output.trace_model import Block, Outcome, Stage, Trace, Verdict
 
 
@@ -64,22 +65,6 @@ class Sentence(Struct):
     text: str
     source: str = ""  # the OVN text that it explains
     children: list[Sentence] = field(default_factory=list)
-
-
-class ObjectRef(Struct):
-    """The object behind a flow: first the NB row, then what Kube-OVN made it from."""
-
-    kind: str  # ACL, Load_Balancer, NetworkPolicy, Service, Pod, ...
-    name: str
-    uuid: str = ""
-    namespace: str = ""
-    detail: str = ""
-    owner: ObjectRef | None = None
-
-    @property
-    def path(self) -> str:
-        """Return ``namespace/name``, or the name alone of an object without a namespace."""
-        return f"{self.namespace}/{self.name}" if self.namespace else self.name
 
 
 class ExplainedStage(Struct):

@@ -7,28 +7,16 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator, Sequence
-from enum import StrEnum
 from functools import cached_property, lru_cache
 from typing import Literal
 
 from msgspec import Struct, field
 from msgspec.structs import replace
 
+from ko_tui.ovn.verdict import Verdict as Verdict
 from ko_tui.util.regex import regex
 
 _REDIRECT = regex(r'/\* Replacing type "chassisredirect" outport "([^"]+)"')
-
-
-class Verdict(StrEnum):
-    """What became of the packet, for one branch or for the whole trace."""
-
-    DELIVERED = "delivered"  # output to a port
-    LEFT = "left"  # handed to a node or a physical network, which may bring it anywhere
-    PARTLY = "partly"  # some endpoints of a Service do not respond, or not to the first connection
-    REPLIED = "replied"  # OVN itself answered (ARP, ND, ICMP echo of a router, DHCP, TCP reset, ICMP error)
-    DROPPED = "dropped"
-    CONTROLLER = "controller"  # handed to ovn-controller, end unknown to the trace
-    UNKNOWN = "unknown"  # nothing could be concluded (unparsable, ovn-trace failed)
 
 
 class Output(Struct):

@@ -1,0 +1,21 @@
+"""References to the rows of OVN and the objects of Kubernetes that a flow or a finding comes from."""
+
+from __future__ import annotations
+
+from msgspec import Struct
+
+
+class ObjectRef(Struct):
+    """A northbound row or a Kubernetes object. The ``owner`` of a row is the object that Kube-OVN made it from."""
+
+    kind: str  # ACL, Load_Balancer, NetworkPolicy, Service, Pod, ...
+    name: str
+    uuid: str = ""
+    namespace: str = ""
+    detail: str = ""
+    owner: ObjectRef | None = None
+
+    @property
+    def path(self) -> str:
+        """``namespace/name``, or only the name if the object has no namespace."""
+        return f"{self.namespace}/{self.name}" if self.namespace else self.name
