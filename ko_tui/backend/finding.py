@@ -78,7 +78,7 @@ def unread(name: str, why: str, advice: str = "", *, about: str = "") -> Finding
 
 
 def definition_of(key: str, cases: Iterable[str]) -> dict[str, str]:
-    """Return the ``severity`` of a finding, and the catalog keys of its ``title``, ``evidence``, ``effect`` and ``next``.
+    """Return the ``severity`` of a finding, and the catalog key of each text that it has, such as ``title``.
 
     A case inherits from the finding, and the finding from its family, which is the first part of its key. A case that
     is named after a severity sets that severity and inherits only the title.

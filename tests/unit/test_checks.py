@@ -1,4 +1,4 @@
-"""The definition_of list of checks: each is made somewhere, with all the values that its texts name."""
+"""The declared list of checks: each is made somewhere, with all the values that its texts name."""
 
 from __future__ import annotations
 
