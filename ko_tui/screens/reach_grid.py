@@ -31,8 +31,7 @@ from ko_tui.widgets.line_view import TextView
 from ko_tui.widgets.panel import ListPanel
 
 if TYPE_CHECKING:
-    from ko_tui.backend.reach.grid import GridColumn
-    from ko_tui.backend.reach.grid import GridTarget, Grouping
+    from ko_tui.backend.reach.grid import GridColumn, GridTarget, Grouping
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
     from ko_tui.screens.links import Found
