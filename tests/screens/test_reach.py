@@ -55,7 +55,7 @@ async def test_the_grid_of_all_services(running: Running, monkeypatch: pytest.Mo
     every = grid.grid_targets
     monkeypatch.setattr(
         grid,
-        "targets",
+        "grid_targets",
         lambda session, **_: every(session, is_target=lambda end: end.name in ("empty", "hairpin")),
     )
     async with running((80, 24), open_session=open_demo) as driven:
