@@ -56,7 +56,7 @@ def run(args: argparse.Namespace) -> int:
 
 def show(sample: AclSample, args: argparse.Namespace) -> None:
     """Print a sample: with --json an object a line."""
-    from ko_tui.ovn.explain.objects import object_behind
+    from ko_tui.ovn.explain.objects import owner_label
 
     if args.json:
         print(json_text(sample.to_json()), flush=True)
@@ -64,7 +64,7 @@ def show(sample: AclSample, args: argparse.Namespace) -> None:
     acl = sample.acl
     rule = sample.rule
     facts = {
-        N_("OBJECT"): object_behind(sample.owner),
+        N_("OBJECT"): owner_label(sample.owner),
         "ACL": f"{acl.uuid[:8]}  {acl.detail}" if acl is not None else "",
         N_("DROPPED BY"): f"{tr(rule.text)}, {rule.where}" if rule is not None else "",
         "APPLICATION": f"{sample.application_id or ''} {sample.application}".strip(),

@@ -70,7 +70,7 @@ def run(args: argparse.Namespace) -> int:
 
     from ko_tui.cli.output import print_result
     from ko_tui.ovn.explain.logs import explain_log
-    from ko_tui.render.flow import state_lines
+    from ko_tui.render.explain.state import state_lines
 
     state = explain_log(chain([head], parts))  # it is never in memory as a whole
     print_result(args.json, lambda: asdict(state), lambda: state_lines(state))
@@ -83,7 +83,7 @@ def _archive(path: Path, args: argparse.Namespace) -> int:
 
     from ko_tui.cli.output import print_result
     from ko_tui.ovn.explain.logs import explain_archive
-    from ko_tui.render.flow import archive_lines
+    from ko_tui.render.explain.state import archive_lines
 
     try:
         found = list(explain_archive(path))
@@ -146,9 +146,9 @@ def _check(args: argparse.Namespace, version: OvnVersion) -> int:
 
 def _place(stage: str, version: OvnVersion) -> tuple[Pipeline, int]:
     """Where a flow of ``stage`` stands: it decides how far ``next`` may go."""
-    from ko_tui.ovn.explain.catalogue import place_of
+    from ko_tui.ovn.explain.catalogue import stage_position
 
-    place = place_of(version, stage)
+    place = stage_position(version, stage)
     if place is None:
         raise UsageError(
             tr("OVN {version} has no table {stage}.", version=version, stage=stage),
@@ -160,11 +160,11 @@ def _place(stage: str, version: OvnVersion) -> tuple[Pipeline, int]:
 def _one(args: argparse.Namespace, version: OvnVersion) -> int:
     from ko_tui.cli.output import print_result
     from ko_tui.ovn.explain.actions import action_sentences
-    from ko_tui.ovn.explain.match import Context, match_sentence
+    from ko_tui.ovn.explain.match import MatchContext, match_sentence
     from ko_tui.ovn.explain.model import sentence_json
-    from ko_tui.render.flow import clause_lines
+    from ko_tui.render.flows.logical import clause_lines
 
-    context = Context(version, args.stage)
+    context = MatchContext(version, args.stage)
     if args.match is not None:
         text = sys.stdin.read().strip() if args.match == "-" else args.match
         sentences = [match_sentence(text, context)]

@@ -24,7 +24,7 @@ OPTIONS = {
 def run(args: argparse.Namespace) -> int:
     from ko_tui.backend.operations.logs import collect, group_by_reason
     from ko_tui.ovn.explain.logs import explain_archive
-    from ko_tui.render.flow import archive_lines
+    from ko_tui.render.explain.state import archive_lines
     from ko_tui.render.lines import plain
 
     refuse_saved(args, "log")

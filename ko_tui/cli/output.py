@@ -91,7 +91,7 @@ def print_tool_output(text: str) -> None:
 def print_comparison(packets: tuple[str, str], a: ExplainedTrace, b: ExplainedTrace, *, as_json: bool) -> int:
     """Print where two traces diverge. Return the exit status: 0 the same path, 1 different paths."""
     from ko_tui.ovn.explain.comparison import compare, comparison_json
-    from ko_tui.render.trace import comparison_lines
+    from ko_tui.render.trace.comparison import comparison_lines
 
     compared = compare(a, b)
     print_result(

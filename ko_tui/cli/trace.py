@@ -32,7 +32,7 @@ LATER = (
     "ko_tui.backend.trace.plan",
     "ko_tui.backend.trace.whole",
     "ko_tui.cli.output",
-    "ko_tui.render.trace",
+    "ko_tui.render.trace.stages",
 )
 """Modules that are imported while the cluster responds."""
 
@@ -185,7 +185,8 @@ def _way_back(args: argparse.Namespace, session: Session, result: TraceResult) -
 def _print_plan(session: Session, plan: TracePlan) -> None:
     from ko_tui.backend.cluster.runner import kubectl_line
     from ko_tui.cli.output import print_lines
-    from ko_tui.render.trace import packet_lines, trace_command
+    from ko_tui.render.trace.commands import trace_command
+    from ko_tui.render.trace.plan import packet_lines
 
     argv = plan.ovn_trace
     command = kubectl_line(session.leader("sb").pod, argv) if session.live else shlex.join(argv)
@@ -267,21 +268,16 @@ def _print(args: argparse.Namespace, session: Session, result: TraceResult) -> T
     from ko_tui.cli.output import layout_width, print_lines
     from ko_tui.render.lines import BLANK
     from ko_tui.render.openflow import datapath_lines
-    from ko_tui.render.trace import (
-        command_lines,
-        note_lines,
-        path_lines,
-        verdict_words,
-        way_back_words,
-        way_in_lines,
-    )
+    from ko_tui.render.trace.stages import path_lines
+    from ko_tui.render.trace.verdict import note_lines, verdict_line, return_path_piece, entry_point_lines
+    from ko_tui.render.trace.commands import command_lines
 
     explained = result.whole
     result = replace(result, way_back=(back := _way_back(args, session, result)))
-    print_lines([verdict_words(explained, back), *([[way_back_words(back)]] if back else [])])
+    print_lines([verdict_line(explained, back), *([[return_path_piece(back)]] if back else [])])
     is_long = args.verbose or args.objects
     path = path_lines(explained, layout_width(), verbose=is_long)
-    print_lines([*way_in_lines(result), *note_lines(explained), *path])
+    print_lines([*entry_point_lines(result), *note_lines(explained), *path])
     if result.datapath is not None:
         print_lines([BLANK, *datapath_lines(result.datapath, everything=False)])
     print_lines([[(visible(tr(difference)), "warn")] for difference in result.differences])
@@ -292,7 +288,7 @@ def _print(args: argparse.Namespace, session: Session, result: TraceResult) -> T
         print_lines([[(more, "dim")]])
     if args.why_not:
         from ko_tui.backend.trace.local import replayed
-        from ko_tui.render.flow import why_not_lines
+        from ko_tui.render.trace.why_not import why_not_lines
 
         with replayed(*_decided(session, result)) as replay:
             print_lines([BLANK, *why_not_lines(replay)])

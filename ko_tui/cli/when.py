@@ -24,7 +24,7 @@ def run(args: argparse.Namespace) -> int:
     from ko_tui.cli.output import exit_status, print_result
     from ko_tui.render.changes import fate_json, fate_lines, moment_text
     from ko_tui.render.lines import BLANK
-    from ko_tui.render.trace import two_traces_lines
+    from ko_tui.render.trace.comparison import two_traces_lines
 
     with opened(args) as session, cancelled_by_signals("stopping") as cancel:
         request = parse_words(args.words, namespace=session.default_namespace)

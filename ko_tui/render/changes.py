@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.history.connection_history import Fate, Turn
     from ko_tui.backend.history.database_log import Past
     from ko_tui.backend.what_if.comparison import Comparison
-    from ko_tui.ovn.explain.changes import Change, Changes
+    from ko_tui.ovn.explain.changes import ObjectChange, ChangeSet
 
 LONGEST = 120  # characters of a command
 TONES: dict[bool | None, Tone] = {True: "good", False: "bad", None: "warn"}
@@ -31,7 +31,7 @@ def moment_text(at: float, now: float) -> str:
     return time.strftime(form, then) if at else "?"
 
 
-def change_line(change: Change, now: float) -> Line:
+def change_line(change: ObjectChange, now: float) -> Line:
     """Return when an object changed, what is different, and by which commands."""
     by: Line = [
         (f"  [{shortened(one_line(each))}]", "warn" if change.commands else "dim") for each in change.by
@@ -43,7 +43,7 @@ def change_line(change: Change, now: float) -> Line:
     return [(f"{when}  {number}", "dim"), (one_line(thing), "name"), (f": {text}", ""), *by]
 
 
-def detail_lines(change: Change, now: float) -> list[Line]:
+def detail_lines(change: ObjectChange, now: float) -> list[Line]:
     """Return a change in full."""
     head = change_line(change, now)[:2]
     return [head, *text_lines(*change.parts), *text_lines(*change.by, tone="dim"), BLANK]
@@ -62,7 +62,7 @@ def shortened(command: str) -> str:
 
 
 def changes_lines(
-    found: Changes, past: Past, now: float, effects: Sequence[Comparison | None] = ()
+    found: ChangeSet, past: Past, now: float, effects: Sequence[Comparison | None] = ()
 ) -> list[Line]:
     """A line for each change and its effect, then what is not listed, and how far the history goes back."""
     lines = list[Line]()
@@ -74,7 +74,7 @@ def changes_lines(
     return [*lines, BLANK, *text_lines(*notes(found, past, now), tone="dim")]
 
 
-def notes(found: Changes, past: Past, now: float) -> list[str]:
+def notes(found: ChangeSet, past: Past, now: float) -> list[str]:
     """Return what is not listed, and where the history is from."""
     added = plural(found.pods_added, "{count:,} pod created", "{count:,} pods created")
     pods = tr("{added}, {removed:,} deleted.", added=added, removed=found.pods_removed)
@@ -168,7 +168,7 @@ def fate_json(found: Fate) -> dict[str, object]:
     }
 
 
-def change_json(change: Change) -> dict[str, object]:
+def change_json(change: ObjectChange) -> dict[str, object]:
     return {
         "time": utc_time(change.time),
         "number": change.number,
@@ -181,7 +181,7 @@ def change_json(change: Change) -> dict[str, object]:
     }
 
 
-def changes_json(found: Changes, past: Past, effects: Sequence[Comparison | None]) -> dict[str, object]:
+def changes_json(found: ChangeSet, past: Past, effects: Sequence[Comparison | None]) -> dict[str, object]:
     """Return the changes as JSON."""
     from ko_tui.backend.what_if.comparison import comparison_json
 

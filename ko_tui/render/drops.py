@@ -9,8 +9,8 @@ from rich.cells import cell_len
 
 from ko_tui.catalog import has_text, text_for
 from ko_tui.i18n import N_, plural, tr
-from ko_tui.ovn.explain.objects import object_behind
-from ko_tui.render.flow import logical_flow_lines
+from ko_tui.ovn.explain.objects import owner_label
+from ko_tui.render.flows.logical import logical_flow_lines
 from ko_tui.render.highlight import code_line
 from ko_tui.render.lines import (
     BLANK,
@@ -142,7 +142,7 @@ def _rule_lines(details: DropDetails | None) -> list[Line]:
 
 def packet_lines(packet: DroppedPacket, details: DropDetails | None) -> list[Line]:
     """All that is known of one dropped packet: its ends, the place, and the rule that dropped it."""
-    behind = object_behind(packet.owner)
+    behind = owner_label(packet.owner)
     arrow = glyphs().arrow
     ends: list[Line] = [[(one_line(f" {packet.source} {arrow} {packet.destination}  {packet.protocol}"), "")]]
     if any(packet.addresses):

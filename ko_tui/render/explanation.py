@@ -12,10 +12,10 @@ from ko_tui.catalog import find_text, text_for
 from ko_tui.errors import UsageError
 from ko_tui.i18n import encode_phrase, tr
 from ko_tui.ovn.explain.model import ExplainedTrace, ObjectRef
-from ko_tui.ovn.explain.objects import Names, object_behind, words_in
+from ko_tui.ovn.explain.objects import ObjectNames, owner_label, object_tokens
 from ko_tui.ovn.explain.openflow import (
     ExplainedOpenFlow,
-    action_words,
+    describe_action,
     explain_openflow,
     explain_other_bridge,
     guess_release,
@@ -37,7 +37,7 @@ class Known(Struct, frozen=True):
     """What is known beside the text: the release of OVN (None: taken from the text), and names of objects."""
 
     version: OvnVersion | None = None
-    names: Names | None = None
+    names: ObjectNames | None = None
     objects: Mapping[str, ObjectRef] = {}  # by the addresses, ports, UUIDs and cookies in the text
     width: int = 80  # of the lines
 
@@ -116,7 +116,7 @@ def explain_switch_trace(section: Section, known: Known) -> Explanation | None:
                     "bridge": block.bridge,
                     "flow": block.flow,
                     "datapath_actions": block.datapath_actions,
-                    "words": action_words(block.datapath_actions),
+                    "words": describe_action(block.datapath_actions),
                     "flows": [
                         _flow_json(flow)
                         | {"match": rule.match, "no_match": rule.no_match, "actions": rule.actions}
@@ -140,7 +140,7 @@ def explain_switch_trace(section: Section, known: Known) -> Explanation | None:
                 for line in rule.lines if everything else ():
                     yield [(f"      {visible(line)}", "dim")]
             yield [(text_for("openflow.datapath"), "head")]
-            yield from points(action_words(block.datapath_actions), "   ")
+            yield from points(describe_action(block.datapath_actions), "   ")
         yield BLANK
         yield _release_line(version)
 
@@ -170,7 +170,7 @@ def switch_reason(trace: OfTrace) -> str:
 def explain_datapath(section: Section, known: Known) -> Explanation | None:
     """Explain lines of ``dpctl/dump-flows``: what packets of the last seconds matched."""
     flows = [
-        (flow, action_words("drop" if flow.drops else flow.actions))
+        (flow, describe_action("drop" if flow.drops else flow.actions))
         for flow in parse_dump(section.text)
         if flow.known
     ]
@@ -323,8 +323,8 @@ def _named(explanation: Explanation, known: Known) -> Explanation:
         unnamed = dict(known.objects)
         for line in explanation.lines(everything):
             found: dict[str, list[str]] = {}
-            for word in filter(unnamed.__contains__, words_in(plain(line))):
-                found.setdefault(object_behind(unnamed.pop(word)), []).append(word)
+            for word in filter(unnamed.__contains__, object_tokens(plain(line))):
+                found.setdefault(owner_label(unnamed.pop(word)), []).append(word)
             named = "; ".join(f"{', '.join(words)}: {name}" for name, words in found.items())
             yield [*line, (visible(f"  [{named}]"), "name")] if found else line
 
@@ -335,13 +335,14 @@ def _trace(section: Section, known: Known) -> Explanation:
     from ko_tui.ovn.explain.model import to_json
     from ko_tui.ovn.explain.trace import explain_trace
     from ko_tui.ovn.output.ovn_trace import parse
-    from ko_tui.render.trace import explained_trace_lines, verdict_words
+    from ko_tui.render.trace.stages import explained_trace_lines
+    from ko_tui.render.trace.verdict import verdict_line
 
     explained = explain_trace(parse(section.text), version=known.version, names=known.names)
     return Explanation(
         lambda: to_json(explained),
         lambda everything: explained_trace_lines(explained, known.width, everything=everything),
-        verdict_words(explained),
+        verdict_line(explained),
         packet=explained.trace.flow,
         trace=explained,
     )
@@ -350,7 +351,7 @@ def _trace(section: Section, known: Known) -> Explanation:
 def _flows(section: Section, known: Known) -> Explanation | None:
     from ko_tui.ovn.explain.flow import NotWhole, explain_lines
     from ko_tui.ovn.explain.model import flow_json
-    from ko_tui.render.flow import flow_lines
+    from ko_tui.render.flows.logical import flow_lines
 
     try:
         flows = list(explain_lines(section.text, version=known.version))
@@ -374,7 +375,7 @@ def _flows(section: Section, known: Known) -> Explanation | None:
 def _state(section: Section, known: Known) -> Explanation | None:
     """Explain what ``show``, a list command, cluster/status or a log prints."""
     from ko_tui.ovn.explain.state import explain_state
-    from ko_tui.render.flow import state_lines
+    from ko_tui.render.explain.state import state_lines
 
     state = explain_state(section.text, section.kind, section.command)
     if state is None:

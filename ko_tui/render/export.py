@@ -10,16 +10,10 @@ from typing import TYPE_CHECKING
 from ko_tui.i18n import join, tr
 from ko_tui.render.lines import BLANK, Line, plain
 from ko_tui.render.openflow import datapath_lines
-from ko_tui.render.path import picture
-from ko_tui.render.trace import (
-    commands_of,
-    sections,
-    stage_facts,
-    stage_lines,
-    trace_lines,
-    verdict_sentences,
-    way_back_words,
-)
+from ko_tui.render.trace.path import picture
+from ko_tui.render.trace.stages import sections, stage_facts, stage_lines, trace_lines
+from ko_tui.render.trace.verdict import verdict_sentences, return_path_piece
+from ko_tui.render.trace.commands import shell_commands
 from ko_tui.util.escaping import json_text, visible
 
 if TYPE_CHECKING:
@@ -68,7 +62,7 @@ def head_lines(result: TraceResult) -> list[str]:
     explained = result.whole
     said = " ".join(filter(None, verdict_sentences(explained)))
     decided = filter(None, (explained.cause, explained.decided))
-    back = (way_back_words(result.way_back)[0],) if result.way_back is not None else ()
+    back = (return_path_piece(result.way_back)[0],) if result.way_back is not None else ()
     notes = (f"! {note}" for note in (*explained.notes, *result.differences))
     steps = (f"> {step}" for step in explained.next_steps if not (explained.why and "--why-not" in step))
     return [visible(line) for line in (result.plan.request.line(), said, *back, *decided, *notes, *steps)]
@@ -139,7 +133,7 @@ def _plain(lines: Sequence[Line]) -> list[str]:
 
 
 def _commands(result: TraceResult) -> list[str]:
-    return [visible(run) for run in commands_of(result)]
+    return [visible(run) for run in shell_commands(result)]
 
 
 def _md(text: str) -> str:

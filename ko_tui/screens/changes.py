@@ -11,7 +11,7 @@ from textual.widget import Widget
 from ko_tui.i18n import N_, join, plural, tr
 from ko_tui.render import changes as render
 from ko_tui.render.lines import Line, plain, text_lines
-from ko_tui.render.trace import trace_lines
+from ko_tui.render.trace.stages import trace_lines
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.command_words import read_words
 from ko_tui.screens.table import DetailsScreen, filter_command
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.source import Cancel
     from ko_tui.backend.trace.request import TraceRequest
     from ko_tui.backend.what_if.comparison import Comparison
-    from ko_tui.ovn.explain.changes import Change, Changes
+    from ko_tui.ovn.explain.changes import ObjectChange, ChangeSet
     from ko_tui.screens.links import Found
 
 NEWEST_FIRST = tr("Changes, the newest first")
@@ -81,12 +81,12 @@ class ChangesScreen(DetailsScreen["Change"]):
         self.since = ""
         self.namespace = ""
         self.mode = "pods" if about else self.mode
-        self.found: tuple[Changes, Past, float] | None = None
+        self.found: tuple[ChangeSet, Past, float] | None = None
         self.everything = False
         self._effects: dict[tuple[int, int], list[Line]] = {}
 
     def body(self) -> Iterable[Widget]:
-        columns: list[Column[Change]] = [
+        columns: list[Column[ObjectChange]] = [
             Column(
                 N_("OBJECT"), lambda c: f"{c.thing.kind} {c.thing.path}".strip(), "name", 12, 44, middle=True
             ),
@@ -131,7 +131,7 @@ class ChangesScreen(DetailsScreen["Change"]):
         else:
             await super().action_back()
 
-    def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> tuple[Changes, Past, float]:
+    def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> tuple[ChangeSet, Past, float]:
         from ko_tui.backend.history.database_log import changes_since, in_namespace, present
 
         found, past = changes_since(
@@ -140,7 +140,7 @@ class ChangesScreen(DetailsScreen["Change"]):
         found.listed = in_namespace(found.listed, self.namespace)
         return found, past, present(session)
 
-    def arrived(self, answer: tuple[Changes, Past, float]) -> None:
+    def arrived(self, answer: tuple[ChangeSet, Past, float]) -> None:
         self.found = answer
         found, past, now = answer
         self.table.empty = N_("No changes.")
@@ -181,7 +181,7 @@ class ChangesScreen(DetailsScreen["Change"]):
         self.everything = not self.everything
         self.load(fresh=True)
 
-    def object_of(self, row: Change) -> Found:
+    def object_of(self, row: ObjectChange) -> Found:
         return row.thing
 
     def raw_text(self) -> tuple[str, str]:

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, ClassVar
 from textual.widget import Widget
 
 from ko_tui.i18n import N_, plural, tr
-from ko_tui.ovn.explain.objects import object_behind
+from ko_tui.ovn.explain.objects import owner_label
 from ko_tui.render.columns import node_column
 from ko_tui.render.drops import (
     PACKET_CELLS,
@@ -70,7 +70,7 @@ class RuleScreen(DetailsScreen[Row]):
             self.pane.show(())
             return
         cookie, owner = self.rule_of(row)
-        rule = (cookie, object_behind(owner))
+        rule = (cookie, owner_label(owner))
         details = self._details.get(rule)
         self.pane.show(self.lines_of(row, details), stay=True)
         if details is not None:

@@ -20,10 +20,10 @@ from ko_tui.backend.flows.pipeline import (
     find_subjects,
 )
 from ko_tui.i18n import N_, plural, tr
-from ko_tui.ovn.explain.objects import object_behind
+from ko_tui.ovn.explain.objects import owner_label
 from ko_tui.ovn.explain.rules import holds_acls
+from ko_tui.render.flows.pipeline import flows_of, rule_explanation, rule_row, table_title
 from ko_tui.render.lines import Piece, named
-from ko_tui.render.pipeline import flows_of, rule_explanation, rule_row, table_title
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.completion import learn
 from ko_tui.screens.flow_filter import field_filter, flow_test, matching_tables

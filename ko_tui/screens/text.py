@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel, PodRef
     from ko_tui.backend.trace.model import TraceResult
-    from ko_tui.ovn.explain.logs import Message
+    from ko_tui.ovn.explain.logs import LogMessage
     from ko_tui.ovn.explain.model import ObjectRef
     from ko_tui.screens.links import Found
 
@@ -134,9 +134,9 @@ class ExplanationScreen(TextScreen):
 
     def object_here(self) -> Found:
         """Return the first object that the current line names, else the lines below it."""
-        from ko_tui.ovn.explain.objects import words_in
+        from ko_tui.ovn.explain.objects import object_tokens
 
-        words = words_in(" ".join(self.view.texts[self.view.cursor :][:SEEN]))
+        words = object_tokens(" ".join(self.view.texts[self.view.cursor :][:SEEN]))
         return next((self.objects[word] for word in words if word in self.objects), None)
 
     def action_trace_it(self) -> None:
@@ -187,7 +187,7 @@ class NodeLogsScreen(TextScreen):
         name, _, namespace = port.partition(".")
         self._names = {port, f"{namespace.partition('.')[0]}/{name}"} if namespace else set()
         self._shown: list[Line] = []
-        self._messages: dict[str, Message | None] = {}  # by the text of a line
+        self._messages: dict[str, LogMessage | None] = {}  # by the text of a line
         self.logs: dict[str, list[LogLine]] = {}
         self._pods: dict[str, PodRef] = {}
 

@@ -15,8 +15,9 @@ from ko_tui.ovn.explain.model import Weight
 from ko_tui.ovn.explain.rail import make_rail
 from ko_tui.render import export
 from ko_tui.render.lines import Line, plain
-from ko_tui.render.rail import rail_lines
-from ko_tui.render.trace import renewed_words, stage_lines
+from ko_tui.render.trace.rail import rail_lines
+from ko_tui.render.trace.stages import stage_lines
+from ko_tui.render.trace.comparison import describe_retrace
 from ko_tui.screens.links import behind_flow, datapath_object
 from ko_tui.screens.registry import keys_of, make_screen
 from ko_tui.screens.trace_actions import TracedPacketScreen
@@ -233,7 +234,7 @@ class TraceScreen(TracedPacketScreen):
             self.before = self.result
             self.taken_at = 0.0
             self._show(result)
-            self.tell(*renewed_words(self.before, result))
+            self.tell(*describe_retrace(self.before, result))
 
         self.ask("trace", question, renewed, label=tr("tracing"))
 
@@ -249,7 +250,7 @@ class TraceScreen(TracedPacketScreen):
 
         def question(session: Session, cancel: Cancel) -> list[Line]:
             from ko_tui.backend.trace.local import replayed
-            from ko_tui.render.flow import stage_why_not_lines
+            from ko_tui.render.trace.why_not import stage_why_not_lines
 
             where, part = session.places(result)[number >= len(result.explained.stages)]
             with replayed(where, part, cancel=cancel) as replay:

@@ -13,8 +13,9 @@ from textual.widgets import Static
 from ko_tui.i18n import N_, tr
 from ko_tui.render import export
 from ko_tui.render.lines import Line
-from ko_tui.render.trace import BEFORE, commands_of, two_traces_lines
-from ko_tui.render.trace_head import head_lines
+from ko_tui.render.trace.head import head_lines
+from ko_tui.render.trace.comparison import BEFORE, two_traces_lines
+from ko_tui.render.trace.commands import shell_commands
 from ko_tui.screens.counting import CountingScreen
 from ko_tui.screens.registry import keys_of, make_screen
 from ko_tui.util.clock import to_record
@@ -233,7 +234,7 @@ class TracedPacketScreen(CountingScreen):
     def exact_commands(self) -> list[str]:
         notes = [f"# {visible(note)}" for note in self.result.whole.notes]
         notes += [f"# > {visible(step)}" for step in self.result.whole.next_steps]
-        return [*commands_of(self.result), *notes]
+        return [*shell_commands(self.result), *notes]
 
     def raw_text(self) -> tuple[str, str]:
         return "\n".join(part.explained.trace.text for part in self.result.parts), "trace"

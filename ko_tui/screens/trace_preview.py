@@ -13,7 +13,7 @@ from ko_tui.backend.cluster.policies import pods_behind
 from ko_tui.backend.cluster.unasked import unasked
 from ko_tui.backend.trace.preview import adapt_plan, can_adapt, trace_by_flows
 from ko_tui.i18n import N_
-from ko_tui.render.trace import problem_lines, waiting_lines
+from ko_tui.render.trace.plan import problem_lines, waiting_lines
 
 if TYPE_CHECKING:
     from textual.timer import Timer

@@ -13,7 +13,7 @@ from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.dataflow import find_next_reader, find_setter, values_first
 from ko_tui.ovn.explain.model import Weight
 from ko_tui.render.lines import Line, plain
-from ko_tui.render.rail import row_line, set_register_names
+from ko_tui.render.trace.rail import row_line, set_register_names
 from ko_tui.widgets.commands import Command, bindings
 from ko_tui.widgets.line_view import MOVES, LineView
 from ko_tui.widgets.step_list import count_pieces

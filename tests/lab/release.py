@@ -5,7 +5,7 @@ from __future__ import annotations
 import shutil
 import subprocess
 
-from ko_tui.ovn.explain.catalogue import place_of
+from ko_tui.ovn.explain.catalogue import stage_position
 from ko_tui.ovn.versions import nearest
 
 RELEASE = nearest(
@@ -17,11 +17,11 @@ RELEASE = nearest(
 
 def ingress_table(name: str) -> int:
     """The OpenFlow table of an ingress stage."""
-    place = place_of(RELEASE, name)
+    place = stage_position(RELEASE, name)
     assert place is not None and place[0] == "ingress"
     return 8 + place[1]
 
 
 def stage(name: str) -> str:
     """The stage of this release that does what ``name`` did in OVN 23.03: since 24.03 ACLs are evaluated first."""
-    return name if place_of(RELEASE, name) else f"{name}_eval"
+    return name if stage_position(RELEASE, name) else f"{name}_eval"

@@ -13,7 +13,7 @@ from ko_tui.backend.drops.sampling import DroppedPacket, Watched, watch_packets
 from ko_tui.backend.operations.temporary_objects import plan_sampling
 from ko_tui.backend.session import SessionOptions, open_session
 from ko_tui.backend.source import Cancel
-from ko_tui.ovn.explain.objects import object_behind
+from ko_tui.ovn.explain.objects import owner_label
 from tests.lab.cluster import Lab
 from tests.lab.places import until
 from tests.lab.running import RunningLab
@@ -50,7 +50,7 @@ class Watching:
         """How many packets have the ends, the rule, the object and the node of their kind."""
         wanted = (*ENDS[kind.name], kind.reason, kind.object, kind.node)
         return sum(
-            (p.source, p.destination, p.protocol, p.reason, object_behind(p.owner), p.node) == wanted
+            (p.source, p.destination, p.protocol, p.reason, owner_label(p.owner), p.node) == wanted
             for p in tuple(self.packets)
         )
 

@@ -8,7 +8,7 @@ from rich.cells import cell_len
 from ko_tui.config import BadConfig, documented, settings_of, theme_of
 from ko_tui.render.highlight import highlight
 from ko_tui.render.lines import ASCII, UNICODE, cut, plain, use_glyphs
-from ko_tui.render.path import picture
+from ko_tui.render.trace.path import picture
 from ko_tui.util.escaping import one_line
 from ko_tui.widgets.search import read_filter
 from ko_tui.widgets.side_pane import content

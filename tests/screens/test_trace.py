@@ -16,7 +16,7 @@ from ko_tui.backend.trace.request import parse_line
 from ko_tui.config import Settings
 from ko_tui.render.export import as_text
 from ko_tui.render.lines import glyphs
-from ko_tui.render.trace import commands_of, trace_command
+from ko_tui.render.trace.commands import shell_commands, trace_command
 from ko_tui.screens.builder import BuilderScreen
 from ko_tui.screens.questions import Answered
 from ko_tui.screens.trace import TraceScreen
@@ -217,7 +217,7 @@ def test_copied_commands_are_lines_for_a_shell() -> None:
     session = open_demo()
     result = session.trace(session.plan(parse_line("default/server prod/api tcp 80")))
     odd = session.plan(parse_line("default/server prod/api tcp 80 ttl=1"))
-    first, second = commands_of(result)[:2]
+    first, second = shell_commands(result)[:2]
     assert first == "kubectl ko trace default/server 10.16.0.20 tcp 80"
     assert tuple(shlex.split(second)) == result.plan.ovn_trace
     assert trace_command(odd) == "ko-tui trace default/server prod/api:80 tcp ttl=1"

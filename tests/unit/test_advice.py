@@ -11,7 +11,7 @@ from ko_tui.backend.diagnosis.cause import next_steps
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.request import parse_line
-from ko_tui.ovn.explain.objects import Names
+from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.ovn.output.trace_model import Verdict
@@ -86,7 +86,7 @@ def test_the_node_is_asked_by_what_the_subnet_does(
     demo: Session, masquerades: bool | None, words: str
 ) -> None:
     result = traced(demo, "default/client 8.8.8.8 icmp")
-    known = Names()
+    known = ObjectNames()
     steps = next_steps(result.plan, result.explained, known, lambda subnet: masquerades)
     assert words in steps[0]
 
@@ -100,7 +100,7 @@ def test_a_capture_names_the_nic(demo: Session) -> None:
 def test_a_policy_whose_name_is_not_told_is_not_guessed(demo: Session) -> None:
     plan = demo.plan(parse_line("default/client prod/api-6b9f7 tcp 8080"))
     text = ending("egress", "net", "ls_out_acl", "outport == @a.b.prod && ip", 3000)
-    steps = next_steps(plan, explain_trace(parse(text)), Names())
+    steps = next_steps(plan, explain_trace(parse(text)), ObjectNames())
     assert "kubectl get networkpolicy -n prod" in steps[0]
 
 
@@ -277,7 +277,7 @@ def test_every_ending_has_its_place(demo: Session, case: str, lang: str) -> None
     text, wanted = ENDINGS[case]
     plan = demo.plan(parse_line("default/client default/web-0 tcp 80"))
     explained = explain_trace(parse(text))  # type: ignore[arg-type]
-    steps = next_steps(plan, explained, Names())  # type: ignore[arg-type]
+    steps = next_steps(plan, explained, ObjectNames())  # type: ignore[arg-type]
     assert steps and wanted in steps[0], steps
     assert lang == "en" or any("\u4e00" <= c <= "\u9fff" for c in steps[0])
 
@@ -293,7 +293,7 @@ def test_without_endpoints_there_is_none(demo: Session) -> None:
     plan = demo.plan(parse_line("default/client default/web-0 tcp 80"))
     bare = replace(plan, source=replace(plan.source, ips=()))
     text = ENDINGS["receiver"][0].replace("egress", "ingress").replace("ls_out", "ls_in")
-    assert next_steps(bare, explain_trace(parse(text)), Names()) == []
+    assert next_steps(bare, explain_trace(parse(text)), ObjectNames()) == []
 
 
 def test_a_ping_of_a_service_names_its_own_ports(demo: Session) -> None:

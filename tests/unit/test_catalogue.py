@@ -10,7 +10,7 @@ import pytest
 
 from docs.ovn_for_humans import document
 from ko_tui.i18n import LANGUAGES, pick_language, translate
-from ko_tui.ovn.explain.catalogue import infer_version, meaning_of, releases, shared, stage_at
+from ko_tui.ovn.explain.catalogue import infer_version, meaning_of, releases, read_data, stage_at
 from ko_tui.ovn.explain.match import show
 from ko_tui.ovn.explain.openflow import openflow_table
 from ko_tui.ovn.explain.registers import find_register
@@ -85,7 +85,7 @@ def test_every_register_is_found_where_its_release_keeps_it(lang):
             if not found:
                 continue
             version = nearest(build.lstrip("v"))
-            entry = shared("registers")[row[0]]
+            entry = read_data("registers")[row[0]]
             stage = (entry.get("stages") or [""])[0]
             scope = entry["scope"]
             register = find_register(found[0], version=version, scope=scope, stage=stage)

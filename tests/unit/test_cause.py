@@ -25,7 +25,7 @@ from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.source import NETWORK_POLICIES, NotFound
 from ko_tui.backend.trace.request import parse_line, parse_words
 from ko_tui.errors import UsageError
-from ko_tui.ovn.explain.objects import Names
+from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.output.trace_model import Stage
 
 SERVER = Peer("default/server", "10.16.0.11", "default", {"role": "web"}, {"team": "red"}, "TCP", "80")
@@ -272,7 +272,7 @@ def test_reach_names_the_rule_once_for_all_who_fail_by_it(session: Session) -> N
 
 
 def test_a_policy_is_found_although_its_namespace_has_hyphens() -> None:
-    names = Names(namespaces=frozenset({"team-a", "a", "web"}))
+    names = ObjectNames(namespaces=frozenset({"team-a", "a", "web"}))
     thing = names.port_group("allow.dns.web")
     assert thing is not None and (thing.kind, thing.path) == ("NetworkPolicy", "web/allow-dns")
     assert names.port_group("only.x.team.a") is None, "it may be of a or of team-a"

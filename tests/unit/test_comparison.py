@@ -13,7 +13,7 @@ from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.snapshot.source import demo_path
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.cli import main
-from ko_tui.ovn.explain.comparison import Comparison, compare, rows
+from ko_tui.ovn.explain.comparison import TraceComparison, compare, comparison_rows
 
 
 @pytest.fixture(scope="module")
@@ -23,7 +23,7 @@ def demo() -> Iterator[Session]:
     found.close()
 
 
-def compared(demo: Session, *lines: str) -> Comparison:
+def compared(demo: Session, *lines: str) -> TraceComparison:
     a, b = (demo.trace(demo.plan(parse_line(line))).explained for line in lines)
     return compare(a, b)
 
@@ -57,7 +57,7 @@ def test_every_stage_of_both_is_in_it_once_and_in_order(demo: Session) -> None:
 @pytest.mark.parametrize("lang", ["en", "zh"])
 def test_the_difference_names_both_flows_and_folds_what_is_alike(demo: Session, lang: str) -> None:
     found = compared(demo, "default/client prod/api-6b9f7 tcp 80", "default/server prod/api-6b9f7 tcp 80")
-    said = list(rows(found))
+    said = list(comparison_rows(found))
     at = next(number for number, row in enumerate(said) if row.kind == "stage" and "ls_out_acl" in row.text)
     a, b = said[at + 1], said[at + 2]
     assert (a.kind, b.kind) == ("a", "b")
@@ -70,7 +70,7 @@ def test_the_difference_names_both_flows_and_folds_what_is_alike(demo: Session, 
 def test_a_stage_of_one_packet_alone_begins_no_group(demo: Session) -> None:
     line = "svc/default/web tcp 80 backend=10.16.0.13:8080"
     found = compared(demo, f"default/multi-peer@net1 {line}", f"default/client {line}")
-    groups = [row.text for row in rows(found) if row.kind == "group"]
+    groups = [row.text for row in comparison_rows(found) if row.kind == "group"]
     assert groups[0] == "attach-net | ovn-default  ingress"
     assert all(one != other for one, other in pairwise(groups)) and groups.count(groups[0]) == 1
 

@@ -26,7 +26,7 @@ from ko_tui.backend.operations.temporary_objects import (
 from ko_tui.backend.session import Session, SessionOptions
 from ko_tui.backend.source import Cancel
 from ko_tui.errors import ClusterError, UsageError
-from ko_tui.ovn.explain.objects import object_behind
+from ko_tui.ovn.explain.objects import owner_label
 from tests.screens.recorded import kube, open_recorded, recording
 
 RECORDED = (Path(__file__).parents[1] / "fixtures/ipfix/ovs-3.1.bin").read_bytes()
@@ -107,7 +107,7 @@ def test_the_acl_behind_a_common_drop_is_found() -> None:
     (packet,) = PacketNames(open_recorded(kind="snapshot")).name([to_api])
     assert (packet.source, packet.protocol) == ("default/web-1", "tcp")
     assert packet.destination == "prod/api-6b9f7c5d4-zt8wq:80"
-    assert object_behind(packet.owner) == "NetworkPolicy prod/np1"
+    assert owner_label(packet.owner) == "NetworkPolicy prod/np1"
     assert packet.dropped_by == "blocked by NetworkPolicy prod/np1"
     assert packet.stage == "ls_out_acl_eval"
 
@@ -189,7 +189,7 @@ def sampling(monkeypatch: pytest.MonkeyPatch) -> Session:
 @pytest.mark.parametrize("number", ["0x66000005000000c8", str(0x66000005000000C8), "200"])
 def test_a_cookie_leads_to_the_policy(sampling: Session, number: str) -> None:
     sample = decode_acl_sample(sampling, number)
-    assert object_behind(sample.acl) == "NetworkPolicy prod/np1"
+    assert owner_label(sample.acl) == "NetworkPolicy prod/np1"
     assert sample.acl is not None and "outport == @np1.prod && ip" in sample.acl.detail
     assert (sample.application, sample.metadata) == ("" if number == "200" else "acl-new", 200)
 

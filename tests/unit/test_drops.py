@@ -39,7 +39,7 @@ from ko_tui.cli import main
 from ko_tui.cli.drops import seconds
 from ko_tui.errors import UsageError
 from ko_tui.ovn.explain.model import ObjectRef
-from ko_tui.ovn.explain.objects import object_behind
+from ko_tui.ovn.explain.objects import owner_label
 from ko_tui.ovn.explain.verdict import main_outcome
 from ko_tui.ovn.output.dump_flows import OpenFlow, parse_line
 from ko_tui.render.drops import PacketLines, drop_lines, drops_lines
@@ -142,7 +142,7 @@ def test_a_flow_of_several_subnets_belongs_to_the_one_that_dropped() -> None:
     match = f"udp,metadata={key:#x}"
     found = rules.of(OpenFlow("", "b68bdd4f", 46, 2300, match, "drop"), "kube-ovn-worker")
     session.close()
-    assert (found.where, object_behind(found.owner)) == ("attach-net ls_out_acl", "Subnet attach-net")
+    assert (found.where, owner_label(found.owner)) == ("attach-net ls_out_acl", "Subnet attach-net")
 
 
 @pytest.mark.parametrize(

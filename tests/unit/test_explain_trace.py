@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 
 from ko_tui.i18n import current_language
 from ko_tui.ovn.explain.model import ObjectRef, to_json
-from ko_tui.ovn.explain.objects import Names
+from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.symbolic_packet import RunningPacket, packet_from_flow
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.output.ovn_trace import parse
@@ -172,7 +172,7 @@ def test_quiet_tables_can_be_folded():
 def test_kubernetes_names_come_from_rows_first():
     pod = ObjectRef("Pod", "dns", namespace="kube-system")
     ports = dict.fromkeys(explained("trace-svc-dns-udp").trace.outputs, pod)
-    made = explained("trace-svc-dns-udp", names=Names(ports=ports))
+    made = explained("trace-svc-dns-udp", names=ObjectNames(ports=ports))
     assert made.headline == "Delivered to kube-system/dns."
 
 

@@ -16,7 +16,7 @@ from ko_tui.catalog import read_texts
 from ko_tui.cli import main
 from ko_tui.i18n import LANGUAGES, set_language
 from ko_tui.ovn.explain import catalogue
-from ko_tui.ovn.explain.logs import explain_log, messages
+from ko_tui.ovn.explain.logs import explain_log, parse_messages
 from ko_tui.ovn.explain.state import explain_state
 from ko_tui.render.explanation import Known, explained_lines
 from ko_tui.render.lines import plain
@@ -106,7 +106,7 @@ def test_no_message_is_hidden_by_another_and_each_fills_its_texts(language: str)
             modules, _, words = form.partition(": ")
             module = modules.split("|")[0].replace("*", "raft")
             head = HEADS.get(module, f"{OVS}{module}|WARN|")
-            (message,) = messages([head + re.sub(r"\*|\{\w+\}", "v1", words) + " v2"])
+            (message,) = parse_messages([head + re.sub(r"\*|\{\w+\}", "v1", words) + " v2"])
             assert message.key == key, form
             assert "logs." not in " ".join(message.explained()).replace("logs. ", ""), form
     finally:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.render.trace import with_keys
+from ko_tui.render.trace.verdict import replace_options_with_keys
 from tests.texts import translated_texts
 
 KEYS = {"trace.edit": "E", "trace.openflow": "O", "trace.reply": "b", "trace.why-not": "w"}
@@ -13,7 +13,7 @@ KEYS = {"trace.edit": "E", "trace.openflow": "O", "trace.reply": "b", "trace.why
 @pytest.mark.parametrize("lang", ["en", "zh"])
 def test_no_note_of_a_trace_names_an_option_where_keys_are(lang: str) -> None:
     named = {
-        key: with_keys(text, KEYS).replace("ko-tui --", "")  # a command is written in full
+        key: replace_options_with_keys(text, KEYS).replace("ko-tui --", "")  # a command is written in full
         for key, text in translated_texts(lang, "explain").items()
         if key.startswith(("note.", "next.")) and "--" in text
     }
@@ -24,6 +24,6 @@ def test_no_note_of_a_trace_names_an_option_where_keys_are(lang: str) -> None:
 
 def test_what_has_no_key_here_stays() -> None:
     assert (
-        with_keys("--why-not and --ct-zone and --ovs", {"trace.openflow": "F5"})
+        replace_options_with_keys("--why-not and --ct-zone and --ovs", {"trace.openflow": "F5"})
         == "--why-not and --ct-zone and F5"
     )

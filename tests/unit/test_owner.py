@@ -16,7 +16,7 @@ from ko_tui.ovn.explain.objects import (
     policy_purpose,
     port_group_object,
     port_object,
-    said,
+    describe_object,
 )
 from tests.unit.explain_fixtures import northbound
 
@@ -77,7 +77,7 @@ def test_each_table_is_searched_once():
 )
 def test_ports_are_named_by_rule(name, wanted):
     found = port_object(name)
-    assert found is not None and said(found) == wanted
+    assert found is not None and describe_object(found) == wanted
 
 
 def test_router_ports_need_known_datapaths():
@@ -87,15 +87,15 @@ def test_router_ports_need_known_datapaths():
 
 
 def test_groups_sets_acls_and_load_balancers_are_named():
-    assert said(port_group_object("np1.prod")) == "NetworkPolicy prod/np1"
-    assert said(port_group_object("ovn.sg.sg.web")) == "SecurityGroup sg-web"
-    assert said(port_group_object("x", {"subnet": "s1"})) == "Subnet s1"
-    assert said(port_group_object("node.w1", {"node": "w1", "np": "node/w1"})) == "Node w1"
-    assert said(address_set_object("np1.prod.ingress.allow.ipv4.0")) == "NetworkPolicy prod/np1"
+    assert describe_object(port_group_object("np1.prod")) == "NetworkPolicy prod/np1"
+    assert describe_object(port_group_object("ovn.sg.sg.web")) == "SecurityGroup sg-web"
+    assert describe_object(port_group_object("x", {"subnet": "s1"})) == "Subnet s1"
+    assert describe_object(port_group_object("node.w1", {"node": "w1", "np": "node/w1"})) == "Node w1"
+    assert describe_object(address_set_object("np1.prod.ingress.allow.ipv4.0")) == "NetworkPolicy prod/np1"
     assert address_set_object("other") is None
-    assert said(acl_name_object("np/np1.prod/ingress/IPv4/0")) == "NetworkPolicy prod/np1"
+    assert describe_object(acl_name_object("np/np1.prod/ingress/IPv4/0")) == "NetworkPolicy prod/np1"
     assert acl_name_object("whatever") is None
-    assert said(load_balancer_object("vpc-test-vpc-udp-sess-load")) == "Vpc test-vpc"
+    assert describe_object(load_balancer_object("vpc-test-vpc-udp-sess-load")) == "Vpc test-vpc"
     assert load_balancer_object("mine") is None
 
 
@@ -128,9 +128,9 @@ def test_an_inventory_names_ports_datapaths_and_addresses():
         Endpoint("vm", "virt-launcher-x", "tenant", ("10.0.1.1",), lsp="vm-a.tenant", vm="vm-a"),
     ]
     names = names_of(places)
-    assert said(names.addresses["10.96.0.10"]) == "Service kube-system/kube-dns"
-    assert said(names.addresses["172.18.0.2"]) == "Node w1"
+    assert describe_object(names.addresses["10.96.0.10"]) == "Service kube-system/kube-dns"
+    assert describe_object(names.addresses["172.18.0.2"]) == "Node w1"
     assert "10.0.0.9" not in names.addresses
-    assert said(names_of(places, vpc="vpc2").addresses["10.0.0.9"]) == "Pod two/b"
-    assert said(names.port("vm-a.tenant")) == "VirtualMachine tenant/vm-a"
-    assert said(names.port("ovn-default-ovn-cluster")) == "RouterPort ovn-default-ovn-cluster"
+    assert describe_object(names_of(places, vpc="vpc2").addresses["10.0.0.9"]) == "Pod two/b"
+    assert describe_object(names.port("vm-a.tenant")) == "VirtualMachine tenant/vm-a"
+    assert describe_object(names.port("ovn-default-ovn-cluster")) == "RouterPort ovn-default-ovn-cluster"

@@ -39,7 +39,7 @@ from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.ovn.output.trace_model import MISROUTED, Outcome, Trace, Verdict
 from ko_tui.render.lines import plain
 from ko_tui.render.status.health import health_lines
-from ko_tui.render.trace import trace_lines
+from ko_tui.render.trace.stages import trace_lines
 from tests.changed_demo import NO_NODE, Change, changed_demo, demo_in_kernel
 
 GATEWAY = "cr-ovn-cluster-ovn-external"

@@ -20,11 +20,11 @@ from ko_tui.ovn.explain.registers import all_fields
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.render.lines import glyphs, plain
-from ko_tui.render.packet import packet_strip, register_strip, state_lines
-from ko_tui.render.rail import rail_lines
-from ko_tui.render.stage_card import stage_card
-from ko_tui.render.trace import note_lines
-from ko_tui.render.trace_head import head_lines
+from ko_tui.render.trace.head import head_lines
+from ko_tui.render.trace.packet import packet_strip, register_strip, state_lines
+from ko_tui.render.trace.rail import rail_lines
+from ko_tui.render.trace.stage_card import stage_card
+from ko_tui.render.trace.verdict import note_lines
 from tests.unit.explain_fixtures import VERSIONS, traces
 
 OLD, NEW = VERSIONS

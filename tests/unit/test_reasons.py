@@ -10,7 +10,7 @@ from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.session import SessionOptions, open_session
 from ko_tui.backend.trace.request import parse_line, parse_words
 from ko_tui.errors import KoError
-from ko_tui.ovn.explain.objects import find_owner, object_behind
+from ko_tui.ovn.explain.objects import find_owner, owner_label
 from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.ovn.output.trace_model import Verdict, reason_of
 from ko_tui.ovn.simulate.drop_reason import lost
@@ -117,7 +117,7 @@ def test_a_flow_with_an_old_hint_belongs_to_the_acl_that_is_like_it() -> None:
         now = find_owner(hint, rows) if hint else None
         if now is not None and now.kind == "ACL" and now.owner is not None:
             then = find_owner("0" * 8, rows, str(flow["match"]), int(flow["priority"]))
-            assert then is not None and object_behind(then) == object_behind(now)
+            assert then is not None and owner_label(then) == owner_label(now)
             compared += 1
     session.close()
     assert compared

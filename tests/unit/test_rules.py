@@ -14,11 +14,11 @@ from ko_tui.backend.flows.pipeline import (
     find_subjects,
 )
 from ko_tui.backend.session import Session, SessionOptions, open_session
-from ko_tui.ovn.explain.objects import Names
+from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.rules import effect_of, merge_twins
 from ko_tui.ovn.versions import DEFAULT
+from ko_tui.render.flows.pipeline import flows_of, rule_columns, rule_details, rule_row
 from ko_tui.render.lines import plain
-from ko_tui.render.pipeline import flows_of, rule_columns, rule_details, rule_row
 from ko_tui.screens.flow_filter import field_filter, flow_test, matching_tables
 
 
@@ -81,7 +81,7 @@ ALLOW = "reg8[16] = 1; next;"
 )
 def test_only_twins_are_merged(other: bytes, rules: int) -> None:
     first = line(f"{TIER}reg0[7] == 1 && (ip4.src == $a_ip4 && tcp.dst == 80)", f"reg0[1] = 1; {ALLOW}")
-    assert len(merge_twins("ls_out_acl_eval", [first, other], DEFAULT, Names())) == rules
+    assert len(merge_twins("ls_out_acl_eval", [first, other], DEFAULT, ObjectNames())) == rules
 
 
 def test_no_flow_is_lost(switch: Pipelines) -> None:

@@ -10,9 +10,9 @@ from ko_tui.catalog import text_for
 from ko_tui.i18n import set_language
 from ko_tui.ovn.explain.actions import action_sentences
 from ko_tui.ovn.explain.flow import explain_flow, explain_lines
-from ko_tui.ovn.explain.match import Context, match_sentence
+from ko_tui.ovn.explain.match import MatchContext, match_sentence
 from ko_tui.ovn.explain.model import ObjectRef, Sentence
-from ko_tui.ovn.explain.objects import Names
+from ko_tui.ovn.explain.objects import ObjectNames
 from tests.unit.explain_fixtures import FIXTURES, lflow_lists
 
 MATCHES = [
@@ -175,12 +175,12 @@ ACTIONS = [
 
 @pytest.mark.parametrize(("stage", "match", "wanted"), MATCHES)
 def test_common_matches_are_said_shortly(stage, match, wanted):
-    assert match_sentence(match, Context("25.03", stage)).text == wanted
+    assert match_sentence(match, MatchContext("25.03", stage)).text == wanted
 
 
 @pytest.mark.parametrize(("stage", "action", "wanted"), ACTIONS)
 def test_actions_are_said_with_their_arguments(stage, action, wanted):
-    said = action_sentences(action, Context("25.03", stage))
+    said = action_sentences(action, MatchContext("25.03", stage))
     assert ". ".join(sentence.text for sentence in said) == wanted
 
 
@@ -188,7 +188,7 @@ def test_a_nested_match_is_a_nested_list():
     said = match_sentence(
         "ip && (!ct.est || (ct.est && ct_mark.blocked == 1)) && "
         '(inport == {"a", "b"} || (ip4.src == 10.0.0.0/8 && tcp.dst == {1, 2, 3}))',
-        Context("23.03", "ls_in_acl"),
+        MatchContext("23.03", "ls_in_acl"),
     )
     assert said.text == "All of these hold"
     assert [child.text for child in said.children][:2] == [
@@ -200,8 +200,8 @@ def test_a_nested_match_is_a_nested_list():
 
 def test_known_addresses_and_ports_are_named():
     pod = ObjectRef("Pod", "coredns", namespace="kube-system")
-    names = Names(addresses={"10.16.0.4": pod}, ports={"weird": pod})
-    context = Context("25.03", "ls_in_lb", names)
+    names = ObjectNames(addresses={"10.16.0.4": pod}, ports={"weird": pod})
+    context = MatchContext("25.03", "ls_in_lb", names)
     assert (
         "10.16.0.4:53 (Pod kube-system/coredns)"
         in action_sentences("ct_lb_mark(backends=10.16.0.4:53);", context)[0].text
@@ -214,7 +214,7 @@ def test_known_addresses_and_ports_are_named():
 
 def test_chinese_sentences():
     set_language("zh")
-    context = Context("25.03", "ls_in_lb")
+    context = MatchContext("25.03", "ls_in_lb")
     assert match_sentence("ct.new && ip4.dst == 10.96.0.10 && udp.dst == 53", context).text == (
         "是新连接的第一个报文，并且目的为 10.96.0.10:53（UDP）"
     )
@@ -232,13 +232,13 @@ def test_chinese_sentences():
 )
 def test_chinese_has_spaces_only_beside_latin_words(match, wanted):
     set_language("zh")
-    assert match_sentence(match, Context("25.03", "lr_in_ip_routing")).text == wanted
+    assert match_sentence(match, MatchContext("25.03", "lr_in_ip_routing")).text == wanted
 
 
 def test_what_a_blank_holds_keeps_its_own_spaces():
     set_language("zh")
     name = 'log(name="禁止 访问 （外网） ", verdict=drop);'
-    said = action_sentences(name, Context("25.03", "ls_in_acl"))[0]
+    said = action_sentences(name, MatchContext("25.03", "ls_in_acl"))[0]
     assert said.text == "写 ACL 日志：名字禁止 访问 （外网） ，结论 drop，级别 info"
 
 
@@ -276,12 +276,12 @@ def _texts(sentence: Sentence):
 @settings(max_examples=200, deadline=None)
 @given(st.text(max_size=80))
 def test_no_text_is_refused(text):
-    context = Context("25.03", "ls_in_acl")
+    context = MatchContext("25.03", "ls_in_acl")
     assert all(_texts(match_sentence(text, context)))
     for sentence in action_sentences(text, context):
         assert all(_texts(sentence))
 
 
 def test_braces_of_a_cluster_are_only_text():
-    said = match_sentence('inport == "{words.__class__} {0}"', Context())
+    said = match_sentence('inport == "{words.__class__} {0}"', MatchContext())
     assert said.text == "The input port is {words.__class__} {0}"

@@ -14,7 +14,7 @@ from ko_tui.backend.operations.members import Member
 from ko_tui.backend.status.dns_check import DnsCheck
 from ko_tui.backend.status.model import ChassisHealth, ComponentHealth, Fault, Health, NorthdHealth
 from ko_tui.backend.status.overview import Overview, RecentChanges
-from ko_tui.ovn.explain.changes import Change
+from ko_tui.ovn.explain.changes import ObjectChange
 from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.output.cluster_status import RaftStatus
 from ko_tui.render.lines import plain, use_glyphs
@@ -145,7 +145,7 @@ def test_only_observed_time_has_a_line() -> None:
 
 def test_changes_are_known_as_far_back_as_the_log() -> None:
     model = model_of(overview())
-    listed = [Change(1, 1, NOW - ago, ObjectRef("Vpc", "a"), []) for ago in (90, 7200)]
+    listed = [ObjectChange(1, 1, NOW - ago, ObjectRef("Vpc", "a"), []) for ago in (90, 7200)]
     model.changes = RecentChanges(listed, [(NOW - 290, NOW)])
     assert lanes(model)[1][-6:] == "·━━━∆━"
     assert lanes(model)[1].count("∆") == 1

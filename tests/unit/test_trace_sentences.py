@@ -12,7 +12,7 @@ from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.render.lines import plain
-from ko_tui.render.trace import trace_lines
+from ko_tui.render.trace.stages import trace_lines
 
 
 @pytest.fixture(scope="module")

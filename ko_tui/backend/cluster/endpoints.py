@@ -28,7 +28,7 @@ from ko_tui.util.regex import regex
 if TYPE_CHECKING:
     from concurrent.futures import Executor
 
-    from ko_tui.ovn.explain.objects import Names
+    from ko_tui.ovn.explain.objects import ObjectNames
     from ko_tui.ovn.ovsdb.file import Database
 
 EndpointKind = Literal["pod", "attachment", "vm", "node", "service", "address"]
@@ -466,13 +466,13 @@ _OBJECT_KINDS = {
 }
 
 
-def names_of(ends: Sequence[Endpoint], vpc: str = "") -> Names:
+def names_of(ends: Sequence[Endpoint], vpc: str = "") -> ObjectNames:
     """Return names for a trace. An address in two VPCs is named only when ``vpc`` (of the source) decides which.
 
     Pods in the host's network have the node's address and are left out, so that it stays the node's.
     """
     from ko_tui.ovn.explain.model import ObjectRef  # slow to import, and seldom needed
-    from ko_tui.ovn.explain.objects import Names
+    from ko_tui.ovn.explain.objects import ObjectNames
 
     ports = dict[str, ObjectRef]()
     groups = dict[str, ObjectRef]()
@@ -500,7 +500,7 @@ def names_of(ends: Sequence[Endpoint], vpc: str = "") -> Names:
         for address in end.ips:
             if reference not in owners.setdefault(address, []):
                 owners[address].append(reference)
-    return Names(
+    return ObjectNames(
         ports=ports,
         datapaths=datapaths,
         port_groups=groups,

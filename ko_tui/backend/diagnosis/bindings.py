@@ -38,7 +38,7 @@ from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import infer_version
 from ko_tui.ovn.explain.model import Diagnosis, ExplainedStage, ExplainedTrace
-from ko_tui.ovn.explain.objects import said
+from ko_tui.ovn.explain.objects import describe_object
 from ko_tui.ovn.explain.verdict import egress_port, main_outcome, next_hop
 from ko_tui.ovn.output.trace_model import (
     MISROUTED,
@@ -304,7 +304,7 @@ def _shared(
         for address in addresses:
             if len(owners := bindings.owners(port, address)) > 1:
                 names = known_names(cluster, plan.source, plan.destination)
-                named = (said(found) if (found := names.port(one)) else one for one in sorted(owners))
+                named = (describe_object(found) if (found := names.port(one)) else one for one in sorted(owners))
                 facts = {"address": address, "owners": text_for("join.list").join(named)}
                 return Diagnosis("shared_address", facts, Verdict.UNKNOWN)
     return None

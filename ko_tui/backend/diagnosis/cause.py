@@ -37,7 +37,7 @@ from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.explain.model import ExplainedTrace, ObjectRef
-from ko_tui.ovn.explain.objects import ACL_OFFSET, Names
+from ko_tui.ovn.explain.objects import ACL_OFFSET, ObjectNames
 from ko_tui.ovn.explain.symbolic_packet import UNKNOWN
 from ko_tui.ovn.explain.verdict import acl_use, egress_port, main_outcome, next_hop, packet_at, port_group
 from ko_tui.ovn.output.trace_model import MISROUTED, Outcome, Stage, Verdict
@@ -594,7 +594,7 @@ Steps = Iterator[tuple[str, dict[str, object]]]  # key of the text, and what it 
 def next_steps(
     plan: TracePlan,
     explained: ExplainedTrace,
-    names: Names,
+    names: ObjectNames,
     masquerades: Callable[[str], bool | None] = lambda subnet: None,
 ) -> list[str]:
     """Return what to do next, as sentences in the catalogue's language, the most useful first.
@@ -626,7 +626,7 @@ def _delivered(
     plan: TracePlan,
     explained: ExplainedTrace,
     outcome: Outcome,
-    names: Names,
+    names: ObjectNames,
     masquerades: Callable[[str], bool | None],
 ) -> Steps:
     outputs = list(dict.fromkeys(explained.trace.outputs))
@@ -668,7 +668,7 @@ def _resolve(plan: TracePlan, explained: ExplainedTrace, outcome: Outcome) -> St
         yield "resolve", {"ip": hop, "node": gateway_node(plan, explained)}
 
 
-def _dropped(plan: TracePlan, explained: ExplainedTrace, outcome: Outcome, names: Names) -> Steps:
+def _dropped(plan: TracePlan, explained: ExplainedTrace, outcome: Outcome, names: ObjectNames) -> Steps:
     end = plan.source if outcome.pipeline != "egress" else plan.destination
     match outcome.reason:
         case "unbound":
@@ -694,7 +694,7 @@ def _dropped(plan: TracePlan, explained: ExplainedTrace, outcome: Outcome, names
             yield "no_backend", {"namespace": plan.destination.namespace, "service": plan.destination.name}
 
 
-def _unbound(outcome: Outcome, names: Names) -> Steps:
+def _unbound(outcome: Outcome, names: ObjectNames) -> Steps:
     """Yield the next step for a port that no node hosts."""
     port = outcome.port
     owner = names.port(outcome.port)
@@ -708,7 +708,7 @@ def _unbound(outcome: Outcome, names: Names) -> Steps:
         yield "unbound_port", {}
 
 
-def _acl(end: Endpoint, outcome: Outcome, names: Names) -> Steps:
+def _acl(end: Endpoint, outcome: Outcome, names: ObjectNames) -> Steps:
     """Yield the next steps for an ACL, by what Kube-OVN uses its priority for (kube-ovn pkg/util/const.go)."""
     stage = outcome.decided
     purpose, match = (acl_use(stage), stage.match) if stage is not None else (None, "")

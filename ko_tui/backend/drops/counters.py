@@ -35,7 +35,7 @@ from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import section_text
 from ko_tui.ovn.explain.flow import explain_flow
 from ko_tui.ovn.explain.model import ExplainedFlow, ObjectRef, fields_of
-from ko_tui.ovn.explain.objects import Names, find_owner, object_behind, object_json, port_object
+from ko_tui.ovn.explain.objects import ObjectNames, find_owner, owner_label, object_json, port_object
 from ko_tui.ovn.explain.verdict import reason_text
 from ko_tui.ovn.output.dump_flows import OpenFlow, logical_keys, parse_line
 from ko_tui.ovn.output.trace_model import Outcome, Stage, Verdict, reason_of
@@ -120,7 +120,7 @@ class Drop(Struct, frozen=True):
     @property
     def object(self) -> str:
         """Return ``NetworkPolicy prod/np1``; "" when none is behind it."""
-        return object_behind(self.owner)
+        return owner_label(self.owner)
 
     def to_json(self) -> dict[str, Any]:
         return {
@@ -592,7 +592,7 @@ class Rules:
         place = datapath.name if datapath else ""
         key = reason_of(name, match, str(row["actions"]))
         outcome = Outcome(Verdict.DROPPED, place, str(row["pipeline"]), reason=key, decided=stage)
-        text = reason_text(outcome, (), Names())
+        text = reason_text(outcome, (), ObjectNames())
         if key == "no_route":
             with suppress(KoError):  # the addresses are not known: any of them has a default route
                 text = unused_route(self._cluster, place, "0.0.0.0") or text

@@ -48,7 +48,7 @@ from ko_tui.backend.trace.run import run_trace
 from ko_tui.errors import ClusterError, KoError, UsageError
 from ko_tui.i18n import plural, tr
 from ko_tui.ovn.explain.model import ObjectRef, fields_of
-from ko_tui.ovn.explain.objects import find_owner, object_behind, object_json, port_object
+from ko_tui.ovn.explain.objects import find_owner, owner_label, object_json, port_object
 from ko_tui.ovn.explain.verdict import main_outcome
 from ko_tui.ovn.output.dump_flows import OpenFlow
 from ko_tui.ovn.output.ipfix import Message, Reader
@@ -173,7 +173,7 @@ class DroppedPacket(Struct, frozen=True):
     @property
     def dropped_by(self) -> str:
         """Return the rule, with its object when the rule does not name it."""
-        behind = object_behind(self.owner)
+        behind = owner_label(self.owner)
         if not behind or behind.rpartition(" ")[2] in self.rule:
             return self.rule
         return tr("{rule} ({object})", rule=self.rule, object=behind)

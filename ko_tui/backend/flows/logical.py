@@ -18,7 +18,7 @@ from ko_tui.backend.source import Cancel
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import ObjectRef
-from ko_tui.ovn.explain.objects import Names, NbRows, find_owner, object_behind, words_in
+from ko_tui.ovn.explain.objects import ObjectNames, NbRows, find_owner, owner_label, object_tokens
 from ko_tui.ovn.ovsdb.file import Database, datapath_groups, datapaths_of
 from ko_tui.ovn.ovsdb.query import find_rows
 from ko_tui.ovn.ovsdb.rows import Row, parse_table
@@ -68,7 +68,7 @@ def _natural(name: str) -> list[str | int]:
     return [int(part) if part.isdecimal() else part for part in re.split(r"(\d+)", name)]
 
 
-Known = tuple[OvnVersion | None, Names | None, dict[str, ObjectRef]]
+Known = tuple[OvnVersion | None, ObjectNames | None, dict[str, ObjectRef]]
 
 
 def known_of(cluster: Connection, text: str) -> Known:
@@ -82,7 +82,7 @@ def _known(cluster: Connection, text: str) -> Known:
     version = None
     names = None
     found = dict[str, ObjectRef | None]()
-    words = dict.fromkeys(words_in(text))
+    words = dict.fromkeys(object_tokens(text))
     with suppress(KoError):
         for row in cluster.rows("sb", "SB_Global", ("options",), max_age=OWNER_AGE).value:
             version = known_release((row["options"] or {}).get("northd_internal_version", ""))
@@ -102,7 +102,7 @@ def _known(cluster: Connection, text: str) -> Known:
             found[uuid] = south.get(uuid[:8]) or (find_owner(uuid, rows) if uuid[8:] else None)
         chassis = cluster.rows("sb", "Chassis", ("name", "hostname"), max_age=OWNER_AGE).value
         found |= {row["name"]: ObjectRef("Node", row["hostname"]) for row in chassis if row["name"] in words}
-    return version, names, {word: one for word, one in found.items() if one and object_behind(one)}
+    return version, names, {word: one for word, one in found.items() if one and owner_label(one)}
 
 
 def flow_counts(cluster: Connection, max_age: float = 120.0) -> Answer[dict[str, int]]:

@@ -15,7 +15,7 @@ from ko_tui.backend.flows.logical import ROWS_SECONDS
 from ko_tui.errors import KoError
 from ko_tui.ovn.explain.catalogue import infer_version
 from ko_tui.ovn.explain.model import ObjectRef
-from ko_tui.ovn.explain.objects import Names
+from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.rules import Twins, merge_twins
 from ko_tui.ovn.output.lflow_list import Flow, StageFlows
 from ko_tui.ovn.ovsdb.rows import many
@@ -52,7 +52,7 @@ class Pipelines(Struct, frozen=True):
 
     tables: Sequence[RuleTable] = ()
     version: OvnVersion = DEFAULT
-    names: Names = field(default_factory=Names)
+    names: ObjectNames = field(default_factory=ObjectNames)
 
     @property
     def count(self) -> int:
@@ -77,7 +77,7 @@ def build_pipelines(stages: Sequence[StageFlows], endpoints: Sequence[Endpoint] 
     return Pipelines(tables, version, names)
 
 
-def _names(endpoints: Sequence[Endpoint]) -> Names:
+def _names(endpoints: Sequence[Endpoint]) -> ObjectNames:
     """Return the names of ports and addresses, with those of MACs and of the port groups of nodes."""
     names = names_of(endpoints)
     macs = {end.mac: names.ports[end.lsp] for end in endpoints if end.mac and end.lsp in names.ports}

@@ -22,9 +22,9 @@ from ko_tui.backend.trace.run import trace_way_back
 from ko_tui.backend.what_if.comparison import Comparison, CopiedSource, NetworkState, compare, senders
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.changes import TOGETHER, Change, changes
+from ko_tui.ovn.explain.changes import TOGETHER, ObjectChange, changes
 from ko_tui.ovn.explain.model import ObjectRef
-from ko_tui.ovn.explain.objects import HINT, NbRows, find_owner, said
+from ko_tui.ovn.explain.objects import HINT, NbRows, find_owner, describe_object
 from ko_tui.ovn.ovsdb.file import Database
 from ko_tui.ovn.ovsdb.history import History, Transaction
 from ko_tui.ovn.simulate import Simulator
@@ -52,7 +52,7 @@ class Turn(Struct, frozen=True):
     text: str
     result: TraceResult | None
     comment: str = ""
-    causes: Sequence[Change] = ()
+    causes: Sequence[ObjectChange] = ()
     brief: float = 0.0
 
 
@@ -126,7 +126,7 @@ def fate(cluster: Connection, request: TraceRequest, **options: Any) -> Fate:
     plan = make_plan(cluster, request)
     kinds = {"service": "Service", "node": "Node"}
     ends = (plan.source, plan.destination)
-    things = {said(ObjectRef(kinds.get(end.kind, "Pod"), end.name, namespace=end.namespace)) for end in ends}
+    things = {describe_object(ObjectRef(kinds.get(end.kind, "Pod"), end.name, namespace=end.namespace)) for end in ends}
     northern, south = both_pasts(cluster, **options)
     north = northern.history
     database = south.history.begin
@@ -164,17 +164,17 @@ def fate(cluster: Connection, request: TraceRequest, **options: Any) -> Fate:
 
 def _causes(
     cluster: Connection, recent: History, time: float, hints: frozenset[str], ends: set[str]
-) -> Sequence[Change]:
+) -> Sequence[ObjectChange]:
     """Return the northbound change behind a southbound one: the nearest of both ends, or of what the flows are of."""
     known = changes(recent, services(cluster), everything=True, together=0.0).listed
     states = (recent.begin, recent.at())
     rows = NbRows(lambda table: [row for state in states for row in state.table(table).rows()])
-    things = ends | {said(one.owner or one) for hint in hints if (one := find_owner(hint, rows)) is not None}
-    related = [each for each in known if each.rows & hints or said(each.thing) in things]
+    things = ends | {describe_object(one.owner or one) for hint in hints if (one := find_owner(hint, rows)) is not None}
+    related = [each for each in known if each.rows & hints or describe_object(each.thing) in things]
     return sorted(related, key=lambda each: abs(time - each.time))[:1]
 
 
-def effect(cluster: Connection, change: Change, **options: Any) -> Comparison | None:
+def effect(cluster: Connection, change: ObjectChange, **options: Any) -> Comparison | None:
     """Return which connections a change broke and which it allowed; None where the logs lack the flows of then."""
     north, south = (past.history for past in both_pasts(cluster, **options))
     begin = north.count_to(change.first - 1)

@@ -29,7 +29,7 @@ from ko_tui.backend.operations.members import ask_members
 from ko_tui.backend.source import SERVICES, Cancel, Forbidden, NotInSnapshot, PodRef
 from ko_tui.errors import ClusterError, KoError, UsageError
 from ko_tui.i18n import N_, tr
-from ko_tui.ovn.explain.changes import Change, Changes, changes, learned, moves
+from ko_tui.ovn.explain.changes import ObjectChange, ChangeSet, changes, learned, moves
 from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.explain.objects import HINT
 from ko_tui.ovn.ovsdb.history import JUMP, History, read_history
@@ -97,7 +97,7 @@ def moment(text: str, now: float) -> float:
 
 def changes_since(
     cluster: Connection, since: str = "", about: str = "", *, everything: bool = False, **options: Any
-) -> tuple[Changes, Past]:
+) -> tuple[ChangeSet, Past]:
     """Return what changed, all of it or after a time: what concerns the pod ``about``, or whose name contains that.
 
     Ports that changed their node are included if the southbound log is small, or with ``everything``; not with a
@@ -127,12 +127,12 @@ def changes_since(
     return found, known
 
 
-def in_namespace(listed: list[Change], namespace: str) -> list[Change]:
+def in_namespace(listed: list[ObjectChange], namespace: str) -> list[ObjectChange]:
     """Return the changes that may concern a namespace, all for "". A Subnet or a Vpc has none, and may concern each."""
     return [change for change in listed if not namespace or change.thing.namespace in ("", namespace)]
 
 
-def _add_writers(cluster: Connection, listed: list[Change]) -> None:
+def _add_writers(cluster: Connection, listed: list[ObjectChange]) -> None:
     """Name the writer of each object's latest change. That takes a request for each object."""
     latest = {(c.thing.kind, c.thing.path): c for c in reversed(listed) if not c.commands}
     for change, writer in zip(
@@ -141,7 +141,7 @@ def _add_writers(cluster: Connection, listed: list[Change]) -> None:
         change.writer = writer
 
 
-def _writer(cluster: Connection, change: Change) -> str:
+def _writer(cluster: Connection, change: ObjectChange) -> str:
     """Return the program that wrote an object just before OVN's databases changed; "" when it is not known."""
     if change.thing.kind not in KINDS:
         return ""

@@ -27,7 +27,7 @@ from ko_tui.backend.finding import OnText, quiet
 from ko_tui.backend.source import Cancel, CouldNotStart, ExecCancelled, ExecTimeout, PodRef
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.logs import Message, messages
+from ko_tui.ovn.explain.logs import LogMessage, parse_messages
 from ko_tui.util.data_files import load_toml
 from ko_tui.util.files import NewFile, writable
 from ko_tui.util.regex import regex
@@ -291,9 +291,9 @@ class LogLine(Struct, frozen=True):
         text = _OWN_TIME.sub(lambda found: f"{found['level']} " if found["level"] else "", self.text)
         return f"{self.time[11:19]} {self.daemon:<14} {text}"
 
-    def message(self) -> Message | None:
+    def message(self) -> LogMessage | None:
         """Return what the catalogue has about the line, timed in UTC; None when it is not a log line."""
-        found = next(messages([self.text]), None)
+        found = next(parse_messages([self.text]), None)
         return found and replace(found, first=self.time[:19], last=self.time[:19])
 
 

@@ -57,7 +57,7 @@ from ko_tui.backend.status.ports import disabled_ports, interface_faults, read_p
 from ko_tui.catalog import text_for
 from ko_tui.errors import KoError, PolicyRefusal
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.logs import QUOTED, Message, grouped
+from ko_tui.ovn.explain.logs import QUOTED, LogMessage, group_messages
 from ko_tui.ovn.output.cluster_status import parse_northd, why_silent
 from ko_tui.ovn.ovsdb.rows import Row, many
 from ko_tui.util.escaping import utc_time
@@ -472,17 +472,17 @@ def _own_addresses(
             yield Fault("mtu.ovn0", node, text_for("checks.mtu.ovn0.evidence", **sizes), facts=sizes)
 
 
-def node_messages(cluster: Connection, node: str) -> list[Message]:
+def node_messages(cluster: Connection, node: str) -> list[LogMessage]:
     """Return the kinds of messages that a node logged within LOG_SECONDS, the weightiest first. Raises KoError."""
 
-    def read() -> list[Message]:
+    def read() -> list[LogMessage]:
         tail = ""
         since = utc_time(present(cluster) - LOG_SECONDS)
         with suppress(NotInSnapshot, PolicyRefusal):  # first: its time limit ends the wait for a silent node
             tail = cluster.run(cluster.ovs(node), _SWITCH_LOG, timeout=SECONDS).stdout
         lines = [LogLine(text, "ovs-vswitchd", text) for text in tail.splitlines()]
         lines += [line for log in read_daemon_logs(cluster, node).values() for line in log]
-        return grouped(filter(None, (line.message() for line in lines if line.time >= since)))
+        return group_messages(filter(None, (line.message() for line in lines if line.time >= since)))
 
     return cluster.answers.get(("messages", node), read, max_age=TUNNELS_AGE).value
 

@@ -14,7 +14,7 @@ from ko_tui.backend.source import Cancel
 from ko_tui.backend.status.collect import collect
 from ko_tui.backend.status.dns_check import DnsCheck, last_dns_check
 from ko_tui.backend.status.model import Health
-from ko_tui.ovn.explain.changes import Change
+from ko_tui.ovn.explain.changes import ObjectChange
 
 Period = tuple[float, float]
 """From when to when, in time.time() seconds."""
@@ -31,7 +31,7 @@ class Overview(Struct, frozen=True):
 class RecentChanges(Struct, frozen=True):
     """The changes in the northbound log, newest first, and the periods that the log covers."""
 
-    listed: Sequence[Change] = ()
+    listed: Sequence[ObjectChange] = ()
     covered: Sequence[Period] = ()
 
 

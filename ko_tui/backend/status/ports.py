@@ -23,7 +23,7 @@ from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.rows import Row
 
 if TYPE_CHECKING:
-    from ko_tui.ovn.explain.objects import Names
+    from ko_tui.ovn.explain.objects import ObjectNames
 
 AGE = 60.0  # seconds for which the bindings are used again: every port is read
 SETTLING = 3.0  # seconds that kube-ovn-controller may take to copy a change of a Service
@@ -73,7 +73,7 @@ def _unmapped(cluster: Connection, bindings: PortBindings) -> Iterator[Fault]:
             yield Fault("chassis.mapping", names[chassis], ", ".join(sorted(missing)))
 
 
-def _migrated(cluster: Connection, port: PortBinding, names: Names) -> Fault | None:
+def _migrated(cluster: Connection, port: PortBinding, names: ObjectNames) -> Fault | None:
     """Return a port that was left on two nodes; None while its VM is migrated, and when that is not known."""
     owner = names.port(port.name)
     if owner is None or owner.kind != "VirtualMachine":
@@ -145,7 +145,7 @@ def interface_faults(
             yield Fault("port.down", end.key, tr("{interface} on {there}", **facts), facts=facts)
 
 
-def _name(port: str, names: Names) -> str:
+def _name(port: str, names: ObjectNames) -> str:
     """Return the pod behind a port as a person types it, else the port's name."""
     owner = names.port(port)
     if owner is None or owner.kind not in ("Pod", "VirtualMachine"):

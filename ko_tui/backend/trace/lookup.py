@@ -24,7 +24,7 @@ from ko_tui.backend.source import NODES, PODS, SERVICES, NotFound, NotInSnapshot
 from ko_tui.backend.trace.request import is_address
 from ko_tui.errors import ClusterError, KoError, UsageError
 from ko_tui.i18n import N_, tr
-from ko_tui.ovn.explain.objects import Names, port_object
+from ko_tui.ovn.explain.objects import ObjectNames, port_object
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.ovn.packet import Protocol
 from ko_tui.util.regex import regex
@@ -116,14 +116,14 @@ def missing_port(port: str) -> NotTraceable:
     )
 
 
-def known_names(cluster: Connection, source: Endpoint, destination: Endpoint) -> Names:
+def known_names(cluster: Connection, source: Endpoint, destination: Endpoint) -> ObjectNames:
     """Return the names of ports and addresses for explanations: of the inventory if it is cached, and of both ends."""
     inventory = cluster.answers.peek("inventory")
     if inventory is None:
         return names_of((source, destination), vpc=source.vpc)
     endpoints = inventory.value.endpoints
     # Made once for an inventory: reachability traces thousands of packets.
-    names: Names = cluster.answers.get(
+    names: ObjectNames = cluster.answers.get(
         ("names", source.vpc), lambda: names_of(endpoints, vpc=source.vpc), max_age=inventory.age
     ).value
     ends = [end for end in (source, destination) if end.kind != "address"]

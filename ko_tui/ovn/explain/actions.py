@@ -12,7 +12,7 @@ from functools import lru_cache
 from ko_tui.catalog import find_text, text_for
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import meaning_of, pipeline_of, register_family, stage_at
-from ko_tui.ovn.explain.match import Context, capital, owner_words, port_words, value_words
+from ko_tui.ovn.explain.match import MatchContext, capital, owner_words, port_words, value_words
 from ko_tui.ovn.explain.model import Sentence
 from ko_tui.ovn.language.actions import LATEST, Action, Assign, Call, Endpoint, Exchange, Next, Result, parse
 from ko_tui.ovn.language.match import Constant, FieldRef, StringConstant, Value
@@ -41,13 +41,13 @@ def parsed_actions(text: str, version: OvnVersion) -> tuple[Action, ...]:
     return tuple(parse(text, version=version, strict=False))
 
 
-def action_sentences(actions: str | list[Action], context: Context) -> list[Sentence]:
+def action_sentences(actions: str | list[Action], context: MatchContext) -> list[Sentence]:
     """Explain the actions of a flow, one sentence each in order. Text is parsed leniently; never raises."""
     parsed = parsed_actions(actions, context.version) if isinstance(actions, str) else actions
     return [action_sentence(action, context) for action in parsed]
 
 
-def action_sentence(action: Action, context: Context) -> Sentence:
+def action_sentence(action: Action, context: MatchContext) -> Sentence:
     """Explain one action; those within braces become children."""
     children: list[Sentence] = []
     if isinstance(action, Call) and action.name == "ct_commit":
@@ -60,7 +60,7 @@ def action_sentence(action: Action, context: Context) -> Sentence:
     return Sentence(capital(text), str(action), children)
 
 
-def _text(action: Action, context: Context) -> str | None:
+def _text(action: Action, context: MatchContext) -> str | None:
     match action:
         case Next():
             return _next(action, context)
@@ -75,7 +75,7 @@ def _text(action: Action, context: Context) -> str | None:
     return None
 
 
-def _next(action: Next, context: Context) -> str:
+def _next(action: Next, context: MatchContext) -> str:
     if action.table is None and action.pipeline is None:
         return text_for("do.next")
     pipeline = pipeline_of(context.stage)
@@ -91,7 +91,7 @@ def _next(action: Next, context: Context) -> str:
     return tr("continue to table {table}", table=table)
 
 
-def _assign(field: FieldRef, value: Value | FieldRef, context: Context) -> str:
+def _assign(field: FieldRef, value: Value | FieldRef, context: MatchContext) -> str:
     name = str(field)
     if isinstance(value, FieldRef):
         if name == "outport" and str(value) == "inport":
@@ -120,7 +120,7 @@ def _assign(field: FieldRef, value: Value | FieldRef, context: Context) -> str:
     return text_for("do.set", field=context.title(name), value=shown)
 
 
-def outport_words(port: str, context: Context) -> str:
+def outport_words(port: str, context: MatchContext) -> str:
     """Return the sentence for ``outport = port``; a multicast group is described by what it reaches."""
     if not port:
         return tr("clear the output port")
@@ -130,7 +130,7 @@ def outport_words(port: str, context: Context) -> str:
     return text_for("do.outport", port=port_words(port, context))
 
 
-def _call(action: Call, context: Context) -> str | None:
+def _call(action: Call, context: MatchContext) -> str | None:
     name = action.name
     given = action.arguments
     if find_text(f"act.{name}"):  # with the arguments in its blanks
@@ -165,13 +165,13 @@ def _call(action: Call, context: Context) -> str | None:
     return _titled(known.title, arguments)
 
 
-def _value(value: object, context: Context) -> str:
+def _value(value: object, context: MatchContext) -> str:
     if isinstance(value, FieldRef):
         return context.title(str(value))
     return value.value if isinstance(value, StringConstant) else str(value)
 
 
-def _argument(action: Call, name: str, context: Context) -> str:
+def _argument(action: Call, name: str, context: MatchContext) -> str:
     value = action.arguments[name]
     if isinstance(value, FieldRef):
         return context.title(str(value))
@@ -188,7 +188,7 @@ def _titled(title: str, arguments: list[str], phrase: str = "do.call_with") -> s
     return text_for(phrase, title=title, arguments=text_for("join.list").join(arguments))
 
 
-def _result(action: Result, arguments: list[str], context: Context) -> str:
+def _result(action: Result, arguments: list[str], context: MatchContext) -> str:
     """Explain a look-up whose answer goes to a field."""
     field = str(action.field)
     known = meaning_of("actions", action.name)
@@ -211,7 +211,7 @@ def _result(action: Result, arguments: list[str], context: Context) -> str:
     return tr("set the {title}: {question}", title=context.title(field), question=question)
 
 
-def _commit(action: Call, context: Context) -> str:
+def _commit(action: Call, context: MatchContext) -> str:
     parts = [_mark(inner, context) for inner in action.actions]
     parts += [_assign(FieldRef(name), value, context) for name, value in action.arguments.items()]
     if not parts:
@@ -219,7 +219,7 @@ def _commit(action: Call, context: Context) -> str:
     return tr("commit the connection to conntrack, with: {text}", text=text_for("join.list").join(parts))
 
 
-def _mark(action: Action, context: Context) -> str:
+def _mark(action: Action, context: MatchContext) -> str:
     """Explain an action within ``ct_commit``: what is stored with the connection."""
     if isinstance(action, Assign) and isinstance(action.value, Constant):
         known = meaning_of("fields", str(action.field))
@@ -240,7 +240,7 @@ def _nat(action: Call) -> str:
     return text_for("do.snat" if source else "do.dnat", address=":".join(map(str, given.values())))
 
 
-def _load_balance(action: Call, context: Context) -> str:
+def _load_balance(action: Call, context: MatchContext) -> str:
     given = action.arguments
     backends: tuple[Endpoint, ...] = given.get("backends", ())
     if not backends:

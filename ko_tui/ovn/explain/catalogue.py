@@ -80,7 +80,7 @@ def _entry(section: str, key: str) -> Any:
 
 
 @cache
-def shared(section: str) -> dict[str, Any]:
+def read_data(section: str) -> dict[str, Any]:
     """Return a data file that is the same in every language (``registers``, ``tables``)."""
     return load_toml(_DATA / f"{section}.toml")
 
@@ -101,7 +101,7 @@ class Release(Struct, frozen=True):
 def releases() -> tuple[Release, ...]:
     """Return every build that is known, in the order of the data file: later builds of a release come later."""
     releases = []
-    for entry in shared("tables")["release"]:
+    for entry in read_data("tables")["release"]:
         tables = {key: tuple(value) for key, value in entry.items() if isinstance(value, list)}
         version = next(known for known in KNOWN if known == entry["version"])
         numbers = {name: at for names in tables.values() for at, name in enumerate(names)}
@@ -131,7 +131,7 @@ def stage_at(version: OvnVersion, pipeline: str, table: int) -> str:
     return ""
 
 
-def place_of(version: OvnVersion, stage: str) -> tuple[Literal["ingress", "egress"], int] | None:
+def stage_position(version: OvnVersion, stage: str) -> tuple[Literal["ingress", "egress"], int] | None:
     """Return pipeline and table number of a stage in the newest build of the release; None when it has none."""
     kind = pipeline_of(stage)
     for release in reversed(releases()):

@@ -15,7 +15,7 @@ from msgspec import Struct, field
 from ko_tui.catalog import text_for
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.explain.model import ObjectRef
-from ko_tui.ovn.explain.objects import HINT, NbRow, NbRows, describe, port_object, said
+from ko_tui.ovn.explain.objects import HINT, NbRow, NbRows, describe_row, port_object, describe_object
 from ko_tui.ovn.ovsdb.file import Database
 from ko_tui.ovn.ovsdb.history import History, Transaction
 from ko_tui.ovn.ovsdb.rows import many
@@ -50,7 +50,7 @@ class Fact(NamedTuple):
     value: str = ""
 
 
-class Change(Struct):
+class ObjectChange(Struct):
     """What became different of an object, by the transactions ``first`` to ``number``; 0 for southbound ones."""
 
     first: int
@@ -68,10 +68,10 @@ class Change(Struct):
         return self.commands or [*filter(None, [self.writer])]
 
 
-class Changes(Struct):
+class ChangeSet(Struct):
     """The changes of a history, newest first, and how many pods came and went meanwhile."""
 
-    listed: list[Change] = field(default_factory=list)
+    listed: list[ObjectChange] = field(default_factory=list)
     pods_added: int = 0
     pods_removed: int = 0
     quiet: int = 0  # transactions that wrote only counters and states
@@ -98,7 +98,7 @@ def changes(
     everything: bool = False,
     together: float = TOGETHER,
     port: str = "",
-) -> Changes:
+) -> ChangeSet:
     """Return what changed; of an object as one what follows within ``together`` seconds.
 
     ``services`` are by address. With ``everything`` pods that come and go are changes too. With a ``port``
@@ -111,7 +111,7 @@ def changes(
             for version in filter(None, (old, new)):
                 versions.setdefault(version.table, []).append(version.columns)
     known = NbRows(lambda table: [*history.begin.table(table).rows(), *versions.get(table, ())])
-    found = Changes()
+    found = ChangeSet()
     moving = set[str]()
     for old, new in (pair for _, rows in steps for pair in rows):
         row = None if old and new else old or new
@@ -151,9 +151,9 @@ def changes(
     found.listed.sort(key=lambda change: (-change.number, change.thing.kind, change.thing.path))
     if port:
         groups = [group for row in ports for group in known.referring("Port_Group", "ports", row.uuid)]
-        things = {said(thing) for row in (*ports, *groups) for thing, _ in reader.facts(row)}
+        things = {describe_object(thing) for row in (*ports, *groups) for thing, _ in reader.facts(row)}
         naming = [c for c in found.listed if own & {*_WORD.findall(" ".join(c.parts))}]
-        found.listed = [c for c in found.listed if said(c.thing) in things or c in naming]
+        found.listed = [c for c in found.listed if describe_object(c.thing) in things or c in naming]
     return found
 
 
@@ -162,9 +162,9 @@ def _names(port: NbRow) -> set[str]:
     return {port.uuid, port.text("name"), *" ".join(many(port.columns["addresses"])).split()}
 
 
-def moves(south: History, port: str = "") -> list[Change]:
+def moves(south: History, port: str = "") -> list[ObjectChange]:
     """Return the ports and gateways that went from one node to another, or only a ``port``, newest first."""
-    found = list[Change]()
+    found = list[ObjectChange]()
     database = south.begin
     nodes = {row["_uuid"]: row["hostname"] for row in database.table("Chassis").rows()}
     last = {row["_uuid"]: row["chassis"] for row in database.table("Port_Binding").rows(("chassis",))}
@@ -181,13 +181,13 @@ def moves(south: History, port: str = "") -> list[Change]:
                 if old and new and old != new and port in ("", name):
                     thing = port_object(name) or ObjectRef(table, name)
                     parts = [tr("moved from {old} to {new}", old=old, new=new)]
-                    found.append(Change(0, 0, transaction.time, thing, [], parts=parts))
+                    found.append(ObjectChange(0, 0, transaction.time, thing, [], parts=parts))
     return found[::-1]
 
 
-def learned(south: History) -> list[Change]:
+def learned(south: History) -> list[ObjectChange]:
     """Return the MAC addresses that routers learned for their neighbours, newest first."""
-    found = list[Change]()
+    found = list[ObjectChange]()
     database = south.begin
     for transaction in south.transactions:
         before = database
@@ -197,7 +197,7 @@ def learned(south: History) -> list[Change]:
             if row["mac"] not in ("", old["mac"]):
                 key = "changes.relearned" if old["mac"] else "changes.learned"
                 parts = [text_for(key, port=row["logical_port"], old=old["mac"], new=row["mac"])]
-                found.append(Change(0, 0, transaction.time, ObjectRef(table, row["ip"]), [], parts=parts))
+                found.append(ObjectChange(0, 0, transaction.time, ObjectRef(table, row["ip"]), [], parts=parts))
     return found[::-1]
 
 
@@ -234,7 +234,7 @@ class _Reader(Struct, frozen=True):
 
     def facts(self, row: NbRow) -> Iterator[tuple[ObjectRef, Fact]]:
         """Yield the facts of a row, each with the Kubernetes object that it belongs to."""
-        reference = describe(row, self.known)
+        reference = describe_row(row, self.known)
         thing = reference.owner or reference
         match row.table:
             case "ACL":
@@ -332,11 +332,11 @@ def traffic(match: str, blocked: bool = False) -> str:
     return join(" ", (*ports, *others)) or tr("other traffic" if blocked else "all traffic")
 
 
-def _closed(one: _Open | None) -> Iterable[Change]:
+def _closed(one: _Open | None) -> Iterable[ObjectChange]:
     """Return the change that an object's facts amount to; none where all is as before."""
     if one is None or not (facts := {fact: count for fact, count in one.facts.items() if count}):
         return ()
-    change = Change(one.first, one.number, one.time, one.thing, list(one.commands), frozenset(one.rows))
+    change = ObjectChange(one.first, one.number, one.time, one.thing, list(one.commands), frozenset(one.rows))
     created = facts.get(Fact("object", ""), 0)
     whole = tuple(f"{fact.about} " for fact in facts if fact.form in ("row", "service"))
     values: dict[tuple[str, str], tuple[list[str], list[str]]] = {}

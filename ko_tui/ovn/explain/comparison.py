@@ -25,7 +25,7 @@ _OWN = ("inport", "outport", "eth.src", "eth.dst", "ip4.src", "ip4.dst", "ip6.sr
 _OWN_MORE = ("arp.sha", "arp.tha", "arp.spa", "arp.tpa", "nd.target", "reg0", "reg1", "xxreg0", "xxreg1")
 
 
-class Pair(Struct, frozen=True):
+class StagePair(Struct, frozen=True):
     """A stage of one trace beside its counterpart in the other; None: that packet does not come here, or OVN did not
     print it because the packet only goes on."""
 
@@ -41,15 +41,15 @@ class Pair(Struct, frozen=True):
         return stage
 
 
-class Comparison(Struct, frozen=True):
+class TraceComparison(Struct, frozen=True):
     """The stages of both traces side by side, in the order of the way."""
 
     a: ExplainedTrace
     b: ExplainedTrace
-    pairs: tuple[Pair, ...]
+    pairs: tuple[StagePair, ...]
 
     @property
-    def parts(self) -> Pair | None:
+    def parts(self) -> StagePair | None:
         """Return where the packets part, or None when they go the same way.
 
         That is the first difference; when the verdicts differ, the last one up to where the verdict was made.
@@ -67,17 +67,17 @@ class Comparison(Struct, frozen=True):
         return decided[-1] if decided else differing[0]
 
 
-class Row(Struct, frozen=True):
+class ComparisonRow(Struct, frozen=True):
     """A line of a comparison as a person reads it; ``text`` may hold names from the cluster."""
 
     kind: RowKind
     text: str
 
 
-def compare(a: ExplainedTrace, b: ExplainedTrace) -> Comparison:
+def compare(a: ExplainedTrace, b: ExplainedTrace) -> TraceComparison:
     """Pair the stages of two traces."""
     names = [[(stage.depth, stage.pipeline, stage.stage.name) for stage in trace.stages] for trace in (a, b)]
-    pairs: list[Pair] = []
+    pairs: list[StagePair] = []
     matcher = SequenceMatcher(None, names[0], names[1], autojunk=False)
     for kind, a_from, a_to, b_from, b_to in matcher.get_opcodes():
         if kind == "equal":
@@ -85,11 +85,11 @@ def compare(a: ExplainedTrace, b: ExplainedTrace) -> Comparison:
                 one = a_from + number
                 other = b_from + number
                 same = _says(a, one) == _says(b, other)
-                pairs.append(Pair(a.stages[one], b.stages[other], same))
+                pairs.append(StagePair(a.stages[one], b.stages[other], same))
             continue
-        pairs += [Pair(stage, None, stage.quiet) for stage in a.stages[a_from:a_to]]
-        pairs += [Pair(None, stage, stage.quiet) for stage in b.stages[b_from:b_to]]
-    return Comparison(a, b, tuple(pairs))
+        pairs += [StagePair(stage, None, stage.quiet) for stage in a.stages[a_from:a_to]]
+        pairs += [StagePair(None, stage, stage.quiet) for stage in b.stages[b_from:b_to]]
+    return TraceComparison(a, b, tuple(pairs))
 
 
 def _says(trace: ExplainedTrace, number: int) -> tuple[object, ...]:
@@ -114,14 +114,14 @@ def _without(text: str, packets: tuple[Mapping[str, str], ...]) -> str:
     return pattern.sub(lambda match: own[match[0]], text)
 
 
-def rows(comparison: Comparison) -> Iterator[Row]:
+def comparison_rows(comparison: TraceComparison) -> Iterator[ComparisonRow]:
     """Yield the comparison in lines: in one sentence where the packets part, then each difference with both flows."""
     parts = comparison.parts
     if parts is None:
-        yield Row("sentence", tr("Same path: {count} stages match.", count=len(comparison.pairs)))
+        yield ComparisonRow("sentence", tr("Same path: {count} stages match.", count=len(comparison.pairs)))
         return
     where = {"stage": parts.stage.stage.name, "datapath": parts.stage.datapath}
-    yield Row("sentence", tr("Paths diverge at {datapath} / {stage}.", **where))
+    yield ComparisonRow("sentence", tr("Paths diverge at {datapath} / {stage}.", **where))
     ended = {"a": comparison.a.stages[-1:], "b": comparison.b.stages[-1:]}
     group: tuple[str, list[str]] = ("", [])
     alike = 0
@@ -129,27 +129,27 @@ def rows(comparison: Comparison) -> Iterator[Row]:
         current = _group(pair, group)
         if current != group or not pair.same:
             if alike:
-                yield Row("alike", tr("{count} alike", count=alike))
+                yield ComparisonRow("alike", tr("{count} alike", count=alike))
             alike = 0
         if current != group:
-            yield Row("group", f"{' | '.join(current[1])}  {current[0]}")
+            yield ComparisonRow("group", f"{' | '.join(current[1])}  {current[0]}")
             group = current
         if pair.same:
             alike += 1
             continue
-        yield Row("stage", f"{pair.stage.stage.table}  {pair.stage.stage.name}  {pair.stage.title}")
-        yield Row("a", _side(pair.a))
-        yield Row("b", _side(pair.b))
+        yield ComparisonRow("stage", f"{pair.stage.stage.table}  {pair.stage.stage.name}  {pair.stage.title}")
+        yield ComparisonRow("a", _side(pair.a))
+        yield ComparisonRow("b", _side(pair.b))
         alone: Side | None = "b" if pair.a in ended["a"] else "a" if pair.b in ended["b"] else None
         rest = comparison.pairs[at + 1 :]
         if alone is not None and rest and all(getattr(later, alone) is not None for later in rest):
-            yield Row(alone, tr("has {count} more stages", count=len(rest)))
+            yield ComparisonRow(alone, tr("has {count} more stages", count=len(rest)))
             return
     if alike:
-        yield Row("alike", tr("{count} alike", count=alike))
+        yield ComparisonRow("alike", tr("{count} alike", count=alike))
 
 
-def _group(pair: Pair, before: tuple[str, list[str]]) -> tuple[str, list[str]]:
+def _group(pair: StagePair, before: tuple[str, list[str]]) -> tuple[str, list[str]]:
     """Return the pipeline and the datapaths of a pair; where one packet has no stage it stays in the group before."""
     names = list(dict.fromkeys(stage.datapath for stage in (pair.a, pair.b) if stage is not None))
     alone = pair.a is None or pair.b is None
@@ -168,7 +168,7 @@ def _side(stage: ExplainedStage | None) -> str:
     return f"{flow}: {done}" if done else flow
 
 
-def comparison_json(comparison: Comparison) -> dict[str, Any]:
+def comparison_json(comparison: TraceComparison) -> dict[str, Any]:
     """Return ``same``, the ``verdicts``, and the ``differences`` with both flows (docs/trace-json.md)."""
     differing = [pair for pair in comparison.pairs if not pair.same]
 

@@ -15,7 +15,7 @@ from ko_tui.ovn.explain.catalogue import section_text
 from ko_tui.ovn.explain.dataflow import registers_set
 from ko_tui.ovn.explain.labels import address_label, port_label
 from ko_tui.ovn.explain.model import ExplainedStage, StageEffect, Weight
-from ko_tui.ovn.explain.objects import ACL_OFFSET, Names, admin_tier
+from ko_tui.ovn.explain.objects import ACL_OFFSET, ObjectNames, admin_tier
 from ko_tui.ovn.explain.symbolic_packet import UNKNOWN, RunningPacket
 from ko_tui.ovn.explain.verdict import acl_use, known_value, reason_text
 from ko_tui.ovn.output.trace_model import Outcome, Verdict
@@ -40,7 +40,7 @@ class _Visit(Struct, frozen=True):
     explained: ExplainedStage
     following: ExplainedStage | None
     outcome: Outcome | None
-    names: Names
+    names: ObjectNames
 
     @property
     def name(self) -> str:
@@ -55,7 +55,7 @@ class _Visit(Struct, frozen=True):
         return next((value.value for value in self.explained.registers if value.name in fields), "")
 
 
-def add_effects(stages: Sequence[ExplainedStage], outcomes: Sequence[Outcome], names: Names) -> None:
+def add_effects(stages: Sequence[ExplainedStage], outcomes: Sequence[Outcome], names: ObjectNames) -> None:
     """Set ``effect`` of every stage of a trace."""
     ends = {id(outcome.stage): outcome for outcome in reversed(outcomes)}
     following = {index - stages[index].distance: stages[index] for index in reversed(range(len(stages)))}
@@ -117,7 +117,7 @@ def _translation(visit: _Visit) -> StageEffect | None:
     return None
 
 
-def _named_endpoint(endpoint: str, names: Names) -> str:
+def _named_endpoint(endpoint: str, names: ObjectNames) -> str:
     """Return ``web-1:8080`` for the address and port of a pod."""
     if UNKNOWN in endpoint:
         return tr("one of its endpoints")

@@ -11,9 +11,9 @@ from ko_tui.errors import reason_of
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.actions import action_sentences, parsed_actions
 from ko_tui.ovn.explain.catalogue import infer_version, meaning_of, purpose_text
-from ko_tui.ovn.explain.match import Context, match_objects, match_sentence, show
+from ko_tui.ovn.explain.match import MatchContext, match_objects, match_sentence, show
 from ko_tui.ovn.explain.model import ExplainedFlow, RegisterValue
-from ko_tui.ovn.explain.objects import Names
+from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.verdict import purpose_of
 from ko_tui.ovn.language.actions import Assign, Result, walk
 from ko_tui.ovn.language.match import Expression, fields, parsed
@@ -144,7 +144,7 @@ def explain_flow(
     stage: str, match: str, actions: str, *, priority: int | None = None, version: OvnVersion = DEFAULT
 ) -> ExplainedFlow:
     """Explain a logical flow: its table, match, actions and the registers that it reads or writes."""
-    context = Context(version, stage, Names().for_match(match))
+    context = MatchContext(version, stage, ObjectNames().for_match(match))
     text = meaning_of("stages", stage)
     tree = parsed(match, version)
     return ExplainedFlow(
@@ -175,7 +175,7 @@ def explain_lines(text: str, *, version: OvnVersion | None = None) -> Iterator[E
         yield flow
 
 
-def _registers(match: Expression | None, actions: str, context: Context) -> list[RegisterValue]:
+def _registers(match: Expression | None, actions: str, context: MatchContext) -> list[RegisterValue]:
     names = {str(ref): "" for ref in fields(match)} if match is not None else {}
     for action in walk(parsed_actions(actions, context.version)):
         if isinstance(action, Assign):

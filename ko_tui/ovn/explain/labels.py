@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from ko_tui.ovn.explain.model import ObjectRef
-from ko_tui.ovn.explain.objects import Names
+from ko_tui.ovn.explain.objects import ObjectNames
 
 _PREFIXES = {"Pod": "", "VirtualMachine": "", "Service": "svc/", "Node": "node//"}
 
@@ -20,11 +20,11 @@ def object_label(thing: ObjectRef | None) -> str:
     return f"{label} ({attachment})" if attachment else label
 
 
-def port_label(port: str, names: Names) -> str:
+def port_label(port: str, names: ObjectNames) -> str:
     """Return the Kubernetes name of a logical port, or its own name if it belongs to no pod, VM or node."""
     return object_label(names.port(port)) or port
 
 
-def address_label(address: str, names: Names) -> str:
+def address_label(address: str, names: ObjectNames) -> str:
     """Return the Kubernetes name of the owner of an IP address, or the address if it has no known owner."""
     return object_label(names.addresses.get(address)) or address

@@ -30,7 +30,7 @@ _catalogue = cache(lambda: load_toml(Path(__file__).parent / "data" / "logs.toml
 _VARIES = regex(r"""(?<!\S)[^\s\d/.'"-]*+[\d/.'"-]\S*""")  # a word that may be a value
 
 
-class Message(Struct):
+class LogMessage(Struct):
     """The last of ``count`` lines with one meaning. ``key`` is that of the catalogue, "" when it has no entry."""
 
     key: str
@@ -60,7 +60,7 @@ class Message(Struct):
         return [head, *(text_for(f"logs.{part}", text=text) for part, text in below.items() if text)]
 
 
-def messages(texts: Iterable[str]) -> Iterator[Message]:
+def parse_messages(texts: Iterable[str]) -> Iterator[LogMessage]:
     """Yield the message of each log line in the texts."""
     year = ""  # klog has none
     for line in (line for text in texts for line in LOG_LINE.finditer(text)):
@@ -74,15 +74,15 @@ def messages(texts: Iterable[str]) -> Iterator[Message]:
         place = line["file"] or module
         for _, fixed, form, key, weight, source in _forms(module):
             if fixed in words and (found := form.match(words)):
-                yield Message(key, weight, place, words, found.groupdict(), source, time, time)
+                yield LogMessage(key, weight, place, words, found.groupdict(), source, time, time)
                 break
         else:
-            yield Message("", level, place, words, {}, "", time, time)
+            yield LogMessage("", level, place, words, {}, "", time, time)
 
 
-def grouped(lines: Iterable[Message]) -> list[Message]:
+def group_messages(lines: Iterable[LogMessage]) -> list[LogMessage]:
     """Return one message for each meaning and cause, the weightiest first. Routine lines without an entry are one."""
-    kinds: dict[tuple[str, str], Message] = {}
+    kinds: dict[tuple[str, str], LogMessage] = {}
     for line in lines:
         cause = line.values.get("why", "" if line.key or line.weight == "info" else line.text)
         cause = cause and _VARIES.sub("*", cause[:QUOTED])[:80]
@@ -104,12 +104,12 @@ def explain_log(text: str | Iterable[str]) -> ExplainedState:
     """Return the kinds of messages in a log or its lines, the weightiest first; routine is only counted."""
     ports: dict[str, str] = {}  # the last that happened to each
 
-    def noted(line: Message) -> Message:
+    def noted(line: LogMessage) -> LogMessage:
         if line.key in ("claimed", "released"):
             ports[line.values["port"]] = line.key
         return line
 
-    kinds = grouped(map(noted, messages([text] if isinstance(text, str) else text)))
+    kinds = group_messages(map(noted, parse_messages([text] if isinstance(text, str) else text)))
     first, *_, last = sorted(time for kind in kinds for time in (kind.first, kind.last) if time) or ("", "")
     facts = {"count": sum(kind.count for kind in kinds), "first": first, "last": last, "kinds": len(kinds)}
     state = ExplainedState("log", text_for("logs.summary" if first else "logs.untimed", **facts))

@@ -19,7 +19,7 @@ from ko_tui.catalog import find_text, text_for
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import meaning_of, register_family
 from ko_tui.ovn.explain.model import ObjectRef, Sentence
-from ko_tui.ovn.explain.objects import Names, said
+from ko_tui.ovn.explain.objects import ObjectNames, describe_object
 from ko_tui.ovn.explain.registers import RegisterField, Scope, find_register, scope_of_stage
 from ko_tui.ovn.language.lexer import ETHERNET, IPV4, IPV6, Format, format_value
 from ko_tui.ovn.language.match import (
@@ -69,12 +69,12 @@ _OWN_SETS = regex(r"^_rtr_lb_|^svc_monitor_mac$")
 """Address sets that ovn-northd makes for itself: a phrase tells each."""
 
 
-class Context(Struct):
+class MatchContext(Struct):
     """What decides the meaning of names: words of a language, the OVN release, the stage, what is known by name."""
 
     version: OvnVersion = DEFAULT
     stage: str = ""
-    names: Names = field(default_factory=Names)
+    names: ObjectNames = field(default_factory=ObjectNames)
 
     @property
     def scope(self) -> Scope:
@@ -122,7 +122,7 @@ class Context(Struct):
         return "bool" if known and known.yes else kind_of(name)
 
 
-def match_sentence(match: str | Expression, context: Context) -> Sentence:
+def match_sentence(match: str | Expression, context: MatchContext) -> Sentence:
     """Explain the match. Text that is not valid in OVN's language stays as it is, and is marked so."""
     tree = parsed(match, context.version) if isinstance(match, str) else match
     if tree is None:
@@ -136,7 +136,7 @@ def capital(text: str) -> str:
     return text if not text[:1].isascii() or _NAME.match(text) else text[:1].upper() + text[1:]
 
 
-def _told(tree: Expression, context: Context, *, negated: bool = False) -> Sentence:
+def _told(tree: Expression, context: MatchContext, *, negated: bool = False) -> Sentence:
     source = str(Not(tree) if negated else tree)
     match tree:
         case Boolean(value):
@@ -175,7 +175,7 @@ def _joined(parts: list[Sentence], how: str, source: str) -> Sentence:
     return Sentence(text, source, parts)
 
 
-def _clauses(tree: And, context: Context) -> list[Sentence]:
+def _clauses(tree: And, context: MatchContext) -> list[Sentence]:
     """Explain the clauses of an And, without redundant ones, address and port as one."""
     names = {_name(term) for term in tree.terms}
     terms = [term for term in tree.terms if not _goes_without_saying(term, names)]
@@ -208,7 +208,7 @@ def _name(term: Expression) -> str:
 
 
 def _endpoint(
-    term: Expression, at: int, terms: list[Expression], context: Context
+    term: Expression, at: int, terms: list[Expression], context: MatchContext
 ) -> tuple[int, Sentence] | None:
     """Join ``ip4.dst == A`` and ``udp.dst == P`` to one clause; return it with the position of the second."""
     if not isinstance(term, Compare) or term.op != "==" or not isinstance(term.value, Constant):
@@ -231,7 +231,7 @@ def _endpoint(
     return None
 
 
-def _bit(ref: FieldRef, expected: bool, context: Context) -> str:
+def _bit(ref: FieldRef, expected: bool, context: MatchContext) -> str:
     """Explain a predicate or bit that must hold, or must not."""
     name = str(ref)
     if fact := context.fact(name, expected):
@@ -240,7 +240,7 @@ def _bit(ref: FieldRef, expected: bool, context: Context) -> str:
     return text_for(key, field=context.title(name))
 
 
-def _compare(term: Compare, context: Context) -> str:
+def _compare(term: Compare, context: MatchContext) -> str:
     name = str(term.field)
     number = term.value.value if isinstance(term.value, Constant) and term.value.mask is None else None
     if number in (0, 1) and term.op in ("==", "!=") and context.kind(name) == "bool":
@@ -267,7 +267,7 @@ def _compare(term: Compare, context: Context) -> str:
     return text_for(f"match.{no}is", field=title, value=text)
 
 
-def _flags(value: Constant, name: str, context: Context) -> str:
+def _flags(value: Constant, name: str, context: MatchContext) -> str:
     """Explain which of a field's flags are set, and which are not."""
     kind = context.kind(name)
     title = context.title(name)
@@ -280,7 +280,7 @@ def _flags(value: Constant, name: str, context: Context) -> str:
     return parts[0] + "".join(tr(" and {text}", text=text) for text in parts[1:])
 
 
-def _range(term: Range, context: Context) -> str:
+def _range(term: Range, context: MatchContext) -> str:
     name = str(term.field)
     low = term.low
     high = term.high
@@ -299,7 +299,7 @@ def _range(term: Range, context: Context) -> str:
     )
 
 
-def value_words(value: Value, name: str, context: Context) -> str:
+def value_words(value: Value, name: str, context: MatchContext) -> str:
     """Return a constant of the field ``name`` in words."""
     match value:
         case StringConstant(text):
@@ -322,20 +322,20 @@ def value_words(value: Value, name: str, context: Context) -> str:
             return shown + owner_words(context.names.addresses.get(text))
 
 
-def port_words(name: str, context: Context) -> str:
+def port_words(name: str, context: MatchContext) -> str:
     """Return a logical port's name, with the object behind it when that is known."""
     return name + owner_words(context.names.port(name))
 
 
 def owner_words(reference: ObjectRef | None) -> str:
     """Return the object behind a name or address, in parentheses; "" when it is not known."""
-    return text_for("known", what=said(reference)) if reference else ""
+    return text_for("known", what=describe_object(reference)) if reference else ""
 
 
 # -- Objects that a match names: port groups, address sets, addresses --
 
 
-def match_objects(match: Expression, names: Names) -> list[ObjectRef]:
+def match_objects(match: Expression, names: ObjectNames) -> list[ObjectRef]:
     """Return the objects that a match names, each once, in written order."""
     objects: list[ObjectRef] = []
     for value in (value for comparison in comparisons(match) for value in comparison.values):

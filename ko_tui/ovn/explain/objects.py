@@ -12,15 +12,15 @@ from typing import NamedTuple
 from msgspec import Struct, field
 from msgspec.structs import replace
 
-from ko_tui.ovn.explain.catalogue import shared
+from ko_tui.ovn.explain.catalogue import read_data
 from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row, many
 from ko_tui.ovn.packet import TRANSPORTS
 from ko_tui.util.regex import regex
 
-ACL_PURPOSES = tuple(map(tuple, shared("purposes")["acls"]))
+ACL_PURPOSES = tuple(map(tuple, read_data("purposes")["acls"]))
 """Priority ranges of NB ACLs, of which the first that fits decides, and the key of what they are for."""
-POLICY_PURPOSES: Mapping[int, str] = {int(at): key for at, key in shared("purposes")["policies"].items()}
+POLICY_PURPOSES: Mapping[int, str] = {int(at): key for at, key in read_data("purposes")["policies"].items()}
 POLICY_KINDS = {
     "np": "NetworkPolicy",
     "anp": "AdminNetworkPolicy",
@@ -46,7 +46,7 @@ _ADMIN_TIER = regex(r"\breg8\[30\.\.31\] == ([13])\b")
 _LABEL = regex(r"[a-z0-9](?:[a-z0-9-]*[a-z0-9])?")
 
 
-class Names(Struct):
+class ObjectNames(Struct):
     """What is known beyond the naming rules: objects by their OVN name. All of it may be empty."""
 
     ports: Mapping[str, ObjectRef] = field(default_factory=dict)
@@ -56,7 +56,7 @@ class Names(Struct):
     namespaces: frozenset[str] = frozenset()
     of_admin_tier: bool = False  # the names are those in an ACL of an admin or baseline policy
 
-    def for_match(self, match: str) -> Names:
+    def for_match(self, match: str) -> ObjectNames:
         """Return the names for one flow. In an admin tier, no name is taken for that of a NetworkPolicy."""
         return replace(self, of_admin_tier=True) if admin_tier(match) else self
 
@@ -205,7 +205,7 @@ def policy_purpose(priority: int, match: str) -> str | None:
     return key if key and _POLICY_MATCHES.get(key, _POLICY_MATCHES[""]).fullmatch(match) else None
 
 
-def said(reference: ObjectRef) -> str:
+def describe_object(reference: ObjectRef) -> str:
     """Return a reference as one text: ``Pod kube-system/coredns-x``, or ``Subnet x, Node y`` for its pods there."""
     of_node = reference.owner is not None and reference.kind == "Subnet"
     return f"{reference.kind} {reference.path}" + (
@@ -213,7 +213,7 @@ def said(reference: ObjectRef) -> str:
     )
 
 
-def object_behind(row: ObjectRef | None) -> str:
+def owner_label(row: ObjectRef | None) -> str:
     """Return ``NetworkPolicy prod/np1``, or the northbound row where Kubernetes has no object; "" for none."""
     if row is None:
         return ""
@@ -221,7 +221,7 @@ def object_behind(row: ObjectRef | None) -> str:
     return f"{behind.kind} {behind.path}".strip() if behind.path else ""
 
 
-def words_in(text: str) -> list[str]:
+def object_tokens(text: str) -> list[str]:
     """Return the words of a text that may stand for objects: addresses without ports, names, UUIDs, cookies."""
     return [cookie.zfill(8) if cookie else ip or word for cookie, ip, word in _WORD.findall(text)]
 
@@ -235,7 +235,7 @@ def object_json(row: ObjectRef | None) -> dict[str, str] | None:
 # -- From a flow to its northbound row, and to the Kubernetes object --
 
 
-HINT_TABLES: Sequence[str] = shared("purposes")["hints"]
+HINT_TABLES: Sequence[str] = read_data("purposes")["hints"]
 
 
 class NbRow(NamedTuple):
@@ -278,13 +278,13 @@ def find_owner(hint: str, rows: NbRows, match: str = "", priority: int | None = 
         return None
     for table in HINT_TABLES:
         for row in rows.by_prefix(table, prefix):
-            return describe(row, rows)
+            return describe_row(row, rows)
     same = rows.by_text("ACL", "priority", str(priority - ACL_OFFSET)) if priority is not None else ()
     alike = [row for row in same if row.text("match") in match]
-    return describe(max(alike, key=lambda row: len(row.text("match"))), rows) if alike else None
+    return describe_row(max(alike, key=lambda row: len(row.text("match"))), rows) if alike else None
 
 
-def describe(row: NbRow, rows: NbRows) -> ObjectRef:
+def describe_row(row: NbRow, rows: NbRows) -> ObjectRef:
     """Return a northbound row as a reference, with the object that Kube-OVN made it from as its owner."""
     reference = ObjectRef(row.table, row.text("name"), uuid=row.uuid)
     ids = row.mapping("external_ids")

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from ko_tui.catalog import find_text, text_for
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.catalogue import meaning_of, place_of, section_text, shared, stage_at
+from ko_tui.ovn.explain.catalogue import meaning_of, stage_position, section_text, read_data, stage_at
 from ko_tui.ovn.explain.match import state_flags, state_words
 from ko_tui.ovn.output.datapath_flows import DEEPEST
 from ko_tui.ovn.output.dump_flows import OpenFlow
@@ -75,7 +75,7 @@ def explain_other_bridge(flows: Iterable[OpenFlow]) -> Iterator[ExplainedOpenFlo
 def _with_words(explained: ExplainedOpenFlow, flow: OpenFlow, logical: bool = True) -> ExplainedOpenFlow:
     return replace(
         explained,
-        matches=match_words(flow.match, logical=logical),
+        matches=describe_match(flow.match, logical=logical),
         does=tuple(flow_action_words(flow.actions, logical=logical)),
         packets=flow.packets,
     )
@@ -117,7 +117,7 @@ def _stage_titles(stages: tuple[str, ...]) -> str:
 def table_keys(version: OvnVersion) -> dict[int, str]:
     """Table number to key, for one release."""
     found: dict[int, str] = {}
-    places = shared("oftables")
+    places = read_data("oftables")
     rows = {**places["tables"], "ingress": places["ingress"], "egress": places["egress"]}
     for key, texts in rows.items():
         for text in texts:
@@ -187,7 +187,7 @@ def last_of_router(version: OvnVersion) -> tuple[str, ...]:
 _PLAIN = ("drop", "ct_clear", "pop_vlan", "pop_eth")
 
 
-def action_words(
+def describe_action(
     actions: str,
     nodes: Mapping[str, str] | None = None,
     ports: Mapping[str, str] | None = None,
@@ -201,7 +201,7 @@ def action_words(
         name, bracket, rest = word.partition("(")
         inner = rest.removesuffix(")")
         if name in ("clone", "check_pkt_len", "gt", "le") and bracket and depth < DEEPEST:
-            parts = action_words(inner, nodes, ports, depth + 1)
+            parts = describe_action(inner, nodes, ports, depth + 1)
             found += parts if name == "check_pkt_len" else [text_for(name, text=p) for p in parts]
         elif name == "tnl_push" or word.startswith("set(tunnel("):
             in_tunnel = True
@@ -238,7 +238,7 @@ def _one(word: str, name: str, inner: str, ports: Mapping[str, str]) -> str:
     if name in ("hash", "tnl_pop"):
         return text_for(name)
     if name == "sample" and "controller(" in inner:
-        return text_for("join.list").join(action_words(inner.partition("actions(")[2].removesuffix(")")))
+        return text_for("join.list").join(describe_action(inner.partition("actions(")[2].removesuffix(")")))
     if name == "sample" or "flow_sample(" in inner:
         return tr("send a sample to a collector")
     if name == "meter":
@@ -385,13 +385,13 @@ def _exits(version: OvnVersion) -> frozenset[tuple[int, int]]:
     numbers = {key: number for number, key in table_keys(version).items()}
     after = min(numbers[key] for key in ("large_detect", "remote_output") if key in numbers)
     stages = ("ls_in_l2_lkup", "ls_in_l2_unknown", *last_of_router(version))
-    places = [place for stage in stages if (place := place_of(version, stage))]
+    places = [place for stage in stages if (place := stage_position(version, stage))]
     return frozenset((numbers["ingress"] + table, after) for _, table in places)
 
 
 # -- The match and the actions of a flow in words (ovs-fields(7), ovs-actions(7)); what has none is shown as it is --
 
-_NAMES = shared("openflow")
+_NAMES = read_data("openflow")
 _PHRASES = {name: phrase for phrase, names in _NAMES["phrases"].items() for name in names}
 _LOGICAL = frozenset({"metadata", "reg14", "reg15"})
 """What these hold is ovn-controller's choice: so on br-int, and on no other bridge."""
@@ -411,7 +411,7 @@ _OUTPUT = regex(r'^output(?::|\(port=)(?P<port>"?[\w.-]+"?)(?:,max_len=\d+)?\)?$
 _NAMESPACE = regex(r"^[NO]XM_(?:OF|NX)_")
 
 
-def match_words(match: str, logical: bool = True) -> str:
+def describe_match(match: str, logical: bool = True) -> str:
     """Return whom a flow is for; ``logical`` where registers and metadata have OVN's meaning."""
     parts = [part.partition("=") for part in split_actions(match.replace(" ", ""))]
     protocols = (find_text(f"of.protocol.{name}") for name, sign, _ in parts if not sign)

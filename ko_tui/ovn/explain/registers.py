@@ -8,7 +8,7 @@ from typing import Literal
 
 from msgspec import Struct
 
-from ko_tui.ovn.explain.catalogue import shared
+from ko_tui.ovn.explain.catalogue import read_data
 from ko_tui.ovn.versions import KNOWN, OvnVersion
 
 Scope = Literal["switch", "router", "both"]
@@ -74,7 +74,7 @@ def canonical(name: str) -> str:
 def all_fields() -> tuple[RegisterField, ...]:
     """Return every field at every place, in the order of the data file."""
     fields = []
-    for key, entry in shared("registers").items():
+    for key, entry in read_data("registers").items():
         for text in entry["at"]:
             location, _, span = text.partition("@")
             since, _, until = span.partition("-")

@@ -15,7 +15,7 @@ from msgspec import Struct
 
 from ko_tui.ovn.explain.actions import parsed_actions
 from ko_tui.ovn.explain.catalogue import register_family
-from ko_tui.ovn.explain.objects import Names, said
+from ko_tui.ovn.explain.objects import ObjectNames, describe_object
 from ko_tui.ovn.explain.registers import find_register
 from ko_tui.ovn.language.actions import Action, Assign, Call, Exchange, Next, Result, UnknownAction, walk
 from ko_tui.ovn.language.match import FieldRef, StringConstant
@@ -167,7 +167,7 @@ def hint_of(flow: Flow) -> str:
     return hint["bit"] if hint else ""
 
 
-def merge_twins(stage: str, lines: Sequence[bytes], version: OvnVersion, names: Names) -> list[Twins]:
+def merge_twins(stage: str, lines: Sequence[bytes], version: OvnVersion, names: ObjectNames) -> list[Twins]:
     """Return the flows of one table as rules, each at the place of its first flow.
 
     Flows that name addresses are twins only if ``names`` gives these the same owner.
@@ -181,18 +181,18 @@ def merge_twins(stage: str, lines: Sequence[bytes], version: OvnVersion, names: 
     return [tuple(twins) for twins in rules.values()]
 
 
-def _rule_key(flow: Flow, version: OvnVersion, names: Names) -> object:
+def _rule_key(flow: Flow, version: OvnVersion, names: ObjectNames) -> object:
     match = without_hint(flow)
     if match != flow.match:
         return flow.priority, _any_family(match, names), effect_of(flow.stage, flow.actions, version)
     return flow.priority, _any_family(match, names), _any_family(flow.actions, names)
 
 
-def _any_family(text: str, names: Names) -> str:
+def _any_family(text: str, names: ObjectNames) -> str:
     """Return a match or actions in a form that is the same for IPv4 and IPv6."""
 
     def owner(address: re.Match[str]) -> str:
         reference = names.addresses.get(address[1] or address[0])
-        return said(reference) if reference else address[0]
+        return describe_object(reference) if reference else address[0]
 
     return _FAMILY.sub("", _ADDRESS.sub(owner, text))

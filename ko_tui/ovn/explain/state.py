@@ -19,7 +19,7 @@ from msgspec.structs import replace
 
 from ko_tui.catalog import text_for
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.catalogue import meaning_of, section_text, shared
+from ko_tui.ovn.explain.catalogue import meaning_of, section_text, read_data
 from ko_tui.ovn.explain.flow import listed_rows
 from ko_tui.ovn.explain.logs import explain_log
 from ko_tui.ovn.explain.match import state_flags, state_words
@@ -667,13 +667,13 @@ def _ct_state(text: str) -> ExplainedState | None:
 def _records(text: str) -> ExplainedState | None:
     """Explain known tables as their lists, and tell the columns that are set of any other."""
     rows = [{name: _unset(name, cell) for name, cell in row.items()} for row in listed_rows(text, whole=True)]
-    for kind, (columns, form) in shared("records")["lists"].items():
+    for kind, (columns, form) in read_data("records")["lists"].items():
         if rows and all(row.keys() >= {*columns.split()} for row in rows):
             return explain_state("\n".join(_as_listed(form, defaultdict(str, row)) for row in rows), kind)
     problems = [
         text_for(f"records.{key}", **row)
         for row in rows
-        for key, cells in shared("records")["problems"].items()
+        for key, cells in read_data("records")["problems"].items()
         if all(name in row and re.fullmatch(form, row[name]) for name, form in cells.items())
     ]
     told = [

@@ -18,7 +18,7 @@ from ko_tui.ovn.explain.catalogue import infer_version, meaning_of, purpose_text
 from ko_tui.ovn.explain.dataflow import registers_read
 from ko_tui.ovn.explain.effect import add_effects
 from ko_tui.ovn.explain.labels import address_label, port_label
-from ko_tui.ovn.explain.match import Context, match_objects, match_sentence, show
+from ko_tui.ovn.explain.match import MatchContext, match_objects, match_sentence, show
 from ko_tui.ovn.explain.model import (
     EndpointRemark,
     ExplainedStage,
@@ -27,7 +27,7 @@ from ko_tui.ovn.explain.model import (
     RegisterValue,
     Sentence,
 )
-from ko_tui.ovn.explain.objects import Names
+from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.language.actions import Action, Call, Next, Result
 from ko_tui.ovn.language.match import ChassisResident, Expression, Required, parsed, required, walk
 from ko_tui.ovn.output.trace_model import (
@@ -85,7 +85,7 @@ def match_assumption(match: Expression) -> str | None:
 # -- Warnings about a whole trace --
 
 
-def notes(trace: Trace, stages: list[ExplainedStage], names: Names) -> list[str]:
+def notes(trace: Trace, stages: list[ExplainedStage], names: ObjectNames) -> list[str]:
     """What a reader should know before he trusts the verdict, the weightiest first."""
     found: list[str] = []
     if trace.verdict is not Verdict.UNKNOWN:
@@ -195,7 +195,7 @@ def _begins_late(trace: Trace) -> bool:
     return not trace.flow and any(True for _ in trace.stages()) and (block is None or block.kind != "ingress")
 
 
-def _reasons(drops: list[Outcome], stages: list[ExplainedStage], names: Names) -> str:
+def _reasons(drops: list[Outcome], stages: list[ExplainedStage], names: ObjectNames) -> str:
     """``2 in ls_out_acl (an access rule (ACL) refused it), 1 in ...``: the same ends counted together."""
     counts = Counter(
         (drop.stage.name if drop.stage else drop.datapath, verdict.reason_text(drop, stages, names))
@@ -244,7 +244,7 @@ class _Work(Struct):
     """What explaining needs at every stage."""
 
     version: OvnVersion
-    names: Names
+    names: ObjectNames
     backend: str = ""
     words: bool = True
     steps: list[Step] = field(default_factory=list)
@@ -255,7 +255,7 @@ def explain_trace(
     trace: Trace,
     *,
     version: OvnVersion | None = None,
-    names: Names | None = None,
+    names: ObjectNames | None = None,
     backend: str = "",
     words: bool = True,
 ) -> ExplainedTrace:
@@ -263,7 +263,7 @@ def explain_trace(
     names when it is not given. Without ``words`` its stages have the packet alone. Never raises for odd text."""
     if version is None:
         version = infer_version((stage.name, stage.table) for _, stage in trace.stages()) or DEFAULT
-    work = _Work(version, names or Names(), backend, words)
+    work = _Work(version, names or ObjectNames(), backend, words)
     work.steps = list(steps(trace, symbolic_packet.packet_from_flow(trace.flow)))
     last: dict[int, ExplainedStage] = {}  # column of a branch -> its last stage
     outcome = verdict.main_outcome(trace)
@@ -320,7 +320,7 @@ def _add_names(explained: ExplainedTrace, outcome: Outcome | None, work: _Work) 
 
 def _stage(step: Step, stage: Stage, at: int, work: _Work) -> ExplainedStage:
     packet = step.branch.packet
-    context = Context(work.version, stage.name, work.names.for_match(stage.match))
+    context = MatchContext(work.version, stage.name, work.names.for_match(stage.match))
     text = meaning_of("stages", stage.name)
     block = step.block
     explained = ExplainedStage(
@@ -442,7 +442,7 @@ def _block(step: Step, block: Block, before: ExplainedStage | None, work: _Work)
         return
     _assume(before, line_assumption(block.header))
     if changed:
-        context = Context(work.version, before.stage.name, work.names)
+        context = MatchContext(work.version, before.stage.name, work.names)
         for name in changed:
             if was.read(name) != packet.read(name):
                 before.registers.append(_value(name, packet, context))
@@ -464,12 +464,12 @@ def _line(step: Step, line: Line, before: ExplainedStage | None, work: _Work) ->
 
 
 def _values(
-    names: Sequence[str], packet: symbolic_packet.RunningPacket, context: Context
+    names: Sequence[str], packet: symbolic_packet.RunningPacket, context: MatchContext
 ) -> list[RegisterValue]:
     return [_value(name, packet, context) for name in dict.fromkeys(names)]
 
 
-def _value(name: str, packet: symbolic_packet.RunningPacket, context: Context) -> RegisterValue:
+def _value(name: str, packet: symbolic_packet.RunningPacket, context: MatchContext) -> RegisterValue:
     value = packet.read(name)
     register = context.register(name)
     text = meaning_of("registers", register.key) if register else None

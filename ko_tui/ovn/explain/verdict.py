@@ -12,13 +12,13 @@ from ko_tui.ovn.explain.labels import object_label
 from ko_tui.ovn.explain.model import ExplainedStage, Hop
 from ko_tui.ovn.explain.objects import (
     ACL_OFFSET,
-    Names,
+    ObjectNames,
     acl_name_object,
     acl_purpose,
     admin_tier,
     group_rule_priority,
     policy_purpose,
-    said,
+    describe_object,
 )
 from ko_tui.ovn.explain.symbolic_packet import UNKNOWN, RunningPacket
 from ko_tui.ovn.output.trace_model import (
@@ -64,7 +64,7 @@ def main_outcome(trace: Trace) -> Outcome | None:
     return next((outcome for outcome in trace.outcomes if outcome.verdict is trace.verdict), None)
 
 
-def reason_text(outcome: Outcome, stages: Sequence[ExplainedStage], names: Names) -> str:
+def reason_text(outcome: Outcome, stages: Sequence[ExplainedStage], names: ObjectNames) -> str:
     """Return the reason in words, with the addresses where the packet is known, and with whose rule it was."""
     key = outcome.reason
     if key == "acl" and (text := _refusal(outcome, names)):
@@ -100,7 +100,7 @@ def _exact(key: str, pipeline: str, packet: Mapping[str, str]) -> str:
     return key if key in _BLANKS else ""
 
 
-def _refusal(outcome: Outcome, names: Names) -> str:
+def _refusal(outcome: Outcome, names: ObjectNames) -> str:
     """Whose rule refused the packet, by the ACL's name, or its port group and priority; "" when they do not tell."""
     stage = outcome.decided
     if stage is None:
@@ -196,7 +196,7 @@ SHOWN_PORTS = 5
 """Ports that a flooded packet's headline names; of more their number."""
 
 
-def headline(trace: Trace, outcome: Outcome | None, decided: Stage | None, reason: str, names: Names) -> str:
+def headline(trace: Trace, outcome: Outcome | None, decided: Stage | None, reason: str, names: ObjectNames) -> str:
     """One sentence: what became of the packet, and why."""
     if outcome is None:
         if trace.errors:
@@ -312,12 +312,12 @@ def _always_allowed(match: str) -> str:
     return "acl_gateway" if re.fullmatch(r"ip[46]\.(?:src|dst) == \S+", match) else "acl_np_allow"
 
 
-def _port(name: str, names: Names) -> str:
+def _port(name: str, names: ObjectNames) -> str:
     """Return the Kubernetes name of a port. Where only its form suggests one, OVN's name comes first."""
     if label := object_label(names.ports.get(name)):
         return label
     owner = names.port(name)
-    return name + (text_for("known", what=said(owner)) if owner else "")
+    return name + (text_for("known", what=describe_object(owner)) if owner else "")
 
 
 # -- Ports, switches and routers on the path --

@@ -15,7 +15,7 @@ from ko_tui.catalog import find_text, text_for
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.match import PROTOCOLS
 from ko_tui.ovn.explain.model import ObjectRef
-from ko_tui.ovn.explain.objects import NbRows, find_owner, object_behind
+from ko_tui.ovn.explain.objects import NbRows, find_owner, owner_label
 from ko_tui.ovn.language.lexer import ip4, ip6, mac
 from ko_tui.ovn.language.match import parse
 from ko_tui.ovn.output.trace_model import Verdict
@@ -561,5 +561,5 @@ class FlowNames:
         owner = self.owner(flow)
         behind = (owner.owner or owner) if owner is not None else None
         if behind is not None and behind.kind in ("Subnet", "Vpc"):
-            return object_behind(owner) if behind.name == flow.stage.datapath.friendly else ""
-        return object_behind(owner)
+            return owner_label(owner) if behind.name == flow.stage.datapath.friendly else ""
+        return owner_label(owner)

@@ -21,7 +21,7 @@ from ko_tui.util.escaping import one_line
 if TYPE_CHECKING:
     from ko_tui.backend.status.model import Timeline
     from ko_tui.backend.status.overview import Overview, Period, RecentChanges
-    from ko_tui.ovn.explain.changes import Change
+    from ko_tui.ovn.explain.changes import ObjectChange
 
 LABEL = 10  # cells before a lane
 MARGIN = 2  # cells behind it: there the title in a border ends
@@ -93,7 +93,7 @@ def _change_list(changes: RecentChanges | None, now: float, most: int) -> list[L
     return lines or [[(tr("No changes in the log."), "dim")]]
 
 
-def _change_line(change: Change, now: float) -> Line:
+def _change_line(change: ObjectChange, now: float) -> Line:
     """Return a change in short: its commands are in Changes."""
     _, *words = change_line(replace(change, commands=[], writer=""), now)
     when = moment_text(change.time, now)

@@ -10,10 +10,10 @@ from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.dataflow import OUTPORT, find_setter, values_first
 from ko_tui.ovn.explain.labels import port_label
-from ko_tui.ovn.explain.objects import Names, object_behind
+from ko_tui.ovn.explain.objects import ObjectNames, owner_label
 from ko_tui.render.highlight import highlight
 from ko_tui.render.lines import Line, Piece, fold, glyphs, in_use, padded, with_ellipsis
-from ko_tui.render.packet import changed_fields
+from ko_tui.render.trace.packet import changed_fields
 from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:
@@ -110,7 +110,7 @@ def _origin(stages: Sequence[ExplainedStage], index: int, name: str) -> str:
 
 def _register_pieces(register: RegisterValue, selected: str, *, brief: bool) -> Line:
     """Return ``reg0[9]=1 an ACL may drop it``. In ``brief``, flags and cleared registers have no meaning."""
-    value = port_label(register.value, Names()) if register.name == OUTPORT else register.value
+    value = port_label(register.value, ObjectNames()) if register.name == OUTPORT else register.value
     meaning = register.fact or register.title
     is_minor = register.value == "0" or register.name.startswith("flags")
     if register.name in (OUTPORT, meaning) or (brief and is_minor and register.name != selected):
@@ -153,7 +153,7 @@ def _match(stage: ExplainedStage) -> Line:
 def _flow_entries(stage: ExplainedStage) -> Iterator[_Entry]:
     if stage.stage.actions:
         yield _Entry(tr("Action"), [highlight(one_line(" ".join(stage.stage.actions)), "actions")])
-    owners = [*(object_behind(thing) for thing in stage.objects), stage.use]
+    owners = [*(owner_label(thing) for thing in stage.objects), stage.use]
     yield _Entry(tr("Owner"), [[(one_line(owner), "")] for owner in dict.fromkeys(owners) if owner])
 
 

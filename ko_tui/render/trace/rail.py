@@ -12,7 +12,7 @@ from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.dataflow import values_first
 from ko_tui.ovn.explain.labels import port_label
 from ko_tui.ovn.explain.model import Weight
-from ko_tui.ovn.explain.objects import Names
+from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.symbolic_packet import RunningPacket
 from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.render.lines import Line, Piece, Tone, cut, glyphs, in_use, padded, plain
@@ -198,7 +198,7 @@ def _pipeline(rail: Rail, index: int) -> tuple[Line, Piece]:
     title: Line = [(glyphs().tee, "dim"), *_datapath_title(stage), (f" {stage.pipeline}", "dim")]
     if index in rail.path or stage.block is None:
         return title, ("", "")
-    port = port_label(stage.block.outport or stage.block.inport, Names())
+    port = port_label(stage.block.outport or stage.block.inport, ObjectNames())
     return title, (tr("another packet: {port}", port=port), "dim")
 
 

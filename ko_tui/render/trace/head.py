@@ -13,7 +13,7 @@ from ko_tui.ovn.explain.model import EndpointRemark, Remark
 from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.render.lines import Line, Piece, fold, glyphs, plain, text_lines, warnings
 from ko_tui.render.openflow import summary_lines
-from ko_tui.render.trace import flow_age, verdict_words, way_back_words, way_in_lines, with_keys
+from ko_tui.render.trace.verdict import flow_age, verdict_line, return_path_piece, entry_point_lines, replace_options_with_keys
 from ko_tui.util.escaping import one_line, visible
 
 if TYPE_CHECKING:
@@ -41,18 +41,18 @@ def head_lines(result: TraceResult, width: int, rows: int, keys: Mapping[str, st
 def _verdict_lines(result: TraceResult) -> list[Line]:
     explained = result.whole
     back = result.way_back
-    lines: list[Line] = [[(" ", ""), *verdict_words(explained, back)]]
+    lines: list[Line] = [[(" ", ""), *verdict_line(explained, back)]]
     if back is not None and back.why:
-        lines.append([(" ", ""), way_back_words(back)])
+        lines.append([(" ", ""), return_path_piece(back)])
     elif back is not None:
-        lines[0] = [*lines[0], ("  ", ""), way_back_words(back)]
-    lines += [[("   ", ""), *line] for line in way_in_lines(result)]
+        lines[0] = [*lines[0], ("  ", ""), return_path_piece(back)]
+    lines += [[("   ", ""), *line] for line in entry_point_lines(result)]
     return lines + text_lines(*explained.cause.splitlines(), indent="   ")
 
 
 def _doubt_lines(result: TraceResult, keys: Mapping[str, str]) -> list[Line]:
     doubts = [note for note in result.whole.notes if not isinstance(note, Remark)]
-    lines = warnings(with_keys(note, keys) for note in doubts[:MOST_WARNINGS])
+    lines = warnings(replace_options_with_keys(note, keys) for note in doubts[:MOST_WARNINGS])
     if (count := len(doubts) - MOST_WARNINGS) > 0:
         key = keys.get("app.exact", "")
         more = plural(count, "{count} more note: press {key}", "{count} more notes: press {key}", key=key)
@@ -69,7 +69,7 @@ def _optional_lines(result: TraceResult, keys: Mapping[str, str]) -> Iterator[Li
         yield from text_lines(flow_age(explained), tone="dim", indent="   ")
     hidden = EndpointRemark if result.choices else ()
     remarks = [note for note in explained.notes if isinstance(note, Remark) and not isinstance(note, hidden)]
-    yield from text_lines(*(with_keys(remark, keys) for remark in remarks), tone="dim", indent="   ")
+    yield from text_lines(*(replace_options_with_keys(remark, keys) for remark in remarks), tone="dim", indent="   ")
 
 
 def _advice(result: TraceResult, keys: Mapping[str, str]) -> str:
@@ -84,7 +84,7 @@ def _advice(result: TraceResult, keys: Mapping[str, str]) -> str:
     is_named = result.plan.destination.kind not in ("address", "node")
     if not explained.next_steps or (is_named and explained.verdict is Verdict.DELIVERED):
         return ""
-    return with_keys(explained.next_steps[0], keys)
+    return replace_options_with_keys(explained.next_steps[0], keys)
 
 
 def _endpoint_lines(result: TraceResult, width: int) -> list[Line]:

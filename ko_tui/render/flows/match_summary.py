@@ -6,9 +6,9 @@ from collections.abc import Sequence
 
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import meaning_of
-from ko_tui.ovn.explain.match import Context, show
+from ko_tui.ovn.explain.match import MatchContext, show
 from ko_tui.ovn.explain.model import ObjectRef
-from ko_tui.ovn.explain.objects import Names
+from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.language.match import (
     AddressSet,
     And,
@@ -61,7 +61,7 @@ _POLICY_SET = regex(r".+\.(?:ingress|egress)\.(allow|except)\.IPv[46]\.(\d+)")
 _PREFIXES = {"Service": "svc/", "Node": "node//", "SecurityGroup": "sg/"}
 
 
-def match_summary(match: Expression, context: Context, *, both_families: bool = False) -> str:
+def match_summary(match: Expression, context: MatchContext, *, both_families: bool = False) -> str:
     """Return the conditions of a match: protocol and ports first, the port group that it applies to last.
 
     With ``both_families`` the match stands for its twin of the other IP version too.
@@ -78,13 +78,13 @@ def object_label(reference: ObjectRef) -> str:
     return _PREFIXES.get(reference.kind, "") + reference.path
 
 
-def _address_label(address: str, names: Names) -> str:
+def _address_label(address: str, names: ObjectNames) -> str:
     """Return the owner of an IP or MAC address; the address if that is not known."""
     reference = names.addresses.get(address)
     return object_label(reference) if reference else address
 
 
-def port_label(port: str, names: Names) -> str:
+def port_label(port: str, names: ObjectNames) -> str:
     """Return the pod or node of a logical port; of other ports the name."""
     reference = names.port(port)
     return object_label(reference) if reference and reference.kind in ("Pod", "Node") else port
@@ -120,7 +120,7 @@ def _rank(term: Expression) -> int:
     return 0 if is_protocol else 2
 
 
-def _term_words(term: Expression, context: Context, *, alone: bool = False) -> str:
+def _term_words(term: Expression, context: MatchContext, *, alone: bool = False) -> str:
     match term:
         case Boolean(value):
             return tr("any packet") if value else tr("no packet")
@@ -140,13 +140,13 @@ def _term_words(term: Expression, context: Context, *, alone: bool = False) -> s
     return words if alone else f"({words})"
 
 
-def _group_words(group: And | Or, context: Context) -> str:
+def _group_words(group: And | Or, context: MatchContext) -> str:
     if isinstance(group, And):
         return match_summary(group, context)
     return f" {tr('or')} ".join(_term_words(term, context) for term in group.terms)
 
 
-def _bit_words(name: str, is_set: bool, context: Context) -> str:
+def _bit_words(name: str, is_set: bool, context: MatchContext) -> str:
     title = tr(_SHORT_NAMES[name]) if name in _SHORT_NAMES else context.plain(name)
     register = context.register(name)
     meaning = meaning_of("registers", register.key) if register else None
@@ -157,14 +157,14 @@ def _bit_words(name: str, is_set: bool, context: Context) -> str:
     return tr("not {condition}", condition=title) if name in _SHORT_NAMES else tr("{text}: no", text=title)
 
 
-def _range_words(term: Range, context: Context) -> str:
+def _range_words(term: Range, context: MatchContext) -> str:
     if (term.low_op, term.high_op) != ("<=", "<="):
         return str(term)
     values = str(term.low) if term.low == term.high else f"{term.low}-{term.high}"
     return _field_words(str(term.field), values, context)
 
 
-def _compare_words(term: Compare, context: Context) -> str:
+def _compare_words(term: Compare, context: MatchContext) -> str:
     name = str(term.field)
     if str(term) in _WHOLE_TERMS:
         return tr(_WHOLE_TERMS[str(term)])
@@ -176,7 +176,7 @@ def _compare_words(term: Compare, context: Context) -> str:
     return words if term.op == "==" else tr("not {condition}", condition=words)
 
 
-def _equality_words(term: Compare, context: Context) -> str:
+def _equality_words(term: Compare, context: MatchContext) -> str:
     name = str(term.field)
     values = dict.fromkeys(_value_words(value, name, context) for value in term.values)
     listed = ("/" if all(map(str.isdecimal, values)) else f" {tr('or')} ").join(values)
@@ -184,7 +184,7 @@ def _equality_words(term: Compare, context: Context) -> str:
     return tr(_PORT_DIRECTIONS[name], port=listed) if is_raw_port else _field_words(name, listed, context)
 
 
-def _field_words(name: str, values: str, context: Context) -> str:
+def _field_words(name: str, values: str, context: MatchContext) -> str:
     protocol, _, side = name.partition(".")
     if protocol in TRANSPORTS and side == "dst":
         return f"{protocol.upper()} {values}"
@@ -193,7 +193,7 @@ def _field_words(name: str, values: str, context: Context) -> str:
     return f"{context.plain(name)} {values}"
 
 
-def _value_words(value: Value, field: str, context: Context) -> str:
+def _value_words(value: Value, field: str, context: MatchContext) -> str:
     match value:
         case StringConstant(port):
             return port_label(port, context.names)
@@ -205,12 +205,12 @@ def _value_words(value: Value, field: str, context: Context) -> str:
     return show(kind, str(value)) if kind == "protocol" else _address_label(str(value), context.names)
 
 
-def _group_members(group: str, names: Names) -> str:
+def _group_members(group: str, names: ObjectNames) -> str:
     owner = names.port_group(group)
     return tr("pods of {owner}", owner=object_label(owner)) if owner else ""
 
 
-def _set_members(addresses: AddressSet, names: Names) -> str:
+def _set_members(addresses: AddressSet, names: ObjectNames) -> str:
     if addresses.port_group is not None:
         return _group_members(addresses.port_group[0], names)
     policy_set = _POLICY_SET.fullmatch(addresses.name)

@@ -10,7 +10,7 @@ from rich.cells import cell_len
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.dataflow import OUTPORT, is_register, registers_in_use
 from ko_tui.ovn.explain.labels import port_label
-from ko_tui.ovn.explain.objects import Names
+from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.symbolic_packet import UNKNOWN, RunningPacket
 from ko_tui.render.lines import BLANK, Line, Piece, cut, glyphs, in_use, padded, plain
 from ko_tui.util.escaping import one_line
@@ -142,7 +142,7 @@ def _layer_line(stage: ExplainedStage, layer: str) -> Line:
 
 
 def _value(register: RegisterValue) -> str:
-    return one_line(port_label(register.value, Names()) if register.name == OUTPORT else register.value)
+    return one_line(port_label(register.value, ObjectNames()) if register.name == OUTPORT else register.value)
 
 
 def _register_line(

@@ -12,17 +12,17 @@ from ko_tui.catalog import text_for
 from ko_tui.i18n import plural, tr
 from ko_tui.ovn.explain.catalogue import meaning_of, purpose_text
 from ko_tui.ovn.explain.flow import explain_flow
-from ko_tui.ovn.explain.match import Context
+from ko_tui.ovn.explain.match import MatchContext
 from ko_tui.ovn.explain.model import ExplainedFlow, ObjectRef, RegisterValue
-from ko_tui.ovn.explain.objects import Names, object_behind
+from ko_tui.ovn.explain.objects import ObjectNames, owner_label
 from ko_tui.ovn.explain.rules import EffectKind, FlowEffect, Twins, effect_of, hint_of, without_hint
 from ko_tui.ovn.language.match import PortGroup, comparisons, parsed
 from ko_tui.ovn.output.lflow_list import Flow, parse_flow
 from ko_tui.ovn.packet import split_port, with_port
-from ko_tui.render.flow import logical_flow_lines, purpose_lines
+from ko_tui.render.flows.logical import logical_flow_lines, purpose_lines
+from ko_tui.render.flows.match_summary import match_summary, object_label, port_label
 from ko_tui.render.highlight import code_line
 from ko_tui.render.lines import Line, Piece, Tone, cut, fold, glyphs, padded, section, text_lines
-from ko_tui.render.match_summary import match_summary, object_label, port_label
 from ko_tui.util.escaping import one_line
 from ko_tui.util.regex import regex
 
@@ -97,13 +97,13 @@ def rule_row(twins: Twins, pipelines: Pipelines, owners: FlowOwners) -> RuleRow:
     effect = effect_of(flow.stage, flow.actions, pipelines.version)
     verb, tone = VERBS[effect.kind]
     target = ", ".join(_targets(effect, pipelines.names))
-    when = _when(flows, Context(pipelines.version, flow.stage, pipelines.names.for_match(flow.match)))
+    when = _when(flows, MatchContext(pipelines.version, flow.stage, pipelines.names.for_match(flow.match)))
     row = owners.of(flow)
     owner = (row.owner or row) if row else _group_owner(flow, pipelines)
     return RuleRow(str(flow.priority), tr(verb), tone, one_line(target), one_line(when), owner)
 
 
-def _targets(effect: FlowEffect, names: Names) -> Iterable[str]:
+def _targets(effect: FlowEffect, names: ObjectNames) -> Iterable[str]:
     if effect.kind in ("output", "route"):
         return (port_label(port, names) for port in effect.targets)
     if effect.kind == "balance":
@@ -111,7 +111,7 @@ def _targets(effect: FlowEffect, names: Names) -> Iterable[str]:
     return effect.targets
 
 
-def _backend_label(backend: str, names: Names) -> str:
+def _backend_label(backend: str, names: ObjectNames) -> str:
     address, port = split_port(backend)
     owner = names.addresses.get(address)
     if owner is None:
@@ -119,7 +119,7 @@ def _backend_label(backend: str, names: Names) -> str:
     return with_port(owner.name, port)
 
 
-def _when(flows: Sequence[Flow], context: Context) -> str:
+def _when(flows: Sequence[Flow], context: MatchContext) -> str:
     match = parsed(without_hint(flows[0]), context.version)
     if match is None:
         return flows[0].match
@@ -207,7 +207,7 @@ def _owner_cell(row: RuleRow, *, kinds: bool) -> str:
     if row.owner is None:
         return ""
     if kinds:
-        return one_line(object_behind(row.owner))
+        return one_line(owner_label(row.owner))
     label = one_line(object_label(row.owner))
     return row.owner.kind if label in row.when and len(row.owner.kind) < len(label) else label
 
@@ -277,7 +277,7 @@ def rule_details(twins: Twins, pipelines: Pipelines, owners: FlowOwners, width: 
     )
     lines += _labelled(tr("Table"), [(_table_summary(flow.stage), "")], width)
     origin: Line = [
-        (object_behind(row.owner), "name"),
+        (owner_label(row.owner), "name"),
         (f"  {explained.use}" if row.owner else explained.use, "dim"),
     ]
     lines += _labelled(tr("Origin"), origin, width)

@@ -8,8 +8,8 @@ from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import Weight
 from ko_tui.ovn.explain.rail import make_rail
 from ko_tui.render.lines import Line, text_lines
-from ko_tui.render.rail import rail_lines
-from ko_tui.render.trace import verdict_words, way_back_words
+from ko_tui.render.trace.rail import rail_lines
+from ko_tui.render.trace.verdict import verdict_line, return_path_piece
 
 if TYPE_CHECKING:
     from ko_tui.backend.trace.model import TraceResult
@@ -24,9 +24,9 @@ def preview_lines(result: TraceResult | None, width: int, *, flows_alone: bool) 
         return text_lines(NO_PREVIEW, tone="dim")
     explained = result.whole
     back = result.way_back
-    lines = [verdict_words(explained, back)]
+    lines = [verdict_line(explained, back)]
     if back is not None and back.why:
-        lines.append([way_back_words(back)])
+        lines.append([return_path_piece(back)])
     lines += text_lines(*explained.cause.splitlines())
     lines += text_lines(FLOWS_ALONE if flows_alone else "", tone="dim")
     lines += rail_lines(make_rail(explained), width, Weight.MAJOR)
