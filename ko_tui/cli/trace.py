@@ -268,9 +268,9 @@ def _print(args: argparse.Namespace, session: Session, result: TraceResult) -> T
     from ko_tui.cli.output import layout_width, print_lines
     from ko_tui.render.lines import BLANK
     from ko_tui.render.openflow import datapath_lines
-    from ko_tui.render.trace.stages import path_lines
-    from ko_tui.render.trace.verdict import note_lines, verdict_line, return_path_piece, entry_point_lines
     from ko_tui.render.trace.commands import command_lines
+    from ko_tui.render.trace.stages import path_lines
+    from ko_tui.render.trace.verdict import entry_point_lines, note_lines, return_path_piece, verdict_line
 
     explained = result.whole
     result = replace(result, way_back=(back := _way_back(args, session, result)))

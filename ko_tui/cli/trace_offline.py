@@ -84,9 +84,9 @@ def _one(simulator: Simulator, args: argparse.Namespace, options: Options, north
     from ko_tui.ovn.explain.trace import explain_trace
     from ko_tui.ovn.simulate.drop_reason import FlowNames
     from ko_tui.ovn.simulate.simulator import in_network
-    from ko_tui.render.trace.why_not import why_not_lines
     from ko_tui.render.lines import BLANK, Line
     from ko_tui.render.trace.stages import explained_trace_lines
+    from ko_tui.render.trace.why_not import why_not_lines
 
     made = in_network(simulator, made) or made
     trace = made.trace()

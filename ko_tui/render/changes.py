@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.history.connection_history import Fate, Turn
     from ko_tui.backend.history.database_log import Past
     from ko_tui.backend.what_if.comparison import Comparison
-    from ko_tui.ovn.explain.changes import ObjectChange, ChangeSet
+    from ko_tui.ovn.explain.changes import ChangeSet, ObjectChange
 
 LONGEST = 120  # characters of a command
 TONES: dict[bool | None, Tone] = {True: "good", False: "bad", None: "warn"}

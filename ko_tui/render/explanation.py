@@ -12,7 +12,7 @@ from ko_tui.catalog import find_text, text_for
 from ko_tui.errors import UsageError
 from ko_tui.i18n import encode_phrase, tr
 from ko_tui.ovn.explain.model import ExplainedTrace, ObjectRef
-from ko_tui.ovn.explain.objects import ObjectNames, owner_label, object_tokens
+from ko_tui.ovn.explain.objects import ObjectNames, object_tokens, owner_label
 from ko_tui.ovn.explain.openflow import (
     ExplainedOpenFlow,
     describe_action,

@@ -10,10 +10,10 @@ from typing import TYPE_CHECKING
 from ko_tui.i18n import join, tr
 from ko_tui.render.lines import BLANK, Line, plain
 from ko_tui.render.openflow import datapath_lines
+from ko_tui.render.trace.commands import shell_commands
 from ko_tui.render.trace.path import picture
 from ko_tui.render.trace.stages import sections, stage_facts, stage_lines, trace_lines
-from ko_tui.render.trace.verdict import verdict_sentences, return_path_piece
-from ko_tui.render.trace.commands import shell_commands
+from ko_tui.render.trace.verdict import return_path_piece, verdict_sentences
 from ko_tui.util.escaping import json_text, visible
 
 if TYPE_CHECKING:

@@ -15,9 +15,9 @@ from ko_tui.backend.trace.request import is_address
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
 from ko_tui.render.lines import BLANK, Line
-from ko_tui.render.trace.preview import preview_lines
 from ko_tui.render.trace.commands import trace_command
 from ko_tui.render.trace.plan import engine_lines, plan_lines, problem_lines, waiting_lines
+from ko_tui.render.trace.preview import preview_lines
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.registry import keys_of
 from ko_tui.screens.trace_form import (

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.source import Cancel
     from ko_tui.backend.trace.request import TraceRequest
     from ko_tui.backend.what_if.comparison import Comparison
-    from ko_tui.ovn.explain.changes import ObjectChange, ChangeSet
+    from ko_tui.ovn.explain.changes import ChangeSet, ObjectChange
     from ko_tui.screens.links import Found
 
 NEWEST_FIRST = tr("Changes, the newest first")

@@ -10,7 +10,7 @@ import pytest
 
 from docs.ovn_for_humans import document
 from ko_tui.i18n import LANGUAGES, pick_language, translate
-from ko_tui.ovn.explain.catalogue import infer_version, meaning_of, releases, read_data, stage_at
+from ko_tui.ovn.explain.catalogue import infer_version, meaning_of, read_data, releases, stage_at
 from ko_tui.ovn.explain.match import show
 from ko_tui.ovn.explain.openflow import openflow_table
 from ko_tui.ovn.explain.registers import find_register

@@ -11,12 +11,12 @@ from ko_tui.ovn.explain.objects import (
     acl_name_object,
     acl_purpose,
     address_set_object,
+    describe_object,
     find_owner,
     load_balancer_object,
     policy_purpose,
     port_group_object,
     port_object,
-    describe_object,
 )
 from tests.unit.explain_fixtures import northbound
 

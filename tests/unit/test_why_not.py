@@ -15,8 +15,8 @@ from ko_tui.backend.trace.request import parse_line
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.ovn.simulate import Options
-from ko_tui.render.trace.why_not import stage_why_not_lines, why_not_lines
 from ko_tui.render.lines import plain
+from ko_tui.render.trace.why_not import stage_why_not_lines, why_not_lines
 
 VIP, ALLOWED, REFUSED = "10.96.0.100", "10.16.0.12:8080", "10.16.0.20:8080"
 

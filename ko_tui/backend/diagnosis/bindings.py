@@ -304,7 +304,9 @@ def _shared(
         for address in addresses:
             if len(owners := bindings.owners(port, address)) > 1:
                 names = known_names(cluster, plan.source, plan.destination)
-                named = (describe_object(found) if (found := names.port(one)) else one for one in sorted(owners))
+                named = (
+                    describe_object(found) if (found := names.port(one)) else one for one in sorted(owners)
+                )
                 facts = {"address": address, "owners": text_for("join.list").join(named)}
                 return Diagnosis("shared_address", facts, Verdict.UNKNOWN)
     return None

@@ -24,7 +24,7 @@ from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.changes import TOGETHER, ObjectChange, changes
 from ko_tui.ovn.explain.model import ObjectRef
-from ko_tui.ovn.explain.objects import HINT, NbRows, find_owner, describe_object
+from ko_tui.ovn.explain.objects import HINT, NbRows, describe_object, find_owner
 from ko_tui.ovn.ovsdb.file import Database
 from ko_tui.ovn.ovsdb.history import History, Transaction
 from ko_tui.ovn.simulate import Simulator
@@ -126,7 +126,10 @@ def fate(cluster: Connection, request: TraceRequest, **options: Any) -> Fate:
     plan = make_plan(cluster, request)
     kinds = {"service": "Service", "node": "Node"}
     ends = (plan.source, plan.destination)
-    things = {describe_object(ObjectRef(kinds.get(end.kind, "Pod"), end.name, namespace=end.namespace)) for end in ends}
+    things = {
+        describe_object(ObjectRef(kinds.get(end.kind, "Pod"), end.name, namespace=end.namespace))
+        for end in ends
+    }
     northern, south = both_pasts(cluster, **options)
     north = northern.history
     database = south.history.begin
@@ -169,7 +172,9 @@ def _causes(
     known = changes(recent, services(cluster), everything=True, together=0.0).listed
     states = (recent.begin, recent.at())
     rows = NbRows(lambda table: [row for state in states for row in state.table(table).rows()])
-    things = ends | {describe_object(one.owner or one) for hint in hints if (one := find_owner(hint, rows)) is not None}
+    things = ends | {
+        describe_object(one.owner or one) for hint in hints if (one := find_owner(hint, rows)) is not None
+    }
     related = [each for each in known if each.rows & hints or describe_object(each.thing) in things]
     return sorted(related, key=lambda each: abs(time - each.time))[:1]
 

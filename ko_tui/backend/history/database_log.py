@@ -29,7 +29,7 @@ from ko_tui.backend.operations.members import ask_members
 from ko_tui.backend.source import SERVICES, Cancel, Forbidden, NotInSnapshot, PodRef
 from ko_tui.errors import ClusterError, KoError, UsageError
 from ko_tui.i18n import N_, tr
-from ko_tui.ovn.explain.changes import ObjectChange, ChangeSet, changes, learned, moves
+from ko_tui.ovn.explain.changes import ChangeSet, ObjectChange, changes, learned, moves
 from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.explain.objects import HINT
 from ko_tui.ovn.ovsdb.history import JUMP, History, read_history

@@ -15,7 +15,7 @@ from msgspec import Struct, field
 from ko_tui.catalog import text_for
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.explain.model import ObjectRef
-from ko_tui.ovn.explain.objects import HINT, NbRow, NbRows, describe_row, port_object, describe_object
+from ko_tui.ovn.explain.objects import HINT, NbRow, NbRows, describe_object, describe_row, port_object
 from ko_tui.ovn.ovsdb.file import Database
 from ko_tui.ovn.ovsdb.history import History, Transaction
 from ko_tui.ovn.ovsdb.rows import many
@@ -197,7 +197,9 @@ def learned(south: History) -> list[ObjectChange]:
             if row["mac"] not in ("", old["mac"]):
                 key = "changes.relearned" if old["mac"] else "changes.learned"
                 parts = [text_for(key, port=row["logical_port"], old=old["mac"], new=row["mac"])]
-                found.append(ObjectChange(0, 0, transaction.time, ObjectRef(table, row["ip"]), [], parts=parts))
+                found.append(
+                    ObjectChange(0, 0, transaction.time, ObjectRef(table, row["ip"]), [], parts=parts)
+                )
     return found[::-1]
 
 

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from ko_tui.catalog import find_text, text_for
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.catalogue import meaning_of, stage_position, section_text, read_data, stage_at
+from ko_tui.ovn.explain.catalogue import meaning_of, read_data, section_text, stage_at, stage_position
 from ko_tui.ovn.explain.match import state_flags, state_words
 from ko_tui.ovn.output.datapath_flows import DEEPEST
 from ko_tui.ovn.output.dump_flows import OpenFlow

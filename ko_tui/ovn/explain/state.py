@@ -19,7 +19,7 @@ from msgspec.structs import replace
 
 from ko_tui.catalog import text_for
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.catalogue import meaning_of, section_text, read_data
+from ko_tui.ovn.explain.catalogue import meaning_of, read_data, section_text
 from ko_tui.ovn.explain.flow import listed_rows
 from ko_tui.ovn.explain.logs import explain_log
 from ko_tui.ovn.explain.match import state_flags, state_words

@@ -16,9 +16,9 @@ from ko_tui.ovn.explain.objects import (
     acl_name_object,
     acl_purpose,
     admin_tier,
+    describe_object,
     group_rule_priority,
     policy_purpose,
-    describe_object,
 )
 from ko_tui.ovn.explain.symbolic_packet import UNKNOWN, RunningPacket
 from ko_tui.ovn.output.trace_model import (
@@ -196,7 +196,9 @@ SHOWN_PORTS = 5
 """Ports that a flooded packet's headline names; of more their number."""
 
 
-def headline(trace: Trace, outcome: Outcome | None, decided: Stage | None, reason: str, names: ObjectNames) -> str:
+def headline(
+    trace: Trace, outcome: Outcome | None, decided: Stage | None, reason: str, names: ObjectNames
+) -> str:
     """One sentence: what became of the packet, and why."""
     if outcome is None:
         if trace.errors:

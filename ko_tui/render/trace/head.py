@@ -13,7 +13,13 @@ from ko_tui.ovn.explain.model import EndpointRemark, Remark
 from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.render.lines import Line, Piece, fold, glyphs, plain, text_lines, warnings
 from ko_tui.render.openflow import summary_lines
-from ko_tui.render.trace.verdict import flow_age, verdict_line, return_path_piece, entry_point_lines, replace_options_with_keys
+from ko_tui.render.trace.verdict import (
+    entry_point_lines,
+    flow_age,
+    replace_options_with_keys,
+    return_path_piece,
+    verdict_line,
+)
 from ko_tui.util.escaping import one_line, visible
 
 if TYPE_CHECKING:
@@ -69,7 +75,9 @@ def _optional_lines(result: TraceResult, keys: Mapping[str, str]) -> Iterator[Li
         yield from text_lines(flow_age(explained), tone="dim", indent="   ")
     hidden = EndpointRemark if result.choices else ()
     remarks = [note for note in explained.notes if isinstance(note, Remark) and not isinstance(note, hidden)]
-    yield from text_lines(*(replace_options_with_keys(remark, keys) for remark in remarks), tone="dim", indent="   ")
+    yield from text_lines(
+        *(replace_options_with_keys(remark, keys) for remark in remarks), tone="dim", indent="   "
+    )
 
 
 def _advice(result: TraceResult, keys: Mapping[str, str]) -> str:

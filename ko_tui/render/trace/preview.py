@@ -9,7 +9,7 @@ from ko_tui.ovn.explain.model import Weight
 from ko_tui.ovn.explain.rail import make_rail
 from ko_tui.render.lines import Line, text_lines
 from ko_tui.render.trace.rail import rail_lines
-from ko_tui.render.trace.verdict import verdict_line, return_path_piece
+from ko_tui.render.trace.verdict import return_path_piece, verdict_line
 
 if TYPE_CHECKING:
     from ko_tui.backend.trace.model import TraceResult

@@ -12,7 +12,7 @@ from ko_tui.catalog import text_for
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.rail import make_rail
 from ko_tui.ovn.explain.symbolic_packet import UNKNOWN, register_bits
-from ko_tui.render.flows.logical import owner_lines, clause_lines, purpose_lines, rule_lines, sentence_lines
+from ko_tui.render.flows.logical import clause_lines, owner_lines, purpose_lines, rule_lines, sentence_lines
 from ko_tui.render.highlight import code_line
 from ko_tui.render.lines import (
     BLANK,
