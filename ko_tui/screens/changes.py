@@ -49,7 +49,7 @@ class TimeLine(LineTable[Any]):
         self.action_step(1 if columns < 0 else -1)
 
 
-class ChangesScreen(DetailsScreen["Change"]):
+class ChangesScreen(DetailsScreen["ObjectChange"]):
     """A line for each object that changed; with ``about`` only what concerns that pod or Service."""
 
     mode = "changes"

@@ -205,7 +205,7 @@ class FilteredFlowsScreen(BaseScreen):
         for twins in table.rules:
             for line, flow in zip(twins, flows_of(twins), strict=True):
                 self._words[line] = (
-                    f"{self._words.get(line, '')} {object_behind(self.browser.owners.of(flow))}"
+                    f"{self._words.get(line, '')} {owner_label(self.browser.owners.of(flow))}"
                 )
 
     def shown_flows(self) -> list[Flow]:

@@ -209,7 +209,7 @@ def describe_object(reference: ObjectRef) -> str:
     """Return a reference as one text: ``Pod kube-system/coredns-x``, or ``Subnet x, Node y`` for its pods there."""
     of_node = reference.owner is not None and reference.kind == "Subnet"
     return f"{reference.kind} {reference.path}" + (
-        f", {said(reference.owner)}" if of_node and reference.owner else ""
+        f", {describe_object(reference.owner)}" if of_node and reference.owner else ""
     )
 
 

@@ -74,7 +74,7 @@ class RuleRow(Struct, frozen=True):
     @property
     def text(self) -> str:
         """Return its words, for a filter."""
-        return f"{self.does} {self.when} {object_behind(self.owner)}"
+        return f"{self.does} {self.when} {owner_label(self.owner)}"
 
 
 def flows_of(twins: Twins) -> list[Flow]:

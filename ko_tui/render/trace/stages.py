@@ -194,7 +194,7 @@ def datapath_label(stage: ExplainedStage) -> str:
 
 def group_title(stage: ExplainedStage) -> str:
     """``ovn-default  ingress`` and, in a branch, how it began."""
-    words = f"{one_line(datapath_words(stage))}  {stage.pipeline}".strip()
+    words = f"{one_line(datapath_label(stage))}  {stage.pipeline}".strip()
     if stage.depth and stage.block is not None:
         began = stage.block.kind if stage.block.kind not in ("ingress", "egress") else ""
         ports = tr(" to ").join(p for p in (stage.block.inport, stage.block.outport) if p)
