@@ -204,9 +204,7 @@ class FilteredFlowsScreen(BaseScreen):
         """Let the filter find the flows of a table by their objects."""
         for twins in table.rules:
             for line, flow in zip(twins, flows_of(twins), strict=True):
-                self._words[line] = (
-                    f"{self._words.get(line, '')} {owner_label(self.browser.owners.of(flow))}"
-                )
+                self._words[line] = f"{self._words.get(line, '')} {owner_label(self.browser.owners.of(flow))}"
 
     def shown_flows(self) -> list[Flow]:
         """Return the flows of the selected table that the filter finds."""
