@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, ClassVar
 
 from textual.widget import Widget
 
+from ko_tui.ovn.explain.objects import owner_label
 from ko_tui.backend.flows.logical import Datapath
 from ko_tui.backend.flows.pipeline import (
     FlowOwners,
