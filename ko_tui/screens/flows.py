@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, ClassVar
 
 from textual.widget import Widget
 
-from ko_tui.ovn.explain.objects import owner_label
 from ko_tui.backend.flows.logical import Datapath
 from ko_tui.backend.flows.pipeline import (
     FlowOwners,
@@ -21,6 +20,7 @@ from ko_tui.backend.flows.pipeline import (
     find_subjects,
 )
 from ko_tui.i18n import N_, plural, tr
+from ko_tui.ovn.explain.objects import owner_label
 from ko_tui.ovn.explain.rules import holds_acls
 from ko_tui.render.flows.pipeline import flows_of, rule_explanation, rule_row, table_title
 from ko_tui.render.lines import Piece, named
