@@ -181,7 +181,9 @@ def change_json(change: ObjectChange) -> dict[str, object]:
     }
 
 
-def changes_json(found: ChangeSet, past: Past, effects: Sequence[NetworkComparison | None]) -> dict[str, object]:
+def changes_json(
+    found: ChangeSet, past: Past, effects: Sequence[NetworkComparison | None]
+) -> dict[str, object]:
     """Return the changes as JSON."""
     from ko_tui.backend.reach.comparison import comparison_json
 

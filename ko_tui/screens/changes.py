@@ -24,10 +24,10 @@ from ko_tui.widgets.side_pane import SidePane
 if TYPE_CHECKING:
     from ko_tui.backend.history.connection_history import Fate, Turn
     from ko_tui.backend.history.database_log import Past
+    from ko_tui.backend.reach.comparison import NetworkComparison
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
     from ko_tui.backend.trace.request import TraceRequest
-    from ko_tui.backend.reach.comparison import NetworkComparison
     from ko_tui.ovn.explain.changes import ChangeSet, ObjectChange
     from ko_tui.screens.links import Found
 

@@ -12,16 +12,16 @@ from msgspec import Struct, field
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.copied_source import CopiedSource
 from ko_tui.backend.history.database_log import NoHistory, Past, both_pasts, moment, present, services
+from ko_tui.backend.reach.comparison import NetworkComparison, comparable_endpoints, compare
+from ko_tui.backend.reach.network_state import NetworkState
 from ko_tui.backend.session import Session
 from ko_tui.backend.trace.local import judge_local, use_simulator
 from ko_tui.backend.trace.model import TracePlan, TraceResult
 from ko_tui.backend.trace.plan import make_plan
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.backend.trace.run import trace_way_back
-from ko_tui.backend.reach.comparison import NetworkComparison, compare, comparable_endpoints
-from ko_tui.backend.reach.network_state import NetworkState
-from ko_tui.backend.cluster.copied_source import CopiedSource
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.changes import TOGETHER, ObjectChange, changes
