@@ -7,8 +7,9 @@ from collections.abc import Iterable, Iterator
 from itertools import groupby
 
 from ko_tui.catalog import read_texts
-from ko_tui.ovn.explain.catalogue import meaning_of, releases, section_text
+from ko_tui.ovn.explain.catalogue import meaning_of, section_text
 from ko_tui.ovn.explain.registers import RegisterField, all_fields
+from ko_tui.ovn.explain.releases import releases
 from ko_tui.ovn.versions import KNOWN
 
 _PIPELINES = {
@@ -148,7 +149,7 @@ def _texts(section: str) -> Iterator[tuple[str, ...]]:
 
 
 def _purposes() -> Iterator[tuple[str, ...]]:
-    from ko_tui.ovn.explain.objects import ACL_PURPOSES, POLICY_PURPOSES
+    from ko_tui.ovn.explain.priorities import ACL_PURPOSES, POLICY_PURPOSES
 
     for low, high, key in ACL_PURPOSES:
         span = str(low) if low == high else f"{low} to {high}"

@@ -146,7 +146,7 @@ def _check(args: argparse.Namespace, version: OvnVersion) -> int:
 
 def _place(stage: str, version: OvnVersion) -> tuple[Pipeline, int]:
     """Where a flow of ``stage`` stands: it decides how far ``next`` may go."""
-    from ko_tui.ovn.explain.catalogue import stage_position
+    from ko_tui.ovn.explain.releases import stage_position
 
     place = stage_position(version, stage)
     if place is None:

@@ -18,7 +18,7 @@ from ko_tui.ovn.output.trace_model import Trace, Verdict
 from ko_tui.util.escaping import json_text, shallow
 
 if TYPE_CHECKING:
-    from ko_tui.ovn.explain.objects import NbRows
+    from ko_tui.ovn.explain.northbound import NbRows
     from ko_tui.ovn.simulate import Options, Simulation, Simulator
 
 

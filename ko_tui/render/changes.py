@@ -37,7 +37,7 @@ def change_line(change: ObjectChange, now: float) -> Line:
         (f"  [{shortened(one_line(each))}]", "warn" if change.commands else "dim") for each in change.by
     ]
     when = moment_text(change.time, now)
-    thing = f"{change.thing.kind} {change.thing.path}".strip()
+    thing = f"{change.object.kind} {change.object.path}".strip()
     text = one_line(tr(join("; ", change.parts)))
     number = f"#{change.number}  " if change.number else ""
     return [(f"{when}  {number}", "dim"), (one_line(thing), "name"), (f": {text}", ""), *by]
@@ -172,9 +172,9 @@ def change_json(change: ObjectChange) -> dict[str, object]:
     return {
         "time": utc_time(change.time),
         "number": change.number,
-        "kind": change.thing.kind,
-        "namespace": change.thing.namespace,
-        "name": change.thing.name,
+        "kind": change.object.kind,
+        "namespace": change.object.namespace,
+        "name": change.object.name,
         "text": [str(part) for part in change.parts],
         "commands": change.commands,
         "writer": change.writer,

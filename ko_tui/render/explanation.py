@@ -11,17 +11,17 @@ from msgspec import Struct
 from ko_tui.catalog import find_text, text_for
 from ko_tui.errors import UsageError
 from ko_tui.i18n import encode_phrase, tr
+from ko_tui.ovn.explain.datapath_actions import describe_datapath_actions
 from ko_tui.ovn.explain.model import ExplainedTrace, ObjectRef
 from ko_tui.ovn.explain.objects import ObjectNames, object_tokens, owner_label
 from ko_tui.ovn.explain.openflow import (
     ExplainedOpenFlow,
-    describe_action,
     explain_openflow,
     explain_other_bridge,
-    guess_release,
-    openflow_table,
     other_bridge,
 )
+from ko_tui.ovn.explain.openflow_release import guess_release
+from ko_tui.ovn.explain.openflow_tables import openflow_table
 from ko_tui.ovn.output import dump_flows, ofproto_trace
 from ko_tui.ovn.output.datapath_flows import parse_dump
 from ko_tui.ovn.output.ofproto_trace import OfTrace, OfVerdict
@@ -116,7 +116,7 @@ def explain_switch_trace(section: Section, known: Known) -> Explanation | None:
                     "bridge": block.bridge,
                     "flow": block.flow,
                     "datapath_actions": block.datapath_actions,
-                    "words": describe_action(block.datapath_actions),
+                    "words": describe_datapath_actions(block.datapath_actions),
                     "flows": [
                         _flow_json(flow)
                         | {"match": rule.match, "no_match": rule.no_match, "actions": rule.actions}
@@ -140,7 +140,7 @@ def explain_switch_trace(section: Section, known: Known) -> Explanation | None:
                 for line in rule.lines if everything else ():
                     yield [(f"      {visible(line)}", "dim")]
             yield [(text_for("openflow.datapath"), "head")]
-            yield from points(describe_action(block.datapath_actions), "   ")
+            yield from points(describe_datapath_actions(block.datapath_actions), "   ")
         yield BLANK
         yield _release_line(version)
 
@@ -170,7 +170,7 @@ def switch_reason(trace: OfTrace) -> str:
 def explain_datapath(section: Section, known: Known) -> Explanation | None:
     """Explain lines of ``dpctl/dump-flows``: what packets of the last seconds matched."""
     flows = [
-        (flow, describe_action("drop" if flow.drops else flow.actions))
+        (flow, describe_datapath_actions("drop" if flow.drops else flow.actions))
         for flow in parse_dump(section.text)
         if flow.known
     ]
@@ -270,8 +270,8 @@ def outputs(text: str) -> list[tuple[str, Section]]:
 
 def kind_of(section: Section) -> str:
     """Return which of ``KINDS`` explains an output, or ""."""
-    from ko_tui.ovn.explain.flow import holds_records
-    from ko_tui.ovn.explain.state import kind_of_state
+    from ko_tui.ovn.explain.flow_records import holds_records
+    from ko_tui.ovn.explain.state.outputs import kind_of_state
     from ko_tui.ovn.output.ovn_trace import is_trace
 
     text = section.text
@@ -349,13 +349,14 @@ def _trace(section: Section, known: Known) -> Explanation:
 
 
 def _flows(section: Section, known: Known) -> Explanation | None:
-    from ko_tui.ovn.explain.flow import NotWhole, explain_lines
+    from ko_tui.ovn.explain.flow import explain_lines
+    from ko_tui.ovn.explain.flow_records import TruncatedJsonError
     from ko_tui.ovn.explain.model import flow_json
     from ko_tui.render.flows.logical import flow_lines
 
     try:
         flows = list(explain_lines(section.text, version=known.version))
-    except NotWhole as error:
+    except TruncatedJsonError as error:
         raise UsageError(
             tr("{error}.", error=error), tr("Give the whole output of ovn-sbctl --format=json.")
         ) from error
@@ -374,7 +375,7 @@ def _flows(section: Section, known: Known) -> Explanation | None:
 
 def _state(section: Section, known: Known) -> Explanation | None:
     """Explain what ``show``, a list command, cluster/status or a log prints."""
-    from ko_tui.ovn.explain.state import explain_state
+    from ko_tui.ovn.explain.state.outputs import explain_state
     from ko_tui.render.explain.state import state_lines
 
     state = explain_state(section.text, section.kind, section.command)
@@ -462,7 +463,7 @@ def several_json(explained: Sequence[Explained]) -> dict[str, Any]:
 
 def disagreements(explained: Sequence[Explained]) -> list[str]:
     """A sentence for each ofproto/trace that ends otherwise than the ovn-trace of the same packet before it."""
-    from ko_tui.ovn.explain.state import contradictions
+    from ko_tui.ovn.explain.state.outputs import contradictions
 
     found = list(contradictions(section for _, section, _ in explained))
     logical: ExplainedTrace | None = None

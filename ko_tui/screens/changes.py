@@ -88,7 +88,12 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
     def body(self) -> Iterable[Widget]:
         columns: list[Column[ObjectChange]] = [
             Column(
-                N_("OBJECT"), lambda c: f"{c.thing.kind} {c.thing.path}".strip(), "name", 12, 44, middle=True
+                N_("OBJECT"),
+                lambda c: f"{c.object.kind} {c.object.path}".strip(),
+                "name",
+                12,
+                44,
+                middle=True,
             ),
             Column(N_("CHANGE"), lambda c: tr(join("; ", c.parts)), "", 20, 120, is_answer=True),
             Column(N_("BY"), lambda c: "; ".join(c.by).replace("ovn-nbctl ", ""), "dim", 8, 40, rank=6),
@@ -182,7 +187,7 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
         self.load(fresh=True)
 
     def object_of(self, row: ObjectChange) -> Found:
-        return row.thing
+        return row.object
 
     def raw_text(self) -> tuple[str, str]:
         return (json_text(render.changes_json(*self.found[:2], ()), indent=2) if self.found else ""), "plain"

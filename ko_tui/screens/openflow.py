@@ -370,7 +370,7 @@ class NodeFlowsScreen(DetailsScreen["Rate"]):
         if not self.pane.display or rate is None or self.dump is None:
             self.pane.show_titled(())
             return
-        from ko_tui.ovn.explain.openflow import openflow_table
+        from ko_tui.ovn.explain.openflow_tables import openflow_table
         from ko_tui.ovn.output.dump_flows import decode
 
         try:

@@ -134,7 +134,7 @@ def test_a_port_that_changed_its_node_is_a_change() -> None:
     to = f"sb lsp-unbind server.default -- lsp-bind server.default {NODES[2].chassis}"
     with lived(to, BLOCK) as session:
         found = changes_since(session, about="default/server")[0].listed
-    assert [(each.thing.kind, *map(str, each.parts)) for each in found] == [
+    assert [(each.object.kind, *map(str, each.parts)) for each in found] == [
         ("Subnet", "ingress now blocks TCP 80 to 10.16.0.11"),
         ("Pod", "moved from kube-ovn-worker to kube-ovn-worker2"),
     ]

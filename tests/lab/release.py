@@ -5,7 +5,7 @@ from __future__ import annotations
 import shutil
 import subprocess
 
-from ko_tui.ovn.explain.catalogue import stage_position
+from ko_tui.ovn.explain.releases import stage_position
 from ko_tui.ovn.versions import nearest
 
 RELEASE = nearest(

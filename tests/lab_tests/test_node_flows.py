@@ -12,7 +12,7 @@ from ko_tui.backend.flows import openflow as node_flows
 from ko_tui.backend.flows.openflow import southbound_rows
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.errors import ClusterError
-from ko_tui.ovn.explain.openflow import table_keys
+from ko_tui.ovn.explain.openflow_tables import table_keys
 from tests.lab.places import until
 from tests.lab.release import RELEASE
 from tests.lab.running import RunningLab

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from functools import cache
 from pathlib import Path
 
-from ko_tui.ovn.explain.objects import NbRows
+from ko_tui.ovn.explain.northbound import NbRows
 from ko_tui.ovn.ovsdb.rows import Row, value
 
 FIXTURES = Path(__file__).parent.parent / "fixtures"

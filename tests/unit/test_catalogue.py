@@ -10,10 +10,11 @@ import pytest
 
 from docs.ovn_for_humans import document
 from ko_tui.i18n import LANGUAGES, pick_language, translate
-from ko_tui.ovn.explain.catalogue import infer_version, meaning_of, read_data, releases, stage_at
-from ko_tui.ovn.explain.match import show
-from ko_tui.ovn.explain.openflow import openflow_table
+from ko_tui.ovn.explain.catalogue import meaning_of, read_data
+from ko_tui.ovn.explain.openflow_tables import openflow_table
 from ko_tui.ovn.explain.registers import find_register
+from ko_tui.ovn.explain.releases import infer_version, releases, stage_at
+from ko_tui.ovn.explain.values import describe_value
 from ko_tui.ovn.language import symbols
 from ko_tui.ovn.language.actions import LATEST
 from ko_tui.ovn.versions import KNOWN, nearest
@@ -156,7 +157,7 @@ def test_a_register_means_another_thing_on_a_router_and_in_another_release():
     ],
 )
 def test_values_are_shown_as_a_person_says_them(kind, value, shown):
-    assert show(kind, value) == shown
+    assert describe_value(kind, value) == shown
 
 
 def test_the_release_is_known_from_its_tables():

@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 from ko_tui.backend.trace.model import DatapathTrace, NodePass
 from ko_tui.backend.trace.ofproto import compare, name_steps, read_steps
 from ko_tui.i18n import set_language
-from ko_tui.ovn.explain.openflow import describe_action
+from ko_tui.ovn.explain.datapath_actions import describe_datapath_actions
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.output.ofproto_trace import OfBlock, Tunnel, parse, read_tunnel, sent
 from ko_tui.ovn.output.ovn_trace import parse as parse_logical
@@ -179,19 +179,19 @@ def test_a_tunnel_of_either_datapath() -> None:
     )
     assert "dl_src=00:00:00:00:00:03,dl_dst=00:00:00:00:00:04" in made and "nw_ttl=63" in made
     assert "udp_src=1,udp_dst=5353" in made and "tp_" not in made
-    assert describe_action(actions, {"172.18.0.4": "n2"})[-1].endswith(
+    assert describe_datapath_actions(actions, {"172.18.0.4": "n2"})[-1].endswith(
         "tunnel to 172.18.0.4 of node n2 (datapath key 1)"
     )
 
 
 def test_a_packet_leaves_its_tunnel() -> None:
-    assert describe_action("tnl_pop(6081)") == ["decapsulate the tunnel packet"]
+    assert describe_datapath_actions("tnl_pop(6081)") == ["decapsulate the tunnel packet"]
 
 
 def test_what_the_datapath_does_in_chinese() -> None:
     set_language("zh")
     actions = "clone(set(ipv4(src=10.0.0.1,ttl=63)),ct(commit,zone=7,nat(dst=10.0.0.9))),recirc(0x3)"
-    assert describe_action(actions) == [
+    assert describe_datapath_actions(actions) == [
         "对一份副本：设置源地址 10.0.0.1、TTL 63",
         "对一份副本：在连接跟踪区域 7 记录连接，目的改写为 10.0.0.9",
         "并作为 0x3 再经过一次交换机",
@@ -224,7 +224,7 @@ def test_every_recorded_trace_has_steps_and_words() -> None:
         assert all(step.stage for step in steps if step.bridge == "br-int")
         assert any(step.bridge == "br-int" for step in steps) or not steps
         for block in traced.blocks:
-            words = describe_action(block.datapath_actions)
+            words = describe_datapath_actions(block.datapath_actions)
             assert bool(words) == bool(block.datapath_actions) and not any("recirc(" in w for w in words)
             for copy in sent(block):
                 assert copy.protocol and copy.openflow(1)
@@ -235,5 +235,5 @@ def test_every_recorded_trace_has_steps_and_words() -> None:
 def test_nothing_hostile_raises(text: str) -> None:
     block = OfBlock(flow=text, datapath_actions=text)
     list(sent(block))
-    describe_action(text, {}, {})
+    describe_datapath_actions(text, {}, {})
     read_tunnel(text)

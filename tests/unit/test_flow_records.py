@@ -11,7 +11,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from ko_tui.cli import main
-from ko_tui.ovn.explain.flow import NotWhole, flow_lines, flow_records, holds_records
+from ko_tui.ovn.explain.flow_records import TruncatedJsonError, holds_records, parse_flow_records, read_flows
 from ko_tui.ovn.output.sections import Section
 from ko_tui.render.explanation import kind_of
 from tests.unit.explain_fixtures import flow_lists, lflow_lists
@@ -30,12 +30,12 @@ WHOLE = [
 def test_every_form_gives_the_same_flows(command: str) -> None:
     text = flow_lists()[command]
     assert kind_of(Section("", text)) == "flows"
-    assert list(flow_lines(text)) == list(flow_lines(flow_lists()[LIST]))
+    assert list(read_flows(text)) == list(read_flows(flow_lists()[LIST]))
 
 
 def test_the_flows_are_those_of_lflow_list() -> None:
     def essence(text: str) -> set[tuple[object, ...]]:
-        return {(f.pipeline, f.table, f.stage, f.priority, f.match, f.actions) for f in flow_lines(text)}
+        return {(f.pipeline, f.table, f.stage, f.priority, f.match, f.actions) for f in read_flows(text)}
 
     assert essence(flow_lists()[LIST]) == essence(flow_lists()["ovn-sbctl lflow-list"])
     assert len(essence(flow_lists()[LIST])) == 4
@@ -43,7 +43,7 @@ def test_the_flows_are_those_of_lflow_list() -> None:
 
 def test_chosen_columns_are_enough() -> None:
     chosen = next(text for command, text in flow_lists().items() if "--columns" in command)
-    flows = list(flow_lines(chosen))
+    flows = list(read_flows(chosen))
     assert [(f.pipeline, f.table, f.datapath) for f in flows] == [
         ("ingress", 0, ""),
         ("ingress", 8, ""),
@@ -56,7 +56,7 @@ def test_other_tables_name_the_datapaths() -> None:
     text = "\n".join(
         [flow_lists()[AS_JSON], *(flow_lists()[f"ovn-sbctl --format=json list {t}"] for t in tables)]
     )
-    assert {(f.stage, f.datapath) for f in flow_records(text)} == {
+    assert {(f.stage, f.datapath) for f in parse_flow_records(text)} == {
         ("ls_in_check_port_sec", "join, ovn-default"),
         ("ls_in_acl", "ovn-default"),
         ("", "join"),
@@ -66,15 +66,15 @@ def test_other_tables_name_the_datapaths() -> None:
 
 def test_quotes_are_undone() -> None:
     for command in WHOLE:
-        matches = [flow.match for flow in flow_records(flow_lists()[command])]
+        matches = [flow.match for flow in parse_flow_records(flow_lists()[command])]
         assert r'outport == "pod \"a\\b\".default"' in matches
 
 
 @pytest.mark.parametrize("cut", [3, 200, 900])
 def test_json_that_breaks_off_is_refused(cut: int, capsys: pytest.CaptureFixture[str], monkeypatch) -> None:
     text = flow_lists()[AS_JSON].strip()[:-cut]
-    with pytest.raises(NotWhole):
-        flow_records(text)
+    with pytest.raises(TruncatedJsonError):
+        parse_flow_records(text)
     monkeypatch.setattr(sys, "stdin", io.TextIOWrapper(io.BytesIO(text.encode()), encoding="utf-8"))
     assert main(["explain"]) == 2
     assert "cannot be read" in capsys.readouterr().err
@@ -117,7 +117,7 @@ def test_lists_and_lines_are_told_apart() -> None:
 )
 def test_no_text_raises_anything_else(lines: list[str]) -> None:
     try:
-        flows = flow_records("\n".join(lines))
-    except NotWhole:
+        flows = parse_flow_records("\n".join(lines))
+    except TruncatedJsonError:
         return
     assert len(flows) <= len(lines)

@@ -22,7 +22,7 @@ from ko_tui.backend.session import SessionOptions, open_session
 from ko_tui.backend.trace.request import parse_words
 from ko_tui.cli import main
 from ko_tui.errors import UsageError
-from ko_tui.ovn.explain.changes import changes, learned, moves
+from ko_tui.ovn.explain.changes import find_changes, find_learned_macs, find_moves
 from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.ovsdb.file import records
 from ko_tui.ovn.ovsdb.history import History, Transaction, read_history
@@ -41,9 +41,9 @@ def history(content: bytes) -> History:
 
 
 def told(known: History, **options: Any) -> list[str]:
-    found = changes(known, SERVICES, **options).listed
+    found = find_changes(known, SERVICES, **options).listed
     return [
-        " ".join([f"{each.thing.kind} {each.thing.path}: {'; '.join(each.parts)}", *each.commands])
+        " ".join([f"{each.object.kind} {each.object.path}: {'; '.join(each.parts)}", *each.commands])
         for each in found
     ]
 
@@ -90,7 +90,7 @@ def test_each_object_that_changed_is_a_line() -> None:
 def test_pods_that_come_and_go_are_counted() -> None:
     known = history(recorded("nb"))
     later = known.after(known.transactions[17].time)
-    found = changes(later, SERVICES)
+    found = find_changes(later, SERVICES)
     assert (found.pods_added, found.pods_removed) == (2, 1)
     listed = [line for line in told(later, everything=True) if "job-" in line]
     assert listed[-2:] == ["Pod default/job-2: created", "Pod default/job-1: created"]
@@ -154,9 +154,9 @@ def test_a_gateway_that_moved_and_a_neighbour_with_another_mac_address() -> None
     ]
     made = [Transaction(n, n, "", msgspec.Raw(json.dumps(rows).encode())) for n, rows in enumerate(written)]
     south = History(now, 0.0, made)
-    (moved,) = moves(south)
-    assert moved.thing.kind == "GatewayPort" and moved.parts[0].endswith(f" to {other['hostname']}")
-    assert [(each.time, each.thing.name, *each.parts) for each in learned(south)] == [
+    (moved,) = find_moves(south)
+    assert moved.object.kind == "GatewayPort" and moved.parts[0].endswith(f" to {other['hostname']}")
+    assert [(each.time, each.object.name, *each.parts) for each in find_learned_macs(south)] == [
         (3, "203.0.113.9", "edge learned 02:00:00:00:00:02, before 02:00:00:00:00:01"),
         (1, "203.0.113.9", "edge learned 02:00:00:00:00:01"),
     ]
@@ -210,7 +210,7 @@ def test_the_demo_has_a_service_that_worked_the_day_before() -> None:
 
 def test_who_changed_an_object_is_known_of_its_latest_change(monkeypatch: pytest.MonkeyPatch) -> None:
     known = history(recorded("nb"))
-    times = [c.time for c in changes(known, SERVICES).listed if c.thing.path == "prod/np1"]
+    times = [c.time for c in find_changes(known, SERVICES).listed if c.object.path == "prod/np1"]
     writers = {"kubectl-edit": times[-1], "argocd-controller": times[0] - 1, "kube-ovn-controller": times[0]}
     written = [{"manager": manager, "time": utc_time(time)} for manager, time in writers.items()]
     metadata = {"name": "np1", "namespace": "prod", "managedFields": written}

@@ -18,7 +18,7 @@ from msgspec.structs import replace
 from ko_tui.backend.history.database_log import NoHistory, past
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.errors import ClusterError
-from ko_tui.ovn.explain.changes import changes
+from ko_tui.ovn.explain.changes import find_changes
 from ko_tui.ovn.ovsdb.file import Database, DatabaseFileError, loads
 from ko_tui.render.changes import origin
 from tests.unit.test_history import history, recorded
@@ -59,7 +59,7 @@ def test_each_time_has_the_schema_of_then() -> None:
 
 
 def test_changes_before_and_after_a_conversion_are_listed() -> None:
-    listed = changes(history(recorded("converted")), {}, together=-1.0).listed
+    listed = find_changes(history(recorded("converted")), {}, together=-1.0).listed
     priorities = [command.split()[-5] for change in listed for command in change.commands if "acl" in command]
     assert priorities == ["1700", "1600", "1500"]
 

@@ -17,7 +17,7 @@ from ko_tui.cli import main
 from ko_tui.i18n import LANGUAGES, set_language
 from ko_tui.ovn.explain import catalogue
 from ko_tui.ovn.explain.logs import explain_log, parse_messages
-from ko_tui.ovn.explain.state import explain_state
+from ko_tui.ovn.explain.state.outputs import explain_state
 from ko_tui.render.explanation import Known, explained_lines
 from ko_tui.render.lines import plain
 from ko_tui.util.data_files import load_toml

@@ -13,17 +13,16 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from ko_tui.backend.flows.openflow import sample, table_stages
-from ko_tui.ovn.explain.catalogue import infer_version, releases
-from ko_tui.ovn.explain.openflow import (
-    explain_openflow,
-    flow_action_words,
+from ko_tui.ovn.explain.openflow import explain_openflow
+from ko_tui.ovn.explain.openflow_release import (
     guess_release,
-    openflow_table,
     release_by_tables,
     release_of,
     release_of_stages,
-    table_keys,
 )
+from ko_tui.ovn.explain.openflow_syntax import describe_actions
+from ko_tui.ovn.explain.openflow_tables import openflow_table, table_keys
+from ko_tui.ovn.explain.releases import infer_version, releases
 from ko_tui.ovn.output.dump_flows import OpenFlow, decode, parse_dump, parse_line, rates
 from ko_tui.ovn.output.lflow_list import parse_flows
 from ko_tui.ovn.output.ofproto_trace import OfVerdict, parse
@@ -273,7 +272,7 @@ def test_a_trace_tells_its_release() -> None:
     ],
 )
 def test_translations_by_conntrack_are_told(actions: str, said: list[str]) -> None:
-    assert flow_action_words(actions) == said
+    assert describe_actions(actions) == said
 
 
 @pytest.mark.parametrize("version", ["22.03.8", "25.03.3"])
@@ -281,7 +280,7 @@ def test_every_recorded_action_has_words(version: str) -> None:
     text = lzma.decompress((FIXTURES / f"dump-flows-{version}.xz").read_bytes()).decode()
     for flow in parse_dump(text):
         raw = set(split_actions(flow.actions)) - {"drop"}
-        assert raw.isdisjoint(flow_action_words(flow.actions)), flow.actions
+        assert raw.isdisjoint(describe_actions(flow.actions)), flow.actions
 
 
 @pytest.mark.parametrize(
@@ -299,7 +298,7 @@ def test_every_recorded_action_has_words(version: str) -> None:
     ],
 )
 def test_actions_in_words(actions: str, said: str) -> None:
-    assert flow_action_words(actions) == [said]
+    assert describe_actions(actions) == [said]
 
 
 def test_a_dump_of_a_bridge_without_openflow() -> None:

@@ -6,18 +6,16 @@ import pytest
 
 from ko_tui.backend.cluster.endpoints import Endpoint, names_of
 from ko_tui.ovn.explain.model import ObjectRef
+from ko_tui.ovn.explain.northbound import HINT_TABLES, find_owner
 from ko_tui.ovn.explain.objects import (
-    HINT_TABLES,
     acl_name_object,
-    acl_purpose,
     address_set_object,
     describe_object,
-    find_owner,
     load_balancer_object,
-    policy_purpose,
     port_group_object,
     port_object,
 )
+from ko_tui.ovn.explain.priorities import acl_purpose, policy_purpose
 from tests.unit.explain_fixtures import northbound
 
 

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from ko_tui.ovn.explain.model import ExplainedTrace
-from ko_tui.ovn.explain.state import explain_state
+from ko_tui.ovn.explain.state.outputs import explain_state
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.ovn.output.pasted import as_printed

@@ -12,7 +12,7 @@ from ko_tui.backend.inventory.port_states import explain_network
 from ko_tui.backend.status.pod_network import pod_network
 from ko_tui.backend.trace.lookup import find_endpoint
 from ko_tui.cli import main
-from ko_tui.ovn.explain.state import explain_state
+from ko_tui.ovn.explain.state.outputs import explain_state
 from tests.changed_demo import NO_NODE, Change, changed_demo
 
 SANDBOX = (

@@ -12,11 +12,12 @@ from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.backend.trace.service import with_endpoint
-from ko_tui.ovn.explain.catalogue import meaning_of, stage_names
+from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.dataflow import find_next_reader, find_setter, registers_read
 from ko_tui.ovn.explain.model import Remark, Weight
 from ko_tui.ovn.explain.rail import Rail, RailRow, make_rail
 from ko_tui.ovn.explain.registers import all_fields
+from ko_tui.ovn.explain.releases import stage_names
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.render.lines import glyphs, plain

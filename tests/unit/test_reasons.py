@@ -10,7 +10,8 @@ from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.session import SessionOptions, open_session
 from ko_tui.backend.trace.request import parse_line, parse_words
 from ko_tui.errors import KoError
-from ko_tui.ovn.explain.objects import find_owner, owner_label
+from ko_tui.ovn.explain.northbound import find_owner
+from ko_tui.ovn.explain.objects import owner_label
 from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.ovn.output.trace_model import Verdict, reason_of
 from ko_tui.ovn.simulate.drop_reason import lost

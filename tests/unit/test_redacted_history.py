@@ -13,7 +13,7 @@ from functools import cache
 import pytest
 
 from ko_tui.backend.snapshot.redaction import Redactor, without_comments
-from ko_tui.ovn.explain.changes import changes
+from ko_tui.ovn.explain.changes import find_changes
 from tests.unit.test_history import history, recorded, rewritten
 
 PRIVATE = [
@@ -37,8 +37,8 @@ def test_no_private_word_stays_in_an_old_transaction(word: str) -> None:
 
 
 def test_deleted_objects_keep_their_kind_and_their_common_namespace() -> None:
-    listed = changes(history(redacted(recorded("deleted"))), {}, everything=True, together=-1.0).listed
-    namespaces = {change.thing.kind: change.thing.namespace for change in listed}
+    listed = find_changes(history(redacted(recorded("deleted"))), {}, everything=True, together=-1.0).listed
+    namespaces = {change.object.kind: change.object.namespace for change in listed}
     assert namespaces["Pod"] == namespaces["NetworkPolicy"] != ""
 
 

@@ -36,9 +36,9 @@ from ko_tui.backend.trace.model import TracePlan
 from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.catalogue import infer_version
 from ko_tui.ovn.explain.model import Diagnosis, ExplainedStage, ExplainedTrace
 from ko_tui.ovn.explain.objects import describe_object
+from ko_tui.ovn.explain.releases import infer_version
 from ko_tui.ovn.explain.verdict import egress_port, main_outcome, next_hop
 from ko_tui.ovn.output.trace_model import (
     MISROUTED,

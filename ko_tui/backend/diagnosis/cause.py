@@ -37,7 +37,8 @@ from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.explain.model import ExplainedTrace, ObjectRef
-from ko_tui.ovn.explain.objects import ACL_OFFSET, ObjectNames
+from ko_tui.ovn.explain.objects import ObjectNames
+from ko_tui.ovn.explain.priorities import ACL_OFFSET
 from ko_tui.ovn.explain.symbolic_packet import UNKNOWN
 from ko_tui.ovn.explain.verdict import acl_use, egress_port, main_outcome, next_hop, packet_at, port_group
 from ko_tui.ovn.output.trace_model import MISROUTED, Outcome, Stage, Verdict

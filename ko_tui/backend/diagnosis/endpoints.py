@@ -22,7 +22,8 @@ from ko_tui.backend.trace.request import is_address
 from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
 from ko_tui.ovn.explain.model import Diagnosis, ExplainedTrace
-from ko_tui.ovn.explain.objects import policy_purpose, port_object
+from ko_tui.ovn.explain.objects import port_object
+from ko_tui.ovn.explain.priorities import policy_purpose
 from ko_tui.ovn.explain.verdict import main_outcome, next_hop
 from ko_tui.ovn.output.trace_model import Stage, Trace, Verdict
 from ko_tui.ovn.ovsdb.rows import many

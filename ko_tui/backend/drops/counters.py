@@ -35,7 +35,8 @@ from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import section_text
 from ko_tui.ovn.explain.flow import explain_flow
 from ko_tui.ovn.explain.model import ExplainedFlow, ObjectRef, fields_of
-from ko_tui.ovn.explain.objects import ObjectNames, find_owner, object_json, owner_label, port_object
+from ko_tui.ovn.explain.northbound import find_owner
+from ko_tui.ovn.explain.objects import ObjectNames, object_json, owner_label, port_object
 from ko_tui.ovn.explain.verdict import reason_text
 from ko_tui.ovn.output.dump_flows import OpenFlow, logical_keys, parse_line
 from ko_tui.ovn.output.trace_model import Outcome, Stage, Verdict, reason_of

@@ -48,7 +48,8 @@ from ko_tui.backend.trace.run import run_trace
 from ko_tui.errors import ClusterError, KoError, UsageError
 from ko_tui.i18n import plural, tr
 from ko_tui.ovn.explain.model import ObjectRef, fields_of
-from ko_tui.ovn.explain.objects import find_owner, object_json, owner_label, port_object
+from ko_tui.ovn.explain.northbound import find_owner
+from ko_tui.ovn.explain.objects import object_json, owner_label, port_object
 from ko_tui.ovn.explain.verdict import main_outcome
 from ko_tui.ovn.output.dump_flows import OpenFlow
 from ko_tui.ovn.output.ipfix import Message, Reader

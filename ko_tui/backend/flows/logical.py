@@ -18,7 +18,8 @@ from ko_tui.backend.source import Cancel
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import ObjectRef
-from ko_tui.ovn.explain.objects import NbRows, ObjectNames, find_owner, object_tokens, owner_label
+from ko_tui.ovn.explain.northbound import NbRows, find_owner
+from ko_tui.ovn.explain.objects import ObjectNames, object_tokens, owner_label
 from ko_tui.ovn.ovsdb.file import Database, datapath_groups, datapaths_of
 from ko_tui.ovn.ovsdb.query import find_rows
 from ko_tui.ovn.ovsdb.rows import Row, parse_table

@@ -17,8 +17,9 @@ from ko_tui.backend.flows.logical import Datapath, datapaths, flow_rows
 from ko_tui.backend.source import Cancel, NoSuchContainer
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.catalogue import infer_version
-from ko_tui.ovn.explain.openflow import openflow_table, release_of_stages
+from ko_tui.ovn.explain.openflow_release import release_of_stages
+from ko_tui.ovn.explain.openflow_tables import openflow_table
+from ko_tui.ovn.explain.releases import infer_version
 from ko_tui.ovn.output.dump_flows import OpenFlow, parse_dump
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.versions import DEFAULT, OvnVersion

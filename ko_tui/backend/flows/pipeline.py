@@ -13,9 +13,9 @@ from ko_tui.backend.cluster.endpoints import Endpoint, names_of
 from ko_tui.backend.drops.counters import services_by_address
 from ko_tui.backend.flows.logical import ROWS_SECONDS
 from ko_tui.errors import KoError
-from ko_tui.ovn.explain.catalogue import infer_version
 from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.explain.objects import ObjectNames
+from ko_tui.ovn.explain.releases import infer_version
 from ko_tui.ovn.explain.rules import Twins, merge_twins
 from ko_tui.ovn.output.lflow_list import Flow, StageFlows
 from ko_tui.ovn.ovsdb.rows import many

@@ -24,9 +24,10 @@ from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.backend.trace.run import trace_way_back
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.changes import TOGETHER, ObjectChange, changes
+from ko_tui.ovn.explain.changes import MERGE_SECONDS, ObjectChange, find_changes
 from ko_tui.ovn.explain.model import ObjectRef
-from ko_tui.ovn.explain.objects import HINT, NbRows, describe_object, find_owner
+from ko_tui.ovn.explain.northbound import HINT_LENGTH, NbRows, find_owner
+from ko_tui.ovn.explain.objects import describe_object
 from ko_tui.ovn.ovsdb.file import Database
 from ko_tui.ovn.ovsdb.history import History, Transaction
 from ko_tui.ovn.simulate import Simulator
@@ -160,7 +161,7 @@ def fate(cluster: Connection, request: TraceRequest, **options: Any) -> Fate:
             turns = [*turns, turn] if before.turn.text else [turn]
     lasting = turns[0].works
     for number, (turn, following) in enumerate(pairwise(turns)):
-        if turn.works is not lasting is following.works and 0 <= following.time - turn.time < TOGETHER:
+        if turn.works is not lasting is following.works and 0 <= following.time - turn.time < MERGE_SECONDS:
             turns[number] = replace(turn, brief=max(following.time - turn.time, TICK))
         else:
             lasting = turn.works
@@ -171,13 +172,13 @@ def _causes(
     cluster: Connection, recent: History, time: float, hints: frozenset[str], ends: set[str]
 ) -> Sequence[ObjectChange]:
     """Return the northbound change behind a southbound one: the nearest of both ends, or of what the flows are of."""
-    known = changes(recent, services(cluster), everything=True, together=0.0).listed
+    known = find_changes(recent, services(cluster), everything=True, together=0.0).listed
     states = (recent.begin, recent.at())
     rows = NbRows(lambda table: [row for state in states for row in state.table(table).rows()])
     things = ends | {
         describe_object(one.owner or one) for hint in hints if (one := find_owner(hint, rows)) is not None
     }
-    related = [each for each in known if each.rows & hints or describe_object(each.thing) in things]
+    related = [each for each in known if each.rows & hints or describe_object(each.object) in things]
     return sorted(related, key=lambda each: abs(time - each.time))[:1]
 
 
@@ -215,7 +216,9 @@ class _Traced(Struct):
     @property
     def hints(self) -> frozenset[str]:
         """Return the first digits of the northbound rows behind the flows that were hit."""
-        return frozenset(flow.external_ids.get("stage-hint", "")[:HINT] for flow in self.hit.values()) - {""}
+        return frozenset(
+            flow.external_ids.get("stage-hint", "")[:HINT_LENGTH] for flow in self.hit.values()
+        ) - {""}
 
     def may_change(self, simulator: Simulator, database: Database, transaction: Transaction) -> bool:
         """Return whether a transaction may change the trace; False only where it cannot."""

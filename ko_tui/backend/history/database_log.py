@@ -29,9 +29,9 @@ from ko_tui.backend.operations.members import ask_members
 from ko_tui.backend.source import SERVICES, Cancel, Forbidden, NotInSnapshot, PodRef
 from ko_tui.errors import ClusterError, KoError, UsageError
 from ko_tui.i18n import N_, tr
-from ko_tui.ovn.explain.changes import ChangeSet, ObjectChange, changes, learned, moves
+from ko_tui.ovn.explain.changes import ChangeSet, ObjectChange, find_changes, find_learned_macs, find_moves
 from ko_tui.ovn.explain.model import ObjectRef
-from ko_tui.ovn.explain.objects import HINT
+from ko_tui.ovn.explain.northbound import HINT_LENGTH
 from ko_tui.ovn.ovsdb.history import JUMP, History, read_history
 from ko_tui.util.regex import regex
 
@@ -110,31 +110,31 @@ def changes_since(
     ends = cluster.inventory().endpoints if "/" in about else ()
     port = next((end.lsp for end in ends if about in (end.key, end.short_key)), "")
     with_pods = everything or bool(about and not port)
-    found = changes(known.history, services(cluster), everything=with_pods, port=port)
+    found = find_changes(known.history, services(cluster), everything=with_pods, port=port)
     found.without_moves = True
     if "limit" not in options:
         with suppress(KoError):
             south = past(cluster, "sb", limit=0 if everything else AHEAD_MB, **options).history
             south = south.after(known.history.since)
-            macs = [] if port else learned(south)
-            lists = found.listed, moves(south, port), macs if everything else []
+            macs = [] if port else find_learned_macs(south)
+            lists = found.listed, find_moves(south, port), macs if everything else []
             found.listed = [*heapq.merge(*lists, key=lambda change: -change.time)]
             found.learned = len(macs)
             found.without_moves = False
     wanted = "" if port else about.lower().replace("svc/", "service/")
-    found.listed = [c for c in found.listed if wanted in f"{c.thing.kind}/{c.thing.path}".lower()]
+    found.listed = [c for c in found.listed if wanted in f"{c.object.kind}/{c.object.path}".lower()]
     _add_writers(cluster, found.listed[:1] if "limit" in options else found.listed)
     return found, known
 
 
 def in_namespace(listed: list[ObjectChange], namespace: str) -> list[ObjectChange]:
     """Return the changes that may concern a namespace, all for "". A Subnet or a Vpc has none, and may concern each."""
-    return [change for change in listed if not namespace or change.thing.namespace in ("", namespace)]
+    return [change for change in listed if not namespace or change.object.namespace in ("", namespace)]
 
 
 def _add_writers(cluster: Connection, listed: list[ObjectChange]) -> None:
     """Name the writer of each object's latest change. That takes a request for each object."""
-    latest = {(c.thing.kind, c.thing.path): c for c in reversed(listed) if not c.commands}
+    latest = {(c.object.kind, c.object.path): c for c in reversed(listed) if not c.commands}
     for change, writer in zip(
         latest.values(), cluster.pool.map(partial(_writer, cluster), latest.values()), strict=True
     ):
@@ -143,10 +143,10 @@ def _add_writers(cluster: Connection, listed: list[ObjectChange]) -> None:
 
 def _writer(cluster: Connection, change: ObjectChange) -> str:
     """Return the program that wrote an object just before OVN's databases changed; "" when it is not known."""
-    if change.thing.kind not in KINDS:
+    if change.object.kind not in KINDS:
         return ""
     try:
-        item = cluster.source.get(KINDS[change.thing.kind], change.thing.namespace, change.thing.name)
+        item = cluster.source.get(KINDS[change.object.kind], change.object.namespace, change.object.name)
     except KoError:  # it is gone, or may not be read
         return ""
     written = [
@@ -266,7 +266,7 @@ def both_pasts(cluster: Connection, **options: Any) -> tuple[Past, Past]:
 
 def _skew(north: History, south: History) -> float:
     """Return how far the southbound clock is ahead: by the least time from a new row to its flows, if three agree."""
-    made = {uuid[:HINT].encode(): 0.0 for table in north.begin.tables.values() for uuid in table}
+    made = {uuid[:HINT_LENGTH].encode(): 0.0 for table in north.begin.tables.values() for uuid in table}
     for each in north.transactions:
         for hint in _WRITTEN.findall(each.data):
             made.setdefault(hint, each.time)
@@ -291,7 +291,7 @@ def flow_since(cluster: Connection, uuid: str) -> tuple[float, bool]:
                 return history.since, True
             return next((each.time for each in history.transactions if row in bytes(each.data)), 0.0), False
         file = file_of("sb")
-        wanted = f'"_date":[0-9]+|"{uuid[:HINT]}-'
+        wanted = f'"_date":[0-9]+|"{uuid[:HINT_LENGTH]}-'
         argv = ("find", file, "-size", f"-{ASK_MB}M", "-exec", "nice", "grep", "-anoE", wanted, file, ";")
         found = _FOUND.findall(cluster.run(cluster.leader("sb").pod, argv, timeout=AHEAD_SECONDS).stdout)
         dates = {line: int(date) / 1000 for line, date in found if date}

@@ -57,7 +57,7 @@ from ko_tui.backend.status.ports import disabled_ports, interface_faults, read_p
 from ko_tui.catalog import text_for
 from ko_tui.errors import KoError, PolicyRefusal
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.logs import QUOTED, LogMessage, group_messages
+from ko_tui.ovn.explain.logs import MAX_QUOTED, LogMessage, group_messages
 from ko_tui.ovn.output.cluster_status import parse_northd, why_silent
 from ko_tui.ovn.ovsdb.rows import Row, many
 from ko_tui.util.escaping import utc_time
@@ -501,7 +501,7 @@ def repeated_messages(cluster: Connection, nodes: Collection[str], cancel: Cance
                     "{count} times, last at {time} UTC: {text}",
                     count=one.count,
                     time=one.last[11:],
-                    text=one.text[:QUOTED],
+                    text=one.text[:MAX_QUOTED],
                 )
                 yield Fault(key, node, seen, one.key, {"node": node, "means": means, "step": step})
 

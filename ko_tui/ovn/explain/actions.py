@@ -11,9 +11,10 @@ from functools import lru_cache
 
 from ko_tui.catalog import find_text, text_for
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.catalogue import meaning_of, pipeline_of, register_family, stage_at
+from ko_tui.ovn.explain.catalogue import meaning_of, register_family
 from ko_tui.ovn.explain.match import MatchContext, capital, owner_words, port_words, value_words
 from ko_tui.ovn.explain.model import Sentence
+from ko_tui.ovn.explain.releases import pipeline_of, stage_at
 from ko_tui.ovn.language.actions import LATEST, Action, Assign, Call, Endpoint, Exchange, Next, Result, parse
 from ko_tui.ovn.language.match import Constant, FieldRef, StringConstant, Value
 from ko_tui.ovn.versions import OvnVersion

@@ -15,13 +15,14 @@ from msgspec import Struct, field
 from ko_tui.catalog import text_for
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.explain.model import ObjectRef
-from ko_tui.ovn.explain.objects import HINT, NbRow, NbRows, describe_object, describe_row, port_object
+from ko_tui.ovn.explain.northbound import HINT_LENGTH, NbRow, NbRows, describe_row
+from ko_tui.ovn.explain.objects import describe_object, port_object
 from ko_tui.ovn.ovsdb.file import Database
 from ko_tui.ovn.ovsdb.history import History, Transaction
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.util.regex import regex
 
-TOGETHER = 2.0
+MERGE_SECONDS = 2.0
 """Seconds within which Kube-OVN deletes and writes again what belongs to an object."""
 BY_HAND = "ovn-nbctl"
 _COUNTERS = (
@@ -56,7 +57,7 @@ class ObjectChange(Struct):
     first: int
     number: int
     time: float
-    thing: ObjectRef
+    object: ObjectRef
     commands: list[str]  # of ovn-nbctl, when it was changed by hand
     rows: frozenset[str] = frozenset()  # the first digits of their UUIDs, as flows name them
     parts: list[str] = field(default_factory=list)
@@ -82,7 +83,7 @@ class ChangeSet(Struct):
 class _Open(Struct):
     """What has changed of an object so far: how many rows more or fewer have each fact."""
 
-    thing: ObjectRef
+    object: ObjectRef
     first: int
     number: int = 0
     time: float = 0.0
@@ -91,12 +92,12 @@ class _Open(Struct):
     rows: set[str] = field(default_factory=set)
 
 
-def changes(
+def find_changes(
     history: History,
     services: Mapping[str, ObjectRef],
     *,
     everything: bool = False,
-    together: float = TOGETHER,
+    together: float = MERGE_SECONDS,
     port: str = "",
 ) -> ChangeSet:
     """Return what changed; of an object as one what follows within ``together`` seconds.
@@ -132,7 +133,7 @@ def changes(
             for thing, fact in reader.facts(row):
                 _, facts, uuids = net.setdefault((thing.kind, thing.path), (thing, Counter(), set()))
                 facts[fact] += sign
-                uuids.add(row.uuid[:HINT])
+                uuids.add(row.uuid[:HINT_LENGTH])
         for key, (thing, facts, uuids) in net.items():
             if not any(facts.values()):
                 continue
@@ -148,12 +149,12 @@ def changes(
             if transaction.comment.startswith(BY_HAND):
                 one.commands[_OPTION.sub("", transaction.comment.partition(": ")[2]) or BY_HAND] = None
     found.listed += [change for one in current.values() for change in _closed(one)]
-    found.listed.sort(key=lambda change: (-change.number, change.thing.kind, change.thing.path))
+    found.listed.sort(key=lambda change: (-change.number, change.object.kind, change.object.path))
     if port:
         groups = [group for row in ports for group in known.referring("Port_Group", "ports", row.uuid)]
         things = {describe_object(thing) for row in (*ports, *groups) for thing, _ in reader.facts(row)}
         naming = [c for c in found.listed if own & {*_WORD.findall(" ".join(c.parts))}]
-        found.listed = [c for c in found.listed if describe_object(c.thing) in things or c in naming]
+        found.listed = [c for c in found.listed if describe_object(c.object) in things or c in naming]
     return found
 
 
@@ -162,7 +163,7 @@ def _names(port: NbRow) -> set[str]:
     return {port.uuid, port.text("name"), *" ".join(many(port.columns["addresses"])).split()}
 
 
-def moves(south: History, port: str = "") -> list[ObjectChange]:
+def find_moves(south: History, port: str = "") -> list[ObjectChange]:
     """Return the ports and gateways that went from one node to another, or only a ``port``, newest first."""
     found = list[ObjectChange]()
     database = south.begin
@@ -185,7 +186,7 @@ def moves(south: History, port: str = "") -> list[ObjectChange]:
     return found[::-1]
 
 
-def learned(south: History) -> list[ObjectChange]:
+def find_learned_macs(south: History) -> list[ObjectChange]:
     """Return the MAC addresses that routers learned for their neighbours, newest first."""
     found = list[ObjectChange]()
     database = south.begin
@@ -338,7 +339,9 @@ def _closed(one: _Open | None) -> Iterable[ObjectChange]:
     """Return the change that an object's facts amount to; none where all is as before."""
     if one is None or not (facts := {fact: count for fact, count in one.facts.items() if count}):
         return ()
-    change = ObjectChange(one.first, one.number, one.time, one.thing, list(one.commands), frozenset(one.rows))
+    change = ObjectChange(
+        one.first, one.number, one.time, one.object, list(one.commands), frozenset(one.rows)
+    )
     created = facts.get(Fact("object", ""), 0)
     whole = tuple(f"{fact.about} " for fact in facts if fact.form in ("row", "service"))
     values: dict[tuple[str, str], tuple[list[str], list[str]]] = {}

@@ -15,7 +15,8 @@ from ko_tui.ovn.explain.catalogue import section_text
 from ko_tui.ovn.explain.dataflow import registers_set
 from ko_tui.ovn.explain.labels import address_label, port_label
 from ko_tui.ovn.explain.model import ExplainedStage, StageEffect, Weight
-from ko_tui.ovn.explain.objects import ACL_OFFSET, ObjectNames, admin_tier
+from ko_tui.ovn.explain.objects import ObjectNames
+from ko_tui.ovn.explain.priorities import ACL_OFFSET, admin_tier
 from ko_tui.ovn.explain.symbolic_packet import UNKNOWN, RunningPacket
 from ko_tui.ovn.explain.verdict import acl_use, known_value, reason_text
 from ko_tui.ovn.output.trace_model import Outcome, Verdict

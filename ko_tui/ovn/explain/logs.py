@@ -20,7 +20,7 @@ from ko_tui.util.regex import regex
 
 NAMED = 3  # objects of one kind of message that are named
 LONGEST = 2000  # characters of a message that are read
-QUOTED = 200  # and that are shown
+MAX_QUOTED = 200  # and that are shown
 _LEVELS = {"EMER": "bad", "ERR": "bad", "E": "bad", "F": "bad", "WARN": "warn", "W": "warn"}
 _WEIGHTS = ("bad", "warn", "info")
 _BLANK = regex(r"\\{(\w+)\\}")
@@ -46,7 +46,7 @@ class LogMessage(Struct):
 
     def words(self) -> tuple[str, str]:
         """Return what it means and what to do; the second is "" when there is nothing to do."""
-        facts = {name: value[:QUOTED] for name, value in (self.values | {"text": self.text}).items()}
+        facts = {name: value[:MAX_QUOTED] for name, value in (self.values | {"text": self.text}).items()}
         key = f"logs.{self.key}"
         step = text_for(f"{key}.next", **facts) if has_text(f"{key}.next") else ""
         return text_for(f"{key}.means" if self.key else "logs.unknown", **facts), step
@@ -85,7 +85,7 @@ def group_messages(lines: Iterable[LogMessage]) -> list[LogMessage]:
     kinds: dict[tuple[str, str], LogMessage] = {}
     for line in lines:
         cause = line.values.get("why", "" if line.key or line.weight == "info" else line.text)
-        cause = cause and _VARIES.sub("*", cause[:QUOTED])[:80]
+        cause = cause and _VARIES.sub("*", cause[:MAX_QUOTED])[:80]
         kind = kinds.setdefault((line.key or line.weight, cause), line)
         kind.text = line.text
         kind.values = line.values
@@ -96,7 +96,7 @@ def group_messages(lines: Iterable[LogMessage]) -> list[LogMessage]:
         kind.count += kind is not line
         name = next(iter(line.values), "why")
         if name not in ("why", "ms") and len(kind.objects) < NAMED + 2:
-            kind.objects[line.values[name][:QUOTED]] = None
+            kind.objects[line.values[name][:MAX_QUOTED]] = None
     return sorted(kinds.values(), key=lambda kind: (_WEIGHTS.index(kind.weight), not kind.key))
 
 

@@ -9,19 +9,16 @@ formatter takes the value as OVN spells it and gives plain text; what it cannot 
 
 from __future__ import annotations
 
-import re
-from collections.abc import Callable
-from functools import cache
-
 from msgspec import Struct, field
 
-from ko_tui.catalog import find_text, text_for
+from ko_tui.catalog import text_for
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import meaning_of, register_family
 from ko_tui.ovn.explain.model import ObjectRef, Sentence
 from ko_tui.ovn.explain.objects import ObjectNames, describe_object
 from ko_tui.ovn.explain.registers import RegisterField, Scope, find_register, scope_of_stage
-from ko_tui.ovn.language.lexer import ETHERNET, IPV4, IPV6, Format, format_value
+from ko_tui.ovn.explain.values import FLAGS, describe_value, value_kind
+from ko_tui.ovn.language.lexer import Format
 from ko_tui.ovn.language.match import (
     AddressSet,
     And,
@@ -41,8 +38,7 @@ from ko_tui.ovn.language.match import (
     comparisons,
     parsed,
 )
-from ko_tui.ovn.language.symbols import table
-from ko_tui.ovn.packet import CT_STATES, TCP_FLAGS, TRANSPORTS, with_port
+from ko_tui.ovn.packet import TRANSPORTS, with_port
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
 from ko_tui.util.regex import regex
 
@@ -119,7 +115,7 @@ class MatchContext(Struct):
         if register is not None:
             return register.kind
         known = meaning_of("fields", name)
-        return "bool" if known and known.yes else kind_of(name)
+        return "bool" if known and known.yes else value_kind(name)
 
 
 def match_sentence(match: str | Expression, context: MatchContext) -> Sentence:
@@ -272,9 +268,9 @@ def _flags(value: Constant, name: str, context: MatchContext) -> str:
     kind = context.kind(name)
     title = context.title(name)
     if value.mask is None:
-        return text_for("match.flags", field=title, flags=show(kind, str(value.value)))
+        return text_for("match.flags", field=title, flags=describe_value(kind, str(value.value)))
     flags = {"match.flags_set": value.value, "match.flags_clear": value.mask & ~value.value}
-    parts = [text_for(k, field=title, flags=show(kind, str(v))) for k, v in flags.items() if v]
+    parts = [text_for(k, field=title, flags=describe_value(kind, str(v))) for k, v in flags.items() if v]
     if not parts:
         return text_for("match.anything", field=title)
     return parts[0] + "".join(tr(" and {text}", text=text) for text in parts[1:])
@@ -318,7 +314,7 @@ def value_words(value: Value, name: str, context: MatchContext) -> str:
             return tr("address set {name}", name=group) + owner_words(context.names.address_set(group))
         case Constant():
             text = str(value)
-            shown = show(context.kind(name), text) if value.mask is None else text
+            shown = describe_value(context.kind(name), text) if value.mask is None else text
             return shown + owner_words(context.names.addresses.get(text))
 
 
@@ -330,9 +326,6 @@ def port_words(name: str, context: MatchContext) -> str:
 def owner_words(reference: ObjectRef | None) -> str:
     """Return the object behind a name or address, in parentheses; "" when it is not known."""
     return text_for("known", what=describe_object(reference)) if reference else ""
-
-
-# -- Objects that a match names: port groups, address sets, addresses --
 
 
 def match_objects(match: Expression, names: ObjectNames) -> list[ObjectRef]:
@@ -350,129 +343,3 @@ def match_objects(match: Expression, names: ObjectNames) -> list[ObjectRef]:
         if reference is not None and reference not in objects:
             objects.append(reference)
     return objects
-
-
-# -- Values as a person would say them --
-
-PROTOCOLS = {1: "ICMP", 2: "IGMP", 6: "TCP", 17: "UDP", 47: "GRE", 58: "ICMPv6", 89: "OSPF", 132: "SCTP"}
-
-
-def show(kind: str, value: str) -> str:
-    """Return ``value`` in words; ``value`` itself when ``kind`` has no better way or does not fit."""
-    formatter = _FORMATTERS.get(kind)
-    return formatter(value) if formatter else value
-
-
-def kind_of(field: str) -> str:
-    """Return how the values of a field are shown; "" for numbers and text as they stand."""
-    symbol = table().get(field)
-    return symbol.shown if symbol is not None else ""
-
-
-@cache
-def form_of(field: str) -> Format:
-    """Return how the addresses of a field are written; DECIMAL for fields with other values."""
-    form, _ = _ADDRESSES.get(kind_of(field), (Format.DECIMAL, 0))
-    return form
-
-
-def number(value: str) -> int | None:
-    """Return the number that ``value`` spells in OVN's ways (decimal, hexadecimal), or None."""
-    text = value.strip()
-    try:
-        return int(text, 16) if text.lower().startswith("0x") else int(text, 10)
-    except ValueError:
-        return None
-
-
-def _bool(value: str) -> str:
-    bit = number(value)
-    if bit not in (0, 1):
-        return value
-    return tr("yes" if bit else "no")
-
-
-def _named(kind: str) -> Callable[[str], str]:
-    def formatter(value: str) -> str:
-        key = number(value)
-        text = (
-            None if key is None else PROTOCOLS.get(key) if kind == "protocol" else find_text(f"{kind}.{key}")
-        )
-        return f"{key}{text_for('known', what=text)}" if text else value
-
-    return formatter
-
-
-def _bits(names: tuple[str, ...]) -> Callable[[str], str]:
-    def formatter(value: str) -> str:
-        bits = number(value)
-        if bits is None or bits < 0 or bits >= 1 << 32:
-            return value
-        flags = [name for bit, name in enumerate(names) if bits >> bit & 1]
-        return "|".join(flags) if flags else tr("none")
-
-    return formatter
-
-
-def _hints(value: str) -> str:
-    bits = number(value)
-    if bits is None or not 0 <= bits < 16:
-        return value
-    hints = [text_for(f"hint.{bit}") for bit in range(4) if bits >> bit & 1]
-    return text_for("join.list").join(hints) if hints else tr("none")
-
-
-def _spelled(shape: Format, width: int) -> Callable[[str], str]:
-    def formatter(value: str) -> str:
-        bits = number(value)
-        return value if bits is None or not 0 <= bits < 1 << width else format_value(bits, shape)
-
-    return formatter
-
-
-_ADDRESSES = {"ipv4": (IPV4, 32), "ipv6": (IPV6, 128), "mac": (ETHERNET, 48)}
-FLAGS = ("ct_state", "tcp_flags")
-"""Kinds whose values are flags, one a bit."""
-_FORMATTERS: dict[str, Callable[[str], str]] = {
-    "bool": _bool,
-    "hints": _hints,
-    **{kind: _spelled(*form) for kind, form in _ADDRESSES.items()},
-    **{
-        kind: _named(kind)
-        for kind in (
-            *("port", "protocol", "ethertype", "dscp", "tier", "group", "route_table"),
-            *("arp_operation", "icmp4_type", "icmp6_type"),
-        )
-    },
-    "ct_state": _bits(CT_STATES),
-    "tcp_flags": _bits(TCP_FLAGS),
-}
-
-
-_STATE_FLAG = regex(r"([+-])(\w+)")
-
-
-def state_flags(text: str) -> dict[str, bool] | None:
-    """Return the flags of a ct_state and whether each is set, in any spelling; None for other text.
-
-    ``+new-est+trk`` (ovs-fields(7)), ``est|rpl|trk`` or ``est,rpl,trk``, and a number with or without a mask.
-    """
-    value, _, mask = text.strip().partition("/")
-    if (bits := number(value)) is not None:
-        told = number(mask) if mask else bits
-        return {
-            name: bool(bits >> at & 1) for at, name in enumerate(CT_STATES) if told is None or told >> at & 1
-        }
-    signed = {name: sign == "+" for sign, name in _STATE_FLAG.findall(text)}
-    names = signed or dict.fromkeys(re.split(r"[|,]", text.strip()), True)
-    return names if names.keys() <= set(CT_STATES) else None
-
-
-def state_words(flags: dict[str, bool]) -> str:
-    """Return the flags of a ct_state in words: ``reply direction, established connection``."""
-    titles = {name: field.title for name in flags if (field := meaning_of("fields", f"ct.{name}"))}
-    return text_for("join.list").join(
-        titles[name] if is_set else tr("not {text}", text=titles[name])
-        for name, is_set in flags.items()
-        if name != "trk" or not is_set or len(flags) == 1  # any other flag implies it
-    )

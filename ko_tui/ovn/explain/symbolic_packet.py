@@ -12,7 +12,7 @@ from functools import cache
 
 from msgspec import Struct, field
 
-from ko_tui.ovn.explain.match import form_of, kind_of, show
+from ko_tui.ovn.explain.values import address_format, describe_value, value_kind
 from ko_tui.ovn.language.actions import Action, Assign, Call, Endpoint, Exchange, Result
 from ko_tui.ovn.language.lexer import DECIMAL, parse_number
 from ko_tui.ovn.language.match import Constant, FieldRef, Required, StringConstant, Value
@@ -157,7 +157,9 @@ def apply_action(
             name = str(field)
             if isinstance(value, FieldRef):
                 text = packet.read(str(value))
-                packet.write(name, text if form_of(name) is DECIMAL else show(kind_of(name), text))
+                packet.write(
+                    name, text if address_format(name) is DECIMAL else describe_value(value_kind(name), text)
+                )
             elif isinstance(value, StringConstant):
                 packet.write(name, value.value)
             else:

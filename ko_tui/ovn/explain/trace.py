@@ -14,11 +14,11 @@ from ko_tui.i18n import tr
 from ko_tui.ovn.explain import symbolic_packet, verdict
 from ko_tui.ovn.explain.actions import action_sentences, parsed_actions
 from ko_tui.ovn.explain.branches import Step, following, steps
-from ko_tui.ovn.explain.catalogue import infer_version, meaning_of, purpose_text, section_text
+from ko_tui.ovn.explain.catalogue import meaning_of, purpose_text, section_text
 from ko_tui.ovn.explain.dataflow import registers_read
 from ko_tui.ovn.explain.effect import add_effects
 from ko_tui.ovn.explain.labels import address_label, port_label
-from ko_tui.ovn.explain.match import MatchContext, match_objects, match_sentence, show
+from ko_tui.ovn.explain.match import MatchContext, match_objects, match_sentence
 from ko_tui.ovn.explain.model import (
     EndpointRemark,
     ExplainedStage,
@@ -28,6 +28,8 @@ from ko_tui.ovn.explain.model import (
     Sentence,
 )
 from ko_tui.ovn.explain.objects import ObjectNames
+from ko_tui.ovn.explain.releases import infer_version
+from ko_tui.ovn.explain.values import describe_value
 from ko_tui.ovn.language.actions import Action, Call, Next, Result
 from ko_tui.ovn.language.match import ChassisResident, Expression, Required, parsed, required, walk
 from ko_tui.ovn.output.trace_model import (
@@ -476,7 +478,9 @@ def _value(name: str, packet: symbolic_packet.RunningPacket, context: MatchConte
     known = meaning_of("fields", name)
     meaning = text.meaning if text else known.meaning if known else ""
     fact = context.fact(name, value == "1") if value in ("0", "1") else ""
-    return RegisterValue(name, context.plain(name), meaning, value, show(context.kind(name), value), fact)
+    return RegisterValue(
+        name, context.plain(name), meaning, value, describe_value(context.kind(name), value), fact
+    )
 
 
 def _assume(explained: ExplainedStage, texts: list[str]) -> None:

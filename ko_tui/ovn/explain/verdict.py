@@ -10,13 +10,11 @@ from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import section_text
 from ko_tui.ovn.explain.labels import object_label
 from ko_tui.ovn.explain.model import ExplainedStage, Hop
-from ko_tui.ovn.explain.objects import (
+from ko_tui.ovn.explain.objects import ObjectNames, acl_name_object, describe_object
+from ko_tui.ovn.explain.priorities import (
     ACL_OFFSET,
-    ObjectNames,
-    acl_name_object,
     acl_purpose,
     admin_tier,
-    describe_object,
     group_rule_priority,
     policy_purpose,
 )

@@ -9,7 +9,7 @@ from typing import Any
 from msgspec import Struct
 
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.match import PROTOCOLS, form_of
+from ko_tui.ovn.explain.values import PROTOCOLS, address_format
 from ko_tui.ovn.language.lexer import Format, format_value, ip4, ip6, mac, parse_number
 from ko_tui.ovn.language.match import (
     AddressSet,
@@ -158,7 +158,7 @@ def _spelled(ref: FieldRef, value: int, is_string: bool, shape: Format | None, v
     name = str(ref)
     if is_string:
         return view.port_name(value)
-    if (form := form_of(name)) is not Format.DECIMAL:
+    if (form := address_format(name)) is not Format.DECIMAL:
         return format_value(value, form)
     if ref.low is None:
         if name == "ip.proto" and value in PROTOCOLS:
@@ -240,7 +240,7 @@ def fields_of(state: State) -> dict[str, str]:
     found = {"eth.src": mac(state["eth.src"]), "eth.dst": mac(state["eth.dst"])}
     for field in _headers():
         if nameless().predicate(field.written)(state):
-            found[field.name] = format_value(state[field.key], form_of(field.name))
+            found[field.name] = format_value(state[field.key], address_format(field.name))
     return found
 
 

@@ -13,9 +13,10 @@ from msgspec import Struct
 
 from ko_tui.catalog import find_text, text_for
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.match import PROTOCOLS
 from ko_tui.ovn.explain.model import ObjectRef
-from ko_tui.ovn.explain.objects import NbRows, find_owner, owner_label
+from ko_tui.ovn.explain.northbound import NbRows, find_owner
+from ko_tui.ovn.explain.objects import owner_label
+from ko_tui.ovn.explain.values import PROTOCOLS
 from ko_tui.ovn.language.lexer import ip4, ip6, mac
 from ko_tui.ovn.language.match import parse
 from ko_tui.ovn.output.trace_model import Verdict

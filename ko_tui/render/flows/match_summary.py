@@ -6,9 +6,10 @@ from collections.abc import Sequence
 
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import meaning_of
-from ko_tui.ovn.explain.match import MatchContext, show
+from ko_tui.ovn.explain.match import MatchContext
 from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.explain.objects import ObjectNames
+from ko_tui.ovn.explain.values import describe_value
 from ko_tui.ovn.language.match import (
     AddressSet,
     And,
@@ -202,7 +203,9 @@ def _value_words(value: Value, field: str, context: MatchContext) -> str:
         case AddressSet():
             return _set_members(value, context.names) or str(value)
     kind = context.kind(field)
-    return show(kind, str(value)) if kind == "protocol" else _address_label(str(value), context.names)
+    return (
+        describe_value(kind, str(value)) if kind == "protocol" else _address_label(str(value), context.names)
+    )
 
 
 def _group_members(group: str, names: ObjectNames) -> str:

@@ -20,12 +20,12 @@ from msgspec.structs import replace
 from ko_tui.catalog import text_for
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import meaning_of, read_data, section_text
-from ko_tui.ovn.explain.flow import listed_rows
+from ko_tui.ovn.explain.flow_records import parse_records
 from ko_tui.ovn.explain.logs import explain_log
-from ko_tui.ovn.explain.match import state_flags, state_words
 from ko_tui.ovn.explain.model import ExplainedState
-from ko_tui.ovn.explain.objects import acl_purpose, group_rule_priority, policy_purpose
-from ko_tui.ovn.explain.openflow import flow_action_words
+from ko_tui.ovn.explain.openflow_syntax import describe_actions
+from ko_tui.ovn.explain.priorities import acl_purpose, group_rule_priority, policy_purpose
+from ko_tui.ovn.explain.values import describe_ct_state, parse_ct_state
 from ko_tui.ovn.output import listings
 from ko_tui.ovn.output.cluster_status import RaftServer, RaftStatus, parse_status, quorum
 from ko_tui.ovn.output.datapath_flows import Connection, Direction, parse_connections
@@ -547,7 +547,7 @@ def _groups(text: str) -> ExplainedState | None:
         if len(backends) == len(group.buckets):
             rows.append(text_for("group.balanced", group, backends=backends))
             continue
-        does = (text_for("join.list").join(flow_action_words(bucket)) for bucket in group.buckets)
+        does = (text_for("join.list").join(describe_actions(bucket)) for bucket in group.buckets)
         rows.append(text_for("group.row", group, buckets=text_for("group.or").join(does)))
     return _told("group", groups, problems, rows)
 
@@ -643,7 +643,7 @@ _CONTRADICTIONS = (("new", "est"), ("inv", "est"), ("inv", "new"))
 
 def _ct_state(text: str) -> ExplainedState | None:
     given = _CT_STATE.match(text)
-    flags = state_flags(given[1] or given[2]) if given else None
+    flags = parse_ct_state(given[1] or given[2]) if given else None
     if given is None or not flags:
         return None
     problems = [
@@ -655,7 +655,7 @@ def _ct_state(text: str) -> ExplainedState | None:
         problems.append(
             tr("Without trk no other flag is set: the packet has not passed the connection tracker.")
         )
-    summary = text_for("ct_state.summary", value=given[1] or given[2], text=state_words(flags))
+    summary = text_for("ct_state.summary", value=given[1] or given[2], text=describe_ct_state(flags))
     fields = [(name, meaning_of("fields", f"ct.{name}"), is_set) for name, is_set in flags.items()]
     rows = [f"{name}: {field.yes if is_set else field.no}" for name, field, is_set in fields if field]
     return ExplainedState("", summary, problems, rows)
@@ -666,7 +666,9 @@ def _ct_state(text: str) -> ExplainedState | None:
 
 def _records(text: str) -> ExplainedState | None:
     """Explain known tables as their lists, and tell the columns that are set of any other."""
-    rows = [{name: _unset(name, cell) for name, cell in row.items()} for row in listed_rows(text, whole=True)]
+    rows = [
+        {name: _unset(name, cell) for name, cell in row.items()} for row in parse_records(text, whole=True)
+    ]
     for kind, (columns, form) in read_data("records")["lists"].items():
         if rows and all(row.keys() >= {*columns.split()} for row in rows):
             return explain_state("\n".join(_as_listed(form, defaultdict(str, row)) for row in rows), kind)
