@@ -33,9 +33,9 @@ from textual.theme import Theme
 from ko_tui.config import ANSI, Settings, load, theme_of
 from ko_tui.i18n import N_, pick_language, set_language, tr
 from ko_tui.render.lines import use_glyphs
-from ko_tui.screens.questions import NO_WIDGET, SessionHolder, widgets_may_be_gone
 from ko_tui.screens.registry import MODES, every_command, palette_rows
 from ko_tui.screens.timing import Timing
+from ko_tui.screens.worker import NO_WIDGET, SessionHolder, widgets_may_be_gone
 from ko_tui.terminal.driver import KeyboardDriver, KeyOrder
 from ko_tui.util.data_files import load_toml
 from ko_tui.widgets.input_history import History
@@ -80,7 +80,7 @@ class Palette(CommandPalette):
 
 def object_search() -> type[Provider]:
     """Return what finds objects for the palette; imported when that opens for the first time."""
-    from ko_tui.screens.search import ObjectSearch
+    from ko_tui.screens.inventory.palette_search import ObjectSearch
 
     return ObjectSearch
 
@@ -116,11 +116,11 @@ class KoTuiApp(App[int], inherit_bindings=False):
         self.key_order = KeyOrder(self, super().on_event, self.timing.reaction)
         self.session_holder = SessionHolder(open_session, self._agree)
         self.reopen = reopen
-        self.known: dict[str, list[str]] = {}  # names for completion: endpoint, node, datapath
-        self.names_asked: set[str] = set()  # those that are known or on their way
+        self.completion_names: dict[str, list[str]] = {}  # names for completion: endpoint, node, datapath
+        self.requested_names: set[str] = set()  # those that are known or on their way
         self.guided_to = ""  # the destination after which the demo's guide told the next step
-        self.commands_typed = History("commands", most=self.settings.history_lines)
-        self.traces_made = History("traces", most=self.settings.history_lines)
+        self.command_history = History("commands", most=self.settings.history_lines)
+        self.trace_history = History("traces", most=self.settings.history_lines)
         self.save_folder = Path.home()  # then where something was saved last
         self.animation_level = "none"
         self.glyphs = use_glyphs(self.settings.glyphs)
@@ -182,7 +182,7 @@ class KoTuiApp(App[int], inherit_bindings=False):
         if not gc.isenabled():
             gc.freeze()
             gc.enable()
-        from ko_tui.screens.notices import tell
+        from ko_tui.screens.demo_guide import tell
 
         tell(self)
         if self.start_at:
@@ -247,8 +247,8 @@ class KoTuiApp(App[int], inherit_bindings=False):
 
     def _begin_anew(self) -> None:
         """Recreate all screens."""
-        self.known.clear()
-        self.names_asked.clear()
+        self.completion_names.clear()
+        self.requested_names.clear()
         self.run_worker(self.key_order.holding(self._new_screens()), exit_on_error=False)
 
     async def _new_screens(self) -> None:

@@ -23,8 +23,8 @@ from ko_tui.render.lines import FRAME, Line, Piece, Tone, cut, glyphs
 from ko_tui.screens.age import age_piece, as_of, is_old
 from ko_tui.screens.idle_keys import idle_key_reason
 from ko_tui.screens.links import datapath_of
-from ko_tui.screens.questions import AskingScreen, may_retry
 from ko_tui.screens.registry import commands_here, help_lines, make_screen
+from ko_tui.screens.worker import WorkerScreen, may_retry
 from ko_tui.util.clock import now
 from ko_tui.widgets.bars import Banner, CrumbBar, KeyBar, ModeBar, age_words
 from ko_tui.widgets.commands import BY_MODE, EVERYWHERE, Command, bindings, by_colon
@@ -41,8 +41,8 @@ if TYPE_CHECKING:
     from ko_tui.backend.source import Cancel
     from ko_tui.backend.trace.request import TraceRequest
     from ko_tui.ovn.explain.model import ObjectRef
-    from ko_tui.screens.links import Found
-    from ko_tui.screens.notices import Step
+    from ko_tui.screens.demo_guide import Step
+    from ko_tui.screens.links import ObjectLookup
     from ko_tui.widgets.search import LineSearch
 
 
@@ -58,7 +58,7 @@ _SAVED = {False: tr("snapshot"), True: tr("past")}
 ACTING = frozenset({"go", "command_line", "save", "copy"})
 
 
-class BaseScreen(AskingScreen):
+class BaseScreen(WorkerScreen):
     """A full screen within a mode. Subclasses give :meth:`body` and say what they show."""
 
     commands: ClassVar[tuple[Command, ...]] = ()
@@ -71,7 +71,7 @@ class BaseScreen(AskingScreen):
     topic = ""  # of the question for what is shown
     doing = ""  # what is being done while it is answered
     leads_on = False  # its first load opens another screen
-    file_forms: ClassVar[tuple[str, ...]] = (".txt",)  # that :save writes
+    file_suffixes: ClassVar[tuple[str, ...]] = (".txt",)  # that :save writes
 
     def __init_subclass__(cls, **options: Any) -> None:
         if "commands" in vars(cls) and "BINDINGS" not in vars(cls):
@@ -84,7 +84,7 @@ class BaseScreen(AskingScreen):
         self.came_from = ""  # the mode to which Esc goes back
         self.visited = False  # with words that may lead further, from another place
         self.filtered_here = False  # a filter was typed: Esc clears it first
-        self.count_words = ""
+        self.count_text = ""
         self.paused = False
         self._next_load: Timer | None = None
         self._retry: Timer | None = None
@@ -113,7 +113,7 @@ class BaseScreen(AskingScreen):
 
     def note_trace(self, request: TraceRequest, verdict: str, **more: str) -> None:
         """Keep a trace of this cluster among the recent ones."""
-        self.ko.traces_made.add(request.line(), verdict=verdict, cluster=self.cluster_name, **more)
+        self.ko.trace_history.add(request.line(), verdict=verdict, cluster=self.cluster_name, **more)
 
     # -- what subclasses say --------------------------------------------------------------------------------
 
@@ -137,7 +137,7 @@ class BaseScreen(AskingScreen):
 
     def facts(self) -> list[Piece]:
         """Return what is shown at the right of the title line, before the facts of the connection."""
-        words = self.count_words
+        words = self.count_text
         view = self.list_view() if self.is_mounted else None
         if isinstance(view, LineTable) and view.narrowed and words[:1].isdigit() and " of " not in words:
             words = tr("{count:,} of {words}", count=len(view.kept), words=words)
@@ -163,9 +163,9 @@ class BaseScreen(AskingScreen):
 
     def load(self, *, fresh: bool = False) -> None:
         """Query what is shown. While it is refreshed by itself, nothing tells of it."""
-        if self.topic and (fresh or self.topic not in self.questions):
+        if self.topic and (fresh or self.topic not in self.tasks):
             label = self.doing if fresh or not self.taken_at else ""
-            self.ask(self.topic, partial(self.fetch, fresh=fresh), self._fetched, label=label,
+            self.run_task(self.topic, partial(self.fetch, fresh=fresh), self._fetched, label=label,
                      failed=self._not_fetched, progress=self.progressed)  # fmt: skip
 
     def _fetched(self, answer: Any) -> None:
@@ -176,7 +176,7 @@ class BaseScreen(AskingScreen):
         self.show_trouble(error)
         self._refresh_later()
 
-    def arrive(self, words: str) -> None:
+    def apply_args(self, words: str) -> None:
         """Show what the arguments of a ``:`` command name: on most screens a filter."""
         self.filter_changed(words.removeprefix("/"))
 
@@ -224,7 +224,7 @@ class BaseScreen(AskingScreen):
         """Return the commands that were run for what is shown, as lines for a shell."""
         return []
 
-    def object_here(self) -> Found:
+    def current_object(self) -> ObjectLookup:
         """Return the object behind the current line, or what finds it in a thread."""
         return None
 
@@ -258,9 +258,9 @@ class BaseScreen(AskingScreen):
             return
         self._begun = True
         self.set_class(glyphs().line == "-", "-ascii")
-        self.show_place()
+        self.update_title()
         self.screen_layout_refresh_signal.subscribe(self, self._behind_a_window)
-        self.set_interval(AGE_TICK, self.show_place)
+        self.set_interval(AGE_TICK, self.update_title)
         if self.AUTO_FOCUS != "":
             self.focus_list()  # at once: by the first load somebody may be typing
         # The first paint comes before the first question: asking imports the cluster's side.
@@ -274,7 +274,7 @@ class BaseScreen(AskingScreen):
 
     def release_keys(self) -> None:
         """Let in the keys that were typed for what the first load shows, once that is there."""
-        if self._loaded and all(task.shown for task in self.questions.values()):
+        if self._loaded and all(task.shown for task in self.tasks.values()):
             self.ko.key_order.release(self)
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
@@ -289,7 +289,7 @@ class BaseScreen(AskingScreen):
             self.app.screen.refresh()
 
     def on_screen_resume(self) -> None:
-        self.show_place()
+        self.update_title()
         self.call_after_refresh(self.query_one(KeyBar).lay_out)
         if self.typing:  # a line that was opened below a dialog
             self.set_focus(self.query_one(PromptLine).field)
@@ -308,17 +308,17 @@ class BaseScreen(AskingScreen):
 
     def on_unmount(self) -> None:
         self.ko.key_order.release(self)
-        for topic in list(self.questions):
-            self.cancel_question(topic)
+        for topic in list(self.tasks):
+            self.cancel_task(topic)
         # Textual remembers colours by widget, and so keeps a thousand removed widgets with all lines they drew.
         StylesCache.get_inner_outer.cache_clear()
 
-    def asking_changed(self) -> None:
+    def tasks_changed(self) -> None:
         self.release_keys()
         if self.is_attached:
-            self.show_place()
+            self.update_title()
 
-    def show_place(self) -> None:
+    def update_title(self) -> None:
         """Update the title line; it costs nothing when it says the same."""
         if not self.is_attached or not self.is_current or not self.children:  # leaving
             return
@@ -332,7 +332,7 @@ class BaseScreen(AskingScreen):
         title = tr(BY_MODE[self.mode].title) if self.mode in BY_MODE else ""
         facts: list[Piece] = [(tr(words), tone) for words, tone in self.facts()]
         if self.busy:
-            stops = "" if all(q.stopping for q in self.questions.values()) else tr(" (ctrl+c stops)")
+            stops = "" if all(q.stopping for q in self.tasks.values()) else tr(" (ctrl+c stops)")
             facts = [(f"{tr(self.busy[-1])}{glyphs().ellipsis}{stops}", "warn"), *facts[:1]]
         elif age := age_words(as_of(session, self.taken_at)):
             facts.append(age_piece(age, old=is_old(session, self.taken_at)))
@@ -380,10 +380,10 @@ class BaseScreen(AskingScreen):
 
     def had(self, count: str, taken_at: float | None = None) -> None:
         """Show the count and time of a new result, and clear the error."""
-        self.count_words = count
+        self.count_text = count
         self.taken_at = now() if taken_at is None else taken_at
         self.end_trouble()
-        self.show_place()
+        self.update_title()
 
     # -- refreshing by itself -------------------------------------------------------------------------------
 
@@ -400,7 +400,7 @@ class BaseScreen(AskingScreen):
 
     def action_pause(self) -> None:
         self.paused = not self.paused
-        self.show_place()
+        self.update_title()
         self._refresh()
 
     # -- other screens --------------------------------------------------------------------------------------
@@ -434,7 +434,7 @@ class BaseScreen(AskingScreen):
             screen.visited = origin != mode
             screen.filtered_here = False
             self.ko.key_order.hold(screen)
-            screen.call_later(screen.arrive, words)  # another visit may still be building it
+            screen.call_later(screen.apply_args, words)  # another visit may still be building it
             screen.call_later(screen.release_keys)
 
     def begin_visit(self, mode: str, words: str) -> None:
@@ -480,10 +480,8 @@ class BaseScreen(AskingScreen):
 
     def action_stop(self) -> None:
         """Cancel what is running here (ctrl+c)."""
-        stopped = [
-            q.label or topic for topic, q in list(self.questions.items()) if self.cancel_question(topic)
-        ]
-        ending = [q.label for q in self.questions.values() if q.stopping]
+        stopped = [q.label or topic for topic, q in list(self.tasks.items()) if self.cancel_task(topic)]
+        ending = [q.label for q in self.tasks.values() if q.stopping]
         if ending:
             words = tr("Stopping {ending} and cleaning up…", ending=", ".join(ending))
         elif stopped:
@@ -496,13 +494,13 @@ class BaseScreen(AskingScreen):
 
     def action_command_line(self, text: str = "") -> None:
         from ko_tui.screens.completion import completer
-        from ko_tui.screens.notices import offered_lines
+        from ko_tui.screens.demo_guide import offered_lines
 
         self.query_one(PromptLine).open(
             ":",
             text,
-            history=[*self.ko.commands_typed.lines(), *offered_lines(self)],
-            completer=completer(self, self.file_forms),
+            history=[*self.ko.command_history.lines(), *offered_lines(self)],
+            completer=completer(self, self.file_suffixes),
         )
 
     def run_line(self, text: str) -> None:
@@ -522,7 +520,7 @@ class BaseScreen(AskingScreen):
             if command is None:
                 run_word(self, name, text)
             else:
-                self.ko.commands_typed.add(text)
+                self.ko.command_history.add(text)
                 node = next((n for n, c in here if c.id == command.id), self)
                 run_command(self, node, command, name, words.strip())
         except UsageError as error:
@@ -530,7 +528,7 @@ class BaseScreen(AskingScreen):
 
     def guide(self, step: Step, destination: str = "") -> None:
         """Tell the next step towards the faults of the demo; after a result, towards the next one."""
-        from ko_tui.screens.notices import guide_words
+        from ko_tui.screens.demo_guide import guide_words
 
         destination = destination or self.ko.guided_to
         in_demo = self.session is not None and self.session.options.demo
@@ -557,7 +555,7 @@ class BaseScreen(AskingScreen):
             return
         from ko_tui.util.files import short_path
 
-        name = f"ko-tui-{self.mode}-{time.strftime('%Y%m%d-%H%M%S')}{self.file_forms[0]}"
+        name = f"ko-tui-{self.mode}-{time.strftime('%Y%m%d-%H%M%S')}{self.file_suffixes[0]}"
         self.action_command_line(f"save {short_path(self.ko.save_folder / name)}")
 
     def take_save(self, words: str) -> None:
@@ -601,9 +599,9 @@ class BaseScreen(AskingScreen):
 
     def action_object(self) -> None:
         """Show the object behind the current line."""
-        self.open_object(self.object_here())
+        self.open_object(self.current_object())
 
-    def open_object(self, found: Found) -> None:
+    def open_object(self, found: ObjectLookup) -> None:
         """Show an object as YAML, or the northbound row if there is none."""
 
         def question(session: Session, _cancel: Cancel) -> tuple[str, str] | None:
@@ -621,11 +619,11 @@ class BaseScreen(AskingScreen):
         if found is None:
             arrived(None)
         else:
-            self.ask("object-yaml", question, arrived, label=tr("finding the object"), opens=True)
+            self.run_task("object-yaml", question, arrived, label=tr("finding the object"), opens=True)
 
     def open_trace(self, request: TraceRequest) -> None:
         """Trace a packet and show the result."""
-        self.ask(
+        self.run_task(
             "trace",
             lambda session, cancel: session.trace(session.plan(request), cancel=cancel),
             lambda result: self.app.push_screen(make_screen("trace result", result)),
@@ -643,20 +641,20 @@ class BaseScreen(AskingScreen):
                 self.tell(tr("The datapath of this flow is not known."), "warn")
 
         find = lambda session, _cancel: datapath_of(session, match, stage)  # noqa: E731
-        self.ask("jump", find, arrived, label=tr("looking for its datapath"), opens=True)
+        self.run_task("jump", find, arrived, label=tr("looking for its datapath"), opens=True)
 
-    def node_here(self) -> str:
+    def current_node(self) -> str:
         """Return the node of the current line; "" when there is none."""
         return ""
 
-    def port_here(self) -> str:
+    def current_port(self) -> str:
         """Return the logical port of the current line's pod; "" when there is none."""
         return ""
 
     def action_logs(self) -> None:
         """Follow the logs of the daemons that connect pods on the current line's node."""
-        if node := self.node_here():
-            self.app.push_screen(make_screen("logs", self.mode, node, self.port_here()))
+        if node := self.current_node():
+            self.app.push_screen(make_screen("logs", self.mode, node, self.current_port()))
         else:
             self.tell(tr("No node on this line."), "warn")
 
@@ -711,7 +709,7 @@ class BaseScreen(AskingScreen):
             else:
                 self.tell(tr("This text cannot be explained."), "warn")
 
-        self.ask("explain", question, explained, label=tr("explaining"), opens=True)
+        self.run_task("explain", question, explained, label=tr("explaining"), opens=True)
 
     def action_pick_namespace(self) -> None:
         self.action_command_line("ns ")
@@ -747,7 +745,7 @@ class BaseScreen(AskingScreen):
 
             return session_at(self.ko.session_holder.present or session, words, cancel=cancel)
 
-        self.ask("at", question, self.ko.change_time, label=tr("reading the log of the databases"))
+        self.run_task("at", question, self.ko.change_time, label=tr("reading the log of the databases"))
 
     def action_pick_context(self) -> None:
         if self.ko.reopen is None:
@@ -762,7 +760,7 @@ class BaseScreen(AskingScreen):
         from ko_tui.screens.completion import names_of
 
         def listed(names: list[str]) -> None:
-            self.ko.known["context"] = names
+            self.ko.completion_names["context"] = names
             if words in names:
                 self.ko.change_context(words)
             else:
@@ -772,7 +770,7 @@ class BaseScreen(AskingScreen):
                 )
 
         # Looked up before the open one is closed; a kubeconfig that cannot be read says so when opened.
-        self.ask(
+        self.run_task(
             "contexts",
             partial(names_of, "context"),
             listed,
@@ -849,7 +847,7 @@ class BaseScreen(AskingScreen):
             self._retry_left = retry_in or RETRY_SECONDS[min(self._retries, len(RETRY_SECONDS) - 1)]
             self._retries += 1
             self._retry = self.set_interval(1.0, self._count_down)
-        self.show_place()
+        self.update_title()
 
     def show_reason(self, said: Sequence[str]) -> None:
         """Show why there is nothing in its place, one paragraph each."""
@@ -867,7 +865,7 @@ class BaseScreen(AskingScreen):
         if self._retry_left <= 0 and not self._retries_itself:
             self._stop_retry()
             self.load()
-        self.show_place()
+        self.update_title()
 
     def _stop_retry(self) -> None:
         if self._retry is not None:
@@ -938,7 +936,7 @@ class BaseScreen(AskingScreen):
             self.show_details()
         if understood.problem:
             self.tell(understood.problem, "warn")
-        self.show_place()
+        self.update_title()
         if view.finding is not None:
             self.look(view, view.finding)
 
@@ -993,7 +991,7 @@ class BaseScreen(AskingScreen):
         elif event.sign == ":":
             self.run_line(event.text)
         else:
-            self.answered_prompt(event.sign, event.text)
+            self.prompt_submitted(event.sign, event.text)
 
     @on(PromptLine.Closed)
     def _prompt_closed(self, event: PromptLine.Closed) -> None:
@@ -1004,7 +1002,7 @@ class BaseScreen(AskingScreen):
             self.focus_list()
         self.done_typing()
 
-    def answered_prompt(self, sign: str, text: str) -> None:
+    def prompt_submitted(self, sign: str, text: str) -> None:
         """Take what was typed behind a sign of the screen's own."""
 
     def focus_list(self) -> None:

@@ -15,10 +15,10 @@ from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import N_, plural, tr
 from ko_tui.render.lines import Line, folded, plain
 from ko_tui.screens.base import BaseScreen
-from ko_tui.screens.builder import FormScreen
 from ko_tui.screens.command_words import read_words
-from ko_tui.screens.questions import BackgroundTask
-from ko_tui.screens.trace_form import Matcher
+from ko_tui.screens.trace.builder import FormScreen
+from ko_tui.screens.trace.fields import Matcher
+from ko_tui.screens.worker import BackgroundTask
 from ko_tui.util.regex import regex
 from ko_tui.widgets.commands import Command
 from ko_tui.widgets.form import ChoiceList, Field, FieldInput, fitting_words
@@ -102,7 +102,7 @@ class CaptureScreen(FormScreen):
     def arrived(self, answer: tuple[Inventory, Matcher]) -> None:
         if self.saved or (self._trouble is not None and not self.seen):
             self.view.show_text(tr(self._advice()))
-        self.had(self.count_words)
+        self.had(self.count_text)
         super().arrived(answer)
 
     def hints(self) -> Sequence[tuple[str, str]]:
@@ -120,7 +120,7 @@ class CaptureScreen(FormScreen):
     def list_view(self) -> LineView | None:
         return self.view
 
-    def arrive(self, words: str) -> None:
+    def apply_args(self, words: str) -> None:
         """Fill in ``ENDPOINT [FILTER]``; with a filter or an option of ``ko-tui tcpdump`` start the capture at once."""
         given = read_words("capture", words)
         endpoint, _, expression = given.rest.partition(" ")
@@ -223,8 +223,8 @@ class CaptureScreen(FormScreen):
                 on_command=commands.append,
             )
 
-        self.ask("capture", question, self._ended, label=tr("capturing"), failed=self._failed)
-        self._capture = self.questions["capture"]
+        self.run_task("capture", question, self._ended, label=tr("capturing"), failed=self._failed)
+        self._capture = self.tasks["capture"]
         self._timer.resume()
 
     def _show_arrived(self, over: bool = False) -> None:
@@ -266,8 +266,8 @@ class CaptureScreen(FormScreen):
                 else "what follows is counted; a pcap file would keep it"
             )
             self._note(tr("Only {kept:,} lines are shown: {rest}.", kept=KEPT, rest=rest))
-        self.count_words = plural(self.seen, "{count:,} packet", "{count:,} packets")
-        self.show_place()
+        self.count_text = plural(self.seen, "{count:,} packet", "{count:,} packets")
+        self.update_title()
 
     def _ended(self, problems: list[str]) -> None:
         self._show_arrived(over=True)

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
     from ko_tui.backend.session import Session
     from ko_tui.render.lines import Line, Tone
-    from ko_tui.screens.questions import Shared
+    from ko_tui.screens.worker import AppState
 
 
 class CommandHost(Protocol):
@@ -30,11 +30,11 @@ class CommandHost(Protocol):
     @property
     def app(self) -> App[Any]: ...
     @property
-    def ko(self) -> Shared: ...
+    def ko(self) -> AppState: ...
     @property
     def session(self) -> Session | None: ...
     @property
-    def ask(self) -> Callable[..., object]: ...
+    def run_task(self) -> Callable[..., object]: ...
     def tell(self, words: str, tone: Tone = "") -> None: ...
     def begin_visit(self, mode: str, words: str) -> None: ...
     def show_text(self, title: str, *, lines: Sequence[Line] | None = None) -> None: ...
@@ -67,12 +67,12 @@ def run_word(screen: CommandHost, name: str, text: str) -> None:
     place = place_of(text)
     elsewhere = next((place for place, command in every_command() if name in command.colon), "")
     if place is not None:
-        screen.ko.commands_typed.add(text)
+        screen.ko.command_history.add(text)
         if place[0] != "console":
             read_words("", text, name)
         screen.begin_visit(*place)
     elif name in PRINTED and (not elsewhere or text != name):
-        screen.ko.commands_typed.add(text)
+        screen.ko.command_history.add(text)
         _show_printed(screen, name, text)
     elif elsewhere:
         screen.tell(tr(":{name} works on this view: {place}", name=name, place=elsewhere), "bad")
@@ -81,7 +81,7 @@ def run_word(screen: CommandHost, name: str, text: str) -> None:
 
 
 def _show_printed(screen: CommandHost, name: str, text: str) -> None:
-    screen.ask(
+    screen.run_task(
         "printed",
         partial(printed, text),
         lambda lines: screen.show_text(text, lines=lines),

@@ -19,7 +19,7 @@ from ko_tui.render.highlight import Language
 from ko_tui.render.lines import Line
 from ko_tui.screens.command_words import option_names, split_words
 from ko_tui.screens.registry import commands_here
-from ko_tui.screens.trace_form import BY_NAME, NAMED_PORTS
+from ko_tui.screens.trace.fields import BY_NAME, NAMED_PORTS
 from ko_tui.util.files import own_program
 from ko_tui.util.regex import regex
 from ko_tui.widgets.commands import Command, by_colon
@@ -28,7 +28,7 @@ from ko_tui.widgets.prompt import Completer, PromptLine
 if TYPE_CHECKING:
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
-    from ko_tui.screens.questions import AskingScreen
+    from ko_tui.screens.worker import WorkerScreen
 
 # -- Names for completion, asked once a session: endpoints, nodes, switches, routers, contexts --
 
@@ -49,10 +49,10 @@ def names_of(kind: str, session: Session, cancel: Cancel) -> list[str]:
     return [e.key for e in ends]
 
 
-def learn(screen: AskingScreen, kind: str) -> None:
+def learn(screen: WorkerScreen, kind: str) -> None:
     """Query the names of a kind once per session; a failed query is not repeated."""
-    known = screen.ko.known
-    asked = screen.ko.names_asked
+    known = screen.ko.completion_names
+    asked = screen.ko.requested_names
     name = "endpoint" if kind == "trace" else kind
     if name not in ("endpoint", "node", "datapath", "context", "namespace") or name in known or name in asked:
         return
@@ -64,14 +64,14 @@ def learn(screen: AskingScreen, kind: str) -> None:
         known[name] = names
         screen.query_one(PromptLine).offer_again()
 
-    screen.ask(f"names-{name}", partial(names_of, name), arrived)
+    screen.run_task(f"names-{name}", partial(names_of, name), arrived)
 
 
 MOST = 200
 PROTOCOLS = ("tcp", "udp", "icmp", "sctp", "arp request", "nd")
 
 
-def completer(screen: AskingScreen, file_forms: Sequence[str] = ()) -> Completer:
+def completer(screen: WorkerScreen, file_suffixes: Sequence[str] = ()) -> Completer:
     """Return the completer for the command line opened on ``screen``, which saves files of these suffixes."""
     commands = [command for _, command in commands_here(screen) if command.colon]
 
@@ -91,8 +91,8 @@ def completer(screen: AskingScreen, file_forms: Sequence[str] = ()) -> Completer
         if command is None:
             return spoken(screen, text)
         if command.complete == "file":
-            form = next(filter(words.endswith, file_forms), "")
-            others = [f for f in file_forms if words and f != form]
+            form = next(filter(words.endswith, file_suffixes), "")
+            others = [f for f in file_suffixes if words and f != form]
             return [(f"{name} {words.removesuffix(form)}{f}", "file") for f in (*others, form) if others]
         before, _, last = text.rpartition(" ")
         if options := option_names(command.id.removeprefix("go."), last):
@@ -105,13 +105,13 @@ def completer(screen: AskingScreen, file_forms: Sequence[str] = ()) -> Completer
     return complete
 
 
-def spoken(screen: AskingScreen, text: str) -> Sequence[tuple[str, str]]:
+def spoken(screen: WorkerScreen, text: str) -> Sequence[tuple[str, str]]:
     """Return the arguments of a tool, as the console completes them."""
     mode, words = place_of(text) or ("", "")
-    return completions(text, screen.ko.known) if mode == "console" and words == text else ()
+    return completions(text, screen.ko.completion_names) if mode == "console" and words == text else ()
 
 
-def _ports_of(screen: AskingScreen, destination: str, protocol: str) -> dict[int, str]:
+def _ports_of(screen: WorkerScreen, destination: str, protocol: str) -> dict[int, str]:
     """Return the ports that the destination serves, each with its name; unless it is a Service then the common ones."""
     inventory = screen.session.answers.peek("inventory") if screen.session is not None else None
     ends = inventory.value.endpoints if inventory is not None else ()
@@ -121,9 +121,9 @@ def _ports_of(screen: AskingScreen, destination: str, protocol: str) -> dict[int
     return served | {number: name for name, number in common.items() if number not in served}
 
 
-def arguments(screen: AskingScreen, command: Command, words: str) -> list[tuple[str, str]]:
+def arguments(screen: WorkerScreen, command: Command, words: str) -> list[tuple[str, str]]:
     """Return the completions of a command's arguments, each with what it is."""
-    known = screen.ko.known
+    known = screen.ko.completion_names
     before, _, last = words.rpartition(" ")
     lead = f"{before} " if before else ""
     if command.complete == "trace":

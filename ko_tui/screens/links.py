@@ -12,7 +12,7 @@ if TYPE_CHECKING:
     from ko_tui.ovn.explain.model import ObjectRef
 
     # An object, or what finds it in a thread.
-    Found = ObjectRef | Callable[[Session], ObjectRef | None] | None
+    ObjectLookup = ObjectRef | Callable[[Session], ObjectRef | None] | None
 
 
 def datapath_of(session: Session, match: str, stage: str) -> str:
@@ -25,7 +25,7 @@ def datapath_of(session: Session, match: str, stage: str) -> str:
     return next((d.name for d in known if d.tunnel_key == key), known[0].name if known else "")
 
 
-def behind_flow(session: Session, uuid: str) -> ObjectRef | None:
+def flow_object(session: Session, uuid: str) -> ObjectRef | None:
     """Return the northbound row behind a logical flow, with its owners; None when OVN names none."""
     return session.objects([uuid]).get(uuid)
 

@@ -16,7 +16,7 @@ from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.side_pane import SidePane
 
 if TYPE_CHECKING:
-    from ko_tui.screens.links import Found
+    from ko_tui.screens.links import ObjectLookup
 
 Row = TypeVar("Row")
 BORDERS = 2  # lines of a panel that are not its content
@@ -37,7 +37,7 @@ class TableScreen(BaseScreen, Generic[Row]):
     def open_row(self, row: Row) -> None:
         """Open what Enter on a row shows."""
 
-    def object_of(self, row: Row) -> Found:
+    def object_of(self, row: Row) -> ObjectLookup:
         """Return the object behind a row, or what finds it in a thread."""
         return None
 
@@ -51,13 +51,13 @@ class TableScreen(BaseScreen, Generic[Row]):
         if (row := self.selected_row()) is not None:
             self.open_row(row)
 
-    def object_here(self) -> Found:
+    def current_object(self) -> ObjectLookup:
         return self.object_of(self.table.current) if self.table.current is not None else None
 
-    def node_here(self) -> str:
+    def current_node(self) -> str:
         return getattr(self.table.current, "node", "")
 
-    def port_here(self) -> str:
+    def current_port(self) -> str:
         return getattr(self.table.current, "lsp", "")
 
 

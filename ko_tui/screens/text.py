@@ -13,7 +13,7 @@ from ko_tui.render.follow import count_lines, follow_lines
 from ko_tui.render.highlight import colour_for
 from ko_tui.render.lines import FRAME, Line, Tone, glyphs, text_lines
 from ko_tui.screens.base import BaseScreen
-from ko_tui.screens.links import behind_flow
+from ko_tui.screens.links import flow_object
 from ko_tui.util.regex import regex
 from ko_tui.widgets.commands import Command, object_command
 from ko_tui.widgets.line_view import TextView
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.trace.model import TraceResult
     from ko_tui.ovn.explain.logs import Message
     from ko_tui.ovn.explain.model import ObjectRef
-    from ko_tui.screens.links import Found
+    from ko_tui.screens.links import ObjectLookup
 
 
 FILTER = Command("text.filter", "slash", N_("Find; n: next, N: previous"), N_("/find"), action="filter")
@@ -83,8 +83,8 @@ class TextScreen(BaseScreen):
     def load(self, *, fresh: bool = False) -> None:
         super().load(fresh=fresh)
         for view in () if self.topic else self.query(TextView):
-            self.count_words = plural(view.line_count(), "{count:,} line", "{count:,} lines")
-        self.show_place()
+            self.count_text = plural(view.line_count(), "{count:,} line", "{count:,} lines")
+        self.update_title()
 
     def action_refresh(self) -> None:
         if self.topic:
@@ -101,15 +101,15 @@ class WhyNotScreen(TextScreen):
 
     commands: ClassVar[tuple[Command, ...]] = (object_command("why-not"), FILTER)
 
-    def __init__(self, mode: str, title: str, lines: Sequence[Line], find: Found) -> None:
+    def __init__(self, mode: str, title: str, lines: Sequence[Line], find: ObjectLookup) -> None:
         super().__init__(mode, title, lines=lines)
         self.find = find
 
-    def object_here(self) -> Found:
+    def current_object(self) -> ObjectLookup:
         """Return what finds the object behind the flow under the cursor; above the flows, the one that decided."""
         for text in reversed(self.view.texts[: self.view.cursor + 1]):
             if flow := _FLOW.match(text):
-                return lambda session: behind_flow(session, flow["uuid"])
+                return lambda session: flow_object(session, flow["uuid"])
         return self.find
 
 
@@ -132,7 +132,7 @@ class ExplanationScreen(TextScreen):
     def raw_text(self) -> tuple[str, str]:
         return self.text, "plain"
 
-    def object_here(self) -> Found:
+    def current_object(self) -> ObjectLookup:
         """Return the first object that the current line names, else the lines below it."""
         from ko_tui.ovn.explain.objects import words_in
 
@@ -159,8 +159,8 @@ class CommandsScreen(TextScreen):
         self.commands_shown = len(commands)
 
     def load(self, *, fresh: bool = False) -> None:
-        self.count_words = plural(self.commands_shown, "{count:,} line", "{count:,} lines")
-        self.show_place()
+        self.count_text = plural(self.commands_shown, "{count:,} line", "{count:,} lines")
+        self.update_title()
 
     def hints(self) -> Sequence[tuple[str, str]]:
         return (("y", tr("copy the command")), ("s", tr("save all")))
@@ -279,11 +279,11 @@ class FollowScreen(TextScreen):
                 result,
                 probe=probe,
                 cancel=cancel,
-                on_text=lambda text: self.heard(cancel, text, latest=True),
-                on_counts=lambda ways: self.heard(cancel, ways),
+                on_text=lambda text: self.report_progress(cancel, text, latest=True),
+                on_counts=lambda ways: self.report_progress(cancel, ways),
             )
 
-        self.ask(
+        self.run_task(
             "follow",
             question,
             self._arrived,

@@ -87,7 +87,7 @@ class WhatIfScreen(TextScreen):
     def hints(self) -> Sequence[tuple[str, str]]:
         return (("enter", self.enter),)
 
-    def arrive(self, words: str) -> None:
+    def apply_args(self, words: str) -> None:
         self.crumb = words
         self.topic = "what-if"
         self.taken_at = 0.0

@@ -19,7 +19,7 @@ async def test_on_the_real_cluster_bridges_are_offered_and_output_comes(
     async with running(
         (120, 40), open_session=lambda: open_session(options), settings=STARTS, settle=False
     ) as driven:
-        await driven.until(lambda: driven.app.known.get("node"))
+        await driven.until(lambda: driven.app.completion_names.get("node"))
         await driven.until(lambda: driven.app.screen.query_one(PromptLine).sign)
         await driven.paste("ofctl kube-ovn-worker dump-flows ")
         await driven.sees("br-provider", "br-int")

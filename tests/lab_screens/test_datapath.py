@@ -10,11 +10,11 @@ import pytest
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.config import Settings
 from ko_tui.render.export import FORMS, export
-from ko_tui.screens.datapath import DatapathScreen
-from ko_tui.screens.flows import FlowsScreen
-from ko_tui.screens.openflow import NodeFlowsScreen
-from ko_tui.screens.questions import Answered, Failed
+from ko_tui.screens.flows.logical import FlowsScreen
+from ko_tui.screens.flows.openflow import NodeFlowsScreen
 from ko_tui.screens.text import TextScreen
+from ko_tui.screens.trace.datapath import DatapathScreen
+from ko_tui.screens.worker import TaskError, TaskResult
 from ko_tui.widgets.line_view import LineView
 from tests.lab.places import until
 from tests.lab.release import ingress_table
@@ -38,7 +38,7 @@ def opening(running_lab: RunningLab):  # type: ignore[no-untyped-def]
 
 
 def topics(driven: Driven) -> list[str]:
-    return [message.topic for message in driven.heard(Answered)]
+    return [message.topic for message in driven.heard(TaskResult)]
 
 
 @lab
@@ -50,7 +50,7 @@ async def test_the_openflow_of_a_trace_as_a_tree(running: Running, running_lab: 
         await driven.until(lambda: isinstance(driven.app.screen, DatapathScreen), "the tree")
         await driven.settled()
         screen = driven.app.screen
-        assert topics(driven).count("datapath") == 1 and not driven.heard(Failed)
+        assert topics(driven).count("datapath") == 1 and not driven.heard(TaskError)
         shown = driven.text()
         assert re.search(r"(\d+) of \1 stages met", shown)
         assert "kube-ovn-worker  in by client.default" in shown and "ls_in_check_port_sec" in shown
@@ -223,7 +223,7 @@ async def test_the_engine_is_proposed_and_switched(running: Running, running_lab
     async with running((160, 48), open_session=opening(running_lab), settings=START) as driven:
         builder = driven.app.screen
         await driven.until(lambda: builder.proposal is not None)
-        assert [m.topic for m in driven.heard(Answered)].count("engine") == 1
+        assert [m.topic for m in driven.heard(TaskResult)].count("engine") == 1
         assert builder.proposal.engine == "ovn-trace" and 0 < (builder.proposal.flows or 0) < 5_000
         for name, value in (
             ("source", "default/client"),

@@ -9,9 +9,9 @@ import pytest
 
 from ko_tui.backend.operations.temporary_objects import COLLECTOR_SET
 from ko_tui.backend.session import Session, SessionOptions, open_session
-from ko_tui.screens.builder import BuilderScreen
 from ko_tui.screens.dialogs import TypedConfirmation
-from ko_tui.screens.drops import DropsScreen, PacketsScreen
+from ko_tui.screens.drops.counters import DropsScreen, PacketsScreen
+from ko_tui.screens.trace.builder import BuilderScreen
 from tests.lab.running import RunningLab
 from tests.lab_tests.test_drops import KINDS, send
 from tests.screens.conftest import Running

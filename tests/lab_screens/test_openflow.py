@@ -6,7 +6,7 @@ import pytest
 
 from ko_tui.backend.session import SessionOptions, open_session
 from ko_tui.config import Settings
-from ko_tui.screens.openflow import NodeFlowsScreen
+from ko_tui.screens.flows.openflow import NodeFlowsScreen
 from tests.lab.running import RunningLab
 from tests.screens.conftest import Running
 from tests.screens.driving import drives

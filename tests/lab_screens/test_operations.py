@@ -11,7 +11,7 @@ import pytest
 
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.screens.dialogs import TypedConfirmation
-from ko_tui.screens.questions import Answered, Heard
+from ko_tui.screens.worker import Progress, TaskResult
 from tests.lab.running import RunningLab
 from tests.screens.conftest import Running
 from tests.screens.driving import drives
@@ -35,7 +35,7 @@ async def test_a_diagnosis_of_the_real_cluster(
         await driven.paste("ovn-default")
         await driven.press("enter")
         await driven.sees("Diagnosis of subnet", "diagnose subnet ovn-default", " checks")
-        assert driven.heard(Heard) or [m for m in driven.heard(Answered) if m.topic == "operation"]
+        assert driven.heard(Progress) or [m for m in driven.heard(TaskResult) if m.topic == "operation"]
         await driven.sees("more passed (v: show them)")
         await driven.press("v")
         await driven.until(lambda: "more passed" not in driven.text())
@@ -43,10 +43,10 @@ async def test_a_diagnosis_of_the_real_cluster(
         await driven.command(f"save {tmp_path}/report.txt")
         await driven.sees("Saved to")
         assert "Diagnosis of subnet" in (tmp_path / "report.txt").read_text()
-        answered = len([m for m in driven.heard(Answered) if m.topic == "operation"])
+        answered = len([m for m in driven.heard(TaskResult) if m.topic == "operation"])
         await driven.press("r")
         await driven.until(
-            lambda: len([m for m in driven.heard(Answered) if m.topic == "operation"]) > answered
+            lambda: len([m for m in driven.heard(TaskResult) if m.topic == "operation"]) > answered
         )
 
 

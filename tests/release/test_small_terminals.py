@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.screens.flows import FlowsScreen
+from ko_tui.screens.flows.logical import FlowsScreen
 from ko_tui.screens.text import TextScreen
-from ko_tui.screens.trace import TraceScreen
+from ko_tui.screens.trace.result import TraceScreen
 from ko_tui.widgets.commands import PLACES
 from ko_tui.widgets.prompt import PromptLine
 from tests.screens.conftest import Running, open_demo, own_files, running

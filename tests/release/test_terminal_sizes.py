@@ -6,7 +6,7 @@ import pytest
 from rich.cells import cell_len
 from textual.widgets import Input
 
-from ko_tui.screens.trace import TraceScreen
+from ko_tui.screens.trace.result import TraceScreen
 from ko_tui.widgets.commands import PLACES
 from tests.screens.conftest import Driven, Running, open_demo, own_files, running
 

@@ -28,7 +28,7 @@ from ko_tui.config import Settings
 from ko_tui.i18n import set_language
 from ko_tui.render.lines import use_glyphs
 from ko_tui.screens.timing import Timing
-from ko_tui.screens.trace import TraceScreen
+from ko_tui.screens.trace.result import TraceScreen
 from ko_tui.widgets.bars import age_words
 from ko_tui.widgets.commands import Place
 from tests.screens.driving import _watch_commands  # noqa: F401 (a fixture for every test here)
@@ -133,7 +133,7 @@ class Driven:
 
     async def settled(self) -> None:
         """Wait until nothing is asked any more."""
-        await self.until(lambda: not getattr(self.app.screen, "questions", None), "all questions answered")
+        await self.until(lambda: not getattr(self.app.screen, "tasks", None), "all questions answered")
 
     async def press(self, *keys: str) -> None:
         """Press keys one after another; each is obeyed before the next. Pilot's own way sleeps at every key."""

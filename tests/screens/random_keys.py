@@ -24,7 +24,7 @@ from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.config import Settings
 from ko_tui.errors import KoError
 from ko_tui.screens.base import BaseScreen
-from ko_tui.screens.questions import Unexpected
+from ko_tui.screens.worker import InternalError
 from ko_tui.terminal.driver import Reader
 from ko_tui.widgets.prompt import PromptLine
 
@@ -69,11 +69,11 @@ async def session(seed: int, count: int = KEYS) -> None:
     """Run one session. Raises what ended it, and Unexpected for a defect that was shown."""
     chance = random.Random(-seed)
     app = KoTuiApp(demo, settings=Settings(start=chance.choice(("pods", "status", "trace", "pipeline"))))
-    mistakes: list[Unexpected] = []
+    mistakes: list[InternalError] = []
     shown = BaseScreen.show_failure
 
     def noted(screen: BaseScreen, error: KoError) -> None:
-        if isinstance(error, Unexpected):
+        if isinstance(error, InternalError):
             mistakes.append(error)
         shown(screen, error)
 

@@ -14,8 +14,8 @@ from ko_tui.backend.session import Session, SessionOptions
 from ko_tui.config import Settings
 from ko_tui.render.lines import plain
 from ko_tui.screens.completion import completions, node_of
-from ko_tui.screens.console import differences
-from ko_tui.screens.questions import Answered, Failed, Heard
+from ko_tui.screens.console.screen import differences
+from ko_tui.screens.worker import Progress, TaskError, TaskResult
 from ko_tui.widgets.prompt import PromptLine
 from tests.screens.conftest import Driven, Running, open_demo
 from tests.screens.driving import drives
@@ -50,7 +50,9 @@ async def console(
     session = Session(source, SessionOptions(kube_ovn_namespace="kube-system"))  # type: ignore[arg-type]
     async with running(size, open_session=lambda: session, settings=STARTS, settle=False) as driven:
         await driven.until(lambda: driven.app.screen.query_one(PromptLine).sign)
-        await driven.until(lambda: {"node", "datapath"} <= set(driven.app.known), "names for completion")
+        await driven.until(
+            lambda: {"node", "datapath"} <= set(driven.app.completion_names), "names for completion"
+        )
         yield driven, source
 
 
@@ -101,8 +103,8 @@ async def test_a_line_is_run_searched_and_run_again(running: Running) -> None:
     async with console(running, said) as (driven, source):
         await give(driven, "nbctl show")
         await driven.sees("60 lines", "line 3 here")
-        assert [m for m in driven.heard(Heard) if m.topic == "tool"], "streamed"
-        assert [m for m in driven.heard(Answered) if m.topic == "tool"][-1].value.argv[0] == "ovn-nbctl"
+        assert [m for m in driven.heard(Progress) if m.topic == "tool"], "streamed"
+        assert [m for m in driven.heard(TaskResult) if m.topic == "tool"][-1].value.argv[0] == "ovn-nbctl"
         await driven.press("slash")
         await driven.paste("here")
         await driven.press("enter")
@@ -210,7 +212,7 @@ async def test_what_may_not_run_says_why_and_does_not(
         for word in words:
             assert word in said
         assert not [w for w in source.ran if "ovn-nbctl" in w or "exit" in w or "add-flow" in w]
-        assert driven.heard(Failed) or "split" in said or "not a shell" in said
+        assert driven.heard(TaskError) or "split" in said or "not a shell" in said
         shown = driven.text().replace("\n", " ")
         assert words[0].split()[0].strip("'") in shown
 
@@ -219,7 +221,7 @@ async def test_what_may_not_run_says_why_and_does_not(
 async def test_watching_marks_the_words_that_changed(
     running: Running, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("ko_tui.screens.console.WATCH_SECONDS", 0.1)
+    monkeypatch.setattr("ko_tui.screens.console.screen.WATCH_SECONDS", 0.1)
     first = "cookie=0x1, duration=1.2s, n_packets=5\ncookie=0x2, duration=1.2s, n_packets=0\ngone"
     second = "cookie=0x1, duration=9.9s, n_packets=7\ncookie=0x2, duration=9.9s, n_packets=0\nnew words"
     async with console(running, first, second) as (driven, _):
@@ -268,7 +270,7 @@ async def test_a_command_that_hangs_can_be_stopped(running: Running) -> None:
         await driven.sees("running")
         await driven.press("ctrl+c")
         await driven.sees("Stopped: running")
-        assert not driven.app.screen.questions
+        assert not driven.app.screen.tasks
         source.hold.set()
 
 

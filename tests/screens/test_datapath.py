@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from ko_tui.config import Settings
-from ko_tui.screens.questions import Failed
+from ko_tui.screens.worker import TaskError
 from tests.screens.conftest import Running
 from tests.screens.recorded import open_recorded
 
@@ -16,5 +16,5 @@ async def test_a_recorded_cluster_says_why_there_is_none(running: Running) -> No
 
         await driven.traced(f"{CLIENT} svc/kube-system/kube-dns udp 53")
         await driven.press("O")
-        await driven.until(lambda: [m for m in driven.heard(Failed) if m.topic == "datapath"])
+        await driven.until(lambda: [m for m in driven.heard(TaskError) if m.topic == "datapath"])
         await driven.sees("ofproto/trace needs a live cluster", "snapshot")

@@ -12,9 +12,9 @@ from ko_tui.backend.drops.counters import Drops, look
 from ko_tui.backend.drops.sampling import DroppedPacket
 from ko_tui.backend.session import Session
 from ko_tui.config import Settings
-from ko_tui.screens.builder import BuilderScreen
-from ko_tui.screens.drops import DropsScreen, PacketsScreen
-from ko_tui.screens.questions import Answered
+from ko_tui.screens.drops.counters import DropsScreen, PacketsScreen
+from ko_tui.screens.trace.builder import BuilderScreen
+from ko_tui.screens.worker import TaskResult
 from tests.screens.conftest import Driven, Running, open_demo
 from tests.screens.driving import drives
 
@@ -114,14 +114,14 @@ def counting(monkeypatch: pytest.MonkeyPatch) -> Counting:
         "ko_tui.backend.drops.counters.look", lambda _, before, cancel: found(before, cancel=cancel)
     )
     monkeypatch.setattr(Session, "live", True)
-    monkeypatch.setattr("ko_tui.screens.drops.FIRST_SECONDS", 0.01)
-    monkeypatch.setattr("ko_tui.screens.drops.LEAST_SECONDS", 0.01)
-    monkeypatch.setattr("ko_tui.screens.drops.NODES_A_SECOND", 1000)
+    monkeypatch.setattr("ko_tui.screens.drops.counters.FIRST_SECONDS", 0.01)
+    monkeypatch.setattr("ko_tui.screens.drops.counters.LEAST_SECONDS", 0.01)
+    monkeypatch.setattr("ko_tui.screens.drops.counters.NODES_A_SECOND", 1000)
     return found
 
 
 def drops_read(driven: Driven) -> int:
-    return len([m for m in driven.heard(Answered) if m.topic == "drops"])
+    return len([m for m in driven.heard(TaskResult) if m.topic == "drops"])
 
 
 @drives("drops.pause")
@@ -143,10 +143,10 @@ async def test_it_is_read_again_while_it_is_looked_at_and_no_longer(
         await driven.press("U")
         await driven.until(lambda: counting.looks > looks)
         await driven.press("2")
-        await driven.until(lambda: driven.app.current_mode == "pods" and not screen.questions)
+        await driven.until(lambda: driven.app.current_mode == "pods" and not screen.tasks)
         looks = counting.looks
         screen._refresh()
-        assert counting.looks == looks and not screen.questions
+        assert counting.looks == looks and not screen.tasks
         await driven.press("7")
         await driven.until(lambda: counting.looks > looks)
 
@@ -172,7 +172,7 @@ def dropped(number: int) -> DroppedPacket:
 
 
 async def test_the_newest_packets_stay_in_sight(running: Running, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("ko_tui.screens.drops.KEPT", 60)
+    monkeypatch.setattr("ko_tui.screens.drops.counters.KEPT", 60)
     async with running((120, 40), open_session=open_demo, settings=STARTS) as driven:
         screen = PacketsScreen()
         await driven.app.push_screen(screen)

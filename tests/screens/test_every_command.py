@@ -27,7 +27,7 @@ def test_every_command_of_a_screen_or_widget_is_listed() -> None:
     """What is not listed has no help outside its screen and no id for the configuration file."""
     listed = {command.id for _, command in every_command()}
     for package in (ko_tui.screens, ko_tui.widgets):
-        for module in pkgutil.iter_modules(package.__path__, f"{package.__name__}."):
+        for module in pkgutil.walk_packages(package.__path__, f"{package.__name__}."):
             for thing in vars(importlib.import_module(module.name)).values():
                 if isinstance(thing, type) and isinstance(getattr(thing, "commands", None), tuple):
                     unlisted = {c.id for c in thing.commands} - listed - FORMS

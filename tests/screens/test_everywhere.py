@@ -11,10 +11,10 @@ from ko_tui.config import Settings
 from ko_tui.errors import UsageError
 from ko_tui.render.lines import plain
 from ko_tui.screens.completion import place_of
-from ko_tui.screens.pods import PodsScreen
-from ko_tui.screens.questions import Answered
+from ko_tui.screens.inventory.pods import PodsScreen
 from ko_tui.screens.registry import every_command
 from ko_tui.screens.text import TextScreen
+from ko_tui.screens.worker import TaskResult
 from ko_tui.widgets.bars import CrumbBar
 from ko_tui.widgets.commands import EVERYWHERE, PLACES, keymap_problems, split_keys, textual_keymap
 from ko_tui.widgets.line_table import LineTable
@@ -275,10 +275,10 @@ async def test_s_offers_a_path_and_saves_all_that_the_list_holds(
 @drives("app.exact", "app.raw", "app.refresh")
 async def test_where_nothing_is_behind_it_that_is_said(running: Running) -> None:
     async with running(open_session=open_demo) as driven:
-        before = len([m for m in driven.heard(Answered) if m.topic == "inventory"])
+        before = len([m for m in driven.heard(TaskResult) if m.topic == "inventory"])
         await driven.press("r")
         await driven.until(
-            lambda: len([m for m in driven.heard(Answered) if m.topic == "inventory"]) > before
+            lambda: len([m for m in driven.heard(TaskResult) if m.topic == "inventory"]) > before
         )
         for key, words in (("e", "No command was run"), ("R", "No raw output")):
             await driven.press(key)

@@ -17,7 +17,7 @@ from textual.css.stylesheet import Stylesheet
 
 from ko_tui.app import KoTuiApp
 from ko_tui.config import Settings
-from ko_tui.screens.pods import PodsScreen
+from ko_tui.screens.inventory.pods import PodsScreen
 from ko_tui.widgets.prompt import PromptLine
 from tests.screens.conftest import Driven
 from tests.screens.recorded import open_recorded
@@ -51,9 +51,9 @@ def test_nothing_of_the_cluster_is_imported_before_the_first_paint(tmp_path: Pat
         env={**os.environ, "XDG_CONFIG_HOME": str(tmp_path), "KO_TUI_STATE": str(tmp_path)},
     )
     imported = set(json.loads(done.stdout.splitlines()[0]))
-    assert "ko_tui.screens.pods" in imported
+    assert "ko_tui.screens.inventory.pods" in imported
     late = ("kubernetes", "urllib3", "h11", "msgspec", "ko_tui.backend.session", "ko_tui.backend.source")
-    later = {*late, "ko_tui.widgets.form", "ko_tui.screens.builder", "tomllib", "pygments"}
+    later = {*late, "ko_tui.widgets.form", "ko_tui.screens.trace.builder", "tomllib", "pygments"}
     assert not later & imported
 
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.screens.flow_filter import field_filter
-from ko_tui.screens.flows import FlowsScreen
-from ko_tui.screens.openflow import filter_flows
+from ko_tui.screens.flows.logical import FlowsScreen
+from ko_tui.screens.flows.logical_filter import field_filter
+from ko_tui.screens.flows.openflow import filter_flows
 from ko_tui.widgets.commands import BY_MODE
 from tests.screens.conftest import Running, open_demo
 from tests.screens.recorded import open_recorded

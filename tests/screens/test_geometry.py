@@ -18,7 +18,7 @@ from ko_tui.ovn.output.lflow_list import FlowStore
 from ko_tui.render.lines import plain
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.dialogs import TypedConfirmation, Window
-from ko_tui.screens.flows import FlowsScreen
+from ko_tui.screens.flows.logical import FlowsScreen
 from ko_tui.screens.text import TextScreen
 from ko_tui.widgets.bars import CrumbBar, KeyBar
 from ko_tui.widgets.line_view import TextView

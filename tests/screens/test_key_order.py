@@ -9,9 +9,9 @@ from typing import Any
 import pytest
 
 from ko_tui.backend.session import Session
-from ko_tui.screens.builder import BuilderScreen
-from ko_tui.screens.pods import PodsScreen
-from ko_tui.screens.trace import TraceScreen
+from ko_tui.screens.inventory.pods import PodsScreen
+from ko_tui.screens.trace.builder import BuilderScreen
+from ko_tui.screens.trace.result import TraceScreen
 from ko_tui.terminal.driver import Reader
 from ko_tui.widgets.prompt import PromptLine
 from tests.screens.conftest import TIMING, Driven, open_demo

@@ -8,7 +8,7 @@ import pytest
 
 from ko_tui.backend.source import ApiUnavailable
 from ko_tui.config import Settings
-from ko_tui.screens.trace import TraceScreen
+from ko_tui.screens.trace.result import TraceScreen
 from ko_tui.widgets.bars import age_words
 from tests.screens.conftest import Running, open_demo
 

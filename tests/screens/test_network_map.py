@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from ko_tui.screens.builder import BuilderScreen
-from ko_tui.screens.network_map import MapScreen
-from ko_tui.screens.pods import PodsScreen
+from ko_tui.screens.inventory.network_map import MapScreen
+from ko_tui.screens.inventory.pods import PodsScreen
+from ko_tui.screens.trace.builder import BuilderScreen
 from tests.screens.conftest import Running, open_demo
 from tests.screens.driving import drives
 

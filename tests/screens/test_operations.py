@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.config import Settings
-from ko_tui.screens.operation_list import OPERATIONS
-from ko_tui.screens.questions import Answered, Failed
+from ko_tui.screens.operations.definitions import OPERATIONS
+from ko_tui.screens.worker import TaskError, TaskResult
 from tests.screens.conftest import Driven, Running, open_demo
 from tests.screens.driving import drives
 
@@ -30,7 +30,7 @@ async def test_what_changes_the_cluster_is_refused_with_the_reason(running: Runn
         )
         assert len(driven.app.screen_stack) == 1, "a line has room for it, and keys go on"
         await driven.sees("OPERATION")
-        assert not [m for m in driven.heard(Answered) if m.topic == "operation"]
+        assert not [m for m in driven.heard(TaskResult) if m.topic == "operation"]
 
 
 @drives("operations.filter", "operations.pane", "list.choose", "app.back")
@@ -42,7 +42,7 @@ async def test_the_list_is_filtered_and_a_saved_cluster_says_what_it_cannot(runn
         await driven.press("enter")
         await driven.until(lambda: [o.name for o in driven.app.screen.table.shown()] == ["env-check"])
         await driven.press("enter")
-        await driven.until(lambda: [m for m in driven.messages if isinstance(m, (Answered, Failed))
+        await driven.until(lambda: [m for m in driven.messages if isinstance(m, (TaskResult, TaskError))
                                     and m.topic == "operation"])  # fmt: skip
         await driven.settled()
         assert "Traceback" not in driven.text()

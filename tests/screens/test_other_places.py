@@ -10,10 +10,10 @@ import pytest
 from ko_tui.backend.snapshot.source import SnapshotSource
 from ko_tui.backend.source import PodRef
 from ko_tui.config import Settings
-from ko_tui.screens.builder import BuilderScreen
-from ko_tui.screens.openflow import NodeFlowsScreen
-from ko_tui.screens.questions import Answered
+from ko_tui.screens.flows.openflow import NodeFlowsScreen
 from ko_tui.screens.text import TextScreen
+from ko_tui.screens.trace.builder import BuilderScreen
+from ko_tui.screens.worker import TaskResult
 from ko_tui.widgets.commands import BY_MODE
 from ko_tui.widgets.line_view import LineView
 from tests.screens.conftest import Driven, Running, open_demo
@@ -28,7 +28,7 @@ async def mode(driven: Driven, name: str) -> None:
 
 
 def answered(driven: Driven, topic: str) -> int:
-    return len({id(m) for m in driven.heard(Answered) if m.topic == topic})
+    return len({id(m) for m in driven.heard(TaskResult) if m.topic == topic})
 
 
 # -- Pods ---------------------------------------------------------------------------------------------------------
@@ -248,7 +248,7 @@ async def test_a_snapshot_says_below_the_form_that_it_cannot_capture(
         await driven.paste("default/client")
         await driven.press("enter")
         await driven.until(lambda: driven.text().count(words) == 2, "at the foot too")
-        assert "capture" not in driven.app.screen.questions
+        assert "capture" not in driven.app.screen.tasks
 
 
 @drives("capture.start", "capture.fields", "capture.filter", "app.back")

@@ -9,9 +9,9 @@ from typing import Any
 import pytest
 
 from ko_tui.config import Settings
-from ko_tui.screens.flows import FlowsScreen
-from ko_tui.screens.pipeline import PipelineScreen
-from ko_tui.screens.questions import Answered
+from ko_tui.screens.flows.datapaths import PipelineScreen
+from ko_tui.screens.flows.logical import FlowsScreen
+from ko_tui.screens.worker import TaskResult
 from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.prompt import PromptLine
 from tests.screens.conftest import Driven, Running, open_demo
@@ -236,9 +236,9 @@ async def test_the_commands_behind_it_its_text_and_its_age(running: Running, tmp
         await driven.command(f"save {tmp_path}/flows.txt")
         await driven.sees("Saved to")
         assert (tmp_path / "flows.txt").read_text().count("priority=") == 225
-        asked = len([m for m in driven.heard(Answered) if m.topic == "flows"])
+        asked = len([m for m in driven.heard(TaskResult) if m.topic == "flows"])
         await driven.press("r")
-        await driven.until(lambda: len([m for m in driven.heard(Answered) if m.topic == "flows"]) > asked)
+        await driven.until(lambda: len([m for m in driven.heard(TaskResult) if m.topic == "flows"]) > asked)
         await driven.press("y")
         await driven.sees("to the terminal")
 

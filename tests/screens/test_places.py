@@ -6,9 +6,9 @@ import re
 
 import pytest
 
-from ko_tui.screens.pods import PodsScreen
-from ko_tui.screens.questions import Answered
+from ko_tui.screens.inventory.pods import PodsScreen
 from ko_tui.screens.registry import every_command
+from ko_tui.screens.worker import TaskResult
 from ko_tui.widgets.commands import EVERYWHERE, PLACES, by_colon
 from ko_tui.widgets.line_view import LineView
 from tests.screens.conftest import TIMING, Running
@@ -20,7 +20,7 @@ async def test_it_starts_on_the_pods_with_count_and_age(running: Running) -> Non
         assert re.search(r"client-7c.*8-k2m4n", shown)
         assert " items" in shown and "read-only" in shown
         assert re.search(r"· (now|\d+ s ago) ", shown)
-        assert [m for m in driven.heard(Answered) if m.topic == "inventory"]
+        assert [m for m in driven.heard(TaskResult) if m.topic == "inventory"]
 
 
 @pytest.mark.sample(every=3)

@@ -17,8 +17,8 @@ from ko_tui.backend.session import Session, SessionOptions
 from ko_tui.backend.source import ApiUnavailable, Cancel, Listing, Resource, WatchEvent
 from ko_tui.config import Settings
 from ko_tui.screens.dialogs import ColumnChoice, ColumnList
-from ko_tui.screens.pods import InventoryChanged, PodsScreen
-from ko_tui.screens.questions import Answered
+from ko_tui.screens.inventory.pods import InventoryChanged, PodsScreen
+from ko_tui.screens.worker import TaskResult
 from ko_tui.widgets.commands import BY_MODE
 from ko_tui.widgets.line_table import haystack_of
 from ko_tui.widgets.line_view import LineView
@@ -162,7 +162,7 @@ async def test_details_come_part_by_part_and_errors_stand_in_their_place(running
         await driven.press("d")
         await driven.sees("Logical switch port", "Port binding", "Policies", "Services")
         await driven.until(lambda: "asking" not in driven.text(), "every part has come")
-        topics = {m.topic for m in driven.heard(Answered)}
+        topics = {m.topic for m in driven.heard(TaskResult)}
         assert {"detail-services", "detail-policies", "detail-annotations"} <= topics
         shown = driven.text()
         assert "allocated" in shown and "No interface on" in shown

@@ -5,9 +5,9 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.backend.reach import grid
-from ko_tui.screens.questions import Answered
-from ko_tui.screens.reach import ReachScreen
-from ko_tui.screens.trace import TraceScreen
+from ko_tui.screens.reach.sources import ReachScreen
+from ko_tui.screens.trace.result import TraceScreen
+from ko_tui.screens.worker import TaskResult
 from tests.screens.conftest import Running, open_demo
 from tests.screens.driving import drives
 
@@ -20,7 +20,7 @@ async def test_from_a_service_to_the_one_that_does_not_reach_it(running: Running
         await driven.press("W")
         await driven.until(lambda: isinstance(driven.app.screen, ReachScreen))
         await driven.sees("of 18 can connect", "No load balancer", "reachability of svc/default/w")
-        assert [m for m in driven.heard(Answered) if m.topic == "reach"]
+        assert [m for m in driven.heard(TaskResult) if m.topic == "reach"]
         await driven.press("slash")
         await driven.type("dhcp")
         await driven.press("enter")

@@ -6,8 +6,8 @@ import re
 
 import pytest
 
-from ko_tui.screens.flows import FlowsScreen
-from ko_tui.screens.pods import PodsScreen
+from ko_tui.screens.flows.logical import FlowsScreen
+from ko_tui.screens.inventory.pods import PodsScreen
 from tests.screens.conftest import Driven, Running, open_demo
 from tests.screens.driving import drives
 

@@ -7,7 +7,7 @@ import pytest
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.render.endpoint import endpoint_lines
 from ko_tui.render.lines import plain
-from ko_tui.screens.pod_commands import shell_commands
+from ko_tui.screens.inventory.pod_commands import shell_commands
 from ko_tui.screens.text import TextScreen
 from ko_tui.widgets.side_pane import SidePane
 from tests.screens.conftest import Running, open_demo

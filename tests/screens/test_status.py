@@ -21,8 +21,8 @@ from ko_tui.errors import KoError
 from ko_tui.ovn.output.cluster_status import RaftStatus
 from ko_tui.render.lines import plain
 from ko_tui.render.status.health import health_lines, sparkline
-from ko_tui.screens.questions import Answered
-from ko_tui.screens.status import StatusScreen
+from ko_tui.screens.status.dashboard import StatusScreen
+from ko_tui.screens.worker import TaskResult
 from ko_tui.terminal.shown_cells import ShownCells
 from ko_tui.util.clock import now
 from ko_tui.widgets.prompt import PromptLine
@@ -180,7 +180,7 @@ async def test_findings_are_walked_found_and_the_looking_paused(running: Running
     looked = Looked()
     async with running((100, 30), open_session=looked.open) as driven:
         screen = await at_status(driven)
-        assert [m for m in driven.heard(Answered) if m.topic == "health"]
+        assert [m for m in driven.heard(TaskResult) if m.topic == "health"]
         places = []
         for _ in range(4):
             await driven.press("u")
@@ -334,7 +334,7 @@ async def test_what_is_old_has_no_tick(running: Running) -> None:
         screen = await at_status(driven)
         await driven.sees("✔ NB 3/3")
         screen.taken_at -= 180
-        screen.show_place()  # as its timer does
+        screen.update_title()  # as its timer does
         assert "✔" not in await driven.sees("UNKNOWN", "NB 3/3")
         assert screen.has_class("-old")
         await driven.press("2")
@@ -342,5 +342,5 @@ async def test_what_is_old_has_no_tick(running: Running) -> None:
         reader = driven.app.screen.state_reader
         await driven.until(lambda: "findings" in reader.parts_read)
         reader.known.read_at["connections"] = now() - 190
-        driven.app.screen.show_place()
+        driven.app.screen.update_title()
         await driven.sees("checked 3 min ago")

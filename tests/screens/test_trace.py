@@ -17,9 +17,9 @@ from ko_tui.config import Settings
 from ko_tui.render.export import as_text
 from ko_tui.render.lines import glyphs
 from ko_tui.render.trace import commands_of, trace_command
-from ko_tui.screens.builder import BuilderScreen
-from ko_tui.screens.questions import Answered
-from ko_tui.screens.trace import TraceScreen
+from ko_tui.screens.trace.builder import BuilderScreen
+from ko_tui.screens.trace.result import TraceScreen
+from ko_tui.screens.worker import TaskResult
 from ko_tui.widgets.commands import BY_MODE
 from ko_tui.widgets.prompt import PromptLine
 from tests.screens.conftest import Driven, Running, open_demo
@@ -44,7 +44,7 @@ async def test_the_commonest_trace_takes_less_than_ten_keys(running: Running) ->
         await driven.until(lambda: isinstance(driven.app.screen, TraceScreen))
         assert "Delivered to kube-system/coredns" in driven.text()
         assert len(keys) < 10
-        assert [m for m in driven.heard(Answered) if m.topic == "trace"]
+        assert [m for m in driven.heard(TaskResult) if m.topic == "trace"]
 
 
 async def test_a_service_that_was_typed_brings_its_port(running: Running) -> None:
@@ -170,7 +170,7 @@ async def test_a_part_of_a_name_that_fits_several_is_told_and_asked_for(running:
         await driven.press("enter")
         assert driven.app.focused is screen.field("source").input
         await driven.until(lambda: screen.choices.marked, "the matches")
-        assert driven.app.screen is screen and "trace" not in screen.questions
+        assert driven.app.screen is screen and "trace" not in screen.tasks
 
 
 async def test_a_pod_is_found_by_its_address_too(running: Running) -> None:
@@ -254,7 +254,7 @@ async def test_what_was_traced_is_offered_again(running: Running) -> None:
     async with running() as driven:
         await driven.traced(DNS)
         driven.app.screen.take_name("dns from client")
-        driven.app.traces_made.add("default/stranger -> default/web-0 icmp", cluster="another")
+        driven.app.trace_history.add("default/stranger -> default/web-0 icmp", cluster="another")
         await driven.press("3")
         await driven.until(lambda: isinstance(driven.app.screen, BuilderScreen))
         await driven.press("f12")
@@ -268,9 +268,9 @@ async def test_enter_traces_what_the_form_shows(running: Running) -> None:
         await driven.press("3")
         await driven.until(lambda: isinstance(driven.app.screen, BuilderScreen), "the form")
         screen = driven.app.screen
-        screen.arrive("to default/server")
+        screen.apply_args("to default/server")
         assert (screen.field("protocol").value, screen.field("port").value) == ("tcp", ""), "not those of DNS"
-        screen.arrive("to prod/db-0 tcp 5432")
+        screen.apply_args("to prod/db-0 tcp 5432")
         await driven.sees("Recent traces", "kube-dns:53 udp")
         await driven.press("enter")
         await driven.until(lambda: isinstance(driven.app.screen, TraceScreen), "a result")
@@ -284,26 +284,26 @@ async def test_a_late_answer_to_an_old_question_is_dropped(running: Running) -> 
     async with running() as driven:
         gate, answers = threading.Event(), []
         screen = driven.app.screen
-        screen.ask("x", lambda _session, _cancel: gate.wait(10) and "old", answers.append)
-        newer = screen.ask("x", lambda _session, _cancel: "new", answers.append)
+        screen.run_task("x", lambda _session, _cancel: gate.wait(10) and "old", answers.append)
+        newer = screen.run_task("x", lambda _session, _cancel: "new", answers.append)
         await driven.until(lambda: answers == ["new"])
         gate.set()
-        await driven.until(lambda: len({m.request for m in driven.heard(Answered) if m.topic == "x"}) == 2)
+        await driven.until(lambda: len({m.request for m in driven.heard(TaskResult) if m.topic == "x"}) == 2)
         assert answers == ["new"]
-        assert newer == max(m.request for m in driven.heard(Answered) if m.topic == "x")
+        assert newer == max(m.request for m in driven.heard(TaskResult) if m.topic == "x")
 
 
 async def test_what_is_running_is_shown_and_can_be_stopped(running: Running) -> None:
     async with running() as driven:
         await driven.settled()  # the state of the networks is known
         screen = driven.app.screen
-        screen.ask(
+        screen.run_task(
             "x", lambda _session, cancel: cancel.wait(20), lambda _answer: None, label="counting sheep"
         )
         await driven.until(lambda: "counting sheep" in driven.text())
         await driven.press("ctrl+c")
         await driven.until(lambda: "Stopped: counting sheep" in driven.text())
-        assert not screen.questions
+        assert not screen.tasks
 
 
 async def test_a_lost_connection_is_a_banner_with_a_countdown(running: Running) -> None:
@@ -381,7 +381,7 @@ async def test_all_fields_leave_room_for_the_matches(running: Running) -> None:
 async def test_a_stopped_trace_leaves_one_in_its_fields(running: Running) -> None:
     async with running() as driven:
         screen = await in_builder(driven)
-        screen.ko.traces_made.add("default/somebody -> 10.0.0.1 tcp 1", verdict="dropped")
+        screen.ko.trace_history.add("default/somebody -> 10.0.0.1 tcp 1", verdict="dropped")
         session = screen.session
         session.trace = lambda _plan, cancel: cancel.wait(20)
         driven.app.screen.run_line(f"trace {CLIENT} 10.96.0.10 tcp 53")
@@ -412,7 +412,7 @@ async def tracing(driven: Driven) -> tuple[BuilderScreen, threading.Event]:
     assert isinstance(source, Recorded)
     source.hold = threading.Event()
     driven.app.call_later(driven.app.screen.run_line, f"trace {DNS}")
-    await driven.until(lambda: "trace" in getattr(driven.app.screen, "questions", ()))
+    await driven.until(lambda: "trace" in getattr(driven.app.screen, "tasks", ()))
     assert isinstance(driven.app.screen, BuilderScreen)
     return driven.app.screen, source.hold
 
@@ -460,7 +460,7 @@ async def test_whether_the_answer_comes_back_is_told_unasked(running: Running) -
         await driven.press("b")
         await driven.until(lambda: driven.app.screen is not first, "the answer's own trace")
         await driven.sees("Delivered to default/client", "reply")
-        assert [m.topic for m in driven.heard(Answered)].count("trace") == 1  # it was there already
+        assert [m.topic for m in driven.heard(TaskResult)].count("trace") == 1  # it was there already
 
 
 async def test_a_lost_reply_is_told_beside_the_verdict(running: Running) -> None:

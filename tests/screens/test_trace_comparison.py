@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from ko_tui.screens.questions import Answered
 from ko_tui.screens.text import TextScreen
+from ko_tui.screens.worker import TaskResult
 from ko_tui.widgets.line_view import TextView
 from tests.screens.conftest import Driven, Running, open_demo
 from tests.screens.driving import drives
@@ -33,7 +33,7 @@ async def test_the_other_sender_is_prompted_for(running: Running) -> None:
         assert (
             "only from pods with role=client in namespace default; default/server has no label role" in text
         )
-        assert [m for m in driven.heard(Answered) if m.topic == "trace"]
+        assert [m for m in driven.heard(TaskResult) if m.topic == "trace"]
         assert "Paths diverge at ovn-default / ls_out_acl." in text
         assert "A priority 3000" in text and "B priority 3001" in text
 

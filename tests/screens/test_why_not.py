@@ -9,9 +9,9 @@ from ko_tui.ovn.simulate.clauses import Clause
 from ko_tui.ovn.simulate.drop_reason import NearMiss
 from ko_tui.render.flow import near_miss_lines
 from ko_tui.render.lines import plain
-from ko_tui.screens.questions import Answered
 from ko_tui.screens.text import TextScreen
-from ko_tui.screens.trace import TraceScreen
+from ko_tui.screens.trace.result import TraceScreen
+from ko_tui.screens.worker import TaskResult
 from ko_tui.widgets.line_view import LineView, TextView
 from ko_tui.widgets.side_pane import content
 from tests.screens.conftest import Driven, Running, open_demo
@@ -43,7 +43,7 @@ async def test_a_drop_says_whose_it_is_and_what_came_near(running: Running, size
         assert headline.endswith("has no label role. Other flows of ls_out_acl, closest first")
         assert "✖ ip4.src == $np1.prod.ingress.allow.IPv4.0 10.16.0.11 is not in" in said
         assert "the packet is IPv4 TCP" in said and "nd = " not in said and "has IPv4" not in said
-        assert [m for m in driven.heard(Answered) if m.topic == "why-not"]
+        assert [m for m in driven.heard(TaskResult) if m.topic == "why-not"]
         view = driven.app.screen.query_one(TextView)
         assert all(cell_len(text) <= size[0] for text in view.texts), "nothing is cut at the right"
         await driven.press("escape")
@@ -131,7 +131,7 @@ async def test_a_drop_that_was_traced_here_has_its_reason_on_top(running: Runnin
     async with running((80, 24), open_session=open_demo) as driven:
         await driven.traced("default/client default/server tcp 80 src-ip=10.16.0.99")
         await driven.sees("does not allow the source address 10.16.0.99")
-        assert [m for m in driven.heard(Answered) if m.topic == "why-dropped"]
+        assert [m for m in driven.heard(TaskResult) if m.topic == "why-dropped"]
         top = " ".join(" ".join(driven.text().splitlines()[2:5]).split())
         assert top.startswith(
             "✖ Dropped on ovn-default in ls_in_check_port_sec. Port security of client.default does not"

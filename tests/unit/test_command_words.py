@@ -12,7 +12,7 @@ from ko_tui.cli.options import GLOBAL, WORDS, read_options
 from ko_tui.errors import UsageError
 from ko_tui.screens.command_words import OPTIONS, read_words, split_words, trace_line
 from ko_tui.screens.completion import place_of
-from ko_tui.screens.pod_filter import read_wanted, row_pattern
+from ko_tui.screens.inventory.pod_filter import read_wanted, row_pattern
 from ko_tui.widgets.commands import PLACES
 
 SHARED = [(place.mode, name) for place in PLACES for name in place.colon if name in WORDS]

@@ -17,7 +17,7 @@ from ko_tui.backend.session import Session
 from ko_tui.backend.source import ExecInterrupted, ExecResult, ExecTimeout
 from ko_tui.backend.status.collect import collect
 from ko_tui.errors import ClusterError, KoError
-from ko_tui.screens.questions import may_retry
+from ko_tui.screens.worker import may_retry
 from tests.screens.recorded import NODES
 from tests.unit.scripted_cluster import Scripted, scripted
 

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.inventory.network_map import Entry
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
-    from ko_tui.screens.links import Found
+    from ko_tui.screens.links import ObjectLookup
 
 
 MANY = 40  # lines of a map that begins closed
@@ -111,7 +111,7 @@ class MapScreen(BaseScreen):
     enter = "open"
     topic = "map"
     doing = tr("reading VPCs and subnets")
-    file_forms = (".txt", ".json")
+    file_suffixes = (".txt", ".json")
     commands: ClassVar[tuple[Command, ...]] = (
         Command("map.trace", "t", N_("Trace a packet from here"), N_("trace from"), action="trace_from"),
         Command("map.pods", "M", N_("Show the pods of this subnet or VPC"), N_("pods"), action="pods"),
@@ -148,7 +148,7 @@ class MapScreen(BaseScreen):
 
     # -- one line ---------------------------------------------------------------------------------------------
 
-    def object_here(self) -> Found:
+    def current_object(self) -> ObjectLookup:
         return self.map.current.thing if self.map.current is not None else None
 
     def open_line(self) -> None:

@@ -15,8 +15,8 @@ from ko_tui.render import export
 from ko_tui.render.lines import Line
 from ko_tui.render.trace import BEFORE, commands_of, two_traces_lines
 from ko_tui.render.trace_head import head_lines
-from ko_tui.screens.counting import CountingScreen
 from ko_tui.screens.registry import keys_of, make_screen
+from ko_tui.screens.trace.counters import CountingScreen
 from ko_tui.util.clock import to_record
 from ko_tui.util.escaping import visible
 from ko_tui.widgets.side_pane import Words
@@ -49,7 +49,7 @@ class TracedPacketScreen(CountingScreen):
                 self.note_trace(result.plan.request, N_("reply lost"))
             self.show_head()
 
-        self.ask("way-back", lambda session, cancel: session.way_back(result, cancel=cancel), arrived)
+        self.run_task("way-back", lambda session, cancel: session.way_back(result, cancel=cancel), arrived)
 
     def explain_drop(self) -> None:
         """Name the drop that the verdict rests on, where the southbound contents are at hand."""
@@ -72,7 +72,7 @@ class TracedPacketScreen(CountingScreen):
             self.result.explained.why = sentence or self.result.explained.why
             self.show_head()
 
-        self.ask("why-dropped", question, arrived)
+        self.run_task("why-dropped", question, arrived)
 
     def on_resize(self) -> None:
         if self.is_mounted:
@@ -101,7 +101,7 @@ class TracedPacketScreen(CountingScreen):
             self._show_reply(result.way_back.result)
             return
 
-        self.ask("trace", lambda session, cancel: session.trace_reply(result, cancel=cancel), self._show_reply,
+        self.run_task("trace", lambda session, cancel: session.trace_reply(result, cancel=cancel), self._show_reply,
                  label=tr("tracing the reply"), opens=True)  # fmt: skip
 
     def _show_reply(self, result: TraceResult) -> None:
@@ -115,7 +115,7 @@ class TracedPacketScreen(CountingScreen):
         """Open the repairs of this connection, each tried on a copy of the databases."""
         from ko_tui.screens.what_if import fix
 
-        self.ask(
+        self.run_task(
             "fix",
             partial(fix, self.result.plan.request),
             lambda lines: self.show_text("Repairs", lines=lines),
@@ -142,7 +142,7 @@ class TracedPacketScreen(CountingScreen):
             self.show_head()
             then(traced)
 
-        self.ask("datapath", lambda session, cancel: session.datapath(result, cancel=cancel), arrived,
+        self.run_task("datapath", lambda session, cancel: session.datapath(result, cancel=cancel), arrived,
                  label=tr("tracing on the nodes"), opens=True)  # fmt: skip
 
     def action_follow(self) -> None:
@@ -207,7 +207,7 @@ class TracedPacketScreen(CountingScreen):
 
             return session.trace(session.plan(parse_other(words, result.plan.request)), cancel=cancel)
 
-        self.ask("trace", question, lambda other: self._show_comparison(result, other),
+        self.run_task("trace", question, lambda other: self._show_comparison(result, other),
                  label=tr("tracing the other packet"), opens=True)  # fmt: skip
 
     def _show_comparison(self, a: TraceResult, b: TraceResult) -> None:

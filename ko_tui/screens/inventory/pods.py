@@ -26,15 +26,15 @@ from ko_tui.render.endpoint import (
 )
 from ko_tui.render.lines import Line, Piece, glyphs, plain
 from ko_tui.screens.base import BaseScreen
-from ko_tui.screens.endpoint_list import FLOW_COMMANDS, EndpointListScreen
-from ko_tui.screens.notices import FIRST
-from ko_tui.screens.pod_columns import TITLE, more_columns, problem_count, usual_columns
-from ko_tui.screens.pod_commands import shell_commands
-from ko_tui.screens.pod_filter import KINDS, read_wanted, row_pattern
-from ko_tui.screens.pod_states import StateReader
-from ko_tui.screens.questions import SETTLED
+from ko_tui.screens.demo_guide import FIRST
+from ko_tui.screens.inventory.endpoint_list import FLOW_COMMANDS, EndpointListScreen
+from ko_tui.screens.inventory.pod_columns import TITLE, more_columns, problem_count, usual_columns
+from ko_tui.screens.inventory.pod_commands import shell_commands
+from ko_tui.screens.inventory.pod_filter import KINDS, read_wanted, row_pattern
+from ko_tui.screens.inventory.pod_states import StateReader
 from ko_tui.screens.registry import make_screen
 from ko_tui.screens.table import filter_command
+from ko_tui.screens.worker import TYPING_PAUSE
 from ko_tui.util.clock import now
 from ko_tui.util.regex import regex
 from ko_tui.widgets.bars import age_words
@@ -50,7 +50,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.finding import Finding
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
-    from ko_tui.screens.links import Found
+    from ko_tui.screens.links import ObjectLookup
 
 
 UNFOLDED = 1000  # columns: the pane folds its lines
@@ -161,14 +161,14 @@ class EndpointDetails(SidePane):
             self._rest_timer = None
         if self._endpoint is not None:
             for part in parts_of(self._endpoint):
-                self._base.cancel_question(part)
+                self._base.cancel_task(part)
         self._endpoint = None
         if not keep:
             self._parts.clear()
 
     def _ask(self, endpoint: Endpoint) -> None:
         for part in parts_of(endpoint):
-            self._base.ask(
+            self._base.run_task(
                 part,
                 partial(part_lines, part, endpoint),
                 partial(self._arrived, part),
@@ -263,12 +263,12 @@ class InventoryUpdates:
             self.live = False
             what = news.error.what if news.error is not None else ""
             self.screen.show_trouble(ConnectionLost(what), retry_in=max(1, round(news.retry)))
-            self.screen.show_place()
+            self.screen.update_title()
         elif news.kind == "back":
             self.live = True
             self.screen.taken_at = now()
             self.screen.end_trouble()
-            self.screen.show_place()
+            self.screen.update_title()
         else:
             self._not_watched(news)
 
@@ -280,7 +280,7 @@ class InventoryUpdates:
             # Every request fails until one has logged in again; refreshing the list then follows it again.
             self.live = False
             self.screen.show_trouble(error)
-            self.screen.show_place()
+            self.screen.update_title()
             return
         if news.what == "pods":
             self.live = False
@@ -292,7 +292,7 @@ class InventoryUpdates:
             ),
             "warn",
         )
-        self.screen.show_place()
+        self.screen.update_title()
 
 
 _RANK = {"node": 1, "service": 2}
@@ -355,7 +355,7 @@ def _behind(
     from ko_tui.backend.inventory.whois import canonical, whose
     from ko_tui.render.endpoint import whose_lines
 
-    if cancel.wait(SETTLED):
+    if cancel.wait(TYPING_PAUSE):
         return [], "", []
     if of_id := [place for place, row in enumerate(rows) if text in (row.uid, row.mac)]:
         return of_id, rows[of_id[0]].short_key, []
@@ -473,10 +473,10 @@ class PodsScreen(EndpointListScreen):
 
         def progress(rows: Sequence[Endpoint]) -> None:
             nonlocal enough
-            self.heard(cancel, len(rows), latest=True)
+            self.report_progress(cancel, len(rows), latest=True)
             if not known and len(rows) >= enough:
                 enough = MORE_ROWS * len(rows)  # each showing costs what the rows are
-                self.heard(cancel, list(rows))
+                self.report_progress(cancel, list(rows))
 
         inventory = session.inventory(refresh=fresh, cancel=cancel, on_progress=progress)
         return inventory, haystack_of(inventory.endpoints, self.table.all_columns)
@@ -485,8 +485,8 @@ class PodsScreen(EndpointListScreen):
         """Show a part of a long list: the number of its rows so far, or the rows while there are no others."""
         if isinstance(part, int):
             if self.inventory is None:
-                self.count_words = tr("{part:,} so far", part=part)
-                self.show_place()
+                self.count_text = tr("{part:,} so far", part=part)
+                self.update_title()
             else:
                 self.told_of_list = True
                 self.tell(tr("{part:,} refreshed", part=part))
@@ -531,8 +531,8 @@ class PodsScreen(EndpointListScreen):
         """Offer the endpoints and nodes for completion."""
         table = self.table
         rows = [table.rows[place] for place in table.order]
-        self.ko.known["endpoint"] = [e.key for e in rows]
-        self.ko.known["node"] = [e.name for e in rows if e.kind == "node"]
+        self.ko.completion_names["endpoint"] = [e.key for e in rows]
+        self.ko.completion_names["node"] = [e.name for e in rows if e.kind == "node"]
 
     def on_inventory_changed(self, message: InventoryChanged) -> None:
         message.stop()
@@ -541,21 +541,21 @@ class PodsScreen(EndpointListScreen):
     def _rows_changed(self, rows: Mapping[str, Sequence[Endpoint]]) -> None:
         """Show the rows that each of these objects has now."""
         self.table.apply(rows)
-        self.count_words = self._count()
+        self.count_text = self._count()
         if self._names_timer is None:  # completion may be a few seconds late
             self._names_timer = self.set_timer(NAMES_SECONDS, self._names_late)
-        self.show_place()
+        self.update_title()
         self._show_state()
 
     def _names_late(self) -> None:
         self._names_timer = None
         self._offer_names()
 
-    def show_place(self) -> None:
+    def update_title(self) -> None:
         if self.updates.live:
             self.taken_at = now()
         self.state_reader.show_age()
-        super().show_place()
+        super().update_title()
 
     def _count(self) -> str:
         return tr("{count:,} items", count=self.table.count)
@@ -573,24 +573,24 @@ class PodsScreen(EndpointListScreen):
         super().filter_changed(address or row_pattern(wanted.words))
         text = wanted.words
         table = self.table
-        self.cancel_question("closest")
+        self.cancel_task("closest")
         if text and not len(table.kept) and not table.filter.inverted and allowed is None:
             question = partial(_behind, table.haystack(), [*table.rows], text)
-            self.ask("closest", question, self._show_closest)
+            self.run_task("closest", question, self._show_closest)
 
     def _labelled(self, selector: str) -> frozenset[str] | None:
         """Return the UIDs of the objects with these labels; ask for them when they are not known yet."""
         if self._labels[0] == selector:
             return self._labels[1]
         self._labels = (selector, None)
-        self.cancel_question("labels")
+        self.cancel_task("labels")
         if not selector:
             return None
 
         def question(session: Session, cancel: Cancel) -> frozenset[str]:
             from ko_tui.backend.source import NODES, PODS, SERVICES
 
-            cancel.wait(SETTLED)  # the selector is still being typed
+            cancel.wait(TYPING_PAUSE)  # the selector is still being typed
             listings = (
                 session.source.list(kind, label_selector=selector, cancel=cancel)
                 for kind in (PODS, NODES, SERVICES)
@@ -601,17 +601,17 @@ class PodsScreen(EndpointListScreen):
             self._labels = (selector, uids)
             self.filter_changed(self.filter_text())
 
-        self.ask("labels", question, arrived, label=tr("selecting by labels"),
+        self.run_task("labels", question, arrived, label=tr("selecting by labels"),
                  failed=lambda error: self.tell(error.what, "warn"))  # fmt: skip
         return None
 
     def _show_closest(self, answer: tuple[list[int], str, list[str]]) -> None:
         if any(answer) and not len(self.table.kept):
             self.table.show_closest(*answer)
-            self.show_place()
+            self.update_title()
             self._show_state()
 
-    def arrive(self, words: str) -> None:
+    def apply_args(self, words: str) -> None:
         wanted = read_wanted(words.removeprefix("/"))
         self.filter_changed(str(replace(wanted, by="")) if wanted.by else words.removeprefix("/"))
         self.table.focus()
@@ -770,7 +770,7 @@ class PodsScreen(EndpointListScreen):
             else:
                 self.action_command_line(f"reach {endpoint.key} tcp ")
 
-        self.ask("port", question, arrived, label=tr("finding its port"), opens=True)
+        self.run_task("port", question, arrived, label=tr("finding its port"), opens=True)
 
     def action_reaches(self) -> None:
         endpoint = self.selected_row()
@@ -791,7 +791,7 @@ class PodsScreen(EndpointListScreen):
         if endpoint is not None:
             await self.visit("capture", endpoint.key)
 
-    def object_of(self, row: Endpoint) -> Found:
+    def object_of(self, row: Endpoint) -> ObjectLookup:
         from ko_tui.screens.links import object_of_endpoint
 
         return object_of_endpoint(row)

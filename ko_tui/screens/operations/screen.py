@@ -15,7 +15,7 @@ from ko_tui.i18n import N_, tr
 from ko_tui.render.lines import Line, glyphs
 from ko_tui.render.report import report_lines
 from ko_tui.screens.completion import learn
-from ko_tui.screens.operation_list import OPERATIONS, Operation, Proposal, Run, Runner
+from ko_tui.screens.operations.definitions import OPERATIONS, Operation, Proposal, Run, Runner
 from ko_tui.screens.table import TableScreen
 from ko_tui.util.escaping import visible
 from ko_tui.widgets.commands import Command
@@ -101,7 +101,7 @@ class OperationsScreen(TableScreen["Operation"]):
         for kind in ("node", "datapath"):
             learn(self, kind)
 
-    def arrive(self, words: str) -> None:
+    def apply_args(self, words: str) -> None:
         """Start ``kick nb ab12``, the operation with its argument; filter by words that name no operation."""
         named = [o for o in OPERATIONS if f"{words} ".startswith(f"{o.name} ")]
         operation = max(named, key=lambda o: len(o.name), default=None)
@@ -128,7 +128,7 @@ class OperationsScreen(TableScreen["Operation"]):
             self.set_class(event.widget is self.view, "-reading")
 
     def _start(self, operation: Operation, argument: str = "") -> None:
-        running = self.questions.get("operation")
+        running = self.tasks.get("operation")
         if running is not None and running.lingers:
             self.tell(tr("{label} is still running. Press ctrl+c to stop it.", label=running.label), "warn")
             return
@@ -162,16 +162,16 @@ class OperationsScreen(TableScreen["Operation"]):
             self._members = members
             self.query_one(PromptLine).offer_again()
 
-        self.ask("members", lambda session, _cancel: servers(session, database), arrived)
+        self.run_task("members", lambda session, _cancel: servers(session, database), arrived)
 
     def _complete(self, operation: Operation, text: str) -> list[tuple[str, str]]:
         if operation.needs == "member" and self._members:
             return [(server_id, role) for server_id, role in self._members if text in server_id]
-        names = self.ko.known.get({"subnet": "datapath"}.get(operation.needs, operation.needs), [])
+        names = self.ko.completion_names.get({"subnet": "datapath"}.get(operation.needs, operation.needs), [])
         matches: list[tuple[str, str]] = [(name, operation.needs) for name in names if text in name]
         return matches or ([] if text else [("", operation.hint)])
 
-    def answered_prompt(self, sign: str, text: str) -> None:
+    def prompt_submitted(self, sign: str, text: str) -> None:
         if self._asked is not None:
             self._named_all(self._asked, text.strip())
 
@@ -181,7 +181,7 @@ class OperationsScreen(TableScreen["Operation"]):
         elif operation.propose is not None:
             propose = operation.propose
             # Checked first: what cannot be done is not asked about.
-            self.ask(
+            self.run_task(
                 "operation",
                 lambda session, _cancel: propose(session, argument),
                 partial(self._confirm, operation, argument),
@@ -204,11 +204,11 @@ class OperationsScreen(TableScreen["Operation"]):
         self._draw()
 
         def question(session: Session, cancel: Cancel) -> Report | str:
-            report = partial(self.heard, cancel)
+            report = partial(self.report_progress, cancel)
             return run(Run(session, cancel, argument, report, report))
 
         self._stopped = False
-        self.ask(
+        self.run_task(
             "operation",
             question,
             self._done,
@@ -217,15 +217,15 @@ class OperationsScreen(TableScreen["Operation"]):
             progress=self._heard,
             lingers=operation.propose is not None,
         )
-        self.count_words = ""  # of what ran before
+        self.count_text = ""  # of what ran before
         self.taken_at = 0.0
-        self.show_place()
+        self.update_title()
         self.view.focus()
 
-    def asking_changed(self) -> None:
-        running = self.questions.get("operation")
+    def tasks_changed(self) -> None:
+        running = self.tasks.get("operation")
         self._stopped |= running is not None and running.stopping
-        super().asking_changed()
+        super().tasks_changed()
 
     def _heard(self, part: list[Finding] | str) -> None:
         if isinstance(part, str):

@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
     from ko_tui.backend.trace.request import TraceRequest
-    from ko_tui.screens.links import Found
+    from ko_tui.screens.links import ObjectLookup
 
 
 class ReachScreen(TableScreen["list[Reach]"]):
@@ -79,7 +79,7 @@ class ReachScreen(TableScreen["list[Reach]"]):
     def load(self, *, fresh: bool = False) -> None:
         if self._found is not None and not fresh:
             self.arrived(self._found)
-            self.had(self.count_words, taken_below(self))
+            self.had(self.count_text, taken_below(self))
         else:
             self._origin = ""
             super().load(fresh=fresh)
@@ -88,7 +88,9 @@ class ReachScreen(TableScreen["list[Reach]"]):
         from ko_tui.backend.reach.reachability import reach
 
         def progress(done: int, count: int) -> None:
-            self.heard(cancel, tr("{done:,} of {count:,} traced", done=done, count=count), latest=True)
+            self.report_progress(
+                cancel, tr("{done:,} of {count:,} traced", done=done, count=count), latest=True
+            )
 
         is_source = selection(self.given.value("--from"))
         return reach(session, self.request, is_source=is_source, cancel=cancel, on_progress=progress)
@@ -106,7 +108,7 @@ class ReachScreen(TableScreen["list[Reach]"]):
         has_room = self.table.wanted_height(self.size.height) <= self.table.size.height
         self.tell("" if group is None or has_room else reach_reason(group[0]))
 
-    def object_of(self, row: list[Reach]) -> Found:
+    def object_of(self, row: list[Reach]) -> ObjectLookup:
         """Return the object that stops the packets; for a source that can connect, the source."""
         return row[0].thing or object_of_endpoint(row[0].source)
 
@@ -219,7 +221,7 @@ class NetworkTestsScreen(TableScreen["TestedPath"]):
     def exact_commands(self) -> list[str]:
         return [f"ko-tui check {shlex.quote(self.ko.settings.network_tests)} --all"]
 
-    def object_of(self, row: TestedPath) -> Found:
+    def object_of(self, row: TestedPath) -> ObjectLookup:
         """Return the object that stops the packets, else the source."""
         if row.path is None:
             return None

@@ -12,9 +12,9 @@ from textual.widgets import Static
 
 from ko_tui.i18n import N_, tr
 from ko_tui.screens.links import datapath_object
-from ko_tui.screens.questions import SETTLED
 from ko_tui.screens.registry import make_screen
 from ko_tui.screens.table import TableScreen, filter_command
+from ko_tui.screens.worker import TYPING_PAUSE
 from ko_tui.widgets.commands import Command, object_command
 from ko_tui.widgets.line_table import Column, LineTable
 from ko_tui.widgets.panel import Panel
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
     from ko_tui.screens.base import BaseScreen
-    from ko_tui.screens.links import Found
+    from ko_tui.screens.links import ObjectLookup
 
 FLOWS_AGE = 240.0  # seconds for which all flows count as at hand; the session keeps them a little longer
 KINDS = {
@@ -104,10 +104,10 @@ class PipelineScreen(TableScreen["Datapath"]):
         from ko_tui.backend.flows.logical import flow_counts
 
         self.table.show(answer.value)
-        self.ko.known["datapath"] = [d.name for d in answer.value]
+        self.ko.completion_names["datapath"] = [d.name for d in answer.value]
         self.had(tr("{count} datapaths", count=len(answer.value)), answer.taken_at)
         # Counting is slower than listing: names first.
-        self.ask(
+        self.run_task(
             "counts",
             lambda session, _cancel: flow_counts(session),
             self._counted,
@@ -116,17 +116,17 @@ class PipelineScreen(TableScreen["Datapath"]):
         if self._pending:
             words = self._pending
             self._pending = ""
-            self.arrive(words)
+            self.apply_args(words)
 
     def _counted(self, answer: Answer[dict[str, int]]) -> None:
         self.counts = answer.value
         self.table.show(self.table.rows)
-        self.count_words = tr(
+        self.count_text = tr(
             "{count} datapaths, {counts:,} flows",
             count=len(self.table.rows),
             counts=sum(self.counts.values()),
         )
-        self.show_place()
+        self.update_title()
 
     def exact_commands(self) -> list[str]:
         columns = "--columns=_uuid,external_ids,tunnel_key"
@@ -134,7 +134,7 @@ class PipelineScreen(TableScreen["Datapath"]):
         commands = sbctl_command(session, "--format=json", columns, "list", "Datapath_Binding")
         return [*commands, *sbctl_command(session, "count-flows")[-1:]]
 
-    def object_of(self, row: Datapath) -> Found:
+    def object_of(self, row: Datapath) -> ObjectLookup:
         return lambda session: datapath_object(session, row.name)
 
     def open_row(self, row: Datapath) -> None:
@@ -151,11 +151,11 @@ class PipelineScreen(TableScreen["Datapath"]):
         datapaths = self.table.rows
 
         def question(session: Session, cancel: Cancel) -> dict[str, int]:
-            from ko_tui.screens.flow_filter import count_matching
+            from ko_tui.screens.flows.logical_filter import count_matching
 
             return {} if cancel.wait(pause) else count_matching(session, text, datapaths, cancel)
 
-        self.ask("find", question, partial(self._show_matching, text), label=label)
+        self.run_task("find", question, partial(self._show_matching, text), label=label)
 
     def _show_matching(self, text: str, counts: dict[str, int]) -> None:
         if not counts:
@@ -168,22 +168,22 @@ class PipelineScreen(TableScreen["Datapath"]):
         self.table.read_again()
         shown = [counts[datapath.uuid] for datapath in self.table.shown()]
         self.table.move_to(shown.index(max(shown)))
-        self.show_place()
+        self.update_title()
 
     def filter_changed(self, text: str) -> None:
         """Filter by name. If no name matches and the flows are at hand, search these."""
         if text and text == self.table.typed:
             return
-        self.cancel_question("find")
+        self.cancel_task("find")
         self.table.typed = ""
         self.matching = {}
         self.table.restrict(None)
         super().filter_changed(text)
         session = self.session
         if text and self.table.current is None and session is not None and _has_all_flows(session):
-            self._search(text, pause=SETTLED if self.typing else 0)
+            self._search(text, pause=TYPING_PAUSE if self.typing else 0)
 
-    def arrive(self, words: str) -> None:
+    def apply_args(self, words: str) -> None:
         """Open the tables for ``DATAPATH [STAGE] [/FILTER]``."""
         if not len(self.table.rows):
             self._pending = words

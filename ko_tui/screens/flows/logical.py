@@ -26,10 +26,10 @@ from ko_tui.render.lines import Piece, named
 from ko_tui.render.pipeline import flows_of, rule_explanation, rule_row, table_title
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.completion import learn
-from ko_tui.screens.flow_filter import field_filter, flow_test, matching_tables
+from ko_tui.screens.flows.datapaths import sbctl_command
+from ko_tui.screens.flows.logical_filter import field_filter, flow_test, matching_tables
 from ko_tui.screens.links import datapath_object
-from ko_tui.screens.pipeline import sbctl_command
-from ko_tui.screens.questions import SETTLED
+from ko_tui.screens.worker import TYPING_PAUSE
 from ko_tui.widgets.bars import KeyBar
 from ko_tui.widgets.commands import Command, object_command
 from ko_tui.widgets.prompt import PromptLine
@@ -41,7 +41,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.source import Cancel
     from ko_tui.ovn.explain.model import ObjectRef
     from ko_tui.ovn.output.lflow_list import Flow
-    from ko_tui.screens.links import Found
+    from ko_tui.screens.links import ObjectLookup
     from ko_tui.widgets.line_view import LineView
 
 NO_FLOW = tr("Select a flow first.")
@@ -99,7 +99,7 @@ class FilteredFlowsScreen(BaseScreen):
 
     def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> Loaded:
         def progress(size: int) -> None:
-            self.heard(cancel, tr("{size:.1f} MB so far", size=size / 1000000.0), latest=True)
+            self.report_progress(cancel, tr("{size:.1f} MB so far", size=size / 1000000.0), latest=True)
 
         answer = session.flows(self.datapath.name, refresh=fresh, cancel=cancel, on_progress=progress)
         stages = answer.value.stages(self.datapath.uuid) or answer.value.stages(self.datapath.name)
@@ -112,7 +112,7 @@ class FilteredFlowsScreen(BaseScreen):
     def arrived(self, answer: Loaded) -> None:
         self.browser.pipelines, self.browser.owners, self._words, taken_at = answer
         stages = [table.stage for table in self.browser.pipelines.tables]
-        self.ko.known[f"stage {self.datapath.name}"] = stages
+        self.ko.completion_names[f"stage {self.datapath.name}"] = stages
         self.had("", taken_at)
         unknown = self._stage if self._stage not in stages else ""
         if unknown:
@@ -138,13 +138,13 @@ class FilteredFlowsScreen(BaseScreen):
         if self._text and not text and not self.typing:
             self.keep_table()
         self._text = text
-        self.cancel_question("subjects")
-        self.cancel_question("filter")
+        self.cancel_task("subjects")
+        self.cancel_task("filter")
         if not self.taken_at:
             return
         if text and text not in self._subjects:
-            question = partial(_find_subjects, text, SETTLED if self.typing else 0)
-            self.ask("subjects", question, partial(self._subjects_found, text))
+            question = partial(_find_subjects, text, TYPING_PAUSE if self.typing else 0)
+            self.run_task("subjects", question, partial(self._subjects_found, text))
         self._apply_filter()
 
     def _apply_filter(self) -> None:
@@ -160,7 +160,9 @@ class FilteredFlowsScreen(BaseScreen):
         elif self.browser.pipelines.count <= MOST_AT_ONCE:
             self._show(search())
         else:
-            self.ask("filter", lambda _session, cancel: [] if cancel.wait(SETTLED) else search(), self._show)
+            self.run_task(
+                "filter", lambda _session, cancel: [] if cancel.wait(TYPING_PAUSE) else search(), self._show
+            )
 
     def _subjects_found(self, text: str, subjects: Subjects) -> None:
         self._subjects[text] = subjects
@@ -176,7 +178,7 @@ class FilteredFlowsScreen(BaseScreen):
             stage = _policy_stage(tables) if self._text else ""
         empty = tr("No match for {text!r}. Esc clears the filter.", text=self._text)
         self.browser.show(tables, self._others(), stage=stage, empty=empty if self._text else NO_FLOWS)
-        self.show_place()
+        self.update_title()
         self.show_details()
 
     def _others(self) -> list[Datapath]:
@@ -253,9 +255,9 @@ class FlowsScreen(FilteredFlowsScreen):
         table = self.browser.table
         if table is None or not self.in_rules or self.typing or table.count > MOST_OWNERS:
             return
-        if "owners" not in self.questions and (uuids := sorted(set(_uuids([table])) - self._looked_up)):
+        if "owners" not in self.tasks and (uuids := sorted(set(_uuids([table])) - self._looked_up)):
             self._looked_up.update(uuids)
-            self.ask(
+            self.run_task(
                 "owners", lambda s, cancel: find_owners(s, uuids, cancel), partial(self._show_owners, table)
             )
 
@@ -303,7 +305,7 @@ class FlowsScreen(FilteredFlowsScreen):
         """Return the flows of the selected rule."""
         return flows_of(self.browser.rules.current or ())
 
-    def object_here(self) -> Found:
+    def current_object(self) -> ObjectLookup:
         flow = next(iter(self._flows()), None) if self.in_rules else None
 
         def find(session: Session) -> ObjectRef | None:
@@ -317,16 +319,18 @@ class FlowsScreen(FilteredFlowsScreen):
             self.tell(NO_FLOW, "warn")
             return
         learn(self, "node")
-        nodes = self.ko.known.get("node", [])
+        nodes = self.ko.completion_names.get("node", [])
         self.query_one(PromptLine).open(
             NODE_SIGN,
             nodes[0] if len(nodes) == 1 else "",
-            completer=lambda text: [(n, "node") for n in self.ko.known.get("node", ()) if text in n],
+            completer=lambda text: [
+                (n, "node") for n in self.ko.completion_names.get("node", ()) if text in n
+            ],
         )
 
-    def answered_prompt(self, sign: str, text: str) -> None:
+    def prompt_submitted(self, sign: str, text: str) -> None:
         node = text.strip()
-        nodes = self.ko.known.get("node", [])
+        nodes = self.ko.completion_names.get("node", [])
         if sign != NODE_SIGN or not node:
             return
         if nodes and node not in nodes:

@@ -57,7 +57,7 @@ class Previewer:
     def stop(self) -> None:
         """Drop the current preview, and the one that is being made."""
         self.current = None
-        self._screen.cancel_question(TOPIC)
+        self._screen.cancel_task(TOPIC)
         if self._timer is not None:
             self._timer.stop()
 
@@ -70,7 +70,7 @@ class Previewer:
         session = self._screen.session
         last = self._last if self._last is not None and can_adapt(self._last.plan, request) else None
         wait = partial(self._show_lines, waiting_lines(request.line()))
-        if not self._screen.is_current or "trace" in self._screen.questions:  # nobody would see it
+        if not self._screen.is_current or "trace" in self._screen.tasks:  # nobody would see it
             wait()
         elif last is not None or (session is not None and not session.live):
             self._timer = self._screen.set_timer(PAUSE, wait)  # the verdict before stays only for a moment
@@ -83,7 +83,7 @@ class Previewer:
 
     def _ask(self, request: TraceRequest, last: Preview | None, label: str = "") -> None:
         question = partial(_make_preview, request, last)
-        self._screen.ask(TOPIC, question, self._arrived, label=label, failed=self._failed)
+        self._screen.run_task(TOPIC, question, self._arrived, label=label, failed=self._failed)
 
     def _arrived(self, preview: Preview) -> None:
         self.stop()

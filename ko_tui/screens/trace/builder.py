@@ -19,7 +19,7 @@ from ko_tui.render.preview import preview_lines
 from ko_tui.render.trace import engine_lines, plan_lines, problem_lines, trace_command, waiting_lines
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.registry import keys_of
-from ko_tui.screens.trace_form import (
+from ko_tui.screens.trace.fields import (
     BY_NAME,
     ENDS,
     FIELDS,
@@ -32,7 +32,7 @@ from ko_tui.screens.trace_form import (
     unknown_end,
     values_of,
 )
-from ko_tui.screens.trace_preview import Preview, Previewer
+from ko_tui.screens.trace.preview import Preview, Previewer
 from ko_tui.widgets.bars import KeyBar
 from ko_tui.widgets.commands import Command
 from ko_tui.widgets.form import ChoiceList, Field, FieldInput, fitting_words
@@ -81,7 +81,7 @@ class FormScreen(BaseScreen):
 
     def arrived(self, answer: tuple[Inventory, Matcher]) -> None:
         inventory, self.matcher = answer
-        self.ko.known["endpoint"] = [e.key for e in inventory.endpoints]
+        self.ko.completion_names["endpoint"] = [e.key for e in inventory.endpoints]
         self.offer()
 
     def offer(self) -> None:
@@ -237,8 +237,8 @@ class BuilderScreen(FormScreen):
 
             return propose_engine(session, threshold)
 
-        self.ask("engine", engine, self._engine_proposed)
-        self.ask("ports", lambda session, _: allowed_ports(session), self._offer_port)
+        self.run_task("engine", engine, self._engine_proposed)
+        self.run_task("ports", lambda session, _: allowed_ports(session), self._offer_port)
 
     def show_reason(self, said: Sequence[str]) -> None:
         self.reason_told = True
@@ -247,7 +247,7 @@ class BuilderScreen(FormScreen):
     def _request(self) -> TraceRequest:
         return request_of(self.values(), namespace=self._namespace(), engine=self.auto_engine())
 
-    def arrive(self, words: str) -> None:
+    def apply_args(self, words: str) -> None:
         """Fill in ``from KEY``, ``to KEY [PROTOCOL PORT]`` or ``edit PACKET``; trace one without ``edit`` at once.
 
         ``from`` alone stands for the first row of the pods, which are not there yet; ``only from KEY`` clears the rest.
@@ -378,14 +378,14 @@ class BuilderScreen(FormScreen):
             return
         preview = self.previewer.current
         plan = preview.plan if preview is not None and preview.plan.request == request else None
-        self.cancel_question("plan")
+        self.cancel_task("plan")
         self.tell("")  # what was missing is there now
 
         def arrived(result: TraceResult) -> None:
-            from ko_tui.screens.trace import TraceScreen
+            from ko_tui.screens.trace.result import TraceScreen
 
             self.note_trace(request, str(result.whole.verdict))
-            self.had(self.count_words, self.taken_at or None)
+            self.had(self.count_text, self.taken_at or None)
             (self.lead_to if self.edited is None else self.app.switch_screen)(TraceScreen(result))
 
         def failed(error: KoError) -> None:
@@ -394,7 +394,7 @@ class BuilderScreen(FormScreen):
             self._left = None
             self.show_failure(error)
 
-        self.ask("trace", lambda session, cancel: session.trace(plan or session.plan(request), cancel=cancel),
+        self.run_task("trace", lambda session, cancel: session.trace(plan or session.plan(request), cancel=cancel),
                  arrived, label=tr("tracing"), failed=failed, opens=True)  # fmt: skip
         # What is typed from now on is meant for the result, not for a field of what is being traced.
         if isinstance(self.focused, FieldInput):
@@ -402,7 +402,7 @@ class BuilderScreen(FormScreen):
             self.set_focus(None)
 
     def action_stop(self) -> None:
-        tracing = "trace" in self.questions
+        tracing = "trace" in self.tasks
         super().action_stop()
         if tracing:  # what is in the fields is what one goes on with, not what was traced before
             self.set_focus(self._left or self.field("port").input)
@@ -411,7 +411,7 @@ class BuilderScreen(FormScreen):
     def on_screen_resume(self) -> None:
         if self.matcher.endpoints and self.ko.session_holder.opened is not None:
             self.load()  # pods may have come since
-        if "trace" not in self.questions and self._left is not None:
+        if "trace" not in self.tasks and self._left is not None:
             self._left = None
             self.set_focus(self.field("source").input)  # for another trace
 
@@ -560,7 +560,7 @@ class BuilderScreen(FormScreen):
     def offer(self) -> None:
         """List the matches for the focused field, or the packets that were traced before."""
         name = self._focused_field()
-        recent = recent_items(self.ko.traces_made, self.cluster_name)
+        recent = recent_items(self.ko.trace_history, self.cluster_name)
         typed = self.field(name).value if name in ENDS else ""
         items = (
             self.matcher.items(typed, sources=name == "source")
@@ -598,7 +598,7 @@ class BuilderScreen(FormScreen):
         elif self.choices.marked and item is not None and field.field_name in ENDS:
             self._choose(field, item.value)
         elif field.field_name == "source" and "->" in field.value:  # the whole trace in one line
-            self.arrive(field.value)
+            self.apply_args(field.value)
         elif field.field_name == "source" and not was_resting:
             self._complete_name(field)
             self.field("destination").input.focus()
@@ -623,4 +623,4 @@ class BuilderScreen(FormScreen):
             free = next((n for n in ENDS if not self.field(n).value), "destination")
             self._choose(self.field(free), item.value)
         else:
-            self.arrive(item.value)
+            self.apply_args(item.value)

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from ko_tui.i18n import tr
 from ko_tui.render.lines import Piece
 from ko_tui.screens.age import age_piece, is_old
-from ko_tui.screens.questions import AskingScreen, beside_keys
+from ko_tui.screens.worker import WorkerScreen, short_switch_interval
 from ko_tui.widgets.bars import age_words
 
 if TYPE_CHECKING:
@@ -26,7 +26,7 @@ RETRY_SECONDS = 60.0  # after an error
 class StateReader:
     """Reads the states while ``screen`` is in front. ``show`` gets them by the keys of the endpoints."""
 
-    def __init__(self, screen: AskingScreen, show: Callable[[dict[str, Finding]], None]) -> None:
+    def __init__(self, screen: WorkerScreen, show: Callable[[dict[str, Finding]], None]) -> None:
         self.screen = screen
         self.show = show
         self.known: Known | None = None
@@ -44,11 +44,11 @@ class StateReader:
             from ko_tui.backend.inventory import port_states
 
             known = self.known = self.known or port_states.Known()
-            with beside_keys():
+            with short_switch_interval():
                 for states in getattr(port_states, f"read_{part}")(session, known, cancel):
-                    self.screen.heard(cancel, states)
+                    self.screen.report_progress(cancel, states)
 
-        self.screen.ask(
+        self.screen.run_task(
             part,
             question,
             lambda _: self._answered(part),

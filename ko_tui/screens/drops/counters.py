@@ -23,7 +23,7 @@ from ko_tui.render.drops import (
 )
 from ko_tui.render.status.health import sparkline
 from ko_tui.screens.command_words import read_words
-from ko_tui.screens.links import behind_flow
+from ko_tui.screens.links import flow_object
 from ko_tui.screens.table import DetailsScreen, Row, filter_command
 from ko_tui.util.escaping import json_text
 from ko_tui.widgets.commands import Command, logs_command, object_command
@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.source import Cancel
     from ko_tui.ovn.explain.model import ObjectRef
     from ko_tui.render.lines import Line, Tone
-    from ko_tui.screens.links import Found
+    from ko_tui.screens.links import ObjectLookup
 
 FIRST_SECONDS = 2.0  # after the first reading, which has no rates
 LEAST_SECONDS = 2
@@ -85,7 +85,7 @@ class RuleScreen(DetailsScreen[Row]):
             self._details[rule] = details
             self.show_details()
 
-        self.ask("details", question, arrived)
+        self.run_task("details", question, arrived)
 
 
 class DropsScreen(RuleScreen["Drop"]):
@@ -142,12 +142,12 @@ class DropsScreen(RuleScreen["Drop"]):
             tr("Dropped packets, by rule and node"),
         )
 
-    def arrive(self, words: str) -> None:
+    def apply_args(self, words: str) -> None:
         """Show what ``ko-tui drops WORDS`` lists; other words are a filter."""
         given = read_words("drops", words)
         self.everything = "--all" in given.options
         self._show()
-        super().arrive(given.rest)
+        super().apply_args(given.rest)
 
     def _trend(self, drop: Drop) -> str:
         return sparkline([0.0, *self._series.get(drop.key, ())], 12) if drop.key in self._series else ""
@@ -236,7 +236,7 @@ class DropsScreen(RuleScreen["Drop"]):
                     tr("This rule is not for a single pod or address. Press 3 to enter a packet."), "warn"
                 )
 
-        self.ask("packet", question, arrived, label=tr("resolving the packet"), opens=True)
+        self.run_task("packet", question, arrived, label=tr("resolving the packet"), opens=True)
 
     def action_packets(self) -> None:
         """Ask before OVN's configuration is changed for it."""
@@ -248,7 +248,7 @@ class DropsScreen(RuleScreen["Drop"]):
         ):
             return
         known = self.drops.nodes if self.drops is not None else 0
-        node = self.node_here()
+        node = self.current_node()
 
         def question(session: Session, _cancel: Cancel) -> SamplingPlan:
             from ko_tui.backend.operations.temporary_objects import MOST_NODES, plan_sampling
@@ -259,7 +259,7 @@ class DropsScreen(RuleScreen["Drop"]):
             lines: list[Line] = [[(tr(line), "warn")] for line in plan.effect.split("\n")]
             self.confirm(lines, plan.target, lambda: self.app.push_screen(PacketsScreen(plan)))
 
-        self.ask("plan", question, arrived, label=tr("checking drop sampling"), opens=True)
+        self.run_task("plan", question, arrived, label=tr("checking drop sampling"), opens=True)
 
     def action_logical(self) -> None:
         drop = self.selected_row()
@@ -270,10 +270,10 @@ class DropsScreen(RuleScreen["Drop"]):
         else:
             self.tell(tr("No logical flow: ovn-controller created this flow itself."), "warn")
 
-    def object_of(self, row: Drop) -> Found:
+    def object_of(self, row: Drop) -> ObjectLookup:
         cookie = row.flow.cookie
         owner = row.owner
-        return owner and (lambda session: behind_flow(session, cookie) or owner)
+        return owner and (lambda session: flow_object(session, cookie) or owner)
 
     # -- what is copied and saved -----------------------------------------------------------------------------
 
@@ -352,7 +352,7 @@ class PacketsScreen(RuleScreen["DroppedPacket"]):
                 on_text=self._texts.append,
             )
 
-        self.ask("packets", question, self._ended, label=tr("receiving"), lingers=True)
+        self.run_task("packets", question, self._ended, label=tr("receiving"), lingers=True)
         self.set_interval(TICK, self._show_arrived)
 
     def _show_arrived(self) -> None:
@@ -402,7 +402,7 @@ class PacketsScreen(RuleScreen["DroppedPacket"]):
         else:
             self.tell(tr("No logical flow: ovn-controller created this flow itself."), "warn")
 
-    def object_of(self, row: DroppedPacket) -> Found:
+    def object_of(self, row: DroppedPacket) -> ObjectLookup:
         return row.owner
 
     def raw_text(self) -> tuple[str, str]:

@@ -13,8 +13,8 @@ from textual.widgets import Static
 from ko_tui.i18n import N_, tr
 from ko_tui.render.lines import Line, plain
 from ko_tui.render.openflow import datapath_lines, pass_lines, step_lines, summary_lines
-from ko_tui.screens.counting import CountingScreen
-from ko_tui.screens.links import behind_flow
+from ko_tui.screens.links import flow_object
+from ko_tui.screens.trace.counters import CountingScreen
 from ko_tui.widgets.commands import Command, object_command
 from ko_tui.widgets.panel import Panel
 from ko_tui.widgets.side_pane import SidePane, Words
@@ -22,7 +22,7 @@ from ko_tui.widgets.step_list import StepList
 
 if TYPE_CHECKING:
     from ko_tui.backend.trace.model import DatapathTrace, TraceResult
-    from ko_tui.screens.links import Found
+    from ko_tui.screens.links import ObjectLookup
 
 NO_LOOKUP = tr("Select a table first.")
 
@@ -145,7 +145,7 @@ class DatapathScreen(CountingScreen):
             self._show()
             self.tell(tr("Refreshed."), "good")
 
-        self.ask("datapath", lambda session, cancel: session.datapath(result, cancel=cancel), renewed,
+        self.run_task("datapath", lambda session, cancel: session.datapath(result, cancel=cancel), renewed,
                  label=tr("tracing on the nodes"))  # fmt: skip
 
     def action_logical(self) -> None:
@@ -156,7 +156,7 @@ class DatapathScreen(CountingScreen):
             return
         self.visit_logical(step.rule.match, step.stage, step.uuid)
 
-    def object_here(self) -> Found:
+    def current_object(self) -> ObjectLookup:
         here = self.steps.current
         step = here[1] if here is not None else None
         if step is None or not step.uuid:
@@ -167,7 +167,7 @@ class DatapathScreen(CountingScreen):
             for outcome in self.result.explained.outcomes
             if outcome.stage is not None and outcome.decided is not None
         }
-        return lambda session: behind_flow(session, decided.get(step.uuid) or step.uuid)
+        return lambda session: flow_object(session, decided.get(step.uuid) or step.uuid)
 
     def action_flow(self) -> None:
         here = self.steps.current

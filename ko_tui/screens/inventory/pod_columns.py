@@ -10,7 +10,7 @@ from ko_tui.i18n import N_, plural, tr
 from ko_tui.render.columns import Column, node_column
 from ko_tui.render.endpoint import state_piece, state_rank
 from ko_tui.render.lines import Tone, glyphs
-from ko_tui.screens.pod_filter import KIND_CELLS
+from ko_tui.screens.inventory.pod_filter import KIND_CELLS
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.endpoints import Endpoint

@@ -228,26 +228,26 @@ class ConsoleScreen(OpenLineScreen):
             return []  # the output needs the room
         node = node_of(text)
         key = f"bridge {node}"
-        if node in self.ko.known.get("node", ()) and key not in self.ko.known:
-            self.ko.known[key] = [BRIDGE]  # asked once; OVN's own is always there
+        if node in self.ko.completion_names.get("node", ()) and key not in self.ko.completion_names:
+            self.ko.completion_names[key] = [BRIDGE]  # asked once; OVN's own is always there
 
             def arrived(bridges: list[str]) -> None:
-                self.ko.known[key] = bridges or [BRIDGE]
+                self.ko.completion_names[key] = bridges or [BRIDGE]
                 self.query_one(PromptLine).offer_again()
 
-            self.ask(key, lambda s, c: _bridges(s, c, node), arrived)
-        return completions(text, self.ko.known)
+            self.run_task(key, lambda s, c: _bridges(s, c, node), arrived)
+        return completions(text, self.ko.completion_names)
 
     def open_line(self) -> None:
         self.action_type()
 
-    def arrive(self, words: str) -> None:
+    def apply_args(self, words: str) -> None:
         prompt = self.query_one(PromptLine)
         if prompt.sign == SIGN:
             prompt.close(submitted=False)
         self.start(words)
 
-    def answered_prompt(self, sign: str, text: str) -> None:
+    def prompt_submitted(self, sign: str, text: str) -> None:
         line = text.strip()
         if sign == SIGN and line.startswith(":"):  # typed as on the other places, where no line is open
             self.run_line(line[1:])
@@ -271,7 +271,7 @@ class ConsoleScreen(OpenLineScreen):
             self._printed = None
             self.view.show_texts(printed)
             return
-        if self.run is None or self._watch is not None or "tool" in self.questions:
+        if self.run is None or self._watch is not None or "tool" in self.tasks:
             self.tell(tr("Run a command first, then press d to explain its output."))
             return
         printed = self.view.texts
@@ -285,7 +285,7 @@ class ConsoleScreen(OpenLineScreen):
             text = "\n".join(printed)
             return explained_lines(text, Known(*known_of(session, text), width), command)
 
-        self.ask("explain", question, partial(self._explained, printed), label=tr("explaining"))
+        self.run_task("explain", question, partial(self._explained, printed), label=tr("explaining"))
 
     def _explained(self, printed: list[str], lines: list[Line]) -> None:
         if not lines:
@@ -309,10 +309,10 @@ class ConsoleScreen(OpenLineScreen):
         self._begin(watched)
         if line.startswith(f"{WATCH} "):
             self._watch = self.set_interval(WATCH_SECONDS, lambda: self._begin(watched, again=True))
-        self.show_place()
+        self.update_title()
 
     def _begin(self, line: str, *, again: bool = False, confirmed: bool = False) -> None:
-        if again and (self.questions or self.app.screen is not self):
+        if again and (self.tasks or self.app.screen is not self):
             return
         try:
             words = shlex.split(line)
@@ -330,7 +330,7 @@ class ConsoleScreen(OpenLineScreen):
         self._repeat = [] if again else None
         self._started = True
         self._printed = None
-        self.cancel_question("explain")
+        self.cancel_task("explain")
         self.view.colour = colour_for(language_of(words))
         if not again:
             self.view.show_text("")
@@ -348,11 +348,11 @@ class ConsoleScreen(OpenLineScreen):
                 return call
 
             def take(part: bytes) -> None:
-                self.heard(cancel, decoder.decode(part))
+                self.report_progress(cancel, decoder.decode(part))
 
             return run_tool(session, call, cancel=cancel, on_stdout=take, on_stderr=take)
 
-        self.ask(
+        self.run_task(
             "tool",
             question,
             partial(self._answered, line),
@@ -368,7 +368,7 @@ class ConsoleScreen(OpenLineScreen):
             view.texts[-1] += whole[0]
             whole = whole[1:]
         view.add_texts(whole, follow=False)
-        self.count_words = plural(len(view.texts), "{count:,} line", "{count:,} lines")
+        self.count_text = plural(len(view.texts), "{count:,} line", "{count:,} lines")
 
     def _answered(self, line: str, answer: CommandRun | ToolCall) -> None:
         from ko_tui.backend.cluster.runner import CommandRun
@@ -453,8 +453,8 @@ class ConsoleScreen(OpenLineScreen):
     async def action_back(self) -> None:
         if self._watch is not None:
             self._stop_watch()
-            self.cancel_question("tool")  # else its answer would take the place of what was marked
-            self.show_place()
+            self.cancel_task("tool")  # else its answer would take the place of what was marked
+            self.update_title()
             self.tell(tr("Stopped watching."))
             return
         await super().action_back()

@@ -21,9 +21,9 @@ from ko_tui.render.grid import (
 from ko_tui.render.lines import Line, plain, text_lines
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.command_words import GivenWords, read_words
-from ko_tui.screens.questions import beside_keys
-from ko_tui.screens.reach import ReachScreen, request_of, selection
+from ko_tui.screens.reach.sources import ReachScreen, request_of, selection
 from ko_tui.screens.table import BORDERS, filter_command
+from ko_tui.screens.worker import short_switch_interval
 from ko_tui.util.escaping import json_text
 from ko_tui.widgets.cell_grid import CellGrid
 from ko_tui.widgets.commands import Command
@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.reach.grid import Grouping, Target
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
-    from ko_tui.screens.links import Found
+    from ko_tui.screens.links import ObjectLookup
 
 TITLES: dict[str, str] = {
     "namespace": tr("Pods that can connect to each Service, by namespace"),
@@ -63,7 +63,7 @@ class GridScreen(BaseScreen):
     enter = N_("who and why")
     topic = "grid"
     doing = tr("tracing to all Services")
-    file_forms = (".csv", ".html", ".json", ".txt")
+    file_suffixes = (".csv", ".html", ".json", ".txt")
     commands: ClassVar[tuple[Command, ...]] = (
         Command(
             "grid.by", "B", N_("Group sources by namespace, subnet, node or pod"), N_("group by"), action="by"
@@ -108,10 +108,10 @@ class GridScreen(BaseScreen):
         is_source = selection(self.sources, namespace if self.sources else "")
         is_target = selection(self.given.value("--to"), "" if self.sources else namespace)
         wanted = targets(session, is_target=is_target, cancel=cancel)
-        self.heard(cancel, wanted)
-        with beside_keys():
+        self.report_progress(cancel, wanted)
+        with short_switch_interval():
             for column in reach_grid(session, wanted, is_source=is_source, cancel=cancel):
-                self.heard(cancel, column)
+                self.report_progress(cancel, column)
 
     def arrived(self, answer: None) -> None:
         if not self._wanted:
@@ -150,7 +150,7 @@ class GridScreen(BaseScreen):
 
     async def action_back(self) -> None:
         """Stop the work; when nothing is being traced, clear the filter or close the screen."""
-        if self.cancel_question("grid"):
+        if self.cancel_task("grid"):
             self.tell(tr("Stopped. Press r to start again."), "warn")
         else:
             await super().action_back()
@@ -196,7 +196,7 @@ class GridScreen(BaseScreen):
         else:
             self.answer_key(tr("This cell has no sources."))
 
-    def object_here(self) -> Found:
+    def current_object(self) -> ObjectLookup:
         """Return the object that stops most packets of the cell."""
         here = self._here()
         found = here[0].of(self.grouping, here[1]) if here is not None else ()

@@ -11,7 +11,7 @@ from ko_tui.util.files import any_journal
 if TYPE_CHECKING:
     from textual.app import App
 
-    from ko_tui.screens.questions import AskingScreen
+    from ko_tui.screens.worker import WorkerScreen
 
 
 Step = Literal["pods", "builder", "result", "status", "changes"]
@@ -36,12 +36,12 @@ def guide_words(step: Step, destination: str) -> str:
     return (after if step in ("pods", "builder") else "") or _WORDS.get(step, after)
 
 
-def offered_lines(place: AskingScreen) -> list[str]:
+def offered_lines(place: WorkerScreen) -> list[str]:
     """Return what the command line of the demo offers on the first Up: the second fault, until another command was
     typed, and where the guide has come to it, until it was typed itself."""
     if place.session is None or not place.session.options.demo:
         return []
-    typed = {entry["line"] for entry in place.ko.commands_typed.entries() if entry["at"] >= STARTED}
+    typed = {entry["line"] for entry in place.ko.command_history.entries() if entry["at"] >= STARTED}
     is_next = not typed or place.ko.guided_to.startswith("prod/api")
     return [SECOND] if is_next and SECOND not in typed else []
 

@@ -31,7 +31,7 @@ class CountingScreen(BaseScreen):
         """Count again as often as the setting says, once packets were counted."""
 
         def count() -> None:
-            if self.is_current and self.counted is not None and not self.questions:
+            if self.is_current and self.counted is not None and not self.tasks:
                 self.action_counts()
 
         if seconds := self.ko.settings.openflow_seconds:
@@ -61,7 +61,7 @@ class CountingScreen(BaseScreen):
                 )
             self.tell(words, "good" if counted.grown else "")
 
-        self.ask("counts", question, arrived, label=tr("counting packets"))
+        self.run_task("counts", question, arrived, label=tr("counting packets"))
 
     def show_counts(self) -> None:
         """Show what was counted last; None removes it."""

@@ -14,7 +14,7 @@ from textual.widget import Widget
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
 from ko_tui.render.flow import openflow_lines
-from ko_tui.screens.links import behind_flow, object_of_endpoint
+from ko_tui.screens.links import flow_object, object_of_endpoint
 from ko_tui.screens.table import DetailsScreen, TableScreen, filter_command
 from ko_tui.util.regex import regex
 from ko_tui.widgets.commands import Command, logs_command, object_command
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
     from ko_tui.ovn.output.dump_flows import Rate
-    from ko_tui.screens.links import Found
+    from ko_tui.screens.links import ObjectLookup
 
 # -- The filter for flows, with the words of ovs-flowviz(8) --
 
@@ -205,7 +205,7 @@ class OpenFlowScreen(TableScreen["Endpoint"]):
     def arrived(self, answer: Inventory) -> None:
         nodes = [e for e in answer.endpoints if e.kind == "node"]
         self.table.show(nodes)
-        self.ko.known["node"] = [n.name for n in nodes]
+        self.ko.completion_names["node"] = [n.name for n in nodes]
         self.had(tr("{count} nodes", count=len(nodes)), answer.taken_at)
 
     def exact_commands(self) -> list[str]:
@@ -214,10 +214,10 @@ class OpenFlowScreen(TableScreen["Endpoint"]):
     def open_row(self, row: Endpoint) -> None:
         self.app.push_screen(NodeFlowsScreen(row.name))
 
-    def object_of(self, row: Endpoint) -> Found:
+    def object_of(self, row: Endpoint) -> ObjectLookup:
         return object_of_endpoint(row)
 
-    def arrive(self, words: str) -> None:
+    def apply_args(self, words: str) -> None:
         """Open the flows for ``NODE [FILTER]``."""
         node, _, text = words.partition(" ")
         self.lead_to(NodeFlowsScreen(node, text.strip().removeprefix("/")))
@@ -354,8 +354,8 @@ class NodeFlowsScreen(DetailsScreen["Rate"]):
     def filter_changed(self, text: str) -> None:
         self.table.typed = text
         self._show()
-        self.count_words = self._count()
-        self.show_place()
+        self.count_text = self._count()
+        self.update_title()
         self.show_details()
 
     def action_hot(self) -> None:
@@ -421,7 +421,7 @@ class NodeFlowsScreen(DetailsScreen["Rate"]):
             self.behind = rows
             self.show_details()
 
-        self.ask("rows", question, arrived)
+        self.run_task("rows", question, arrived)
 
     def action_logical(self) -> None:
         rate = self.selected_row()
@@ -432,8 +432,8 @@ class NodeFlowsScreen(DetailsScreen["Rate"]):
         """Show the object behind the logical flow; tell of which row the flow is made when it has none."""
         self._with_logical(lambda _stage, _match: super(NodeFlowsScreen, self).action_object())
 
-    def object_of(self, row: Rate) -> Found:
-        return lambda session: behind_flow(session, row.flow.cookie)
+    def object_of(self, row: Rate) -> ObjectLookup:
+        return lambda session: flow_object(session, row.flow.cookie)
 
     def _with_logical(self, then: Callable[[str, str], None]) -> None:
         """Call ``then`` with stage and match of the logical flow under the cursor; tell when there is none."""
@@ -464,7 +464,7 @@ class NodeFlowsScreen(DetailsScreen["Rate"]):
         if cookie in dump.by_cookie:
             then(*dump.by_cookie[cookie])
         elif cookie.strip("0"):
-            self.ask(
+            self.run_task(
                 "logical",
                 question,
                 arrived,
@@ -474,7 +474,7 @@ class NodeFlowsScreen(DetailsScreen["Rate"]):
         else:
             arrived((None, ""))
 
-    def node_here(self) -> str:
+    def current_node(self) -> str:
         return self.node
 
     def raw_text(self) -> tuple[str, str]:

@@ -18,7 +18,7 @@ from ko_tui.widgets.side_pane import SidePane
 if TYPE_CHECKING:
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
-    from ko_tui.screens.links import Found
+    from ko_tui.screens.links import ObjectLookup
 
 
 class PoliciesScreen(DetailsScreen["Owner"]):
@@ -73,13 +73,13 @@ class PoliciesScreen(DetailsScreen["Owner"]):
         ]
         self.pane.show_titled(lines)
 
-        self.ask(
+        self.run_task(
             "selected",
             lambda session, _cancel: selected_pods(session, policy.thing),
             lambda pods: self.pane.show_titled([*lines, *section(tr("Pods"), points(pods))], stay=True),
         )
 
-    def object_of(self, row: Owner) -> Found:
+    def object_of(self, row: Owner) -> ObjectLookup:
         return row.thing
 
 

@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.trace.request import TraceRequest
     from ko_tui.backend.what_if.comparison import Comparison
     from ko_tui.ovn.explain.changes import Change, Changes
-    from ko_tui.screens.links import Found
+    from ko_tui.screens.links import ObjectLookup
 
 NEWEST_FIRST = tr("Changes, the newest first")
 
@@ -108,7 +108,7 @@ class ChangesScreen(DetailsScreen["Change"]):
         given = [word for name, value in options.items() if value for word in (name, value)]
         return shlex.join(filter(None, [self.about, *given, "--all" if self.everything else ""]))
 
-    def arrive(self, words: str) -> None:
+    def apply_args(self, words: str) -> None:
         """Show what ``ko-tui changes WORDS`` lists; what follows a slash is a filter."""
         given = read_words("changes", words)
         about, _, text = f" {given.rest}".partition(" /")
@@ -127,7 +127,7 @@ class ChangesScreen(DetailsScreen["Change"]):
     async def action_back(self) -> None:
         """Show all changes again, before the screen is left."""
         if self.mode == "changes" and self._words() and not (self.pane.display or self.came_from):
-            self.arrive("")
+            self.apply_args("")
         else:
             await super().action_back()
 
@@ -175,13 +175,13 @@ class ChangesScreen(DetailsScreen["Change"]):
             self.show_details()
 
         if key not in self._effects:
-            self.ask("effect", question, arrived, label=tr("comparing connections"))
+            self.run_task("effect", question, arrived, label=tr("comparing connections"))
 
     def action_pods(self) -> None:
         self.everything = not self.everything
         self.load(fresh=True)
 
-    def object_of(self, row: Change) -> Found:
+    def object_of(self, row: Change) -> ObjectLookup:
         return row.thing
 
     def raw_text(self) -> tuple[str, str]:

@@ -14,9 +14,9 @@ from ko_tui.render.lines import plain
 from ko_tui.render.status.health import finding_page, finding_text, health_lines
 from ko_tui.screens.age import is_old
 from ko_tui.screens.links import object_named_in
-from ko_tui.screens.questions import beside_keys
-from ko_tui.screens.status_board import CHECKING, Board
-from ko_tui.screens.status_tables import FIND, PAUSE, OverviewScreen, StatusTablesScreen
+from ko_tui.screens.status.board import CHECKING, Board
+from ko_tui.screens.status.tables import FIND, PAUSE, OverviewScreen, StatusTablesScreen
+from ko_tui.screens.worker import short_switch_interval
 from ko_tui.util.clock import now
 from ko_tui.widgets.bars import age_words
 from ko_tui.widgets.commands import Command, object_command
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
     from ko_tui.backend.status.overview import Overview, RecentChanges
-    from ko_tui.screens.links import Found
+    from ko_tui.screens.links import ObjectLookup
 
 CHANGE_SECONDS = 60.0  # after which the changes are read again: that takes the whole northbound log
 SECTIONS = ("databases", "control", "nodes")  # the tiles that open their tables
@@ -73,11 +73,11 @@ class StatusScreen(OverviewScreen):
 
     def load(self, *, fresh: bool = False) -> None:
         super().load(fresh=fresh)
-        if self.ko.settings.network_tests and "tests" not in self.questions:
-            self.ask("tests", self._run_tests, self._tests_arrived)
+        if self.ko.settings.network_tests and "tests" not in self.tasks:
+            self.run_task("tests", self._run_tests, self._tests_arrived)
         if fresh or now() - self._changes_read > CHANGE_SECONDS:
             self._changes_read = now()
-            self.ask("changes", _read_changes, self._changes_arrived)
+            self.run_task("changes", _read_changes, self._changes_arrived)
 
     def _run_tests(self, session: Session, cancel: Cancel) -> Finding:
         from ko_tui.render.status.problems import failed_tests_check, tests_check
@@ -104,7 +104,7 @@ class StatusScreen(OverviewScreen):
 
     def _take(self, overview: Overview) -> None:
         self.overview = overview
-        self.had(self.count_words)
+        self.had(self.count_text)
         self._draw()
 
     def _trace_dns(self) -> None:
@@ -113,10 +113,10 @@ class StatusScreen(OverviewScreen):
         def question(session: Session, cancel: Cancel) -> None:
             from ko_tui.backend.inventory.port_states import trace_dns
 
-            with beside_keys():
+            with short_switch_interval():
                 trace_dns(session, cancel)
 
-        self.ask("dns", question, lambda _: self.load())
+        self.run_task("dns", question, lambda _: self.load())
 
     def _draw(self) -> None:
         if self.overview is None:
@@ -131,12 +131,12 @@ class StatusScreen(OverviewScreen):
         self.board.show(model)
         if self.health is not None:
             count = model.assessment.problems
-            self.count_words = plural(count, "{count} problem", "{count} problems")
-        self.show_place()
+            self.count_text = plural(count, "{count} problem", "{count} problems")
+        self.update_title()
 
-    def show_place(self) -> None:
+    def update_title(self) -> None:
         """Update the title line, and let a result look old once it is, or once a query has failed."""
-        super().show_place()
+        super().update_title()
         if not self.is_attached or not self.board.is_mounted:
             return
         model = self.board.model
@@ -171,7 +171,7 @@ class StatusScreen(OverviewScreen):
         if not self.board.select_next():
             self.tell(*((N_("No problems found"), "good") if self.health else (N_("No result yet."), "warn")))
 
-    def object_here(self) -> Found:
+    def current_object(self) -> ObjectLookup:
         """Return what finds the object of the selected problem."""
         entry = self.board.selected
         if entry is None:
@@ -179,7 +179,7 @@ class StatusScreen(OverviewScreen):
         text = f"{entry.check.object} svc/{entry.check.object} {finding_text(entry.check)}"
         return lambda session: object_named_in(session, text)
 
-    def node_here(self) -> str:
+    def current_node(self) -> str:
         """Return the text of the selected problem, which names pods, components or a node."""
         entry = self.board.selected
         return finding_text(entry.check) if entry is not None else ""
@@ -188,7 +188,7 @@ class StatusScreen(OverviewScreen):
         """Return the whole selected problem, or the text of the focused tile."""
         if isinstance(self.focused, TextView) and self.focused is not self.board.problems:
             return self.focused.as_text()
-        return self.node_here() or super().copy_text()
+        return self.current_node() or super().copy_text()
 
     def save_text(self) -> str:
         """Return what ``ko-tui status`` prints, and the problems that only this screen has."""

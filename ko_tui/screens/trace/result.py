@@ -17,9 +17,9 @@ from ko_tui.render import export
 from ko_tui.render.lines import Line, plain
 from ko_tui.render.rail import rail_lines
 from ko_tui.render.trace import renewed_words, stage_lines
-from ko_tui.screens.links import behind_flow, datapath_object
+from ko_tui.screens.links import datapath_object, flow_object
 from ko_tui.screens.registry import keys_of, make_screen
-from ko_tui.screens.trace_actions import TracedPacketScreen
+from ko_tui.screens.trace.packet_actions import TracedPacketScreen
 from ko_tui.widgets.commands import Command, logs_command, object_command
 from ko_tui.widgets.rail_view import RailView
 from ko_tui.widgets.trace_view import TraceView
@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.source import Cancel
     from ko_tui.backend.trace.model import ServiceEndpoint, TraceResult
     from ko_tui.ovn.explain.model import ObjectRef
-    from ko_tui.screens.links import Found
+    from ko_tui.screens.links import ObjectLookup
 
 COPIED_CELLS = 100
 
@@ -37,7 +37,7 @@ COPIED_CELLS = 100
 class TraceScreen(TracedPacketScreen):
     """One result. ``kind`` names it in the title line: "", or "reply"."""
 
-    file_forms = (".txt", ".md", ".json", ".html")
+    file_suffixes = (".txt", ".md", ".json", ".html")
     commands: ClassVar[tuple[Command, ...]] = (
         Command("trace.why-not", "w", N_("Show why other flows did not match"), N_("why not")),
         Command(
@@ -167,12 +167,12 @@ class TraceScreen(TracedPacketScreen):
                         stage.objects = [thing]
             self.show_details()
 
-        self.ask("objects", question, arrived)
+        self.run_task("objects", question, arrived)
 
     def _show(self, result: TraceResult) -> None:
         """Show another trace of the same request."""
         for topic in ("way-back", "why-dropped", "objects", "datapath"):  # of the packet as it went before
-            self.cancel_question(topic)
+            self.cancel_task(topic)
         self.result = result
         self.counted = self.stages.counts = None
         self.trace_view.show(make_rail(result.whole))
@@ -201,14 +201,14 @@ class TraceScreen(TracedPacketScreen):
         if not choices:
             self.tell(tr("This trace has no other endpoints to choose from."))
             return
-        current = self._wanted_endpoint if "trace" in self.questions else result.shown_endpoint(choices)
+        current = self._wanted_endpoint if "trace" in self.tasks else result.shown_endpoint(choices)
         position = choices.index(current) + event.step if current in choices else 0
         self._wanted_endpoint = wanted = choices[position % len(choices)]
 
         def question(session: Session, cancel: Cancel) -> TraceResult:
             return with_endpoint(session, result, wanted.address, cancel=cancel)
 
-        self.ask("trace", question, self._show, label=tr("tracing"))
+        self.run_task("trace", question, self._show, label=tr("tracing"))
 
     def _stage_elsewhere(self) -> bool:
         """Return whether the current stage is in another cluster than this screen, and say so."""
@@ -235,7 +235,7 @@ class TraceScreen(TracedPacketScreen):
             self._show(result)
             self.tell(*renewed_words(self.before, result))
 
-        self.ask("trace", question, renewed, label=tr("tracing"))
+        self.run_task("trace", question, renewed, label=tr("tracing"))
 
     def action_why_not(self) -> None:
         """Show which flows of a stage came near."""
@@ -244,7 +244,7 @@ class TraceScreen(TracedPacketScreen):
             return
         result = self.result
         number = self.stages.current_number
-        found = self.object_here()
+        found = self.current_object()
         stage = result.whole.stages[number].stage.name
 
         def question(session: Session, cancel: Cancel) -> list[Line]:
@@ -259,7 +259,9 @@ class TraceScreen(TracedPacketScreen):
             title = tr("why not: {stage}", stage=stage)
             self.app.push_screen(make_screen(N_("why not"), self.mode, title, lines, found))
 
-        self.ask("why-not", question, arrived, label=tr("comparing with every flow of the stage"), opens=True)
+        self.run_task(
+            "why-not", question, arrived, label=tr("comparing with every flow of the stage"), opens=True
+        )
 
     async def action_logical(self) -> None:
         stage = self.stages.current
@@ -272,7 +274,7 @@ class TraceScreen(TracedPacketScreen):
         if not self._stage_elsewhere():
             super().action_object()
 
-    def object_here(self) -> Found:
+    def current_object(self) -> ObjectLookup:
         stage = self.stages.current
         if stage is None:
             return None
@@ -282,7 +284,7 @@ class TraceScreen(TracedPacketScreen):
         named = stage.objects[0] if stage.objects else None
         uuid = stage.stage.uuid
         return lambda session: (
-            (behind_flow(session, uuid) if uuid else None)
+            (flow_object(session, uuid) if uuid else None)
             or named
             or datapath_object(session, stage.datapath)
         )
@@ -292,7 +294,7 @@ class TraceScreen(TracedPacketScreen):
         rail = self.stages.rail
         return self.stages.current_number in (rail.deciding_stage(), rail.path[-1])
 
-    def node_here(self) -> str:
+    def current_node(self) -> str:
         """Return the node of the selected stage; if that is not known, the receiver's or the sender's."""
         plan = self.result.plan
         stage = self.stages.current
@@ -303,9 +305,9 @@ class TraceScreen(TracedPacketScreen):
         receives = stage is not None and stage.pipeline == "egress"
         return (plan.destination.node if receives else "") or plan.source.node
 
-    def port_here(self) -> str:
+    def current_port(self) -> str:
         plan = self.result.plan
-        return (plan.source if plan.source.node == self.node_here() else plan.destination).lsp
+        return (plan.source if plan.source.node == self.current_node() else plan.destination).lsp
 
     def action_openflow(self) -> None:
         stage = self.stages.current_number

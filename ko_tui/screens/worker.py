@@ -37,12 +37,12 @@ T = TypeVar("T")
 USUAL = sys.getswitchinterval()  # seconds that a thread may keep keys waiting
 SWITCH = 0.0005
 _ids = itertools.count(1)
-SETTLED = 0.2  # seconds without another key until the cluster is asked about what is typed
+TYPING_PAUSE = 0.2  # seconds without another key until the cluster is asked about what is typed
 NO_WIDGET = (NoMatches, NoScreen, ScreenStackError, MountError)
 """What is raised when a screen without its widgets is used."""
 
 
-class Unexpected(KoError):
+class InternalError(KoError):
     """A defect of ko-tui itself."""
 
     title = N_("Internal error")
@@ -57,23 +57,26 @@ class TaskMessage(Message):
     value: Any
 
 
-class Answered(TaskMessage):
+class TaskResult(TaskMessage):
     """The result."""
 
 
-class Failed(TaskMessage):
+class TaskError(TaskMessage):
     """The error because of which there is no result."""
 
 
 @dataclass
-class Heard(TaskMessage):
+class Progress(TaskMessage):
     """A part of the result, or progress; a newer one replaces those still waiting when ``latest``."""
 
     latest: bool = False
 
     def can_replace(self, message: Message) -> bool:
         return (
-            self.latest and isinstance(message, Heard) and message.latest and message.request == self.request
+            self.latest
+            and isinstance(message, Progress)
+            and message.latest
+            and message.request == self.request
         )
 
 
@@ -137,7 +140,7 @@ class SessionHolder:
             session.close()
 
 
-class Shared(Protocol):
+class AppState(Protocol):
     """The app, as screens see it."""
 
     settings: Settings
@@ -146,11 +149,11 @@ class Shared(Protocol):
     session_holder: SessionHolder
     key_order: KeyOrder
     reopen: Callable[[str], Callable[[], Session]] | None
-    known: dict[str, list[str]]
-    names_asked: set[str]
-    commands_typed: History
+    completion_names: dict[str, list[str]]
+    requested_names: set[str]
+    command_history: History
     guided_to: str
-    traces_made: History
+    trace_history: History
     save_folder: Path
 
     def choose_theme(self, name: str) -> bool: ...
@@ -175,7 +178,7 @@ def widgets_may_be_gone(screen: Screen[Any]) -> Iterator[None]:
 
 
 @contextlib.contextmanager
-def beside_keys() -> Iterator[None]:
+def short_switch_interval() -> Iterator[None]:
     """Let keys in often while a thread computes here: what it does may take a minute on a large cluster."""
     sys.setswitchinterval(SWITCH)
     try:
@@ -192,18 +195,18 @@ def may_retry(error: KoError) -> bool:
     return kind in ("ApiUnavailable", "PodUnreached", "ExecInterrupted")
 
 
-class AskingScreen(Screen[Any]):
-    """A screen that can :meth:`ask` the session, :meth:`cancel_question`, and say what it is :attr:`busy` with."""
+class WorkerScreen(Screen[Any]):
+    """A screen that can :meth:`ask` the session, :meth:`cancel_task`, and say what it is :attr:`busy` with."""
 
     def __init__(self) -> None:
         super().__init__()
-        self.questions: dict[str, BackgroundTask] = {}
+        self.tasks: dict[str, BackgroundTask] = {}
         self._held: list[TaskMessage] = []
 
     @property
-    def ko(self) -> Shared:
+    def ko(self) -> AppState:
         """Return the app, by the type that screens see."""
-        return cast("Shared", self.app)
+        return cast("AppState", self.app)
 
     @property
     def session(self) -> Session | None:
@@ -220,7 +223,7 @@ class AskingScreen(Screen[Any]):
         with widgets_may_be_gone(self):
             await super()._invoke_and_clear_callbacks()
 
-    def ask(
+    def run_task(
         self,
         topic: str,
         question: Callable[[Session, Cancel], T],
@@ -237,11 +240,11 @@ class AskingScreen(Screen[Any]):
         Without a label nobody waits for it: then an error that no ``failed`` takes is not shown.
         An older task of the topic is cancelled and its result dropped. What ``opens`` another screen waits until
         nothing is being typed here, else the rest of the line would be keys there. What ``lingers`` still reports after
-        :meth:`cancel_question`, until it ends or is cancelled again.
+        :meth:`cancel_task`, until it ends or is cancelled again.
         """
-        self.cancel_question(topic)
+        self.cancel_task(topic)
         task = BackgroundTask(topic, next(_ids), label, then, failed, progress, opens, lingers)
-        self.questions[topic] = task
+        self.tasks[topic] = task
         if opens:
             self.ko.key_order.hold(task)
         holder = self.ko.session_holder
@@ -255,16 +258,16 @@ class AskingScreen(Screen[Any]):
                 task.cancel.cancel()
             answer: TaskMessage
             try:
-                answer = Answered(topic, task.id, question(holder.session(), task.cancel))
+                answer = TaskResult(topic, task.id, question(holder.session(), task.cancel))
             except KoError as error:
-                answer = Failed(topic, task.id, error)
+                answer = TaskError(topic, task.id, error)
             except Exception as error:
-                defect = Unexpected(
+                defect = InternalError(
                     tr("{name}: {error}", name=type(error).__name__, error=error),
                     tr("Please report it with the steps that led to it."),
                 )
                 defect.__cause__ = error
-                answer = Failed(topic, task.id, defect)
+                answer = TaskError(topic, task.id, defect)
             try:
                 self.post_message(answer)
             finally:
@@ -272,36 +275,36 @@ class AskingScreen(Screen[Any]):
                 task.done.set()
 
         self.ko.timing.start_task(work, f"ask-{topic}-{task.id}")
-        self.asking_changed()
+        self.tasks_changed()
         return task.id
 
-    def heard(self, cancel: Cancel, value: Any, *, latest: bool = False) -> None:
+    def report_progress(self, cancel: Cancel, value: Any, *, latest: bool = False) -> None:
         """Hand a part of the result to the ``progress`` of the task with this ``cancel``; called from its thread."""
-        for task in tuple(self.questions.values()):
+        for task in tuple(self.tasks.values()):
             if task.cancel is cancel:
-                self.post_message(Heard(task.topic, task.id, value, latest))
+                self.post_message(Progress(task.topic, task.id, value, latest))
 
-    def cancel_question(self, topic: str) -> bool:
+    def cancel_task(self, topic: str) -> bool:
         """Cancel the task of a topic; return whether there was one."""
-        task = self.questions.get(topic)
+        task = self.tasks.get(topic)
         if task is None:
             return False
         if task.stopping or not task.lingers:
-            del self.questions[topic]
+            del self.tasks[topic]
             self.ko.key_order.release(task)
         task.stopping = True
         if task.cancel is not None:
             threading.Thread(target=task.cancel.cancel, daemon=True).start()
-        self.asking_changed()
+        self.tasks_changed()
         return True
 
-    def asking_changed(self) -> None:
+    def tasks_changed(self) -> None:
         """Show that a task began, ended or was cancelled."""
 
     @property
     def busy(self) -> list[str]:
         """Return what is being waited for, in words."""
-        return [f"stopping {q.label}" if q.stopping else q.label for q in self.questions.values() if q.label]
+        return [f"stopping {q.label}" if q.stopping else q.label for q in self.tasks.values() if q.label]
 
     @property
     def typing(self) -> bool:
@@ -315,11 +318,11 @@ class AskingScreen(Screen[Any]):
         for message in held:
             self._deliver(message)
 
-    def on_answered(self, message: Answered) -> None:
+    def on_task_result(self, message: TaskResult) -> None:
         message.stop()
         self._deliver(message)
 
-    on_failed = on_answered
+    on_task_error = on_task_result
 
     def _deliver(self, message: TaskMessage) -> None:
         task = self._current(message)
@@ -328,10 +331,10 @@ class AskingScreen(Screen[Any]):
         if task.opens and (self.typing or not self.is_current):  # it would open over another place
             self._held.append(message)
             return
-        del self.questions[message.topic]
-        self.asking_changed()
+        del self.tasks[message.topic]
+        self.tasks_changed()
         try:
-            if isinstance(message, Answered):
+            if isinstance(message, TaskResult):
                 task.then(message.value)
             elif task.failed is not None:
                 task.failed(message.value)
@@ -340,17 +343,17 @@ class AskingScreen(Screen[Any]):
         finally:
             self.ko.key_order.release(task)
 
-    def on_heard(self, message: Heard) -> None:
+    def on_progress(self, message: Progress) -> None:
         message.stop()
         task = self._current(message)
         if task is not None and not message.latest:
             task.shown = True
-            self.asking_changed()
+            self.tasks_changed()
         if task is not None and task.progress is not None:
             task.progress(message.value)
 
     def _current(self, message: TaskMessage) -> BackgroundTask | None:
-        task = self.questions.get(message.topic)
+        task = self.tasks.get(message.topic)
         return task if task is not None and task.id == message.request else None
 
     def show_failure(self, error: KoError) -> None:
