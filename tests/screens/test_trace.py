@@ -16,10 +16,11 @@ from ko_tui.backend.trace.request import parse_line
 from ko_tui.config import Settings
 from ko_tui.render.export import as_text
 from ko_tui.render.lines import glyphs
-from ko_tui.render.trace import commands_of, trace_command
 from ko_tui.screens.trace.builder import BuilderScreen
 from ko_tui.screens.trace.result import TraceScreen
 from ko_tui.screens.worker import TaskResult
+from ko_tui.render.trace.commands import shell_commands
+from ko_tui.render.trace.commands import trace_command
 from ko_tui.widgets.commands import BY_MODE
 from ko_tui.widgets.prompt import PromptLine
 from tests.screens.conftest import Driven, Running, open_demo
@@ -217,7 +218,7 @@ def test_copied_commands_are_lines_for_a_shell() -> None:
     session = open_demo()
     result = session.trace(session.plan(parse_line("default/server prod/api tcp 80")))
     odd = session.plan(parse_line("default/server prod/api tcp 80 ttl=1"))
-    first, second = commands_of(result)[:2]
+    first, second = shell_commands(result)[:2]
     assert first == "kubectl ko trace default/server 10.16.0.20 tcp 80"
     assert tuple(shlex.split(second)) == result.plan.ovn_trace
     assert trace_command(odd) == "ko-tui trace default/server prod/api:80 tcp ttl=1"
