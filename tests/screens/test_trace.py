@@ -16,11 +16,10 @@ from ko_tui.backend.trace.request import parse_line
 from ko_tui.config import Settings
 from ko_tui.render.export import as_text
 from ko_tui.render.lines import glyphs
+from ko_tui.render.trace.commands import shell_commands, trace_command
 from ko_tui.screens.trace.builder import BuilderScreen
 from ko_tui.screens.trace.result import TraceScreen
 from ko_tui.screens.worker import TaskResult
-from ko_tui.render.trace.commands import shell_commands
-from ko_tui.render.trace.commands import trace_command
 from ko_tui.widgets.commands import BY_MODE
 from ko_tui.widgets.prompt import PromptLine
 from tests.screens.conftest import Driven, Running, open_demo

@@ -19,9 +19,7 @@ from ko_tui.ovn.explain.rules import effect_of, merge_twins
 from ko_tui.ovn.versions import DEFAULT
 from ko_tui.render.flows.pipeline import flows_of, rule_columns, rule_details, rule_row
 from ko_tui.render.lines import plain
-from ko_tui.screens.flows.logical_filter import field_filter
-from ko_tui.screens.flows.logical_filter import flow_test
-from ko_tui.screens.flows.logical_filter import matching_tables
+from ko_tui.screens.flows.logical_filter import field_filter, flow_test, matching_tables
 
 
 @pytest.fixture(scope="module")

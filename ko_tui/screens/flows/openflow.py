@@ -13,9 +13,8 @@ from textual.widget import Widget
 
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
-from ko_tui.screens.links import flow_object
-from ko_tui.screens.links import object_of_endpoint
 from ko_tui.render.flows.openflow import openflow_lines
+from ko_tui.screens.links import flow_object, object_of_endpoint
 from ko_tui.screens.table import DetailsScreen, TableScreen, filter_command
 from ko_tui.util.regex import regex
 from ko_tui.widgets.commands import Command, logs_command, object_command

@@ -28,9 +28,8 @@ if TYPE_CHECKING:
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
     from ko_tui.backend.trace.request import TraceRequest
+    from ko_tui.ovn.explain.changes import ChangeSet, ObjectChange
     from ko_tui.screens.links import ObjectLookup
-    from ko_tui.ovn.explain.changes import ChangeSet
-    from ko_tui.ovn.explain.changes import ObjectChange
 
 NEWEST_FIRST = tr("Changes, the newest first")
 

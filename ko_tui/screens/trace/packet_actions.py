@@ -14,8 +14,7 @@ from ko_tui.i18n import N_, tr
 from ko_tui.render import export
 from ko_tui.render.lines import Line
 from ko_tui.render.trace.commands import shell_commands
-from ko_tui.render.trace.comparison import BEFORE
-from ko_tui.render.trace.comparison import two_traces_lines
+from ko_tui.render.trace.comparison import BEFORE, two_traces_lines
 from ko_tui.render.trace.head import head_lines
 from ko_tui.screens.registry import keys_of, make_screen
 from ko_tui.screens.trace.counters import CountingScreen

@@ -15,11 +15,10 @@ from ko_tui.ovn.explain.model import Weight
 from ko_tui.ovn.explain.rail import make_rail
 from ko_tui.render import export
 from ko_tui.render.lines import Line, plain
-from ko_tui.screens.links import datapath_object
-from ko_tui.screens.links import flow_object
 from ko_tui.render.trace.comparison import describe_retrace
 from ko_tui.render.trace.rail import rail_lines
 from ko_tui.render.trace.stages import stage_lines
+from ko_tui.screens.links import datapath_object, flow_object
 from ko_tui.screens.registry import keys_of, make_screen
 from ko_tui.screens.trace.packet_actions import TracedPacketScreen
 from ko_tui.widgets.commands import Command, logs_command, object_command
