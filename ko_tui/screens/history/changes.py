@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.source import Cancel
     from ko_tui.backend.trace.request import TraceRequest
     from ko_tui.ovn.explain.changes import ChangeSet, ObjectChange
-    from ko_tui.screens.links import Found
+    from ko_tui.screens.links import ObjectLookup
 
 NEWEST_FIRST = tr("Changes, the newest first")
 
@@ -88,12 +88,7 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
     def body(self) -> Iterable[Widget]:
         columns: list[Column[ObjectChange]] = [
             Column(
-                N_("OBJECT"),
-                lambda c: f"{c.object.kind} {c.object.path}".strip(),
-                "name",
-                12,
-                44,
-                middle=True,
+                N_("OBJECT"), lambda c: f"{c.object.kind} {c.object.path}".strip(), "name", 12, 44, middle=True
             ),
             Column(N_("CHANGE"), lambda c: tr(join("; ", c.parts)), "", 20, 120, is_answer=True),
             Column(N_("BY"), lambda c: "; ".join(c.by).replace("ovn-nbctl ", ""), "dim", 8, 40, rank=6),
@@ -113,7 +108,7 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
         given = [word for name, value in options.items() if value for word in (name, value)]
         return shlex.join(filter(None, [self.about, *given, "--all" if self.everything else ""]))
 
-    def arrive(self, words: str) -> None:
+    def apply_args(self, words: str) -> None:
         """Show what ``ko-tui changes WORDS`` lists; what follows a slash is a filter."""
         given = read_words("changes", words)
         about, _, text = f" {given.rest}".partition(" /")
@@ -132,7 +127,7 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
     async def action_back(self) -> None:
         """Show all changes again, before the screen is left."""
         if self.mode == "changes" and self._words() and not (self.pane.display or self.came_from):
-            self.arrive("")
+            self.apply_args("")
         else:
             await super().action_back()
 
@@ -180,13 +175,13 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
             self.show_details()
 
         if key not in self._effects:
-            self.ask("effect", question, arrived, label=tr("comparing connections"))
+            self.run_task("effect", question, arrived, label=tr("comparing connections"))
 
     def action_pods(self) -> None:
         self.everything = not self.everything
         self.load(fresh=True)
 
-    def object_of(self, row: ObjectChange) -> Found:
+    def object_of(self, row: ObjectChange) -> ObjectLookup:
         return row.object
 
     def raw_text(self) -> tuple[str, str]:
