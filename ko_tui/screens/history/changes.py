@@ -88,7 +88,12 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
     def body(self) -> Iterable[Widget]:
         columns: list[Column[ObjectChange]] = [
             Column(
-                N_("OBJECT"), lambda c: f"{c.object.kind} {c.object.path}".strip(), "name", 12, 44, middle=True
+                N_("OBJECT"),
+                lambda c: f"{c.object.kind} {c.object.path}".strip(),
+                "name",
+                12,
+                44,
+                middle=True,
             ),
             Column(N_("CHANGE"), lambda c: tr(join("; ", c.parts)), "", 20, 120, is_answer=True),
             Column(N_("BY"), lambda c: "; ".join(c.by).replace("ovn-nbctl ", ""), "dim", 8, 40, rank=6),
