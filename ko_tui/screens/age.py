@@ -1,4 +1,4 @@
-"""The age of what a screen shows."""
+"""The age of a screen's content. Times are those of ``clock.now``, and 0 means never read."""
 
 from __future__ import annotations
 
@@ -15,11 +15,11 @@ if TYPE_CHECKING:
 
     from ko_tui.backend.session import Session
 
-OLD_SECONDS = 120.0  # twice the longest time for which screens use a result again by design
+OLD_SECONDS = 120.0  # twice the longest time for which a screen reuses a result
 
 
-def as_of(session: Session | None, taken_at: float) -> float:
-    """Return the time of what was read at ``taken_at``, by ``clock.now``; for a saved cluster, that of its file."""
+def content_time(session: Session | None, taken_at: float) -> float:
+    """Return the time that content read at ``taken_at`` dates from. For a snapshot, that is when it was saved."""
     if not taken_at or session is None or session.live or not session.info.taken_at:
         return taken_at
     try:
@@ -29,16 +29,16 @@ def as_of(session: Session | None, taken_at: float) -> float:
 
 
 def is_old(session: Session | None, taken_at: float) -> bool:
-    """Return whether what was read at ``taken_at`` may not be true any more. A saved cluster does not change."""
+    """Return whether content read at ``taken_at`` may be stale. A snapshot never is."""
     return session is not None and session.live and 0 < taken_at < now() - OLD_SECONDS
 
 
 def age_piece(age: str, *, old: bool) -> Piece:
-    """Return an age for the title line; that of an ``old`` result as a warning."""
+    """Return an age for the title line, as a warning if the content is ``old``."""
     return (f"{glyphs().warn} {tr(age)}", "warn") if old else (tr(age), "dim")
 
 
 def taken_below(screen: Screen[Any]) -> float | None:
-    """Return the time of the result on the screen that ``screen`` was opened from; None when there is none."""
+    """Return when the content of the screen below this one was read; None if it has none."""
     below = list(takewhile(lambda other: other is not screen, screen.app.screen_stack))
     return (getattr(below[-1], "taken_at", 0.0) if below else 0.0) or None

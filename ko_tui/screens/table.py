@@ -1,4 +1,4 @@
-"""Screens with one table, and those that show the details of its current row beside or below it."""
+"""Base classes for screens with one table, with or without a pane of details."""
 
 from __future__ import annotations
 
@@ -18,33 +18,38 @@ from ko_tui.widgets.side_pane import SidePane
 if TYPE_CHECKING:
     from ko_tui.screens.links import ObjectLookup
 
-Row = TypeVar("Row")
-BORDERS = 2  # lines of a panel that are not its content
+R = TypeVar("R")  # the type of a row
+BORDER_LINES = 2  # of a panel
 
 
-def filter_command(mode: str, summary: str = tr("Filter (regex); ! inverts")) -> Command:
-    """Return the command that filters the table of a screen."""
-    return Command(f"{mode}.filter", "slash", summary, N_("/filter"))
+def filter_command(prefix: str, summary: str = N_("Filter (regex); ! inverts")) -> Command:
+    """Return the command ``PREFIX.filter``, which filters the table of a screen."""
+    return Command(f"{prefix}.filter", "slash", summary, N_("/filter"))
 
 
-class TableScreen(BaseScreen, Generic[Row]):
-    """One table. Subclasses say what a row opens, and the object behind it."""
+def pane_command(prefix: str) -> Command:
+    """Return the command ``PREFIX.pane``, which moves the focus between the table and its details."""
+    return Command(f"{prefix}.pane", "tab", N_("Switch between list and details"), action="other_pane")
+
+
+class TableScreen(BaseScreen, Generic[R]):
+    """A screen with one table. Subclasses implement :meth:`open_row` and :meth:`object_of`."""
 
     @property
-    def table(self) -> LineTable[Row]:
+    def table(self) -> LineTable[R]:
         return self.query_one(LineTable)
 
-    def open_row(self, row: Row) -> None:
-        """Open what Enter on a row shows."""
+    def open_row(self, row: R) -> None:
+        """Open what a row stands for (Enter)."""
 
-    def object_of(self, row: Row) -> ObjectLookup:
-        """Return the object behind a row, or what finds it in a thread."""
+    def object_of(self, row: R) -> ObjectLookup:
+        """Return the object behind a row, or a function that finds it."""
         return None
 
-    def selected_row(self) -> Row | None:
-        """Return the row that a key acts on; tell when there is none."""
+    def selected_row(self) -> R | None:
+        """Return the row under the cursor. If there is none, show a warning and return None."""
         if self.table.current is None:
-            self.tell(tr("No row selected."), "warn")
+            self.notices.warn(tr("No row selected."))
         return self.table.current
 
     def open_line(self) -> None:
@@ -61,13 +66,13 @@ class TableScreen(BaseScreen, Generic[Row]):
         return getattr(self.table.current, "lsp", "")
 
 
-class DetailsScreen(TableScreen[Row]):
-    """A table with a pane for the details of the row under the cursor; the pane is closed at first."""
+class DetailsScreen(TableScreen[R]):
+    """A table with a pane for the details of the current row. The pane starts closed."""
 
-    _has_pane = False
+    _pane_was_open = False
 
-    def panes(self, table: LineTable[Row], details: SidePane, title: str = "") -> Iterable[Widget]:
-        """Yield both, side by side or one below the other, as the width allows."""
+    def panes(self, table: LineTable[R], details: SidePane, title: str = "") -> Iterable[Widget]:
+        """Yield the table and the pane, side by side or stacked as the width allows."""
         details.display = False
         with Container(classes="panes"):
             yield ListPanel(table, title=title)
@@ -75,41 +80,45 @@ class DetailsScreen(TableScreen[Row]):
 
     @property
     def is_stacked(self) -> bool:
-        """Return whether the pane is below the table: on a narrow terminal, and below a table of few rows."""
+        """Whether the pane is below the table, as it is on a narrow terminal and for a short table."""
         return self.has_class("-narrow") or self.has_class("-stacked")
 
     def share_height(self) -> None:
-        """Give the pane below a short table the lines that the table does not need."""
-        if self.pane.display and not self._has_pane:  # an open pane stays where it is
+        """Give a stacked pane the lines that the table does not need."""
+        is_open = self.pane.display
+        if is_open and not self._pane_was_open:  # an open pane does not move
             self.set_class(0 < len(self.table.order) <= self.size.height // 3, "-stacked")
-        self._has_pane = self.pane.display
+        self._pane_was_open = is_open
         height = None
-        if self._has_pane and self.is_stacked:
-            height = self.table.wanted_height(self.size.height) + BORDERS
+        if is_open and self.is_stacked:
+            height = self.table.wanted_height(self.size.height) + BORDER_LINES
         self.query_one(ListPanel).styles.max_height = height
 
-    def close_pane(self) -> None:
-        self.pane.display = False
-        self.share_height()
-        self.table.focus()
-
-    def had(self, count: str, taken_at: float | None = None) -> None:
-        super().had(count, taken_at)
-        self.share_height()
-
-    def on_resize(self) -> None:
-        self.call_after_refresh(self.share_height)
-
     def open_pane(self) -> None:
-        """Open the pane for rows that arrived, except on a narrow terminal, where it would hide half of them."""
+        """Open the pane for new rows, except on a narrow terminal, where it would hide half of them."""
         if not self.has_class("-narrow"):
             self.pane.display = True
         self.share_height()
         self.show_details()
 
+    def close_pane(self) -> None:
+        """Close the pane and focus the table."""
+        self.pane.display = False
+        self.share_height()
+        self.table.focus()
+
+    def mark_loaded(self, count_text: str, taken_at: float | None = None) -> None:
+        super().mark_loaded(count_text, taken_at)
+        self.share_height()
+
+    def on_resize(self) -> None:
+        self.call_after_refresh(self.share_height)
+
     def open_line(self) -> None:
         if self.pane.display:
-            self.answer_key(tr("The details are open and follow the cursor. Press Tab to scroll them."))
+            self.notices.explain_key(
+                tr("The details are open and follow the cursor. Press Tab to scroll them.")
+            )
         elif self.selected_row() is not None:
             self.action_details()
 

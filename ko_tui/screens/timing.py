@@ -1,4 +1,4 @@
-"""When the screens do things. Time is a parameter of the app, so that no result has to depend on a real clock."""
+"""The delays of the screens. They are a parameter of the app, so that tests do not depend on a real clock."""
 
 from __future__ import annotations
 
@@ -8,21 +8,21 @@ from typing import NamedTuple
 
 
 def start_thread(work: Callable[[], None], name: str) -> None:
-    """Run ``work`` in a daemon thread, so that a cluster that does not respond cannot keep the program from ending."""
+    """Run ``work`` in a daemon thread, so that an unresponsive cluster cannot keep the app from exiting."""
     threading.Thread(target=work, name=name, daemon=True).start()
 
 
 class Timing(NamedTuple):
-    """Delays in seconds, and how background work is started."""
+    """Delays in seconds, and how background tasks are started."""
 
     first_paint: float = 0.15
-    """From mounting a screen to its first query, which imports the backend."""
+    """From mounting a screen to its first load, which imports the backend."""
 
     reaction: float = 0.25
-    """That a person needs to react to what appears: until then a key is meant for what was expected."""
+    """Human reaction time. A key pressed sooner after a change was meant for the expected screen."""
 
     connections_delay: float = 2.0
-    """From the other states of Pods to the tracing of connections, which keeps a processor busy."""
+    """From reading the other states of Pods to tracing connections, which keeps a CPU busy."""
 
     start_task: Callable[[Callable[[], None], str], None] = start_thread
-    """Starts a query, given its function and a name."""
+    """Starts a task, given its function and a thread name."""

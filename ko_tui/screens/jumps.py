@@ -1,0 +1,52 @@
+"""Jumps from a row of one feature to the screen of another."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from ko_tui.i18n import tr
+from ko_tui.ovn.output.dump_flows import logical_keys
+from ko_tui.screens.base import BaseScreen
+from ko_tui.screens.registry import make_screen
+
+if TYPE_CHECKING:
+    from ko_tui.backend.session import Session
+    from ko_tui.backend.trace.request import TraceRequest
+
+
+def open_trace(screen: BaseScreen, request: TraceRequest) -> None:
+    """Trace a packet, and open the result."""
+    screen.run_task(
+        "trace",
+        lambda session, cancel: session.trace(session.plan(request), cancel=cancel),
+        lambda result: screen.app.push_screen(make_screen("trace result", result)),
+        label=tr("tracing"),
+        opens_screen=True,
+    )
+
+
+def open_logical_flow(screen: BaseScreen, match: str, stage: str, uuid: str) -> None:
+    """Go to the logical flow ``uuid`` of ``stage``, in the datapath that the OpenFlow ``match`` selects."""
+
+    def visit(datapath: str) -> None:
+        if datapath:
+            screen.navigator.begin_visit("pipeline", f"{datapath} {stage} /{uuid}")
+        else:
+            screen.notices.warn(tr("The datapath of this flow is not known."))
+
+    screen.run_task(
+        "jump",
+        lambda session, _cancel: _find_datapath(session, match, stage),
+        visit,
+        label=tr("looking for its datapath"),
+        opens_screen=True,
+    )
+
+
+def _find_datapath(session: Session, match: str, stage: str) -> str:
+    """Return the datapath that an OpenFlow match selects, else the first one that has the stage, else ""."""
+    tunnel_key = logical_keys(match).get("metadata")
+    kind = "router" if stage.startswith("lr_") else "switch"
+    datapaths = [datapath for datapath in session.datapaths().value if datapath.kind == kind]
+    selected = [datapath for datapath in datapaths if datapath.tunnel_key == tunnel_key]
+    return next((datapath.name for datapath in selected or datapaths), "")

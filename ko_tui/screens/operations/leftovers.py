@@ -1,0 +1,42 @@
+"""Notifications about operations that were killed before they could clean up."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+from textual.app import App
+
+from ko_tui.backend.operations.restore_journal import stopped
+from ko_tui.backend.operations.temporary_objects import read_all
+from ko_tui.i18n import tr
+from ko_tui.util.escaping import visible
+
+NOTIFICATION_SECONDS = 15.0
+
+
+def notify_of_leftovers(app: App[int]) -> None:
+    """Show a notification for each unfinished journal on this machine. No cluster is contacted."""
+    for restore in stopped():
+        text = tr(
+            "The restore of {context}, started {time}, was interrupted at {following!r}. To resume or "
+            "undo it: operations restore nb and restore undo (need --allow-write). Details: Status.",
+            context=restore.context,
+            time=restore.events[0].time,
+            following=restore.following,
+        )
+        _notify(app, tr("Interrupted restore"), text, "error")
+    for journal in read_all()[0]:
+        text = tr(
+            "{operation} (started {started}) was killed and left {count} objects in {context}, "
+            "namespace {namespace}. To remove them: operation cleanup (needs --allow-write).",
+            operation=journal.operation,
+            started=journal.started,
+            count=len(journal.things),
+            context=journal.context,
+            namespace=journal.namespace,
+        )
+        _notify(app, tr("Leftover objects"), text, "warning")
+
+
+def _notify(app: App[int], title: str, text: str, severity: Literal["warning", "error"]) -> None:
+    app.notify(visible(text), title=title, severity=severity, timeout=NOTIFICATION_SECONDS, markup=False)

@@ -1,0 +1,16 @@
+"""Opening the app's session. Importing this module loads the backend."""
+
+from __future__ import annotations
+
+import argparse
+
+from msgspec.structs import replace
+
+from ko_tui.backend.cluster.options import session_options
+from ko_tui.backend.session import Session, in_context, open_session
+
+
+def open_app_session(args: argparse.Namespace, context: str = "") -> Session:
+    """Open a long-lived session for the options of the command line, or for another kubeconfig ``context``."""
+    options = replace(session_options(args), stays=True)
+    return open_session(in_context(options, context) if context else options)

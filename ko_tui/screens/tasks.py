@@ -1,0 +1,111 @@
+"""Background tasks of a screen, and the messages that their threads send. Threads never touch widgets."""
+
+from __future__ import annotations
+
+import sys
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Any
+
+from textual.message import Message
+
+from ko_tui.errors import KoError
+from ko_tui.i18n import N_, tr
+
+if TYPE_CHECKING:
+    from ko_tui.backend.source import Cancel
+
+TYPING_PAUSE = 0.2  # seconds without a key before typed text is looked up in the cluster
+_DEFAULT_SWITCH_INTERVAL = sys.getswitchinterval()
+_SHORT_SWITCH_INTERVAL = 0.0005
+
+
+class InternalError(KoError):
+    """A bug in ko-tui itself."""
+
+    title = N_("Internal error")
+
+
+@dataclass
+class TaskMessage(Message):
+    """A message from the thread of a task. ``request`` is the task's id."""
+
+    topic: str
+    request: int
+    value: Any
+
+
+class TaskResult(TaskMessage):
+    """The task returned ``value``."""
+
+
+class TaskError(TaskMessage):
+    """The task raised ``value``, a KoError."""
+
+
+@dataclass
+class Progress(TaskMessage):
+    """A partial result. With ``latest`` it is only a progress report, which a newer one replaces in the queue."""
+
+    latest: bool = False
+
+    def can_replace(self, message: Message) -> bool:
+        is_report = isinstance(message, Progress) and message.latest and message.request == self.request
+        return self.latest and is_report
+
+
+@dataclass(eq=False)
+class BackgroundTask:
+    """A function that runs in a thread. ``WorkerScreen.run_task`` describes the fields up to ``cleans_up``."""
+
+    topic: str
+    id: int
+    label: str
+    on_result: Callable[[Any], object]
+    on_error: Callable[[KoError], None] | None
+    on_progress: Callable[[Any], None] | None
+    opens_screen: bool = False
+    cleans_up: bool = False
+    stopping: bool = False
+    has_partial_result: bool = False
+    cancel: Cancel | None = None  # set by the thread
+    done: threading.Event = field(default_factory=threading.Event)
+
+    def outcome(self, function: Callable[[], object]) -> TaskMessage:
+        """Call ``function`` and return the message with its result or error."""
+        try:
+            return TaskResult(self.topic, self.id, function())
+        except KoError as error:
+            return TaskError(self.topic, self.id, error)
+        except Exception as error:
+            bug = InternalError(
+                tr("{name}: {error}", name=type(error).__name__, error=error),
+                tr("Please report it with the steps that led to it."),
+            )
+            bug.__cause__ = error
+            return TaskError(self.topic, self.id, bug)
+
+
+def new_cancel() -> Cancel:
+    """Return a new cancellation token."""
+    from ko_tui.backend.source import Cancel  # the first paint must not wait for the backend
+
+    return Cancel()
+
+
+def cancel_in_background(cancel: Cancel | None) -> None:
+    """Cancel from a new thread, because closing a connection can block."""
+    if cancel is not None:
+        threading.Thread(target=cancel.cancel, daemon=True).start()
+
+
+@contextmanager
+def short_switch_interval() -> Iterator[None]:
+    """Switch threads often, so that keys stay responsive during a computation that can take a minute."""
+    sys.setswitchinterval(_SHORT_SWITCH_INTERVAL)
+    try:
+        yield
+    finally:
+        sys.setswitchinterval(_DEFAULT_SWITCH_INTERVAL)

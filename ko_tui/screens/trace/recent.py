@@ -1,0 +1,45 @@
+"""The history of traced packets, kept for each cluster."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any
+
+from ko_tui.i18n import N_, tr
+from ko_tui.screens.worker import WorkerScreen
+from ko_tui.util.clock import from_recorded
+from ko_tui.widgets.bars import age_words
+from ko_tui.widgets.form import ChoiceItem
+
+if TYPE_CHECKING:
+    from ko_tui.backend.trace.request import TraceRequest
+
+MAX_LISTED = 100
+_VERDICT_LABELS = {"controller": N_("unknown"), "left": N_("leaves OVN")}  # other verdicts are their own label
+
+
+def remember_trace(screen: WorkerScreen, request: TraceRequest, verdict: str, **more: str) -> None:
+    """Add a trace to the history of the open cluster."""
+    screen.ko.trace_history.add(request.line(), verdict=verdict, cluster=_cluster_name(screen), **more)
+
+
+def recent_traces(screen: WorkerScreen) -> list[ChoiceItem]:
+    """Return the traces of the open cluster: named ones first, then the newest."""
+    cluster = _cluster_name(screen)
+    entries = [entry for entry in screen.ko.trace_history.entries() if entry.get("cluster", cluster) == cluster]
+    entries.sort(key=lambda entry: (bool(entry.get("name")), entry.get("at", 0)), reverse=True)
+    return [_choice(entry) for entry in entries[:MAX_LISTED]]
+
+
+def _choice(entry: Mapping[str, Any]) -> ChoiceItem:
+    line = str(entry["line"])
+    verdict = str(entry.get("verdict", ""))
+    age = age_words(from_recorded(float(entry.get("at", 0))))
+    summary = f"{tr(_VERDICT_LABELS.get(verdict, verdict))} {age}"
+    if name := entry.get("name"):
+        return ChoiceItem(line, str(name), f"{summary}  {line}", "accent")
+    return ChoiceItem(line, line, summary, "name")
+
+
+def _cluster_name(screen: WorkerScreen) -> str:
+    return screen.session.info.label if screen.session is not None else ""

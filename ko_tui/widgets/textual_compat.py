@@ -1,0 +1,156 @@
+"""Every private name of Textual that ko-tui uses. Check this module first when Textual is upgraded."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Any
+
+from textual._styles_cache import StylesCache
+from textual.app import App, ScreenStackError
+from textual.await_complete import AwaitComplete
+from textual.command import CommandList, CommandPalette
+from textual.css.query import NoMatches
+from textual.dom import DOMNode, NoScreen
+from textual.driver import Driver
+from textual.events import Mount
+from textual.message import Message
+from textual.screen import Screen
+from textual.widget import MountError, Widget
+
+MISSING_WIDGET_ERRORS = (NoMatches, NoScreen, ScreenStackError, MountError)
+"""What Textual raises when a screen is used while it has no widgets."""
+
+
+@contextmanager
+def ignore_missing_widgets(screen: Screen[Any]) -> Iterator[None]:
+    """Ignore missing widgets while the screen closes or the app exits."""
+    try:
+        yield
+    except MISSING_WIDGET_ERRORS:
+        if not (screen._pruning or screen._closing or not screen.is_attached or screen.app._exit):
+            raise
+
+
+def bound_actions(node: DOMNode, key: str) -> set[str]:
+    """Return the actions that a node binds to a key, including disabled ones."""
+    return {binding.action for binding in node._bindings.key_to_bindings.get(key, ())}
+
+
+def bind_key(node: DOMNode, key: str, action: str) -> None:
+    """Bind a key for this instance only."""
+    node._bindings.bind(key, action)
+
+
+def clear_rendered_lines(widget: Widget) -> None:
+    """Free the rendered lines that Textual caches for a widget."""
+    widget._styles_cache.clear()
+
+
+def release_removed_widgets() -> None:
+    """Clear Textual's colour cache, whose keys keep up to 1,024 removed widgets and their rendered lines alive."""
+    StylesCache.get_inner_outer.cache_clear()
+
+
+class CompatApp(App[int], inherit_bindings=False):
+    """An app with access to its driver, and without Textual's crash report."""
+
+    @property
+    def driver(self) -> Driver | None:
+        """The terminal driver; None before the app runs."""
+        return self._driver
+
+    @property
+    def crash(self) -> Exception | None:
+        """The unhandled exception that ended the app, if any."""
+        return self._exception
+
+    def before_terminal_setup(self) -> None:
+        """Prepare for the driver to change the modes of a real terminal. Not called in headless mode."""
+
+    def _build_driver(self, headless: bool, *args: Any, **kwargs: Any) -> Driver:
+        if not headless:
+            self.before_terminal_setup()
+        return super()._build_driver(headless, *args, **kwargs)
+
+    def set_initial_theme(self, name: str) -> None:
+        """Set the theme of the first paint without its watchers, which would compute every style three times."""
+        self.set_reactive(App.theme, name)
+        dark = self.current_theme.dark
+        classes = {f"-theme-{name}": True, "-dark-mode": dark, "-light-mode": not dark}
+        self.update_classes(classes, update=False)
+        self._refresh_truecolor_filter(self.ansi_theme)
+        self.stylesheet.set_variables(self.get_css_variables())
+
+    def set_mouse_support(self, enabled: bool) -> None:
+        """Turn the terminal's mouse reporting on or off."""
+        if self._driver is None:
+            return
+        self._driver._mouse = True  # a driver that started without the mouse ignores both calls otherwise
+        method = "_enable_mouse_support" if enabled else "_disable_mouse_support"
+        getattr(self._driver, method, lambda: None)()  # the headless driver has neither
+
+    def panic(self, *renderables: Any) -> None:
+        """Exit after an unhandled exception, and leave it in :attr:`crash`.
+
+        Textual's own report prints the values of all variables, including tokens.
+        """
+        if self.is_headless:
+            super().panic(*renderables)
+        else:
+            self._close_messages_no_wait()
+
+    def _fatal_error(self) -> None:
+        if self.is_headless:
+            super()._fatal_error()
+        else:
+            self.panic()
+
+
+class CompatScreen(Screen[Any]):
+    """A screen that is styled only once when it opens, and tolerates missing widgets while it closes."""
+
+    def registered(self) -> None:
+        """Prepare a screen that was added to the app, before it is composed."""
+
+    def _post_register(self, app: App[Any]) -> None:
+        super()._post_register(app)
+        # A new screen is styled as it is mounted. Without these two lines Textual parses every style sheet again
+        # for it, and styles it once more when it receives its size.
+        self._css_update_count = app._css_update_count
+        self._classes |= self._get_breakpoint_classes(app.size.width, self.HORIZONTAL_BREAKPOINTS or [])
+        self.registered()
+
+    async def _dispatch_message(self, message: Message) -> None:
+        with ignore_missing_widgets(self):
+            await super()._dispatch_message(message)
+
+    async def _invoke_and_clear_callbacks(self) -> None:
+        with ignore_missing_widgets(self):
+            await super()._invoke_and_clear_callbacks()
+
+
+class Palette(CommandPalette):
+    """Textual's command palette, safe against keys that arrive faster than it opens or closes."""
+
+    def dismiss(self, result: Any = None) -> AwaitComplete:
+        """Close once: a second key would otherwise close the screen behind the palette too."""
+        return super().dismiss(result) if self.is_active else AwaitComplete()
+
+    def run_worker(self, *args: Any, **kwargs: Any) -> Any:
+        """Run a search. It fails if the palette closes first, which must not end the app."""
+        return super().run_worker(*args, **{**kwargs, "exit_on_error": False})
+
+    def _on_mount(self, event: Mount) -> None:
+        # Textual looks for the calling screen in the current mode, which may have changed since.
+        if self not in self.app.screen_stack:
+            event.prevent_default()
+
+    def on_screen_resume(self) -> None:
+        if self._calling_screen is None:
+            self.dismiss()
+
+    def _action_command_list(self, action: str) -> None:
+        # Textual cannot move by a page before the list is drawn.
+        if not action.startswith("page") or self.query_one(CommandList).scrollable_content_region:
+            super()._action_command_list(action)
