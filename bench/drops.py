@@ -14,7 +14,7 @@ from typing import Any
 from bench._terminal import Pty
 from ko_tui.backend.drops.counters import Drops, look, read_node
 from ko_tui.backend.kube.client import LiveSource
-from ko_tui.backend.kube.kubeconfig import load
+from ko_tui.backend.kube.kubeconfig import load_kubeconfig
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.source import Cancel
 from tests.lab.places import LabFailed, until
@@ -186,7 +186,8 @@ def many_nodes(recorded: str) -> None:
         shell.write_text(f"#!/bin/bash\nexec cat {lab.bin / 'recorded'}\n")
         shell.chmod(0o755)
         session = Session(
-            LiveSource(load(str(lab.kubeconfig), {}).target("admin", None), environment={}), SessionOptions()
+            LiveSource(load_kubeconfig(str(lab.kubeconfig), {}).target("admin", None), environment={}),
+            SessionOptions(),
         )
         known = look(session)
         began = time.perf_counter()

@@ -84,7 +84,7 @@ def main() -> None:
     session = open_session(SessionOptions(demo=True))
     began = time.process_time()
     for name, content in logs.items():
-        session.answers.get(
+        session.cache.get(
             ("history", name), partial(lambda *of: Past(read_history(*of)), io.BytesIO(content), name)
         )
     fate(session, parse_words(["default/client", "default/server", "tcp", "80"]))

@@ -7,7 +7,7 @@ import time
 from ko_tui.backend.cluster.all_nodes import SECONDS
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.kube.client import LiveSource
-from ko_tui.backend.kube.kubeconfig import load
+from ko_tui.backend.kube.kubeconfig import load_kubeconfig
 from ko_tui.backend.operations.env_check import env_check
 from ko_tui.backend.session import Session, SessionOptions
 from tests.lab.scale import ScaleLab, node_name
@@ -25,7 +25,7 @@ def main() -> None:
             program.write_text("#!/bin/sh\necho COMMAND\n")
             program.chmod(0o755)
         lab.faults.add("no_handshake", pod=f"-({'|'.join(f'{number:04d}' for number in SILENT)})$")
-        target = load(str(lab.kubeconfig), {}).target("admin", None)
+        target = load_kubeconfig(str(lab.kubeconfig), {}).target("admin", None)
         session = Session(LiveSource(target, environment={}), SessionOptions())
         silent = {node_name(number) for number in SILENT}
         began = time.perf_counter()

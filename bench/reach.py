@@ -56,8 +56,8 @@ def grown(count: int) -> Session:
                 row["tunnel_key"] = 1000 + number
             changes.append((table, f"{index:08x}-0000-4000-8000-{number:012x}", row))
     database._databases["sb"] = southbound.changed(changes)
-    session.answers.forget("inventory")
-    session.answers.get("inventory", lambda: replace(inventory, endpoints=(*inventory.endpoints, *ends)))
+    session.cache.forget("inventory")
+    session.cache.get("inventory", lambda: replace(inventory, endpoints=(*inventory.endpoints, *ends)))
     return session
 
 

@@ -16,7 +16,7 @@ from pathlib import Path
 import urllib3
 
 from ko_tui.backend.kube.client import open_live
-from ko_tui.backend.kube.kubeconfig import load
+from ko_tui.backend.kube.kubeconfig import load_kubeconfig
 from ko_tui.backend.source import PODS, PodRef
 from tests.lab.handle import ApiOnlyLab
 
@@ -116,7 +116,7 @@ def bench_exec(kubeconfig: Path) -> None:
 
 def read_raw(kubeconfig: Path) -> float:
     """The same pages, read and thrown away: seconds."""
-    target = load(str(kubeconfig), {}).target("admin-token")
+    target = load_kubeconfig(str(kubeconfig), {}).target("admin-token")
     authority = target.cluster.content("certificate-authority").decode()
     context = ssl.create_default_context(cadata=authority)
     pool = urllib3.PoolManager(ssl_context=context)

@@ -16,10 +16,11 @@ from typing import Any
 import pytest
 import re2
 
-from ko_tui.backend.cluster.runner import Runner
-from ko_tui.backend.guard.check import ALLOW_WRITE, READ_ONLY, Mode, check_argv
+from ko_tui.backend.cluster.runner import CommandRunner
+from ko_tui.backend.guard.check import check_argv
+from ko_tui.backend.guard.modes import ALLOW_WRITE, READ_ONLY, Mode
 from ko_tui.backend.kube.exec import Request, limited
-from ko_tui.backend.source import ExecResult, PodRef, Source, program
+from ko_tui.backend.source import ExecResult, PodRef, Source, program_name
 
 DEPLOY = Path(__file__).parent.parent / "deploy"
 violations: list[str] = []
@@ -33,7 +34,7 @@ def _expressions(profile: str) -> list[Any]:
 
 def is_admitted(argv: Sequence[str]) -> bool:
     """Return whether the read-only policy admits a command; for tcpdump, whether the capture policy does."""
-    profile = "capture" if program(argv) == "tcpdump" else "read-only"
+    profile = "capture" if program_name(argv) == "tcpdump" else "read-only"
     line = "\x1f".join(argv)
     return any(expression.search(line) for expression in _expressions(profile))
 
@@ -69,14 +70,16 @@ class CheckedSource:
 @pytest.fixture(scope="session", autouse=True)
 def checked_execs() -> Iterator[None]:
     """Put the check below every runner, also those of fixtures that outlive a test."""
-    original = Runner.__init__
+    original = CommandRunner.__init__
 
-    def init(self: Runner, source: Any, guard: Any = None, audit: Any = None, mode: Mode = READ_ONLY) -> None:
+    def init(
+        self: CommandRunner, source: Any, guard: Any = None, audit: Any = None, mode: Mode = READ_ONLY
+    ) -> None:
         checked: Any = source if mode == ALLOW_WRITE else CheckedSource(source, mode)
         original(self, checked, guard, audit, mode)
 
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(Runner, "__init__", init)
+        patch.setattr(CommandRunner, "__init__", init)
         yield
 
 

@@ -6,15 +6,9 @@ One loose struct serves every kind, so that a cluster with newer or fewer fields
 
 from __future__ import annotations
 
-import re
-from collections.abc import Callable, Mapping
 from typing import Any
 
 import msgspec
-
-from ko_tui.errors import UsageError
-from ko_tui.i18n import tr
-from ko_tui.util.regex import regex
 
 
 class OwnerReference(msgspec.Struct, frozen=True, gc=False):
@@ -90,41 +84,3 @@ class KubeObject(msgspec.Struct, frozen=True, rename="camel"):
     @property
     def labels(self) -> dict[str, str]:
         return self.metadata.labels
-
-
-# -- Label and field selectors, for objects that no API server has selected --
-
-_REQUIREMENT = regex(r"(\S+?)\s*(==|=|!=)\s*(\S*)|(\S+)\s+(in|notin)\s+\(([^)]*)\)|(!?)([\w./-]+)")
-Test = Callable[[KubeObject], bool]
-
-
-def label_test(selector: str) -> Test:
-    """Return a test for a label selector: ``app=x,tier in (a,b),!old``. Raises UsageError for an invalid one."""
-    # A comma within parentheses does not separate requirements.
-    parts = (part.strip() for part in re.split(r",(?![^(]*\))", selector))
-    tests = [_label_requirement(part) for part in parts if part]
-    return lambda item: all(test(item.labels) for test in tests)
-
-
-def _label_requirement(text: str) -> Callable[[Mapping[str, str]], bool]:
-    match = _REQUIREMENT.fullmatch(text)
-    if match is None:
-        raise UsageError(tr("Invalid label selector: {text!r}.", text=text))
-    if name := match[8]:
-        return lambda labels: (name in labels) is not bool(match[7])
-    key = match[1] or match[4]
-    values = {value.strip() for value in (match[3] or match[6] or "").split(",")}
-    inside = (match[2] or match[5]) not in ("!=", "notin")
-    return lambda labels: (labels.get(key) in values) is inside
-
-
-def field_test(selector: str) -> Test:
-    """Return a test for a field selector: ``spec.nodeName=n1,status.phase=Running``."""
-    wanted = [part.partition("=") for part in selector.split(",") if part]
-    return lambda item: all(_field(msgspec.to_builtins(item), path) == value for path, _, value in wanted)
-
-
-def _field(tree: Any, path: str) -> str:
-    for name in path.split("."):
-        tree = tree.get(name) if isinstance(tree, dict) else None
-    return "" if tree is None else str(tree)

@@ -9,9 +9,10 @@ from typing import TYPE_CHECKING, cast
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import Answer, Connection
+from ko_tui.backend.cluster.background import background_work
+from ko_tui.backend.cluster.cache import Cached
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.options import SessionOptions as SessionOptions
-from ko_tui.backend.cluster.unasked import unasked
 from ko_tui.backend.source import Cancel, Source
 
 if TYPE_CHECKING:
@@ -24,7 +25,7 @@ if TYPE_CHECKING:
     from ko_tui.ovn.simulate.packet_state import Tracker
 
 
-class Session(Connection):
+class Session(Cluster):
     """A connection to a cluster, and every question that people have about it.
 
     What answers a question is imported when it is asked for the first time: the first screen does not wait for it.
@@ -35,7 +36,7 @@ class Session(Connection):
     def close(self) -> None:
         """End what still runs in pods, and the connections to the API servers."""
         super().close()
-        for other in filter(None, (self.other, *self.earlier)):
+        for other in filter(None, (self.other, *self.earlier_snapshots)):
             other.close()
 
     def places(self, result: TraceResult) -> list[tuple[Session, TraceResult]]:
@@ -48,7 +49,7 @@ class Session(Connection):
 
         return make_plan(self, request)
 
-    @unasked()
+    @background_work()
     def preview(self, request: TraceRequest) -> TracePlan:
         """Return :meth:`plan` without sending an ARP request. Raises ProbeNotAllowed where it would take one."""
         return self.plan(request)
@@ -99,7 +100,7 @@ class Session(Connection):
 
         return flow_objects(self, uuids, cancel=cancel)
 
-    def datapaths(self, *, refresh: bool = False) -> Answer[list[Datapath]]:
+    def datapaths(self, *, refresh: bool = False) -> Cached[list[Datapath]]:
         """Return every logical switch and router."""
         from ko_tui.backend.flows.logical import datapaths
 
@@ -112,12 +113,12 @@ class Session(Connection):
         refresh: bool = False,
         cancel: Cancel | None = None,
         on_progress: Callable[[int], None] = lambda _: None,
-    ) -> Answer[FlowStore]:
+    ) -> Cached[FlowStore]:
         """Return the logical flows of one datapath (name or UUID), of all for ."""
         from ko_tui.backend.flows.logical import load_flows
 
         ask = lambda: load_flows(self, datapath, cancel=cancel, on_progress=on_progress)  # noqa: E731
-        return self.answers.get(("flows", datapath), ask, max_age=0.0 if refresh else 300.0)
+        return self.cache.get(("flows", datapath), ask, max_age=0.0 if refresh else 300.0)
 
     def network_tests(self, path: str, *, cancel: Cancel | None = None) -> list[ConnectivityResult]:
         """Return the results of a file of connectivity tests, simulated again only when something has changed.
@@ -126,9 +127,7 @@ class Session(Connection):
         """
         from ko_tui.backend.reach.connectivity import WatchedTests
 
-        watched = self.answers.get(
-            ("network tests", path), lambda: WatchedTests(path), max_age=math.inf
-        ).value
+        watched = self.cache.get(("network tests", path), lambda: WatchedTests(path), max_age=math.inf).value
         return watched.results(self, cancel=cancel)
 
 
@@ -138,7 +137,7 @@ def open_session(options: SessionOptions) -> Session:
     Raises UsageError for a bad kubeconfig, context or file; the network is not used yet.
     """
     session = _open_one(options)
-    session.earlier = [_open_one(SessionOptions(snapshot=file)) for file in options.history]
+    session.earlier_snapshots = [_open_one(SessionOptions(snapshot=file)) for file in options.history]
     if options.continue_in:
         session.other = _open_one(_options_of_other(options))
     return session
@@ -148,9 +147,9 @@ def in_context(options: SessionOptions, context: str) -> SessionOptions:
     """Return the options for another context. From the cluster of ``continue_in``, traces go on in the first one."""
     back = ""
     if context == options.continue_in:
-        from ko_tui.backend.kube.kubeconfig import load
+        from ko_tui.backend.kube.kubeconfig import load_kubeconfig
 
-        back = options.context or load(options.kubeconfig or None).current
+        back = options.context or load_kubeconfig(options.kubeconfig or None).current
     return replace(options, context=context, continue_in=back or options.continue_in)
 
 
@@ -171,7 +170,7 @@ def _options_of_other(options: SessionOptions) -> SessionOptions:
 
 
 def _open_one(options: SessionOptions) -> Session:
-    from ko_tui.backend.cluster.runner import AuditLog
+    from ko_tui.backend.cluster.audit import AuditLog
 
     if options.snapshot or options.demo:
         from ko_tui.backend.snapshot.source import demo_path, open_snapshot
@@ -197,7 +196,7 @@ def _open_one(options: SessionOptions) -> Session:
 
 def _configured_central(context: str, file: str) -> str:
     """Return the context of ovn-central that a configuration file names for a context; "" for none."""
-    from ko_tui.config import BadConfig, config_path, load
+    from ko_tui.config import BadConfig, config_path
 
     path = Path(file) if file else config_path()
     try:

@@ -47,7 +47,7 @@ class PodRef(Struct, frozen=True):
         return f"{self.namespace}/{self.name}" + (f"[{self.container}]" if self.container else "")
 
 
-def program(argv: Sequence[str]) -> str:
+def program_name(argv: Sequence[str]) -> str:
     """Return the program of a command: its first word, or the one behind ``timeout`` and ``nsenter``; "" for none."""
     words = list(argv)
     if words and words[0] == "timeout":
@@ -133,7 +133,7 @@ class Cancel:
         callback()
 
 
-class ExecFailed(ClusterError):
+class ExecError(ClusterError):
     """An exec without a trustworthy end. ``stdout`` and ``stderr`` hold what came: partial, never shown as whole."""
 
     title = N_("The command in the pod did not finish")
@@ -158,19 +158,19 @@ class ExecFailed(ClusterError):
             self.begun = begun
 
 
-class ExecTimeout(ExecFailed):
+class ExecTimeoutError(ExecError):
     """The deadline passed. ``begun`` is False when the handshake was not answered: the node's kubelet is silent."""
 
     title = N_("The command took too long")
 
 
-class ExecInterrupted(ExecFailed):
+class ExecInterruptedError(ExecError):
     """The stream ended before the status arrived: the output may be cut short."""
 
     title = N_("The connection to the pod was cut")
 
 
-class ExecCancelled(ExecFailed):
+class ExecCancelledError(ExecError):
     """The caller cancelled it. ``begun`` says whether the command had started."""
 
     title = N_("Cancelled")
@@ -178,49 +178,49 @@ class ExecCancelled(ExecFailed):
     begun = False
 
 
-class ExecOutputLimit(ExecFailed):
+class ExecOutputLimitError(ExecError):
     """More output than the caller allowed."""
 
     title = N_("The output is larger than allowed")
 
 
-class CouldNotStart(ExecFailed):
+class ProgramStartError(ExecError):
     """The container runtime could not start the program (not found, not executable)."""
 
     title = N_("The program could not be started")
 
 
-class NoSuchContainer(ExecFailed):
+class ContainerNotFoundError(ExecError):
     """The pod or container does not exist or is not running."""
 
     title = N_("No such pod or container")
 
 
-class NotAuthorised(ClusterError):
+class UnauthorizedError(ClusterError):
     """401: the credentials are missing, wrong or expired."""
 
     title = N_("The API server does not accept these credentials")
 
 
-class Forbidden(ClusterError):
+class ForbiddenError(ClusterError):
     """403: the user may not do this; the server's own words are in ``what``."""
 
     title = N_("Not allowed by the cluster's RBAC")
 
 
-class NotFound(ClusterError):
+class NotFoundError(ClusterError):
     """404: no such object, or this cluster does not have this kind."""
 
     title = N_("Not found")
 
 
-class ApiUnavailable(ClusterError):
+class ApiUnavailableError(ClusterError):
     """The API server cannot be reached, or answered 5xx."""
 
     title = N_("The API server cannot be reached")
 
 
-class PodUnreached(ApiUnavailable):
+class PodUnreachableError(ApiUnavailableError):
     """The API server could not bring a command to its pod: nothing was run, and the pod may be well."""
 
     title = N_("The command did not reach the pod")
@@ -230,28 +230,28 @@ def is_inconclusive(error: KoError) -> bool:
     """Return whether a failed exec proves nothing about the programs in its pod. Only that its container does not run
     proves something: a stream that ends, or goes silent, may be the fault of all that it passes."""
     return isinstance(
-        error, (ApiUnavailable, NotInSnapshot, Forbidden, NotAuthorised, ExecFailed)
-    ) and not isinstance(error, NoSuchContainer)
+        error, (ApiUnavailableError, NotInSnapshotError, ForbiddenError, UnauthorizedError, ExecError)
+    ) and not isinstance(error, ContainerNotFoundError)
 
 
 def advice_for_inconclusive(error: KoError) -> str:
     """Return what to do about an exec error that proves nothing about its pod; "" for any other error."""
     if not is_inconclusive(error):
         return ""
-    if isinstance(error, ExecInterrupted):
+    if isinstance(error, ExecInterruptedError):
         return tr(
             "Check whether a proxy or load balancer in front of the API server cuts WebSocket connections."
         )
     return error.next_step or tr("Try again in a moment.")
 
 
-class NotInSnapshot(ClusterError):
+class NotInSnapshotError(ClusterError):
     """A saved cluster does not hold this answer."""
 
     title = N_("Not in this snapshot")
 
 
-class Interrupted(ClusterError):
+class RequestCancelledError(ClusterError):
     """The call was cancelled or the source was closed."""
 
     title = N_("Cancelled")
@@ -317,7 +317,7 @@ class Source(Protocol):
         ...
 
     def list(self, resource: Resource, **options: Unpack[ListOptions]) -> Listing:
-        """Return the objects of a kind. Raises NotFound when the kind is unknown here."""
+        """Return the objects of a kind. Raises NotFoundError when the kind is unknown here."""
         ...
 
     def get(self, resource: Resource, namespace: str, name: str) -> KubeObject:

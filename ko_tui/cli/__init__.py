@@ -153,7 +153,8 @@ def _value(arguments: Sequence[str], option: str) -> str:
 
 def _audit(words: list[str], context: str, refusal: PolicyRefusal) -> None:
     """Write a line about a command that was refused before any cluster was asked."""
-    from ko_tui.backend.cluster.runner import AuditLog, CommandRun
+    from ko_tui.backend.cluster.audit import AuditLog
+    from ko_tui.backend.cluster.runner import CommandRun
     from ko_tui.backend.source import PodRef, SourceInfo
 
     refused = CommandRun(tuple(words), PodRef("", ""), error=refusal.what)
@@ -207,12 +208,12 @@ def _screen_options(arguments: list[str]) -> Any:
 
 def _has_cluster(options: list[str]) -> bool:
     """Return whether a live cluster is configured, and no saved one named."""
-    from ko_tui.backend.kube.kubeconfig import load
+    from ko_tui.backend.kube.kubeconfig import load_kubeconfig
 
     if any(option.startswith(("--demo", "--snapshot")) for option in options):
         return False
     try:
-        load(_value(options, "--kubeconfig") or None)
+        load_kubeconfig(_value(options, "--kubeconfig") or None)
     except KoError:
         return False
     return True
@@ -236,10 +237,10 @@ def _word(word: str, before: list[str], after: list[str]) -> int:
     args = _read_words(word, module, before, after)
     if args is None:
         return 0
-    from ko_tui.backend.cluster.runner import AuditLog
-    from ko_tui.backend.kube.cancel import Silence
+    from ko_tui.backend.cluster.audit import AuditLog
+    from ko_tui.backend.kube.stall import StallDetector
 
-    AuditLog.told = Silence.told = note
+    AuditLog.on_problem = StallDetector.on_stall = note
     note_unused_namespace(args)
     _tell_leftovers(word)
     language = current_language()

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, cast
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.pods import SCHEMA, Database
+from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName
 from ko_tui.cli.messages import confirm, note, progress
 from ko_tui.cli.options import ONE_OF, Options, opened, refuse_read_only, refuse_saved
 from ko_tui.cli.output import exit_status, layout_width, print_lines
@@ -47,7 +47,7 @@ OPTIONS: Options = {
 
 
 def run(args: argparse.Namespace) -> int:
-    database = cast(Database, args.word)
+    database = cast(DatabaseName, args.word)
     if args.action == "restore":
         check_words(args)
     if args.action == "kick" or (args.action == "restore" and not args.status):
@@ -78,10 +78,10 @@ def run(args: argparse.Namespace) -> int:
         return _status(session, database, args)
 
 
-def _status(session: Session, database: Database, args: argparse.Namespace) -> int:
+def _status(session: Session, database: DatabaseName, args: argparse.Namespace) -> int:
     from ko_tui.backend.operations.members import ask_members
 
-    wanted: tuple[Database, ...] = ("nb", "sb") if args.action == "dbstatus" else (database,)
+    wanted: tuple[DatabaseName, ...] = ("nb", "sb") if args.action == "dbstatus" else (database,)
     with ThreadPoolExecutor(len(wanted)) as pool:  # a silent pod holds up both questions only once
         answers = dict(zip(wanted, pool.map(lambda name: ask_members(session, name), wanted), strict=True))
     findings = _raft_findings(session, answers)
@@ -112,7 +112,7 @@ def _is_well(member: Member) -> bool | None:
     return member.well and member.storage == "ok"
 
 
-def _raft_findings(session: Session, members: dict[Database, list[Member]]) -> list[Finding]:
+def _raft_findings(session: Session, members: dict[DatabaseName, list[Member]]) -> list[Finding]:
     """Return what is wrong with these databases as ``ko-tui status`` finds it, such as a lost quorum."""
     from ko_tui.backend.cluster.pods import CENTRAL
     from ko_tui.backend.status.findings_databases import raft
@@ -120,11 +120,11 @@ def _raft_findings(session: Session, members: dict[Database, list[Member]]) -> l
 
     health = Health(time.time(), session.namespace, members=members)
     health.central_namespace = next((pod.namespace for pod in session.app_pods(CENTRAL)), session.namespace)
-    aimed = session.options.aimed_within
+    aimed = session.options.add_cluster_flags_in
     return [replace(finding, next_step=aimed(finding.next_step)) for finding in raft(health)]
 
 
-def _backup(session: Session, database: Database, args: argparse.Namespace) -> int:
+def _backup(session: Session, database: DatabaseName, args: argparse.Namespace) -> int:
     from ko_tui.backend.operations.backup import backup, default_path
 
     path = output_path(args.argument, default_path(database))
@@ -148,7 +148,7 @@ def _backup(session: Session, database: Database, args: argparse.Namespace) -> i
     return 0
 
 
-def _kick(session: Session, database: Database, args: argparse.Namespace) -> int:
+def _kick(session: Session, database: DatabaseName, args: argparse.Namespace) -> int:
     from ko_tui.backend.operations.members import kick, outcome, plan_kick
 
     plan = plan_kick(session, database, args.argument)

@@ -48,7 +48,7 @@ def run(args: argparse.Namespace) -> int:
     if args.json:
         print_json(repairs_json(found, repairs))
     elif not args.manifest:
-        print_lines(repair_lines(request, found, repairs, session.options.aimed))
+        print_lines(repair_lines(request, found, repairs, session.options.add_cluster_flags))
     elif 0 < args.manifest <= len(repairs):
         return _print_manifest(repairs[args.manifest - 1])
     else:

@@ -169,7 +169,7 @@ def opened(args: argparse.Namespace) -> Iterator[Session]:
     from ko_tui.cli.signals import interruptible
 
     session = open_session(session_options(args))
-    session.agree = agreed(getattr(args, "large", False))
+    session.confirm_large_read = agreed(getattr(args, "large", False))
     warn_of_file(session.source)
     try:
         with interruptible(session):
@@ -186,11 +186,11 @@ def opened(args: argparse.Namespace) -> Iterator[Session]:
                     yield earlier
             else:
                 yield session
-        listed = session.answers.peek("inventory") if session.live else None
+        listed = session.cache.peek("inventory") if session.live else None
         if listed is not None and listed.value.problems:
-            from ko_tui.backend.cluster.endpoints import incomplete
+            from ko_tui.backend.cluster.inventory import describe_incomplete
 
-            note(incomplete(listed.value))
+            note(describe_incomplete(listed.value))
     finally:
         session.close()
 

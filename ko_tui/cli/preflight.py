@@ -16,8 +16,8 @@ OPTIONS = {"--json": ""}
 
 def run(args: argparse.Namespace) -> int:
     """0 when everything that reading needs is allowed, 1 when something is not, 3 when that is not known."""
-    from ko_tui.backend.cluster.runner import audit_path
-    from ko_tui.backend.guard.rbac import preflight
+    from ko_tui.backend.cluster.audit import audit_path
+    from ko_tui.backend.guard.permissions import check_permissions
     from ko_tui.cli.output import exit_status, print_json
 
     with opened(args) as session:
@@ -26,7 +26,7 @@ def run(args: argparse.Namespace) -> int:
         except KoError:
             namespace = session.options.kube_ovn_namespace or "kube-system"
         info = session.source.info
-        answers = preflight(session.source, namespace)
+        answers = check_permissions(session.source, namespace)
     if args.json:
         rows = [
             {

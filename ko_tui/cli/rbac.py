@@ -26,18 +26,18 @@ OPTIONS: Options = {
 
 def run(args: argparse.Namespace) -> int:
     if args.explain:
-        from ko_tui.backend.guard.check import listing
+        from ko_tui.backend.guard.check import read_only_commands
 
-        for tool, commands in listing().items():
+        for tool, commands in read_only_commands().items():
             print(textwrap.fill(" ".join(commands), 100, initial_indent=f"{tool}: ", subsequent_indent="    ",
                                 break_on_hyphens=False))  # fmt: skip
         print("Other commands, with a regular expression for each word:")
         print("\n".join(f"    {' '.join(entry.words)}" for entry in FIXED))
         print(f"    {PINGER} {' '.join(PINGER_OPTIONS)}")
         return 0
-    from ko_tui.backend.guard.rbac import Profile, document
+    from ko_tui.backend.guard.rbac import Profile, rbac_yaml
 
     profile: Profile = "operator" if args.operator else "capture" if args.capture else "read-only"
     namespace = kube_ovn_namespace(args) or "kube-system"
-    sys.stdout.write(document(profile, namespace=namespace, group=args.group))
+    sys.stdout.write(rbac_yaml(profile, namespace=namespace, group=args.group))
     return 0

@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from types import FrameType
 from typing import TYPE_CHECKING
 
-from ko_tui.backend.source import Cancel, ExecCancelled, Interrupted
+from ko_tui.backend.source import Cancel, ExecCancelledError, RequestCancelledError
 from ko_tui.cli.messages import note, progress
 from ko_tui.i18n import tr
 
@@ -120,12 +120,12 @@ def interruptible(session: Session) -> Iterator[None]:
     entry = session, Cancel()
     _sessions.append(entry)
     if session.options.mode != "allow-write":  # else a call may belong to a clean-up
-        Abort.others = entry[1]
+        Abort.default_cancel = entry[1]
     try:
         yield
     finally:
         _sessions.remove(entry)
-        Abort.others = None
+        Abort.default_cancel = None
 
 
 @contextlib.contextmanager
@@ -137,7 +137,7 @@ def cancelled_by_signals(word: str) -> Iterator[Cancel]:
     _cancels.append(entry)
     try:
         yield entry[1]
-    except (ExecCancelled, Interrupted) as error:
+    except (ExecCancelledError, RequestCancelledError) as error:
         if _received:
             error.exit_code = 128 + _received[0]
         raise

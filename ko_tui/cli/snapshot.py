@@ -15,7 +15,7 @@ from ko_tui.util.escaping import visible
 from ko_tui.util.files import check_free
 
 if TYPE_CHECKING:
-    from ko_tui.backend.snapshot.source import Manifest
+    from ko_tui.backend.snapshot.archive import SnapshotManifest
 
 NAMED = 5  # parts that are named for each reason why some were not saved
 SUMMARY = """Save the cluster's OVN databases, objects and Open vSwitch state to a file, or show what a file holds.
@@ -84,7 +84,7 @@ def show(args: argparse.Namespace) -> int:
         source.close()
 
 
-def _not_saved(manifest: Manifest) -> Iterator[str]:
+def _not_saved(manifest: SnapshotManifest) -> Iterator[str]:
     """Yield a line for each reason, with the first few parts that it stopped: a hundred nodes may have one reason."""
     parts: dict[str, list[str]] = {}
     for failure in manifest.failed:

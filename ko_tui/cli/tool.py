@@ -34,8 +34,8 @@ OPTIONS = {"words ...": ""}
 
 def tool_help(word: str, usual: str) -> str:
     """Return what ``ko-tui WORD --help`` prints: how it is called, what runs read-only, and the ``usual`` options."""
-    from ko_tui.backend.cluster.tools import TOOLS
-    from ko_tui.backend.guard.check import listing
+    from ko_tui.backend.cluster.tool_calls import TOOLS
+    from ko_tui.backend.guard.check import read_only_commands
 
     tool = TOOLS[word]
     node = "NODE " if tool.place == "node" else ""
@@ -51,7 +51,7 @@ def tool_help(word: str, usual: str) -> str:
     ]
     lines += ["", tr("Read-only commands; the others need --allow-write:")]
     fill = textwrap.TextWrapper(78, indent, indent, break_on_hyphens=False).fill
-    of_tool = [one for one in listing().items() if one[0].startswith((tool.program, word))]
+    of_tool = [one for one in read_only_commands().items() if one[0].startswith((tool.program, word))]
     for number, (name, commands) in enumerate(of_tool):
         daemon = name.partition(", ")[2]
         lines += [""] if number else []
@@ -62,7 +62,8 @@ def tool_help(word: str, usual: str) -> str:
 
 
 def run(args: argparse.Namespace) -> int:
-    from ko_tui.backend.cluster.tools import prepare, run_tool
+    from ko_tui.backend.cluster.tool_calls import prepare_call
+    from ko_tui.backend.cluster.tools import run_tool
 
     words = [w for i, w in enumerate(args.words) if not (i == 0 and w == "--")]
     options = session_options(args)
@@ -77,7 +78,7 @@ def run(args: argparse.Namespace) -> int:
             tr("{own} must come before {words}. ko-tui is read-only.", own=own, words=words[0]),
             tr("Write ko-tui {own} {words} ...", own=own, words=words[0]),
         )
-    call = prepare(words, options.mode)  # before any cluster: a refusal needs none
+    call = prepare_call(words, options.mode)  # before any cluster: a refusal needs none
 
     with opened(args) as session:
         if call.decision.writes:

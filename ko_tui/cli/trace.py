@@ -17,7 +17,7 @@ from ko_tui.i18n import tr
 from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.cluster.connection import Connection
+    from ko_tui.backend.cluster.connection import Cluster
     from ko_tui.backend.session import Session
     from ko_tui.backend.trace.model import DatapathTrace, TracePlan, TraceResult, WayBack
     from ko_tui.backend.trace.request import Setting, TraceRequest
@@ -118,7 +118,9 @@ def run(args: argparse.Namespace) -> int:
             import_module("ko_tui.backend.kube.lists")  # what sends the first request comes first
             session.read_ahead = session.pool.submit(read_ahead, session)
             session.pool.submit(lambda: [*map(import_module, LATER)])
-        session.explains = bool(args.verbose or args.objects or args.json or args.compare or args.format)
+        session.explains_stages = bool(
+            args.verbose or args.objects or args.json or args.compare or args.format
+        )
         if request.namespace == "":
             request = replace(request, namespace=session.default_namespace)
         try:
@@ -165,7 +167,7 @@ def _by_nodes(datapath: DatapathTrace, result: TraceResult) -> DatapathTrace:
     return datapath
 
 
-def _decided(session: Session, result: TraceResult) -> tuple[Connection, TraceResult]:
+def _decided(session: Session, result: TraceResult) -> tuple[Cluster, TraceResult]:
     """Return the last packet of a result: that of the reply where only this one is lost."""
     back = result.way_back
     return session.places(back.result if back is not None and back.why else result)[-1]

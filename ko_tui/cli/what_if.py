@@ -16,7 +16,7 @@ from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, tr
 
 if TYPE_CHECKING:
-    from ko_tui.backend.cluster.connection import Connection
+    from ko_tui.backend.cluster.connection import Cluster
     from ko_tui.backend.reach.connectivity import ConnectivityResult
     from ko_tui.backend.session import Session
     from ko_tui.backend.what_if.ovn_copy import OvnCopy
@@ -64,7 +64,7 @@ def run(args: argparse.Namespace) -> int:
     tests = read_tests(Path(args.check)) if args.check else None
     checked: list[ConnectivityResult] = []
 
-    def check(changed: Connection) -> None:
+    def check(changed: Cluster) -> None:
         if tests is not None:
             checked.extend(check_connectivity(changed, tests))
 

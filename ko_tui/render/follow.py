@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
 
-from ko_tui.backend.cluster.endpoints import within
+from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.follow.segments import arrived_count
 from ko_tui.backend.trace.request import is_address
 from ko_tui.i18n import tr
@@ -109,7 +109,7 @@ def _not_seen(way: Followed) -> tuple[str, str]:
     # Those to a NAT gateway enter at its pod, those to a NodePort at the node, which may keep the client's address.
     asked = plan.request.source
     own = plan.source
-    by_gateway = own.kind == "pod" and bool(own.cidr) and not within(plan.packet.ip_src, own.cidr)
+    by_gateway = own.kind == "pod" and bool(own.cidr) and not in_networks(plan.packet.ip_src, own.cidr)
     by_node = own.kind == "node" and is_address(asked) and (asked not in own.ips or len(own.ips) == 1)
     if first.kind == "outside" or by_gateway or by_node:
         node = first.node if by_node else first.name or first.node

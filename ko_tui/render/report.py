@@ -25,7 +25,7 @@ from ko_tui.render.status.health import finding_lines
 from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.cluster.pods import Database
+    from ko_tui.backend.cluster.databases import DatabaseName
     from ko_tui.backend.finding import Finding
     from ko_tui.backend.operations.members import Member
     from ko_tui.backend.operations.perf import PerfResult
@@ -107,9 +107,9 @@ ROOMY = 120  # columns from which on names are not cut
 MEMBER_HEADINGS = ("node", "pod", "id", "role", "term", "leader", "log", "behind", "storage", "state")
 
 
-def member_lines(database: Database, members: Sequence[Member], width: int) -> list[Line]:
+def member_lines(database: DatabaseName, members: Sequence[Member], width: int) -> list[Line]:
     """A table of the members for ``width`` columns, then what is wrong with which of them."""
-    from ko_tui.backend.cluster.pods import SCHEMA
+    from ko_tui.backend.cluster.databases import SCHEMA
     from ko_tui.backend.operations.members import missing_servers, silent_members
 
     silent = tr(silent_members(members))

@@ -587,7 +587,7 @@ class BaseScreen(WorkerScreen):
             self.tell(tr("No command was run for this view."), "warn")
             return
         if self.session is not None:
-            commands = [self.session.options.aimed(line) for line in commands]
+            commands = [self.session.options.add_cluster_flags(line) for line in commands]
         self.app.push_screen(make_screen("commands", self.mode, commands))
 
     def action_raw(self) -> None:
@@ -605,10 +605,10 @@ class BaseScreen(WorkerScreen):
         """Show an object as YAML, or the northbound row if there is none."""
 
         def question(session: Session, _cancel: Cancel) -> tuple[str, str] | None:
-            from ko_tui.backend.cluster.policies import manifest
+            from ko_tui.backend.cluster.manifests import read_manifest
 
             thing = found(session) if callable(found) else found
-            return manifest(session, thing) if thing is not None else None
+            return read_manifest(session, thing) if thing is not None else None
 
         def arrived(answer: tuple[str, str] | None) -> None:
             if answer is None:
@@ -660,7 +660,7 @@ class BaseScreen(WorkerScreen):
 
     def action_refresh(self) -> None:
         if self.session is not None:
-            self.session.answers.renew()
+            self.session.cache.renew()
         self.load(fresh=True)
 
     def action_check(self) -> None:

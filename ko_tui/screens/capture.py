@@ -28,7 +28,7 @@ from ko_tui.widgets.panel import ListPanel, Panel
 if TYPE_CHECKING:
     from ko_tui.backend.capture.pcap import Seen
     from ko_tui.backend.capture.tcpdump import Interleaved
-    from ko_tui.backend.cluster.endpoints import Inventory
+    from ko_tui.backend.cluster.inventory import Inventory
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
 

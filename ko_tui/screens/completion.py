@@ -10,7 +10,7 @@ from pathlib import Path
 from subprocess import DEVNULL, PIPE, STDOUT, Popen
 from typing import TYPE_CHECKING
 
-from ko_tui.backend.cluster.tools import TOOLS
+from ko_tui.backend.cluster.tool_calls import TOOLS
 from ko_tui.backend.trace.lookup import service_ports
 from ko_tui.catalog import read_texts
 from ko_tui.i18n import N_, current_language, tr
@@ -38,9 +38,9 @@ def names_of(kind: str, session: Session, cancel: Cancel) -> list[str]:
     if kind == "datapath":
         return [d.name for d in session.datapaths().value]
     if kind == "context":
-        from ko_tui.backend.kube.kubeconfig import load
+        from ko_tui.backend.kube.kubeconfig import load_kubeconfig
 
-        return list(load(session.options.kubeconfig or None).contexts)
+        return list(load_kubeconfig(session.options.kubeconfig or None).contexts)
     ends = session.inventory(cancel=cancel).endpoints
     if kind == "node":
         return [e.name for e in ends if e.kind == "node"]
@@ -113,7 +113,7 @@ def spoken(screen: WorkerScreen, text: str) -> Sequence[tuple[str, str]]:
 
 def _ports_of(screen: WorkerScreen, destination: str, protocol: str) -> dict[int, str]:
     """Return the ports that the destination serves, each with its name; unless it is a Service then the common ones."""
-    inventory = screen.session.answers.peek("inventory") if screen.session is not None else None
+    inventory = screen.session.cache.peek("inventory") if screen.session is not None else None
     ends = inventory.value.endpoints if inventory is not None else ()
     named = (port for end in ends if end.key == destination for port in service_ports(end))
     served = {port.number: port.name for port in named if port.protocol == protocol}
@@ -332,7 +332,7 @@ WORDS = (*_DATABASES, *TOOLS, *_OPERATIONS, *PRINTED)
 
 def printed(line: str, session: Session, cancel: Cancel) -> list[Line]:
     """Return what ``ko-tui LINE`` prints for the cluster that is open; it may not change the cluster."""
-    options = shlex.split(session.options.aimed("ko-tui "))[1:]
+    options = shlex.split(session.options.add_cluster_flags("ko-tui "))[1:]
     options += ["--read-only-strict"] if session.options.mode == "strict" else []
     # argparse takes --allow for --allow-write
     words = [word for word in split_words(line) if not word.startswith("--allo")]

@@ -52,15 +52,15 @@ def fix(request: TraceRequest, session: Session, cancel: Cancel) -> list[Line]:
     from ko_tui.render.what_if import repair_lines
 
     found, repairs = find_repairs(session, OvnCopy(session, cancel=cancel), request, partial(_check, cancel))
-    return repair_lines(request, found, repairs, session.options.aimed)
+    return repair_lines(request, found, repairs, session.options.add_cluster_flags)
 
 
 def _check(cancel: Cancel, _done: int, _all: int) -> None:
-    """Raise ExecCancelled when nobody waits for the comparison any more."""
-    from ko_tui.backend.source import ExecCancelled
+    """Raise ExecCancelledError when nobody waits for the comparison any more."""
+    from ko_tui.backend.source import ExecCancelledError
 
     if cancel.cancelled:
-        raise ExecCancelled(tr("The comparison was cancelled."))
+        raise ExecCancelledError(tr("The comparison was cancelled."))
 
 
 class WhatIfScreen(TextScreen):

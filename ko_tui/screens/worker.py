@@ -117,7 +117,7 @@ class SessionHolder:
             if self.opened is None:
                 try:
                     self.opened = self.present = self._open()
-                    self.opened.agree = self._agree
+                    self.opened.confirm_large_read = self._agree
                 except BaseException:
                     self.refused = True
                     raise

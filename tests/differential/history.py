@@ -189,7 +189,7 @@ def one_history(seed: int, steps: int) -> list[str]:
             with (copy._directory / f"{name}.db").open("rb") as stream:
                 history = read_history(stream, name)
             count = count or len(history.transactions)
-            session.answers.get(("history", name), lambda known=history: Past(known))
+            session.cache.get(("history", name), lambda known=history: Past(known))
     began = time.process_time()
     turns = fate(session, request).turns[-2::-1]
     seconds = time.process_time() - began

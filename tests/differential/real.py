@@ -238,7 +238,10 @@ def told(simulation: Simulation, inport: str, bindings: PortBindings) -> tuple[F
     stop_at_unbound_ports(trace, inport, bindings)
     explained = explain_trace(trace)
     leaving = [
-        (bindings.outward(port.name) or port.name, replace(decode(encode(_renewed(step.state), 0)), tag=0))
+        (
+            bindings.localnet_of_external(port.name) or port.name,
+            replace(decode(encode(_renewed(step.state), 0)), tag=0),
+        )
         for step in simulation.steps
         if step.pipeline == "egress" and step.flow and Call("output") in step.flow.actions
         if (port := step.datapath.ports.get(step.state["outport"] & 0xFFFF)) and port.peer is None

@@ -186,7 +186,7 @@ class Trial:
 
     def settle(self) -> None:
         self.database.settle()
-        self.session.answers.forget()
+        self.session.cache.forget()
 
     def save(self, item: dict[str, Any], merge: Callable[[Any, Any], dict[str, Any]]) -> None:
         """Create, change or delete an object of the API."""

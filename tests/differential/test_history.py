@@ -65,7 +65,7 @@ def lived(*steps: str, apart: float = 60.0, ahead: float = 0.0) -> Iterator[Sess
 
         for name, log in logs.items():
             known = history(rewritten(log, partial(dated, ahead if name == "nb" else 0.0)))
-            session.answers.get(("history", name), partial(Past, known))
+            session.cache.get(("history", name), partial(Past, known))
         yield session
 
 
@@ -75,8 +75,8 @@ def when(session: Session, words: str) -> str:
 
 def begin_later(session: Session, seconds: float) -> None:
     short = past(session, "sb").history.after(START + seconds)
-    session.answers.forget(("history", "sb"))
-    session.answers.get(("history", "sb"), partial(Past, short))
+    session.cache.forget(("history", "sb"))
+    session.cache.get(("history", "sb"), partial(Past, short))
 
 
 def test_an_endpoint_of_a_service_that_is_not_the_traced_one_breaks_it() -> None:

@@ -28,7 +28,7 @@ from ko_tui.backend.operations.temporary_objects import (
     remove,
 )
 from ko_tui.backend.session import Session, SessionOptions, open_session
-from ko_tui.backend.source import PODS, SERVICES, ApiUnavailable, Cancel
+from ko_tui.backend.source import PODS, SERVICES, ApiUnavailableError, Cancel
 from ko_tui.cli import main
 from ko_tui.errors import PolicyRefusal
 from tests.lab.handle import ApiOnlyLab
@@ -116,9 +116,9 @@ def test_what_was_made_though_its_answer_was_lost(
 
     def lost(*arguments: Any) -> KubeObject:
         create(*arguments)
-        raise ApiUnavailable("The connection broke.")
+        raise ApiUnavailableError("The connection broke.")
 
-    with pytest.raises(ApiUnavailable), TemporaryObjects(session, "perf") as made:
+    with pytest.raises(ApiUnavailableError), TemporaryObjects(session, "perf") as made:
         monkeypatch.setattr(session.source, "create", lost)
         make_two(session, made)
     assert made.left == [] and ours(own_api) == []

@@ -8,9 +8,10 @@ from collections.abc import Iterator
 import pytest
 
 from ko_tui.backend import source as kinds
-from ko_tui.backend.guard.rbac import PERMISSIONS, PROFILES, objects, preflight
+from ko_tui.backend.guard.permissions import PERMISSIONS, check_permissions
+from ko_tui.backend.guard.rbac import PROFILES, rbac_objects
 from ko_tui.backend.kube.client import LiveSource
-from ko_tui.backend.source import Forbidden, PodRef, Resource
+from ko_tui.backend.source import ForbiddenError, PodRef, Resource
 from ko_tui.cli import main
 from tests.integration.source_lab import changed_config, lab, module_lab, opened
 from tests.lab.api.identity import User
@@ -29,7 +30,7 @@ def granted(module_lab: ApiOnlyLab) -> ApiOnlyLab:
     """All profiles applied; a token for a member of each group."""
     with opened(module_lab, "admin") as admin:
         for profile in PROFILES:
-            for item in objects(profile):
+            for item in rbac_objects(profile):
                 if item["kind"] in RBAC:
                     admin.create(RBAC[item["kind"]], item["metadata"].get("namespace", ""), item)
             member = User(f"member-{profile}", (f"ko-tui:{profile}",))
@@ -61,15 +62,15 @@ def test_everything_that_is_read_can_be_read(member: tuple[str, LiveSource], gra
 
 def test_nothing_else_can_be_done(member: tuple[str, LiveSource]) -> None:
     profile, source = member
-    with pytest.raises(Forbidden):
+    with pytest.raises(ForbiddenError):
         source.exec(PodRef("default", "client"), ["true"])
-    with pytest.raises(Forbidden):
+    with pytest.raises(ForbiddenError):
         source.list(Resource("", "v1", "secrets"))
-    with pytest.raises(Forbidden):
+    with pytest.raises(ForbiddenError):
         source.delete(kinds.NODES, "", "worker")
-    with pytest.raises(Forbidden):
+    with pytest.raises(ForbiddenError):
         source.delete(kinds.PODS, "default", "client")
-    with pytest.raises(Forbidden):
+    with pytest.raises(ForbiddenError):
         source.patch(kinds.SUBNETS, "", "ovn-default", {"spec": {"private": True}})
     assert source.may("delete", kinds.PODS, namespace="kube-system") is (profile == "operator")
     assert source.may("patch", kinds.DAEMONSETS, namespace="kube-system") is (profile == "operator")
@@ -77,7 +78,7 @@ def test_nothing_else_can_be_done(member: tuple[str, LiveSource]) -> None:
 
 def test_preflight_tells_what_will_work(member: tuple[str, LiveSource]) -> None:
     profile, source = member
-    answers = preflight(source, "kube-system")
+    answers = check_permissions(source, "kube-system")
     assert [a.permission for a in answers] == list(PERMISSIONS)
     assert all(a.allowed for a in answers if a.permission.needed)
     writing = {a.allowed for a in answers if not a.permission.needed}
@@ -87,7 +88,7 @@ def test_preflight_tells_what_will_work(member: tuple[str, LiveSource]) -> None:
 def test_preflight_says_when_it_could_not_ask(lab: ApiOnlyLab) -> None:
     lab.faults.add("http_status", code=503, message="away")
     with opened(lab) as source:
-        answers = preflight(source, "kube-system")
+        answers = check_permissions(source, "kube-system")
     assert all(a.allowed is None and "away" in a.problem for a in answers)
     assert "cannot serve this now" in answers[0].problem
 

@@ -7,7 +7,7 @@ import base64
 import pytest
 
 from ko_tui.backend.kube.connect import client_certificate_ended
-from ko_tui.backend.source import PODS, ApiUnavailable
+from ko_tui.backend.source import PODS, ApiUnavailableError
 from tests.integration.source_lab import changed_config, lab, module_lab, opened
 from tests.lab.api import certificates
 from tests.lab.api.identity import MASTERS
@@ -25,7 +25,7 @@ def test_an_old_kubeconfig_is_told_from_a_server_that_hangs_up(lab: ApiOnlyLab) 
         for name, content in (("certificate", certificate), ("key", key))
     }
     config = changed_config(lab, "old", user)
-    with opened(lab, "x", kubeconfig=config) as source, pytest.raises(ApiUnavailable) as caught:
+    with opened(lab, "x", kubeconfig=config) as source, pytest.raises(ApiUnavailableError) as caught:
         source.list(PODS)
     assert f"client certificate of this context ended {ended}" in caught.value.next_step
 
@@ -37,7 +37,7 @@ def test_the_server_s_own(monkeypatch: pytest.MonkeyPatch) -> None:
         return issue(self, name, *more, **options | ({"minutes": -60} if name == "kube-apiserver" else {}))  # type: ignore[arg-type]
 
     monkeypatch.setattr(certificates.Authority, "_issue", late)
-    with ApiOnlyLab() as old, opened(old) as source, pytest.raises(ApiUnavailable) as caught:
+    with ApiOnlyLab() as old, opened(old) as source, pytest.raises(ApiUnavailableError) as caught:
         source.list(PODS)
     assert caught.value.title == "The API server's certificate is not accepted"
     assert "certificate has expired." in caught.value.what and "kubeadm certs" in caught.value.next_step

@@ -19,8 +19,8 @@ from ko_tui.backend.kube.credentials import (
     bearer,
     credentials_for,
 )
-from ko_tui.backend.kube.kubeconfig import Section, Target
-from ko_tui.backend.source import NODES, NotAuthorised
+from ko_tui.backend.kube.kubeconfig import ConfigEntry, ContextConfig
+from ko_tui.backend.source import NODES, UnauthorizedError
 from ko_tui.errors import KoError
 from tests.integration.source_lab import changed_config, lab, module_lab, opened
 from tests.lab.handle import ApiOnlyLab
@@ -46,15 +46,15 @@ def answer(token: str = "t1", version: str = V1, **status: Any) -> str:
     return json.dumps({"kind": "ExecCredential", "apiVersion": version, "status": {"token": token, **status}})
 
 
-def target_with(directory: Path, cluster: dict[str, Any] | None = None, **spec: Any) -> Target:
+def target_with(directory: Path, cluster: dict[str, Any] | None = None, **spec: Any) -> ContextConfig:
     path = directory / "plugin"
     path.write_text(PLUGIN)
     path.chmod(0o700)
     described = {"apiVersion": V1, "command": "./plugin", "interactiveMode": "Never", **spec}
-    return Target(
+    return ContextConfig(
         "ctx", "cl", "me", "https://127.0.0.1:1", "default",
-        Section(cluster or {"server": "https://127.0.0.1:1"}, directory),
-        Section({"exec": described}, directory),
+        ConfigEntry(cluster or {"server": "https://127.0.0.1:1"}, directory),
+        ConfigEntry({"exec": described}, directory),
     )  # fmt: skip
 
 
@@ -146,7 +146,7 @@ def test_a_client_certificate_from_a_plugin(tmp_path: Path) -> None:
 def test_a_plugin_that_fails_is_an_error_that_says_why(
     tmp_path: Path, spec: dict[str, Any], what: str
 ) -> None:
-    with pytest.raises(NotAuthorised) as caught:
+    with pytest.raises(UnauthorizedError) as caught:
         credentials_for(target_with(tmp_path, **spec)).identity()
     assert what in str(caught.value)
     assert caught.value.title == "The credential plugin failed"
@@ -156,7 +156,7 @@ def test_a_plugin_that_hangs_is_ended_with_its_children(tmp_path: Path) -> None:
     target = target_with(tmp_path)
     script = "#!/bin/sh\nsleep 1000 &\necho $! > child\nwait\n".replace("child", str(tmp_path / "child"))
     (tmp_path / "plugin").write_text(script)
-    with pytest.raises(NotAuthorised, match=r"within 0\.5 s"):
+    with pytest.raises(UnauthorizedError, match=r"within 0\.5 s"):
         PluginCredentials(target, timeout=0.5).identity()
     child = int((tmp_path / "child").read_text())
     state = Path(f"/proc/{child}/stat")
@@ -167,7 +167,7 @@ def test_a_token_file_is_read_again_after_a_minute_and_when_refused(tmp_path: Pa
     path = tmp_path / "token"
     path.write_text("one\n")
     now = [0.0]
-    credentials = StaticCredentials(Section({"tokenFile": "token"}, tmp_path), clock=lambda: now[0])
+    credentials = StaticCredentials(ConfigEntry({"tokenFile": "token"}, tmp_path), clock=lambda: now[0])
     first = credentials.identity()
     assert first.authorization == "Bearer one"
     path.write_text("two")
@@ -180,24 +180,24 @@ def test_a_token_file_is_read_again_after_a_minute_and_when_refused(tmp_path: Pa
     assert not credentials.renew(credentials.identity())
     path.unlink()
     now[0] = 200
-    with pytest.raises(NotAuthorised, match="cannot be read"):
+    with pytest.raises(UnauthorizedError, match="cannot be read"):
         credentials.identity()
 
 
 def test_static_credentials(tmp_path: Path) -> None:
     def identity(**values: str) -> str:
-        return StaticCredentials(Section(values, tmp_path)).identity().authorization
+        return StaticCredentials(ConfigEntry(values, tmp_path)).identity().authorization
 
     assert identity(token="abc") == "Bearer abc"
     assert identity(username="u", password="p") == "Basic dTpw"
     assert identity() == ""
-    with pytest.raises(NotAuthorised):
+    with pytest.raises(UnauthorizedError):
         bearer("a\r\nX: y")
 
 
 def test_rotated_certificate_files_are_seen_when_refused(tmp_path: Path) -> None:
     (tmp_path / "crt").write_text("OLD")
-    credentials = StaticCredentials(Section({"client-certificate": "crt"}, tmp_path))
+    credentials = StaticCredentials(ConfigEntry({"client-certificate": "crt"}, tmp_path))
     old = credentials.identity()
     assert not credentials.renew(old)
     (tmp_path / "crt").write_text("NEW")
@@ -227,10 +227,10 @@ def test_a_legacy_auth_provider_is_read_by_the_official_client(tmp_path: Path) -
 
 
 def test_a_legacy_auth_provider_that_fails(tmp_path: Path) -> None:
-    user = Section({"auth-provider": {"name": "oidc", "config": {"id-token": "not-a-token"}}}, tmp_path)
-    cluster = Section({"server": "https://127.0.0.1:1"}, tmp_path)
-    target = Target("c", "c", "u", "https://127.0.0.1:1", "default", cluster, user)
-    with pytest.raises(NotAuthorised, match="returned no token"):
+    user = ConfigEntry({"auth-provider": {"name": "oidc", "config": {"id-token": "not-a-token"}}}, tmp_path)
+    cluster = ConfigEntry({"server": "https://127.0.0.1:1"}, tmp_path)
+    target = ContextConfig("c", "c", "u", "https://127.0.0.1:1", "default", cluster, user)
+    with pytest.raises(UnauthorizedError, match="returned no token"):
         credentials_for(target).identity()
 
 
@@ -238,14 +238,14 @@ def test_a_legacy_auth_provider_that_fails(tmp_path: Path) -> None:
 def test_a_plugin_that_prints_without_end_is_stopped(tmp_path: Path, stream: str) -> None:
     target = target_with(tmp_path)
     (tmp_path / "plugin").write_text(f"#!/bin/sh\nexec yes >/dev/{stream}\n")
-    with pytest.raises(NotAuthorised, match="printed more than 1 MiB"):
+    with pytest.raises(UnauthorizedError, match="printed more than 1 MiB"):
         credentials_for(target).identity()
 
 
 def test_a_plugin_that_closes_its_output_and_runs_on_is_stopped(tmp_path: Path) -> None:
     target = target_with(tmp_path)
     (tmp_path / "plugin").write_text("#!/bin/sh\nexec sleep 1000 >&- 2>&-\n")
-    with pytest.raises(NotAuthorised, match=r"within 0\.5 s"):
+    with pytest.raises(UnauthorizedError, match=r"within 0\.5 s"):
         PluginCredentials(target, timeout=0.5).identity()
 
 
@@ -266,7 +266,7 @@ def test_a_malformed_plugin_is_a_typed_error(tmp_path: Path, spec: dict[str, Any
 
 @pytest.mark.parametrize("token", ["a\r\nX: y", "a b", "tökén", "令牌"])
 def test_a_token_that_no_header_can_carry(token: str) -> None:
-    with pytest.raises(NotAuthorised, match="outside ASCII"):
+    with pytest.raises(UnauthorizedError, match="outside ASCII"):
         bearer(token)
 
 

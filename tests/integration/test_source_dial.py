@@ -12,9 +12,10 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
-from ko_tui.backend.kube.cancel import Abort, Gate
+from ko_tui.backend.kube.cancel import Abort
 from ko_tui.backend.kube.connect import Dialler, Proxy, bypassed, proxy_for
-from ko_tui.backend.source import ApiUnavailable, Cancel
+from ko_tui.backend.kube.limiter import ConcurrencyLimiter
+from ko_tui.backend.source import ApiUnavailableError, Cancel
 
 Handler = Callable[[socket.socket], None]
 
@@ -212,7 +213,7 @@ def test_which_proxy_is_used() -> None:
     assert proxy_for("https://10.1.1.1:6443", "", {"https_proxy": "proxy:80"}) == Proxy("http", "proxy", 80)
     named = proxy_for("https://10.9.1.1:6443", "socks5://u:p%40@10.0.0.2", env)
     assert named == Proxy("socks5", "10.0.0.2", 1080, "u", "p@")
-    with pytest.raises(ApiUnavailable):
+    with pytest.raises(ApiUnavailableError):
         Proxy.parse("ftp://10.0.0.1")
 
 
@@ -231,7 +232,7 @@ def test_an_abort_follows_its_cancel_and_shuts_the_socket() -> None:
 
 
 def test_the_gate_lets_through_so_many_and_no_more() -> None:
-    gate = Gate(total=3, per_key=2)
+    gate = ConcurrencyLimiter(total=3, per_key=2)
     entered: list[str] = []
 
     def wait_for(key: str) -> threading.Thread:
@@ -259,7 +260,7 @@ def test_the_gate_lets_through_so_many_and_no_more() -> None:
 
 
 def test_a_waiting_call_that_is_aborted_takes_no_place() -> None:
-    gate = Gate(total=1, per_key=1)
+    gate = ConcurrencyLimiter(total=1, per_key=1)
     with Abort() as first, Abort() as second:
         assert gate.enter("a", first)
         second.trigger()

@@ -18,19 +18,19 @@ from ko_tui.backend.kube.exec import ExecTiming
 from ko_tui.backend.kube.kubeconfig import Impersonation
 from ko_tui.backend.source import (
     PODS,
-    ApiUnavailable,
+    ApiUnavailableError,
     Cancel,
-    CouldNotStart,
-    ExecCancelled,
-    ExecFailed,
-    ExecInterrupted,
-    ExecOutputLimit,
-    ExecTimeout,
-    Forbidden,
-    NoSuchContainer,
-    NotAuthorised,
+    ContainerNotFoundError,
+    ExecCancelledError,
+    ExecError,
+    ExecInterruptedError,
+    ExecOutputLimitError,
+    ExecTimeoutError,
+    ForbiddenError,
     PodRef,
-    PodUnreached,
+    PodUnreachableError,
+    ProgramStartError,
+    UnauthorizedError,
     is_inconclusive,
 )
 from tests.integration.source_lab import CLIENT, changed_config, lab, module_lab, opened, source
@@ -103,14 +103,14 @@ def test_a_command_without_input_sees_its_end_at_once(source: LiveSource) -> Non
 
 
 def test_the_program_or_the_container_is_not_there(source: LiveSource) -> None:
-    with pytest.raises(CouldNotStart, match="no-such-program"):
+    with pytest.raises(ProgramStartError, match="no-such-program"):
         source.exec(CLIENT, ["no-such-program"])
     for pod in (
         PodRef("default", "nobody"),
         PodRef("default", "client", "nobody"),
         PodRef("default", "pending"),
     ):
-        with pytest.raises(NoSuchContainer):
+        with pytest.raises(ContainerNotFoundError):
             source.exec(pod, ["true"])
 
 
@@ -121,13 +121,13 @@ def test_a_long_command(source: LiveSource) -> None:
 @pytest.mark.parametrize("refuses", [False, True])
 def test_a_container_that_does_not_run(lab: ApiOnlyLab, source: LiveSource, refuses: bool) -> None:
     lab.faults.kubelet_refuses = refuses
-    with pytest.raises(NoSuchContainer, match="container not found"):
+    with pytest.raises(ContainerNotFoundError, match="container not found"):
         source.exec(PodRef("default", "completed"), ["true"])
 
 
 @pytest.mark.parametrize(
-    ("code", "kind"), [(401, NotAuthorised), (403, Forbidden), (404, NoSuchContainer), (410, Exception),
-                       (500, ApiUnavailable), (503, ApiUnavailable), (429, ApiUnavailable)]
+    ("code", "kind"), [(401, UnauthorizedError), (403, ForbiddenError), (404, ContainerNotFoundError), (410, Exception),
+                       (500, ApiUnavailableError), (503, ApiUnavailableError), (429, ApiUnavailableError)]
 )  # fmt: skip
 def test_an_answer_instead_of_a_stream(
     lab: ApiOnlyLab, source: LiveSource, code: int, kind: type[Exception]
@@ -138,7 +138,10 @@ def test_an_answer_instead_of_a_stream(
 
 
 def test_a_command_that_never_came_to_its_pod_says_nothing_of_it(lab: ApiOnlyLab, source: LiveSource) -> None:
-    with lab.faults.active("http_status", path="/exec$", code=503), pytest.raises(PodUnreached) as caught:
+    with (
+        lab.faults.active("http_status", path="/exec$", code=503),
+        pytest.raises(PodUnreachableError) as caught,
+    ):
         source.exec(CLIENT, ["true"])
     assert (
         is_inconclusive(caught.value)
@@ -148,14 +151,17 @@ def test_a_command_that_never_came_to_its_pod_says_nothing_of_it(lab: ApiOnlyLab
     words = "error dialing backend: dial tcp 172.18.0.3:10250: i/o timeout"
     with (
         lab.faults.active("http_status", path="/exec$", code=500, message=words),
-        pytest.raises(PodUnreached) as told,
+        pytest.raises(PodUnreachableError) as told,
     ):
         source.exec(CLIENT, ["true"])
     assert words in told.value.what and "kubectl get nodes" in told.value.next_step
 
 
 def test_without_the_right_to_exec_the_server_says_so(lab: ApiOnlyLab) -> None:
-    with opened(lab, "noexec") as source, pytest.raises(Forbidden, match='cannot get resource "pods/exec"'):
+    with (
+        opened(lab, "noexec") as source,
+        pytest.raises(ForbiddenError, match='cannot get resource "pods/exec"'),
+    ):
         source.exec(CLIENT, ["true"])
 
 
@@ -163,16 +169,16 @@ def test_a_handshake_that_is_never_answered(lab: ApiOnlyLab) -> None:
     lab.faults.add("no_handshake")
     with (
         opened(lab, timing=ExecTiming(handshake=0.4)) as source,
-        pytest.raises(ExecTimeout, match="did not begin"),
+        pytest.raises(ExecTimeoutError, match="did not begin"),
     ):
         source.exec(CLIENT, ["true"])
-    with opened(lab) as source, pytest.raises(ExecTimeout, match="did not begin"):
+    with opened(lab) as source, pytest.raises(ExecTimeoutError, match="did not begin"):
         source.exec(CLIENT, ["true"], timeout=0.4)
 
 
 def test_a_stream_cut_in_the_middle_is_never_a_result(lab: ApiOnlyLab, source: LiveSource) -> None:
     lab.faults.add("cut_stream", after=100_000)
-    with pytest.raises(ExecInterrupted) as caught:
+    with pytest.raises(ExecInterruptedError) as caught:
         source.exec(CLIENT, ["head", "-c", "1000000", "/dev/zero"])
     assert caught.value.stdout == b"\0" * 100_000
     assert "incomplete" in caught.value.next_step
@@ -180,21 +186,21 @@ def test_a_stream_cut_in_the_middle_is_never_a_result(lab: ApiOnlyLab, source: L
 
 def test_a_stream_cut_before_its_first_byte(lab: ApiOnlyLab, source: LiveSource) -> None:
     lab.faults.add("cut_stream", after=0)
-    with pytest.raises(ExecInterrupted) as caught:
+    with pytest.raises(ExecInterruptedError) as caught:
         source.exec(CLIENT, ["true"])
     assert is_inconclusive(caught.value)
 
 
 def test_a_status_that_never_comes_is_no_success(lab: ApiOnlyLab, source: LiveSource) -> None:
     lab.faults.add("no_status")
-    with pytest.raises(ExecInterrupted, match="without the command's exit status") as caught:
+    with pytest.raises(ExecInterruptedError, match="without the command's exit status") as caught:
         source.exec(CLIENT, ["echo", "partial"])
     assert caught.value.stdout == b"partial\n"
 
 
 def test_a_frozen_program_meets_its_deadline(lab: ApiOnlyLab, source: LiveSource) -> None:
     lab.faults.add("freeze_program")
-    with pytest.raises(ExecTimeout, match=r"within 0\.5 s"):
+    with pytest.raises(ExecTimeoutError, match=r"within 0\.5 s"):
         source.exec(CLIENT, ["sleep", "60"], timeout=0.5)
 
 
@@ -202,7 +208,7 @@ def test_a_peer_that_falls_silent_is_noticed(lab: ApiOnlyLab) -> None:
     lab.faults.add("silent_peer", after=10)
     with (
         opened(lab, timing=ExecTiming(ping=0.05, silence=0.4)) as source,
-        pytest.raises(ExecInterrupted) as caught,
+        pytest.raises(ExecInterruptedError) as caught,
     ):
         source.exec(CLIENT, ["sh", "-c", "printf 01234; sleep 0.3; printf 56789; sleep 60"], timeout=50)
     assert "No data from" in str(caught.value) and caught.value.stdout == b"0123456789"
@@ -215,11 +221,11 @@ def test_a_quiet_command_is_left_alone_while_the_peer_answers(lab: ApiOnlyLab) -
 
 
 def test_more_output_than_allowed(source: LiveSource) -> None:
-    with pytest.raises(ExecOutputLimit, match="more than 1,000,000 bytes") as caught:
+    with pytest.raises(ExecOutputLimitError, match="more than 1,000,000 bytes") as caught:
         source.exec(CLIENT, ["cat", "/dev/zero"], max_output=MB)
     assert len(caught.value.stdout) == MB
     got: list[bytes] = []
-    with pytest.raises(ExecOutputLimit):
+    with pytest.raises(ExecOutputLimitError):
         source.exec(CLIENT, ["cat", "/dev/zero"], max_output=MB, on_stdout=got.append)
     assert sum(map(len, got)) == MB
 
@@ -235,13 +241,13 @@ def test_an_error_of_the_caller_closes_the_stream(lab: ApiOnlyLab, source: LiveS
 
 def test_the_server_is_not_there(lab: ApiOnlyLab) -> None:
     config = changed_config(lab, "gone", {"token": "t"}, server="https://127.0.0.1:9")
-    with opened(lab, "x", kubeconfig=config) as source, pytest.raises(ApiUnavailable, match="refused"):
+    with opened(lab, "x", kubeconfig=config) as source, pytest.raises(ApiUnavailableError, match="refused"):
         source.exec(CLIENT, ["true"])
 
 
 def test_a_certificate_that_is_not_trusted(lab: ApiOnlyLab) -> None:
     config = changed_config(lab, "untrusted", {"token": "t"}, **{"certificate-authority-data": None})
-    with opened(lab, "x", kubeconfig=config) as source, pytest.raises(ApiUnavailable) as caught:
+    with opened(lab, "x", kubeconfig=config) as source, pytest.raises(ApiUnavailableError) as caught:
         source.exec(CLIENT, ["true"])
     assert "certificate" in caught.value.title
 
@@ -274,7 +280,7 @@ def test_cancel_returns_at_once_and_ends_the_remote_process(lab: ApiOnlyLab, sou
         got.append(part)
         cancel.cancel()
 
-    with pytest.raises(ExecCancelled):
+    with pytest.raises(ExecCancelledError):
         source.exec(
             CLIENT,
             ["sh", "-c", "echo $$ > pid; echo started; exec sleep 1000"],
@@ -291,7 +297,7 @@ def test_a_bounded_command_ends_by_itself_when_nobody_can_reach_it(
     lab.faults.add("keep_process")  # as a kubelet does that does not notice
     cancel = Cancel()
     argv = ("timeout", "-k", "2", "1", "sh", "-c", "echo $$ > pid; echo started; exec sleep 1000")
-    with pytest.raises(ExecCancelled):
+    with pytest.raises(ExecCancelledError):
         source.exec(CLIENT, argv, cancel=cancel, on_stdout=lambda part: cancel.cancel())
     assert process_of(lab) is not None
     ended(lab)
@@ -300,7 +306,7 @@ def test_a_bounded_command_ends_by_itself_when_nobody_can_reach_it(
 def test_cancelled_before_it_begins(source: LiveSource) -> None:
     cancel = Cancel()
     cancel.cancel()
-    with pytest.raises(ExecCancelled):
+    with pytest.raises(ExecCancelledError):
         source.exec(CLIENT, ["true"], cancel=cancel)
 
 
@@ -310,7 +316,7 @@ def test_cancelled_during_the_handshake(lab: ApiOnlyLab, source: LiveSource) -> 
     threading.Thread(
         target=lambda: (until(lambda: fault.hits, "the handshake to begin"), cancel.cancel()), daemon=True
     ).start()
-    with pytest.raises(ExecCancelled):  # and not ExecTimeout, which waiting would have given
+    with pytest.raises(ExecCancelledError):  # and not ExecTimeout, which waiting would have given
         source.exec(CLIENT, ["true"], cancel=cancel, timeout=30)
 
 
@@ -324,7 +330,7 @@ def test_close_ends_everything_under_way(lab: ApiOnlyLab) -> None:
                 source.exec(
                     pod, ["sh", "-c", "echo x; sleep 1000"], timeout=100, on_stdout=lambda _: begun.release()
                 )
-            except ExecFailed as failed:
+            except ExecError as failed:
                 outcomes.append(failed)
 
         pods = [PodRef("default", name) for name in ("client", "server", "web-0")]
@@ -336,8 +342,8 @@ def test_close_ends_everything_under_way(lab: ApiOnlyLab) -> None:
         source.close()
         for thread in threads:
             thread.join(30)
-        assert [type(o) for o in outcomes] == [ExecCancelled] * 3
-        with pytest.raises(ExecCancelled):
+        assert [type(o) for o in outcomes] == [ExecCancelledError] * 3
+        with pytest.raises(ExecCancelledError):
             source.exec(CLIENT, ["true"])
 
 
@@ -367,12 +373,12 @@ def test_more_than_a_pod_should_run_wait(lab: ApiOnlyLab, source: LiveSource) ->
 
 def test_one_dead_pod_does_not_keep_the_others_waiting(lab: ApiOnlyLab, source: LiveSource) -> None:
     lab.faults.add("freeze_program", pod="default/client$")
-    late: list[ExecFailed] = []
+    late: list[ExecError] = []
 
     def freeze() -> None:
         try:
             source.exec(CLIENT, ["sleep", "60"], timeout=0.4)
-        except ExecFailed as failed:
+        except ExecError as failed:
             late.append(failed)
 
     frozen = [threading.Thread(target=freeze) for _ in range(8)]
@@ -382,7 +388,7 @@ def test_one_dead_pod_does_not_keep_the_others_waiting(lab: ApiOnlyLab, source: 
     for thread in frozen:
         thread.join()
     # Each had its whole time: waiting for a place does not count.
-    assert [type(f) for f in late] == [ExecTimeout] * 8
+    assert [type(f) for f in late] == [ExecTimeoutError] * 8
 
 
 # -- who asks -----------------------------------------------------------------------------------------------------
@@ -391,7 +397,7 @@ def test_one_dead_pod_does_not_keep_the_others_waiting(lab: ApiOnlyLab, source: 
 def test_impersonation_reaches_the_exec(lab: ApiOnlyLab) -> None:
     with (
         opened(lab, impersonate=Impersonation("noexec")) as source,
-        pytest.raises(Forbidden, match='User "noexec"'),
+        pytest.raises(ForbiddenError, match='User "noexec"'),
     ):
         source.exec(CLIENT, ["true"])
     with opened(lab, impersonate=Impersonation("alice", ("system:masters", "ops"))) as source:
@@ -411,7 +417,7 @@ def test_an_exec_renews_its_token_once(lab: ApiOnlyLab) -> None:
     token.write_text("expired")
     config = changed_config(lab, "renewed", {"tokenFile": str(token)})
     with opened(lab, "x", kubeconfig=config) as source:
-        with pytest.raises(NotAuthorised):
+        with pytest.raises(UnauthorizedError):
             source.exec(CLIENT, ["true"])
         token.write_text("admin-token-of-the-lab")
         assert source.exec(CLIENT, ["echo", "x"]).stdout == b"x\n"
@@ -425,7 +431,7 @@ def test_every_descriptor_is_given_back(source: LiveSource) -> None:
     before = count()
     for _ in range(20):
         source.exec(CLIENT, ["true"])
-        with pytest.raises(CouldNotStart):
+        with pytest.raises(ProgramStartError):
             source.exec(CLIENT, ["no-such-program"])
     # The lab's own side lives in this process too, and lets go a moment later.
     until(lambda: count() <= before + 2, "the descriptors to come back")
@@ -462,7 +468,7 @@ def test_when_ko_tui_dies_the_remote_process_ends(lab: ApiOnlyLab, how: signal.S
 def test_a_silent_stream_leaves_no_process(lab: ApiOnlyLab, source: LiveSource) -> None:
     """Its output is not read any more, and it ignores SIGTERM, as the tools of OVN do then."""
     words = ["sh", "-c", "trap '' TERM; echo $$ > pid; exec yes"]
-    with lab.faults.active("silent_peer", after=10), pytest.raises(ExecTimeout):
+    with lab.faults.active("silent_peer", after=10), pytest.raises(ExecTimeoutError):
         source.exec(CLIENT, words, timeout=1)
     ended(lab)
 
@@ -482,7 +488,7 @@ def test_many_pods_of_which_some_never_answer(lab: ApiOnlyLab, source: LiveSourc
             seconds = "100" if name in silent else "0.05"
             source.exec(PodRef(spaces[name], name), ["sleep", seconds], timeout=100, cancel=enough)
             order.append(name)
-        except ExecCancelled:
+        except ExecCancelledError:
             late.append(name)
 
     threads = [threading.Thread(target=ask, args=(name,)) for _ in range(4) for name in names]

@@ -16,7 +16,7 @@ import pytest
 from ko_tui.backend.kube import http, lists
 from ko_tui.backend.kube.client import LiveSource
 from ko_tui.backend.kube.kubeconfig import Impersonation, KubeconfigError
-from ko_tui.backend.source import NODES, PODS, ApiUnavailable, PodRef
+from ko_tui.backend.source import NODES, PODS, ApiUnavailableError, PodRef
 from ko_tui.errors import KoError
 from tests.integration.source_lab import changed_config, lab, module_lab, opened
 from tests.lab.handle import ApiOnlyLab
@@ -91,7 +91,10 @@ def test_an_endless_response(
     lab: ApiOnlyLab, monkeypatch: pytest.MonkeyPatch, call: str, status: int
 ) -> None:
     monkeypatch.setattr(http, "BODY_LIMIT", 2 << 20)
-    with served(lab, endless(status)) as source, pytest.raises(ApiUnavailable, match="larger than 2 MiB"):
+    with (
+        served(lab, endless(status)) as source,
+        pytest.raises(ApiUnavailableError, match="larger than 2 MiB"),
+    ):
         CALLS[call](source)
 
 
@@ -110,7 +113,7 @@ def test_endless_pages(lab: ApiOnlyLab, monkeypatch: pytest.MonkeyPatch) -> None
         page = {"kind": "PodList", "metadata": {"continue": str(next(pages))}, "items": []}
         reply(json.dumps(page).encode())(request)
 
-    with served(lab, respond) as source, pytest.raises(ApiUnavailable, match="larger than 2 MiB"):
+    with served(lab, respond) as source, pytest.raises(ApiUnavailableError, match="larger than 2 MiB"):
         source.list(PODS)
     assert next(pages) < 30
 
@@ -131,13 +134,13 @@ def test_an_error_that_repeats_the_request(lab: ApiOnlyLab, call: str, form: str
     "body", [DEEP, b'{"kind":"Pod","x":' + DEEP, b"{}", b'{"error":"log in"}', b"null", b"\xff"]
 )
 def test_a_response_that_is_no_kubernetes_object(lab: ApiOnlyLab, call: str, body: bytes) -> None:
-    with served(lab, reply(body)) as source, pytest.raises(ApiUnavailable, match="cannot be parsed"):
+    with served(lab, reply(body)) as source, pytest.raises(ApiUnavailableError, match="cannot be parsed"):
         CALLS[call](source)
 
 
 @pytest.mark.parametrize("call", CALLS)
 def test_a_deeply_nested_refusal(lab: ApiOnlyLab, call: str) -> None:
-    with served(lab, reply(DEEP, 500)) as source, pytest.raises(ApiUnavailable):
+    with served(lab, reply(DEEP, 500)) as source, pytest.raises(ApiUnavailableError):
         CALLS[call](source)
 
 
@@ -168,7 +171,7 @@ def test_an_exec_refused_with_an_invalid_length(lab: ApiOnlyLab, length: str) ->
 def test_a_body_that_ends_early(lab: ApiOnlyLab, call: str) -> None:
     body = json.dumps({"kind": "PodList", "metadata": {}, "items": []}).encode()
     early = cut(reply(body, Content_Length=str(len(body) + 1), Connection="close"))
-    with served(lab, early) as source, pytest.raises(ApiUnavailable):
+    with served(lab, early) as source, pytest.raises(ApiUnavailableError):
         CALLS[call](source)
 
 

@@ -18,7 +18,7 @@ import pytest
 
 from ko_tui.backend.kube.client import LiveSource
 from ko_tui.backend.kube.connect import plain_end
-from ko_tui.backend.kube.http import BadRequest, Conflict, content, refusal
+from ko_tui.backend.kube.http import BadRequestError, ConflictError, content, refusal
 from ko_tui.backend.kube.kubeconfig import Impersonation
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import (
@@ -28,15 +28,15 @@ from ko_tui.backend.source import (
     PODS,
     SERVICES,
     SUBNETS,
-    ApiUnavailable,
+    ApiUnavailableError,
     Cancel,
-    ExecCancelled,
-    Forbidden,
-    Interrupted,
-    NotAuthorised,
-    NotFound,
+    ExecCancelledError,
+    ForbiddenError,
+    NotFoundError,
     PodRef,
+    RequestCancelledError,
     Resource,
+    UnauthorizedError,
 )
 from tests.integration.source_lab import changed_config, lab, module_lab, opened, source
 from tests.lab.api.identity import MASTERS, User
@@ -64,9 +64,9 @@ def test_lists_and_objects(source: LiveSource) -> None:
 
 
 def test_what_is_not_there(source: LiveSource) -> None:
-    with pytest.raises(NotFound, match='pods "nobody" not found'):
+    with pytest.raises(NotFoundError, match='pods "nobody" not found'):
         source.get(PODS, "default", "nobody")
-    with pytest.raises(NotFound, match=r"does not have widgets of example\.com/v1"):
+    with pytest.raises(NotFoundError, match=r"does not have widgets of example\.com/v1"):
         source.list(Resource("example.com", "v1", "widgets"))
 
 
@@ -79,14 +79,14 @@ def test_create_patch_and_delete(source: LiveSource) -> None:
     }
     made = source.create(SERVICES, "default", body)
     assert made.key == "default/made" and made.metadata.uid
-    with pytest.raises(Conflict):
+    with pytest.raises(ConflictError):
         source.create(SERVICES, "default", body)
     patched = source.patch(SERVICES, "default", "made", {"metadata": {"labels": {"a": None, "b": "2"}}})
     assert patched.labels == {"b": "2"}
-    with pytest.raises(BadRequest):
+    with pytest.raises(BadRequestError):
         source.create(SERVICES, "default", {"kind": "Pod", "apiVersion": "v1", "metadata": {}})
     source.delete(SERVICES, "default", "made")
-    with pytest.raises(NotFound):
+    with pytest.raises(NotFoundError):
         source.get(SERVICES, "default", "made")
 
 
@@ -104,7 +104,7 @@ def test_logs(lab: ApiOnlyLab, source: LiveSource) -> None:
     path.write_bytes(b"".join(b"line %d \xff\n" % n for n in range(500)))
     said = source.logs(PodRef("default", "client", "client"), tail=2)
     assert said == b"line 498 \xff\nline 499 \xff\n"
-    with pytest.raises((NotFound, BadRequest)):
+    with pytest.raises((NotFoundError, BadRequestError)):
         source.logs(PodRef("default", "client", "nobody"))
 
 
@@ -151,7 +151,7 @@ def test_a_list_that_keeps_expiring_is_an_error(many: ApiOnlyLab) -> None:
     with (
         many.faults.active("expired_continue") as fault,
         opened(many) as source,
-        pytest.raises(ApiUnavailable, match="expired before all pages were read"),
+        pytest.raises(ApiUnavailableError, match="expired before all pages were read"),
     ):
         source.list(PODS)
     assert fault.hits == 3
@@ -159,7 +159,7 @@ def test_a_list_that_keeps_expiring_is_an_error(many: ApiOnlyLab) -> None:
 
 def test_a_list_can_be_cancelled(many: ApiOnlyLab) -> None:
     cancel = Cancel()
-    with opened(many) as source, pytest.raises(Interrupted):
+    with opened(many) as source, pytest.raises(RequestCancelledError):
         source.list(PODS, cancel=cancel, on_page=lambda page: cancel.cancel())
 
 
@@ -168,8 +168,9 @@ def test_a_list_can_be_cancelled(many: ApiOnlyLab) -> None:
 
 @pytest.mark.parametrize(
     ("code", "kind"),
-    [(401, NotAuthorised), (403, Forbidden), (404, NotFound), (500, ApiUnavailable), (503, ApiUnavailable),
-     (400, BadRequest), (409, Conflict)],
+    [(401, UnauthorizedError), (403, ForbiddenError), (404, NotFoundError), (500, ApiUnavailableError), (503,
+    ApiUnavailableError),
+     (400, BadRequestError), (409, ConflictError)],
 )  # fmt: skip
 def test_errors_have_kinds_and_the_server_s_words(
     lab: ApiOnlyLab, source: LiveSource, code: int, kind: type[Exception]
@@ -207,7 +208,7 @@ def test_characters_in_two_chunks(lab: ApiOnlyLab, source: LiveSource) -> None:
 
 def test_a_compressed_list_that_ends_early_is_an_error(lab: ApiOnlyLab, source: LiveSource) -> None:
     lab.faults.add("cut_gzip")
-    with pytest.raises(ApiUnavailable, match="middle of its gzip stream"):
+    with pytest.raises(ApiUnavailableError, match="middle of its gzip stream"):
         source.list(PODS)
 
 
@@ -224,7 +225,7 @@ def test_a_server_that_never_answers(lab: ApiOnlyLab, source: LiveSource) -> Non
     def ask() -> None:
         try:
             source.list(PODS, cancel=cancel)
-        except Interrupted as error:
+        except RequestCancelledError as error:
             errors.append(error)
 
     thread = threading.Thread(target=ask)
@@ -238,7 +239,7 @@ def test_a_server_that_never_answers(lab: ApiOnlyLab, source: LiveSource) -> Non
 def test_a_read_time_out(lab: ApiOnlyLab, source: LiveSource) -> None:
     lab.faults.add("hang")
     source._rest.read_timeout = 0.3
-    with pytest.raises(ApiUnavailable, match="did not respond in time"):
+    with pytest.raises(ApiUnavailableError, match="did not respond in time"):
         source.list(PODS)
 
 
@@ -249,7 +250,7 @@ def test_close_ends_a_request_under_way(lab: ApiOnlyLab, source: LiveSource) -> 
     def ask() -> None:
         try:
             source.list(PODS)
-        except Interrupted as error:
+        except RequestCancelledError as error:
             errors.append(error)
 
     thread = threading.Thread(target=ask)
@@ -258,7 +259,7 @@ def test_close_ends_a_request_under_way(lab: ApiOnlyLab, source: LiveSource) -> 
     source.close()
     thread.join(30)
     assert len(errors) == 1
-    with pytest.raises(Interrupted):
+    with pytest.raises(RequestCancelledError):
         source.list(PODS)
 
 
@@ -266,14 +267,14 @@ def test_nobody_there(lab: ApiOnlyLab) -> None:
     config = changed_config(lab, "gone", {"token": "t"}, server="https://127.0.0.1:9")
     with (
         opened(lab, "x", kubeconfig=config) as source,
-        pytest.raises(ApiUnavailable, match="cannot be reached"),
+        pytest.raises(ApiUnavailableError, match="cannot be reached"),
     ):
         source.list(PODS)
 
 
 def test_a_proxy_that_is_not_there_is_named(lab: ApiOnlyLab) -> None:
     config = changed_config(lab, "proxied", {"token": "t"}, **{"proxy-url": "http://127.0.0.1:9"})
-    with opened(lab, "x", kubeconfig=config) as source, pytest.raises(ApiUnavailable) as caught:
+    with opened(lab, "x", kubeconfig=config) as source, pytest.raises(ApiUnavailableError) as caught:
         source.list(PODS)
     assert "through the proxy 127.0.0.1:9" in caught.value.what
     assert "proxy-url" in caught.value.next_step
@@ -298,7 +299,7 @@ def test_something_else_answers(lab: ApiOnlyLab) -> None:
     try:
         with (
             opened(lab, "x", kubeconfig=config) as source,
-            pytest.raises(ApiUnavailable, match="cannot be parsed"),
+            pytest.raises(ApiUnavailableError, match="cannot be parsed"),
         ):
             source.list(PODS)
     finally:
@@ -335,7 +336,7 @@ def test_certificates_leave_no_files(
 def test_the_rights_of_the_user_count(lab: ApiOnlyLab) -> None:
     with opened(lab, "reader") as source:
         assert source.list(PODS).items
-        with pytest.raises(Forbidden):
+        with pytest.raises(ForbiddenError):
             source.delete(PODS, "default", "client")
 
 
@@ -343,7 +344,7 @@ def test_impersonation_on_every_request(lab: ApiOnlyLab) -> None:
     with opened(lab, impersonate=Impersonation("reader")) as source:
         assert source.info.user == "reader"
         assert source.list(PODS).items
-        with pytest.raises(Forbidden, match='User "reader"'):
+        with pytest.raises(ForbiddenError, match='User "reader"'):
             source.delete(PODS, "default", "client")
     assert (lab.audit[-1].user, lab.audit[-1].impersonated) == ("admin", "reader")
 
@@ -381,7 +382,7 @@ def test_a_refused_token_is_read_again_once(lab: ApiOnlyLab) -> None:
             assert source.list(NODES).items
             token.write_text("wrong")
             source._rest.credentials._until = 0.0  # type: ignore[attr-defined]
-            with pytest.raises(NotAuthorised):
+            with pytest.raises(UnauthorizedError):
                 source.list(NODES)
         finally:
             lab.server.authenticator.tokens["admin-token-of-the-lab"] = expired
@@ -430,7 +431,7 @@ def test_a_server_under_another_name(lab: ApiOnlyLab) -> None:
         assert source.exec(PodRef("default", "client"), ["echo", "x"]).stdout == b"x\n"
     with opened(lab, "x", kubeconfig=wrong) as source:
         for call in (lambda: source.list(NODES), lambda: source.exec(PodRef("default", "client"), ["true"])):
-            with pytest.raises(ApiUnavailable) as caught:
+            with pytest.raises(ApiUnavailableError) as caught:
                 call()
             assert "certificate" in caught.value.title
 
@@ -439,7 +440,7 @@ def test_insecure_only_when_told(lab: ApiOnlyLab, recwarn: pytest.WarningsRecord
     token = {"token": "admin-token-of-the-lab"}
     none = {"certificate-authority-data": None}
     config = changed_config(lab, "no-ca", token, **none)
-    with opened(lab, "x", kubeconfig=config) as source, pytest.raises(ApiUnavailable):
+    with opened(lab, "x", kubeconfig=config) as source, pytest.raises(ApiUnavailableError):
         source.list(NODES)
     config = changed_config(lab, "insecure", token, **none, **{"insecure-skip-tls-verify": True})
     with opened(lab, "x", kubeconfig=config) as source:
@@ -496,7 +497,7 @@ def test_through_a_proxy_that_speaks_tls(
             assert source.list(NODES).items
             assert source.exec(PodRef("default", "client"), ["cat"], stdin=blob).stdout == blob
             cancel = Cancel()
-            with pytest.raises(ExecCancelled):
+            with pytest.raises(ExecCancelledError):
                 source.exec(
                     PodRef("default", "client"),
                     ["sh", "-c", "echo x; exec sleep 60"],
@@ -507,7 +508,7 @@ def test_through_a_proxy_that_speaks_tls(
     monkeypatch.delenv("SSL_CERT_FILE")
     with server(handle) as port:
         config = changed_config(lab, "https-proxy", token, **{"proxy-url": f"https://127.0.0.1:{port}"})
-        with opened(lab, "x", kubeconfig=config) as source, pytest.raises(ApiUnavailable):
+        with opened(lab, "x", kubeconfig=config) as source, pytest.raises(ApiUnavailableError):
             source.list(NODES)
 
 
@@ -537,7 +538,7 @@ def test_a_server_that_hangs_up_amid_the_handshake(lab: ApiOnlyLab) -> None:
         with opened(lab, "x", kubeconfig=config) as source:
             assert source.list(NODES).items and hang_up == []
             hang_up += [True] * 9
-        with opened(lab, "x", kubeconfig=config) as source, pytest.raises(ApiUnavailable) as caught:
+        with opened(lab, "x", kubeconfig=config) as source, pytest.raises(ApiUnavailableError) as caught:
             source.list(NODES)
     assert "during the TLS handshake" in caught.value.what and "certificate" not in caught.value.title
 
@@ -552,7 +553,7 @@ def test_a_server_that_hangs_up_amid_the_handshake(lab: ApiOnlyLab) -> None:
 )  # fmt: skip
 def test_a_page_of_what_stands_before_the_server(status: int, page: str, said: str, step: str) -> None:
     error = refusal(status, page.encode(), "list pods")
-    assert isinstance(error, ApiUnavailable) and said in error.what and "<" not in error.what
+    assert isinstance(error, ApiUnavailableError) and said in error.what and "<" not in error.what
     assert step in error.next_step
 
 
@@ -567,7 +568,7 @@ def test_a_page_of_what_stands_before_the_server(status: int, page: str, said: s
 )  # fmt: skip
 def test_an_admission_policy_is_not_called_rbac(status: int, message: str, title: str) -> None:
     error = refusal(status, json.dumps({"kind": "Status", "message": message}).encode(), "exec")
-    assert isinstance(error, Forbidden) and error.title == title
+    assert isinstance(error, ForbiddenError) and error.title == title
 
 
 def test_an_admission_policy_of_an_older_release_is_named() -> None:
@@ -583,6 +584,6 @@ def test_a_command_beyond_the_cost_limit_of_an_admission_policy() -> None:
         "expression 'variables.line.matches(...)' resulted in error: operation cancelled: actual cost limit exceeded"
     )
     error = refusal(422, json.dumps({"kind": "Status", "message": message}).encode(), "exec")
-    assert isinstance(error, Forbidden) and error.title == "Denied by an admission policy"
+    assert isinstance(error, ForbiddenError) and error.title == "Denied by an admission policy"
     assert error.what.startswith("The command is too long for the admission policy ko-tui")
     assert "Shorten the command" in error.next_step

@@ -9,16 +9,16 @@ import pytest
 
 from ko_tui.backend.kube.client import LiveSource
 from ko_tui.backend.kube.kubeconfig import Impersonation
-from ko_tui.backend.kube.lists import Pace
+from ko_tui.backend.kube.lists import Backoff
 from ko_tui.backend.source import (
     NODES,
     SERVICES,
-    ApiUnavailable,
+    ApiUnavailableError,
     Cancel,
-    Forbidden,
-    NotAuthorised,
-    NotFound,
+    ForbiddenError,
+    NotFoundError,
     Resource,
+    UnauthorizedError,
     WatchEvent,
 )
 from tests.integration.source_lab import lab, module_lab, opened
@@ -26,7 +26,7 @@ from tests.lab.handle import ApiOnlyLab
 from tests.lab.places import until
 
 __all__ = ["lab", "module_lab"]
-QUICK = Pace(first=0.02, most=0.1, healthy=0.05, read=10)
+QUICK = Backoff(first=0.02, most=0.1, healthy=0.05, read=10)
 
 
 class Watcher:
@@ -125,7 +125,7 @@ def test_a_compacted_version_is_the_same(lab: ApiOnlyLab) -> None:
 
 
 def test_a_server_that_ends_at_once_is_not_hammered(lab: ApiOnlyLab) -> None:
-    with opened(lab, pace=Pace(first=0.1, most=0.4, read=5)) as source:
+    with opened(lab, pace=Backoff(first=0.1, most=0.4, read=5)) as source:
         fault = lab.faults.add("drop_watch", after=0)
         version = source.list(SERVICES).resource_version
         began = time.monotonic()
@@ -137,7 +137,9 @@ def test_a_server_that_ends_at_once_is_not_hammered(lab: ApiOnlyLab) -> None:
         assert spent >= 0.5 + 0.3 * (fault.hits - 4)
 
 
-@pytest.mark.parametrize(("code", "kind"), [(403, Forbidden), (404, NotFound), (401, NotAuthorised)])
+@pytest.mark.parametrize(
+    ("code", "kind"), [(403, ForbiddenError), (404, NotFoundError), (401, UnauthorizedError)]
+)
 def test_what_waiting_does_not_mend_ends_the_watch(lab: ApiOnlyLab, code: int, kind: type[Exception]) -> None:
     with opened(lab, pace=QUICK) as source:
         fault = lab.faults.add("http_status", verb="watch", code=code)
@@ -158,7 +160,7 @@ def test_a_server_that_is_away_is_waited_for(lab: ApiOnlyLab) -> None:
 
 
 def test_a_silent_connection_is_given_up(lab: ApiOnlyLab) -> None:
-    with opened(lab, pace=Pace(first=0.02, most=0.1, read=0.2)) as source:
+    with opened(lab, pace=Backoff(first=0.02, most=0.1, read=0.2)) as source:
         watcher = Watcher(source, NODES, source.list(NODES).resource_version)
         count = lambda: len([a for a in lab.audit if a.verb == "watch" and a.path.endswith("nodes")])  # noqa: E731
         before = count()
@@ -199,5 +201,5 @@ def test_lines_that_are_no_events_do_not_end_in_a_traceback() -> None:
 
     mark = b'{"type":"BOOKMARK","object":{"metadata":{"resourceVersion":"9","creationTimestamp":null},"spec":null}}'
     assert _event(mark, object_decoder(NODES), "w") == WatchEvent("BOOKMARK", None, "9")
-    with pytest.raises(ApiUnavailable):
+    with pytest.raises(ApiUnavailableError):
         _event(b'{"type":"SURPRISE","object":{}}', object_decoder(NODES), "w")

@@ -17,10 +17,10 @@ from collections.abc import Iterator, Mapping, Sequence
 from datetime import datetime, timedelta
 from pathlib import Path
 
-from ko_tui.backend.cluster.pods import SCHEMA
+from ko_tui.backend.cluster.databases import SCHEMA
 from ko_tui.backend.history.database_log import _longest, file_of
 from ko_tui.backend.session import SessionOptions, open_session
-from ko_tui.backend.snapshot.source import Archive, SavedRun, writing
+from ko_tui.backend.snapshot.archive import Archive, SavedRun, write_archive
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
 from ko_tui.ovn.ovsdb.file import Row, records
 from tests.lab.cluster import Lab
@@ -85,7 +85,7 @@ def add_history(file: Path) -> None:
     runs = [run for run in archive.manifest.runs if run.argv[0] not in ("stat", "nice")]
     session.close()
     file.unlink()
-    with writing(file) as writer:
+    with write_archive(file) as writer:
         for name, content in members.items():
             writer.add(name, content)
         for number, (name, log) in enumerate(logs.items()):

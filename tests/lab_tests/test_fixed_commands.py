@@ -8,11 +8,11 @@ from contextlib import suppress
 import pytest
 
 from ko_tui.backend.cluster.long_running import long_command
-from ko_tui.backend.cluster.southbound import MONITOR
+from ko_tui.backend.cluster.southbound_monitor import MONITOR
 from ko_tui.backend.guard.check import guard_for
 from ko_tui.backend.guard.tables import COMPLETE, DROPPING, FIXED, find_fixed
 from ko_tui.backend.session import Session, SessionOptions, open_session
-from ko_tui.backend.source import CouldNotStart, ExecTimeout
+from ko_tui.backend.source import ExecTimeoutError, ProgramStartError
 from tests.lab.running import RunningLab
 from tests.lab.topology import NODES
 
@@ -122,7 +122,7 @@ def test_they_run_and_change_nothing(running_lab: RunningLab) -> None:
                 guard(words(line))
                 try:
                     run = session.run(pod, words(line), timeout=20)
-                except CouldNotStart:
+                except ProgramStartError:
                     absent.add(words(line)[0])
                 else:
                     assert run.exit_code is not None, line
@@ -135,6 +135,6 @@ def test_they_run_and_change_nothing(running_lab: RunningLab) -> None:
 
 
 def follow(session: Session) -> None:
-    with suppress(ExecTimeout):
+    with suppress(ExecTimeoutError):
         run = session.run(session.leader("sb").pod, long_command(MONITOR, 1).argv, timeout=15)
         assert run.exit_code in (124, 143)

@@ -10,12 +10,13 @@ from pathlib import Path
 import pytest
 
 from ko_tui.backend.cluster import connection as leading
-from ko_tui.backend.cluster.pods import Database
-from ko_tui.backend.cluster.runner import CommandRun, Runner
-from ko_tui.backend.cluster.tools import prepare, run_tool
+from ko_tui.backend.cluster.databases import DatabaseName
+from ko_tui.backend.cluster.runner import CommandRun, CommandRunner
+from ko_tui.backend.cluster.tool_calls import prepare_call
+from ko_tui.backend.cluster.tools import run_tool
 from ko_tui.backend.operations.backup import backup
 from ko_tui.backend.session import Session, SessionOptions
-from ko_tui.backend.source import Cancel, ExecCancelled
+from ko_tui.backend.source import Cancel, ExecCancelledError
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.ovn.output.trace_model import Verdict
 from tests.integration.source_lab import opened
@@ -36,7 +37,7 @@ class Moving:
     def __init__(self, lab: RunningLab, session: Session, ran: list[CommandRun]) -> None:
         self.lab, self.session, self.ran = lab, session, ran
 
-    def move(self, database: Database) -> int:
+    def move(self, database: DatabaseName) -> int:
         """The leader hands its role to another member, as before it writes a snapshot; gives the new one's index."""
         cluster = self.lab.cluster
         before = cluster.leader(database)
@@ -74,12 +75,12 @@ def moving(changed_lab: RunningLab) -> Iterator[Moving]:
 
 
 @pytest.mark.parametrize("database", ["nb", "sb"])
-def test_a_tool_follows_and_says_nothing_of_the_way(moving: Moving, database: Database) -> None:
+def test_a_tool_follows_and_says_nothing_of_the_way(moving: Moving, database: DatabaseName) -> None:
     tool, words, shown = WORDS[database]
     old = moving.session.leader(database).pod
     new = moving.pod(moving.move(database))
     out, err = bytearray(), bytearray()
-    done = run_tool(moving.session, prepare(words), on_stdout=out.extend, on_stderr=err.extend)
+    done = run_tool(moving.session, prepare_call(words), on_stdout=out.extend, on_stderr=err.extend)
     assert done.exit_code == 0 and shown in out.decode() and not err
     assert [run.pod.name for run in moving.of(tool)] == [old.name, new] != [new, new]
 
@@ -99,10 +100,10 @@ def test_rows_and_a_trace_follow(moving: Moving) -> None:
 
 def test_a_write_is_not_run_twice(moving: Moving) -> None:
     audit = lambda run, _allowed, _reason: moving.ran.append(run)  # noqa: E731
-    moving.session.runner = Runner(moving.session.source, audit=audit, mode="allow-write")
+    moving.session.runner = CommandRunner(moving.session.source, audit=audit, mode="allow-write")
     moving.session.leader("nb")
     new = moving.pod(moving.move("nb"))
-    call = prepare(["nbctl", "set", "NB_Global", ".", "external_ids:moved=1"], "allow-write")
+    call = prepare_call(["nbctl", "set", "NB_Global", ".", "external_ids:moved=1"], "allow-write")
     assert call.decision.writes
     assert run_tool(moving.session, call).exit_code == 0
     (only,) = moving.of("ovn-nbctl")
@@ -158,7 +159,7 @@ def test_a_leader_that_dies_under_a_trace(moving: Moving) -> None:
 def test_a_cut_in_the_middle_of_a_list_is_never_half_a_list(moving: Moving) -> None:
     """The stream breaks once: what came before is dropped, and the whole comes from the leader."""
     whole = moving.session.flows("ovn-cluster").value.flows("ovn-cluster")
-    moving.session.answers.forget()
+    moving.session.cache.forget()
     with moving.lab.faults.active("cut_stream", command="lflow-list", after=30_000, times=1) as fault:
         again = moving.session.flows("ovn-cluster").value.flows("ovn-cluster")
     assert fault.hits == 1 and len(again) == len(whole) > 100
@@ -167,7 +168,7 @@ def test_a_cut_in_the_middle_of_a_list_is_never_half_a_list(moving: Moving) -> N
 def test_what_was_shown_is_not_shown_twice(moving: Moving) -> None:
     """A tool's output went to the person already when the stream broke: an error, and no second output behind it."""
     out = bytearray()
-    call = prepare(["sbctl", "lflow-list"])
+    call = prepare_call(["sbctl", "lflow-list"])
     with (
         moving.lab.faults.active("cut_stream", command="lflow-list", after=30_000),
         pytest.raises(Exception, match="cut"),
@@ -192,7 +193,7 @@ def test_waiting_for_an_election_is_cancelled_at_once(
     def trace() -> None:
         try:
             ended.append(session.trace(plan, cancel=cancel))
-        except ExecCancelled as error:
+        except ExecCancelledError as error:
             ended.append(error)
 
     for index in dead:

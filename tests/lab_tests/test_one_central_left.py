@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from ko_tui.app import KoTuiApp
-from ko_tui.backend.cluster.runner import Runner
+from ko_tui.backend.cluster.runner import CommandRunner
 from ko_tui.backend.kube.client import LiveSource
 from ko_tui.backend.kube.exec import ExecTiming
 from ko_tui.backend.session import Session, SessionOptions
@@ -181,7 +181,7 @@ def test_lost_nodes_are_not_waited_for(left: RunningLab) -> None:
     try:
         with opened(left, timing=ExecTiming(handshake=600.0)) as source:
             session = Session(source, SessionOptions())
-            session.runner = Runner(Patient(source))  # type: ignore[arg-type]
+            session.runner = CommandRunner(Patient(source))  # type: ignore[arg-type]
             assert session.leader("nb").pod.name == names[SURVIVOR] and hung.hits
             assert session.rows("nb", "Logical_Router", ("name",)).value
             session.close()

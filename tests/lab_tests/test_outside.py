@@ -268,7 +268,7 @@ def connects(namespace: str, port: int) -> bool:
 
 def reread(session: Session, name: str, family: int) -> None:
     """Forget what was read of a gateway."""
-    session.answers.forget(*((kind, f"kube-system/{name}", family) for kind in ("nat rules", "forwards")))
+    session.cache.forget(*((kind, f"kube-system/{name}", family) for kind in ("nat rules", "forwards")))
 
 
 @pytest.fixture

@@ -10,8 +10,8 @@ from typing import Any
 
 from ko_tui.app import KoTuiApp
 from ko_tui.backend.kube.client import LiveSource
-from ko_tui.backend.kube.kubeconfig import load
-from ko_tui.backend.kube.lists import Pace
+from ko_tui.backend.kube.kubeconfig import load_kubeconfig
+from ko_tui.backend.kube.lists import Backoff
 from ko_tui.backend.session import Session, SessionOptions
 from ko_tui.backend.source import PODS
 from ko_tui.screens.inventory.pods import InventoryChanged, PodsScreen
@@ -20,7 +20,7 @@ from tests.lab.places import until
 from tests.screens.conftest import Driven, own_files
 
 __all__ = ["own_files"]
-QUICK = Pace(first=0.1, most=0.3, healthy=0.05, read=10)
+QUICK = Backoff(first=0.1, most=0.3, healthy=0.05, read=10)
 
 
 @asynccontextmanager
@@ -28,7 +28,7 @@ async def pods_screen(
     lab: ApiOnlyLab, kubeconfig: str = "", context: str = "admin"
 ) -> AsyncIterator[tuple[Driven, LiveSource, PodsScreen]]:
     """The program on the API, when its list has arrived and is followed."""
-    target = load(kubeconfig or str(lab.kubeconfig), {}).target(context, None)
+    target = load_kubeconfig(kubeconfig or str(lab.kubeconfig), {}).target(context, None)
     source = LiveSource(target, environment={}, pace=QUICK)
     messages: list[Any] = []
     app = KoTuiApp(lambda: Session(source, SessionOptions(kube_ovn_namespace="kube-system")))

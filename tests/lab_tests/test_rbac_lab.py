@@ -11,13 +11,13 @@ from urllib.parse import parse_qsl
 import pytest
 import yaml
 
-from ko_tui.backend.guard.rbac import SEPARATOR, objects, read_only_lines
+from ko_tui.backend.guard.rbac import SEPARATOR, rbac_objects, read_only_lines
 from ko_tui.backend.kube.client import open_live
 from ko_tui.backend.operations.env_check import env_check
 from ko_tui.backend.operations.logs import collect as collect_logs
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.snapshot.save import save_snapshot
-from ko_tui.backend.source import PODS, Forbidden, PodRef, Resource, program
+from ko_tui.backend.source import PODS, ForbiddenError, PodRef, Resource, program_name
 from ko_tui.backend.status.collect import collect as collect_health
 from ko_tui.backend.status.diagnose import diagnose
 from ko_tui.backend.trace.request import parse_line
@@ -37,7 +37,7 @@ KINDS = RBAC | {
 @pytest.fixture(scope="module")
 def member(running_lab: RunningLab, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Session]:
     admin = open_live(str(running_lab.kubeconfig), "admin")
-    for item in objects("read-only"):
+    for item in rbac_objects("read-only"):
         admin.create(KINDS[item["kind"]], item["metadata"].get("namespace", ""), item)
     admin.close()
     running_lab.server.authenticator.tokens["on-call"] = User("on-call", ("ko-tui:read-only",))
@@ -71,7 +71,7 @@ def test_reading_works_and_stays_within_the_admission_policy(
         for request in running_lab.audit
         if request.user == "on-call" and request.path.endswith("/exec")
     ]
-    assert len(ran) > 30 and len({program(words) for words in ran}) > 8
+    assert len(ran) > 30 and len({program_name(words) for words in ran}) > 8
     lines = [re.compile(line.expression) for line in read_only_lines()]
     assert [w for w in ran if not any(e.search(SEPARATOR.join(w)) for e in lines)] == []
     forbidden = [r for r in running_lab.audit if r.user == "on-call" and r.code == 403]
@@ -82,9 +82,9 @@ def test_writing_is_refused_here_and_there(member: Session) -> None:
     leader = member.leader("nb")
     with pytest.raises(PolicyRefusal, match="read-only"):
         member.run(leader.pod, ("ovn-nbctl", "ls-add", "evil"))
-    with pytest.raises(Forbidden):
+    with pytest.raises(ForbiddenError):
         member.source.delete(PODS, "kube-system", leader.pod.name)
-    with pytest.raises(Forbidden):
+    with pytest.raises(ForbiddenError):
         member.source.exec(PodRef("default", "client"), ["true"])
 
 
@@ -105,7 +105,7 @@ def test_writing_is_refused_here_and_there(member: Session) -> None:
 def test_the_server_refuses_what_a_changed_client_would_run(member: Session, line: str) -> None:
     """Past the client's own guard: RBAC lets this group exec, the admission policy lets it only read."""
     pod = member.leader("nb").pod if "nbctl" in line else member.ovs("kube-ovn-worker")
-    with pytest.raises(Forbidden, match="denied request: ko-tui"):
+    with pytest.raises(ForbiddenError, match="denied request: ko-tui"):
         member.source.exec(pod, line.split(), timeout=10)
-    with pytest.raises(Forbidden, match="denied request: ko-tui"):
+    with pytest.raises(ForbiddenError, match="denied request: ko-tui"):
         member.source.exec(pod, ["ovs-vsctl", "show"], stdin=b"x", timeout=10)

@@ -15,7 +15,7 @@ import pytest
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.kube.client import open_live
 from ko_tui.backend.session import Session, SessionOptions
-from ko_tui.backend.source import NODES, PODS, Cancel, NotAuthorised, PodRef, WatchEvent
+from ko_tui.backend.source import NODES, PODS, Cancel, PodRef, UnauthorizedError, WatchEvent
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.errors import KoError
 from ko_tui.ovn.output.trace_model import Verdict
@@ -199,7 +199,7 @@ def test_a_plugin_that_gives_none_says_why_and_the_session_lives_on(
         source.list(NODES)
         issuer.end()
         for question in (lambda: source.list(NODES), lambda: source.exec(CLIENT, ["true"])):
-            with pytest.raises(NotAuthorised, match="log in again") as caught:
+            with pytest.raises(UnauthorizedError, match="log in again") as caught:
                 question()
             error: KoError = caught.value
             assert error.title == "The credential plugin failed" and error.next_step
@@ -248,7 +248,7 @@ def test_who_logs_in_again_goes_on_in_the_same_session(own_api: ApiOnlyLab) -> N
     try:
         assert source.list(NODES).items
         del tokens["first"]
-        with pytest.raises(NotAuthorised, match="Unauthorized"):
+        with pytest.raises(UnauthorizedError, match="Unauthorized"):
             source.list(NODES)
         log_in("second")
         assert source.list(NODES).items and source.exec(CLIENT, ["true"]).exit_code == 0

@@ -7,7 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.cluster.tools import prepare, run_tool
+from ko_tui.backend.cluster.tool_calls import prepare_call
+from ko_tui.backend.cluster.tools import run_tool
 from ko_tui.backend.operations.backup import backup
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.errors import KoError
@@ -43,7 +44,7 @@ def live_and_saved(
 
 @pytest.mark.parametrize("line", CALLS)
 def test_a_backup_says_what_the_tool_says(live_and_saved: tuple[Session, Session], line: str) -> None:
-    live, saved = (run_tool(s, prepare(line.split())).stdout for s in live_and_saved)
+    live, saved = (run_tool(s, prepare_call(line.split())).stdout for s in live_and_saved)
     assert live.strip()
     # The tools' order of rows is that of their memory.
     assert sorted(saved.split("\n")) == sorted(live.split("\n"))
@@ -68,11 +69,11 @@ def test_show_on_a_backup_is_the_tool_s(
     live_and_saved: tuple[Session, Session], line: str, tmp_path: Path
 ) -> None:
     live, saved = live_and_saved
-    said = run_tool(live, prepare(line.split())).stdout
+    said = run_tool(live, prepare_call(line.split())).stdout
     if line.startswith("sbctl"):
         backup(live, "sb", tmp_path / "sb.db")
         saved = open_session(SessionOptions(snapshot=str(tmp_path / "sb.db")))
-    text = run_tool(saved, prepare(line.split())).stdout
+    text = run_tool(saved, prepare_call(line.split())).stdout
     assert outline(text) == outline(said) and said.strip()
     named = [row for row in text.splitlines() if row.startswith("switch ")]
     assert named == sorted(named, key=lambda row: row.split("(")[1])
@@ -90,5 +91,5 @@ def test_show_on_a_backup_is_the_tool_s(
 )
 def test_what_is_not_there_is_told(live_and_saved: tuple[Session, Session], line: str, words: str) -> None:
     with pytest.raises(KoError) as told:
-        run_tool(live_and_saved[1], prepare(line.split()))
+        run_tool(live_and_saved[1], prepare_call(line.split()))
     assert words in f"{told.value.what} {told.value.next_step}"

@@ -6,7 +6,7 @@ import pytest
 
 from ko_tui.app import KoTuiApp
 from ko_tui.backend.kube import http as rest
-from ko_tui.backend.kube.cancel import Silence
+from ko_tui.backend.kube.stall import StallDetector
 from ko_tui.backend.session import Session, SessionOptions
 from ko_tui.screens import base as place
 from tests.integration.source_lab import opened
@@ -21,7 +21,7 @@ __all__ = ["own_files"]
 def test_the_command_line_says_that_it_waits(
     own_api: ApiOnlyLab, line: CommandLine, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(Silence, "TOLD_S", 0.2)
+    monkeypatch.setattr(StallDetector, "REPORT_AFTER_S", 0.2)
     monkeypatch.setattr(rest, "READ_S", 2.0)
     own_api.faults.add("hang")
     done = line(own_api, "status")

@@ -13,7 +13,7 @@ from ko_tui.backend.guard.check import guard_for
 from ko_tui.backend.operations.backup import backup
 from ko_tui.backend.session import Session, SessionOptions
 from ko_tui.backend.snapshot.save import save_snapshot
-from ko_tui.backend.source import ExecOutputLimit
+from ko_tui.backend.source import ExecOutputLimitError
 from ko_tui.errors import PolicyRefusal
 from tests.integration.source_lab import opened
 from tests.lab.running import RunningLab
@@ -69,7 +69,7 @@ def test_what_goes_to_the_disk_may_be_large(
     with opened(running_lab) as source:
         session = Session(source, SessionOptions(kube_ovn_namespace="kube-system"))
         assert backup(session, "sb", tmp_path / "sb.db").size > 100_000
-        with pytest.raises(ExecOutputLimit):
+        with pytest.raises(ExecOutputLimitError):
             session.rows("sb", "Logical_Flow")
         session.close()
     assert json.loads((tmp_path / "sb.db").read_bytes().splitlines()[1])["name"] == "OVN_Southbound"

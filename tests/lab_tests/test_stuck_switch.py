@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from ko_tui.backend.cluster.connection import ToolFailed, check
+from ko_tui.backend.cluster.tool_errors import ToolFailedError, require_success
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.status.collect import collect
 from tests.lab.running import RunningLab
@@ -30,8 +30,8 @@ def session(running_lab: RunningLab) -> Iterator[Session]:
 
 def test_it_is_told_as_one_that_is_stuck(session: Session) -> None:
     run = session.run(session.ovs(NODE), ("ovs-ofctl", "--timeout=1", "dump-flows", "br-int"), timeout=30)
-    with pytest.raises(ToolFailed) as caught:
-        check(run)
+    with pytest.raises(ToolFailedError) as caught:
+        require_success(run)
     assert caught.value.title == "No response in time"
     assert caught.value.what.startswith("ovs-vswitchd did not respond to ovs-ofctl in kube-system/ovs-ovn-")
     assert "stuck" in caught.value.what and run.kubectl() in caught.value.next_step

@@ -8,12 +8,9 @@ from typing import Any
 import pytest
 
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.policies import (
-    annotation_words,
-    backends_of,
-    interface_of,
-    services_of,
-)
+from ko_tui.backend.cluster.pod_annotations import describe_annotations
+from ko_tui.backend.cluster.related_objects import backends_of, services_of
+from ko_tui.backend.cluster.switch_ports import interface_of
 from ko_tui.backend.inventory.whois import policies_of
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.source import PODS
@@ -82,7 +79,7 @@ def test_backends_of_a_service(session: Session) -> None:
 
 def test_annotations_in_words(session: Session) -> None:
     pod = session.source.get(PODS, "prod", "db-0")
-    words = dict(annotation_words(pod.annotations, "ovn"))
+    words = dict(describe_annotations(pod.annotations, "ovn"))
     assert words["security_groups"] == "security groups: sg1"
     assert "port security" in words["port_security"] and "ip_address" not in words
 

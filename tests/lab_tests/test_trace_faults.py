@@ -39,12 +39,16 @@ def trace(session: Session) -> Verdict:
 @pytest.mark.parametrize(
     ("kind", "conditions", "error"),
     [
-        ("http_status", {"code": 401, "path": "/api/v1/"}, interface.NotAuthorised),
-        ("http_status", {"code": 403, "path": "/pods/client"}, interface.Forbidden),
-        ("http_status", {"code": 500, "path": "/pods/client"}, interface.ApiUnavailable),
-        ("cut_stream", {"command": "ovn-trace", "after": 500}, interface.ExecInterrupted),
-        ("no_status", {"command": "ovn-trace"}, interface.ExecInterrupted),
-        ("http_status", {"code": 403, "path": "/exec", "message": "no exec for you"}, interface.Forbidden),
+        ("http_status", {"code": 401, "path": "/api/v1/"}, interface.UnauthorizedError),
+        ("http_status", {"code": 403, "path": "/pods/client"}, interface.ForbiddenError),
+        ("http_status", {"code": 500, "path": "/pods/client"}, interface.ApiUnavailableError),
+        ("cut_stream", {"command": "ovn-trace", "after": 500}, interface.ExecInterruptedError),
+        ("no_status", {"command": "ovn-trace"}, interface.ExecInterruptedError),
+        (
+            "http_status",
+            {"code": 403, "path": "/exec", "message": "no exec for you"},
+            interface.ForbiddenError,
+        ),
     ],
 )
 def test_faults_are_told(
@@ -54,7 +58,7 @@ def test_faults_are_told(
         with pytest.raises(KoError) as caught:
             trace(session)
         assert fault.hits
-    assert isinstance(caught.value, error) or error is interface.Forbidden
+    assert isinstance(caught.value, error) or error is interface.ForbiddenError
     assert caught.value.title and caught.value.what and caught.value.next_step
     assert trace(session) is Verdict.DELIVERED  # the session is still alive
 
@@ -75,7 +79,7 @@ def test_a_frozen_ovn_trace_is_ended(
         pytest.raises(KoError) as caught,
     ):
         trace(session)
-    assert isinstance(caught.value, (TraceFailed, interface.ExecTimeout))
+    assert isinstance(caught.value, (TraceFailed, interface.ExecTimeoutError))
     assert caught.value.next_step
 
 
@@ -83,7 +87,7 @@ def test_a_frozen_ovn_trace_is_ended(
 def test_leader_labels_may_be_wrong(running_lab: RunningLab, session: Session, fault: str) -> None:
     real = session.leader("sb").pod.name
     getattr(running_lab.labels, fault)("sb")
-    session.answers.forget()
+    session.cache.forget()
     found = session.leader("sb")
     assert found.pod.name == real and found.certain
     assert trace(session) is Verdict.DELIVERED
@@ -95,7 +99,7 @@ def test_contents_of_a_pod_that_does_not_lead_are_not_used(
 ) -> None:
     real = session.leader("sb").pod
     getattr(running_lab.labels, fault)("sb")
-    session.answers.forget()
+    session.cache.forget()
     session.read_ahead = session.pool.submit(read_ahead, session)
     result = session.trace(session.plan(parse_line("default/client svc/default/web tcp 80")))
     assert result.explained.arrives and result.commands[-1].pod == real
@@ -111,7 +115,7 @@ def test_a_large_database_is_not_read_for_one_trace(
 
 def test_the_label_may_be_left_on_a_dead_pod(running_lab: RunningLab, session: Session) -> None:
     running_lab.labels.on_dead_pod("sb")
-    session.answers.forget()
+    session.cache.forget()
     assert trace(session) is Verdict.DELIVERED
 
 
@@ -149,7 +153,7 @@ def test_a_dead_leader_and_then_no_quorum() -> None:
                 "the last member to lose its leader",
                 30,
             )
-            session.answers.forget()
+            session.cache.forget()
             result = session.trace(session.plan(parse_line(LINE)))
             assert result.explained.verdict is Verdict.DELIVERED
             assert any("may be stale" in note for note in result.explained.notes)

@@ -181,11 +181,11 @@ def test_the_path_after_an_assumed_arp_reply_is_that_of_ovn_trace_after_a_real_o
     (row,) = cluster.sbctl("--bare", "--columns=_uuid", "find", "MAC_Binding", "ip=203.0.113.1").split()
     cluster.sbctl("set", "MAC_Binding", row, "ip=203.0.113.99")
     try:
-        session.answers.forget()
+        session.cache.forget()
         assumed = session.trace(session.plan(replace(request, engine="local"))).explained.resumed
     finally:
         cluster.sbctl("set", "MAC_Binding", row, "ip=203.0.113.1")
-        session.answers.forget()
+        session.cache.forget()
     assert assumed is not None
     flows = [stage.stage.uuid for stage in assumed.stages]
     assert flows == [stage.stage.uuid for stage in real.stages[-len(flows) :]]

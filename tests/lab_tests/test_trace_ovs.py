@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.port_bindings import switch_ports
+from ko_tui.backend.cluster.switch_ports import switch_ports
 from ko_tui.backend.diagnosis.endpoints import reason_key
 from ko_tui.backend.guard.rbac import SEPARATOR, read_only_lines
 from ko_tui.backend.session import Session, SessionOptions, open_session
@@ -285,7 +285,7 @@ def test_a_controller_that_stopped_and_an_interface_that_is_gone() -> None:
                 p for p in switch_ports(opened, "kube-ovn-worker").ports if p.lsp == "client.default"
             ).name
             switch.run("ovs-vsctl", "remove", "Interface", name, "external_ids", "iface-id")
-            opened.answers.forget(("switch-ports", "kube-ovn-worker"))
+            opened.cache.forget(("switch-ports", "kube-ovn-worker"))
             with pytest.raises(ClusterError) as caught:
                 traced(opened, line)
             assert "client.default" in caught.value.what and "kube-ovn-cni" in caught.value.next_step

@@ -252,7 +252,7 @@ def test_what_nodes_lose_is_told() -> None:
             worker2 = lab.cluster.node_place("kube-ovn-worker2")
             worker2.run("ovs-vsctl", "set", "open_vswitch", ".", "external_ids:ovn-encap-ip=172.18.0.44")
             until(lambda: "172.18.0.44" in lab.cluster.sbctl("list", "Encap"), "the new tunnel address")
-            session.answers.forget()
+            session.cache.forget()
             against = traced(session, "default/server default/web-0 tcp 8080")
             assert against == "The tunnel address of node kube-ovn-worker2 does not work: 172.18.0.44."
             until(lambda: not lab.cluster.ask("default/server", "10.16.0.12", 8080, seconds=0.5), "a loss")
@@ -260,7 +260,7 @@ def test_what_nodes_lose_is_told() -> None:
             line = "default/server default/client tcp 8080"
             assert traced(session, line) == "" and lab.cluster.ask("default/server", "10.16.0.10", 8080)
             send_signal(lab.cluster.node_place("kube-ovn-worker").daemon("ovs-vswitchd"), signal.SIGKILL)
-            session.answers.forget()
+            session.cache.forget()
             assert "ovs-vswitchd on kube-ovn-worker is not running" in traced(session, line)
             assert not lab.cluster.ask("default/server", "10.16.0.10", 8080, seconds=0.5)
         finally:

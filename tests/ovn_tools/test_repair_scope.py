@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 import yaml
 
-from ko_tui.backend.cluster.policies import LAST_APPLIED
+from ko_tui.backend.cluster.kinds import LAST_APPLIED
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.what_if.repairs import Repair, find_repairs, repairs_json

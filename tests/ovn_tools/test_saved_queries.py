@@ -9,8 +9,9 @@ from pathlib import Path
 
 import pytest
 
+from ko_tui.backend.cluster.databases import DatabaseName
 from ko_tui.backend.cluster.saved_tools import tool_output
-from ko_tui.backend.snapshot.source import DatabaseName, demo_path, open_snapshot
+from ko_tui.backend.snapshot.source import demo_path, open_snapshot
 from ko_tui.cli import main
 from ko_tui.errors import KoError
 from ko_tui.ovn.ovsdb.file import Database, loads

@@ -24,8 +24,8 @@ from ko_tui.backend.source import (
     VPCS,
     ExecResult,
     Listing,
-    NotFound,
-    NotInSnapshot,
+    NotFoundError,
+    NotInSnapshotError,
     PodRef,
     Resource,
     SourceInfo,
@@ -50,7 +50,7 @@ class LocalCluster:
 
     def list(self, resource: Resource, **options: Any) -> Listing:
         if resource != PODS:
-            raise NotFound(f"no {resource.plural} here")
+            raise NotFoundError(f"no {resource.plural} here")
         selector = options.get("label_selector", "")
         found = [p for p in self.pods if not selector or p.labels["app"] in selector]
         return Listing([p for p in found if options.get("namespace") in (None, p.namespace)])
@@ -72,7 +72,7 @@ class LocalCluster:
         return ExecResult(*kept, done.returncode, 1.0)
 
     def get(self, resource: Resource, namespace: str, name: str) -> KubeObject:
-        raise NotFound(f"no {resource.plural} {name} here")
+        raise NotFoundError(f"no {resource.plural} {name} here")
 
     def close(self) -> None:
         """Nothing to close."""
@@ -143,11 +143,11 @@ class TestSaved:
 
     def test_what_was_not_saved_says_so(self, saved: tuple[Path, Path]) -> None:
         source = open_snapshot(saved[0])
-        with pytest.raises(NotInSnapshot):
+        with pytest.raises(NotInSnapshotError):
             source.exec(PodRef("kube-system", "ovn-central-1", "ovn-central"), ("date",))
-        with pytest.raises(NotFound, match="vpcs"):
+        with pytest.raises(NotFoundError, match="vpcs"):
             source.list(VPCS)
-        with pytest.raises(NotFound):
+        with pytest.raises(NotFoundError):
             source.get(PODS, "shop", "nobody")
         with pytest.raises(UsageError):
             source.delete(PODS, "shop", "client")

@@ -12,7 +12,8 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.snapshot.source import Archive, demo_path, writing
+from ko_tui.backend.snapshot.archive import Archive, write_archive
+from ko_tui.backend.snapshot.source import demo_path
 from ko_tui.cli import main
 from tests.lab.places import until
 from tests.unit.test_what_if import GROUP, demo, told_of
@@ -60,7 +61,7 @@ def test_the_file_of_a_cluster_member_is_refused(tmp_path: Path, capsys: pytest.
     tool = ["ovsdb-tool", "create-cluster", "member.db", "nb.db", "tcp:127.0.0.1:16643"]
     subprocess.run(tool, cwd=tmp_path, check=True)
     saved = tmp_path / "member.kosnap"
-    with writing(saved) as writer:
+    with write_archive(saved) as writer:
         writer.objects, writer.runs = list(demo.manifest.objects), list(demo.manifest.runs)
         for name in demo.manifest.members:
             member = (tmp_path / "member.db").read_bytes() if name == "db/nb.db" else demo.read(name)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from concurrent.futures import ThreadPoolExecutor
 
-from ko_tui.backend.cluster.endpoints import take_inventory
+from ko_tui.backend.cluster.inventory import list_inventory
 from ko_tui.backend.source import (
     PODS,
 )
@@ -32,7 +32,7 @@ def test_an_inventory_is_made_page_by_page_and_begun_again(many: ApiOnlyLab) -> 
     with opened(many) as source, ThreadPoolExecutor(2) as pool:
         assert source.list(PODS, on_page=lambda _: None, whole=False).items == []
         many.faults.add("expired_continue", times=1)
-        found = take_inventory(source, pool, on_progress=lambda rows: counts.append(len(rows)))
+        found = list_inventory(source, pool, on_progress=lambda rows: counts.append(len(rows)))
     pods = [e.key for e in found.endpoints if e.kind == "pod"]
     assert len(pods) == len(set(pods)) == 50_000
     assert counts[:3] == [500, 0, 500] and counts[-1] == 50_000

@@ -15,7 +15,7 @@ import pytest
 import yaml
 
 from ko_tui.backend.finding import Severity
-from ko_tui.backend.guard.rbac import objects
+from ko_tui.backend.guard.rbac import rbac_objects
 from ko_tui.backend.kube.client import open_live
 from ko_tui.backend.operations.perf import LeadersStay, check_whole, plan_perf
 from ko_tui.backend.operations.temporary_objects import (
@@ -58,7 +58,7 @@ def state(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 def operator(lab: RunningLab, tmp_path_factory: pytest.TempPathFactory) -> Path:
     """The kubeconfig of a member of the printed operator role, and of nothing else."""
     admin = open_live(str(lab.kubeconfig), "admin")
-    for item in objects("operator"):
+    for item in rbac_objects("operator"):
         if item["kind"] in RBAC:
             admin.create(RBAC[item["kind"]], item["metadata"].get("namespace", ""), item)
     admin.close()

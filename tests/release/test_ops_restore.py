@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.guard.rbac import objects
+from ko_tui.backend.guard.rbac import rbac_objects
 from ko_tui.backend.kube.client import open_live
 from ko_tui.backend.operations.backup import backup
 from ko_tui.backend.operations.restore_journal import STEPS, RestoreJournal, load
@@ -146,7 +146,7 @@ def test_a_broken_database_is_restored_from_a_backup(
 
     # With the rights that ko-tui rbac --operator prints, and no others.
     admin = open_live(str(lab.kubeconfig), "admin")
-    for item in objects("operator"):
+    for item in rbac_objects("operator"):
         admin.create(RBAC[item["kind"]], item["metadata"].get("namespace", ""), item)
     admin.close()
     operator = ("--as", "ops", "--as-group", "ko-tui:operator")

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from ko_tui.backend.guard.rbac import PROFILES, objects
+from ko_tui.backend.guard.rbac import PROFILES, rbac_objects
 from ko_tui.backend.kube.client import open_live
 from tests.integration.test_preflight import RBAC
 from tests.lab.api.identity import User
@@ -26,7 +26,7 @@ def lab(changed_lab: RunningLab) -> Iterator[RunningLab]:
     admin = open_live(str(changed_lab.kubeconfig), "admin")
     made = []
     for role in ROLES:
-        for item in objects(role):
+        for item in rbac_objects(role):
             if item["kind"] in RBAC:
                 where = (RBAC[item["kind"]], item["metadata"].get("namespace", ""))
                 admin.create(*where, item)

@@ -23,7 +23,7 @@ from ko_tui.backend.kube.exec import ExecTiming
 from ko_tui.backend.operations import env_check, logs
 from ko_tui.backend.session import Session, SessionOptions
 from ko_tui.backend.snapshot import save
-from ko_tui.backend.source import Cancel, ExecTimeout, PodRef
+from ko_tui.backend.source import Cancel, ExecTimeoutError, PodRef
 from ko_tui.backend.status import collect
 from ko_tui.backend.status.diagnose import diagnose
 from tests.integration.source_lab import opened
@@ -112,7 +112,10 @@ def test_a_node_that_answers_ever_so_slowly(
     """Each answer comes within its limit; all of them together do not."""
     slow = node_name(3)
     with many.faults.active("slow_frames", pod="kube-ovn-cni-0003$", seconds=0.3):
-        with monkeypatch.context() as hurried, pytest.raises(ExecTimeout, match=f"{slow} took more than 1 s"):
+        with (
+            monkeypatch.context() as hurried,
+            pytest.raises(ExecTimeoutError, match=f"{slow} took more than 1 s"),
+        ):
             hurried.setattr(all_nodes, "NODE_SECONDS", 1.0)
             cni = session.cni(slow)
             env_check.check_node(session, slow, cni)
@@ -183,7 +186,7 @@ def test_who_waits_behind_a_silent_one_does_not_wait_again(api_lab: ApiOnlyLab) 
     with opened(api_lab, timing=ExecTiming(handshake=3.0)) as source:
 
         def ask() -> bool:
-            with pytest.raises(ExecTimeout) as caught:
+            with pytest.raises(ExecTimeoutError) as caught:
                 source.exec(PodRef("default", "client", "client"), ["true"])
             return caught.value.begun
 

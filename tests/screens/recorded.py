@@ -18,10 +18,10 @@ from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.session import Session, SessionOptions
 from ko_tui.backend.source import (
     Cancel,
-    ExecCancelled,
+    ExecCancelledError,
     ExecResult,
     Listing,
-    NotFound,
+    NotFoundError,
     PodRef,
     Resource,
     SourceInfo,
@@ -233,7 +233,7 @@ class Recorded:
         for item in self.objects.get(resource.plural, []):
             if item.name == name and item.namespace == namespace:
                 return item
-        raise NotFound(f"{resource.plural} {name!r} not found.")
+        raise NotFoundError(f"{resource.plural} {name!r} not found.")
 
     def watch(self, resource: Resource, **_: Any) -> Iterator[WatchEvent]:
         return iter(())
@@ -254,7 +254,7 @@ class Recorded:
         self.ran.append(words)
         while self.hold is not None and not self.hold.wait(0.02):
             if cancel is not None and cancel.cancelled:
-                raise ExecCancelled("It was cancelled.")
+                raise ExecCancelledError("It was cancelled.")
         out = self.answer(words).encode()
         if on_stdout is not None:
             on_stdout(out)

@@ -21,7 +21,7 @@ def open_with_history() -> Session:
     session = open_demo()
     for name in ("nb", "sb"):
         known = history(recorded(name)).after(SET_UP)
-        session.answers.get(("history", name), partial(Past, known))
+        session.cache.get(("history", name), partial(Past, known))
     return session
 
 

@@ -12,7 +12,7 @@ from textual.events import Paste
 
 from ko_tui.backend.flows.logical import Datapath
 from ko_tui.backend.session import Session, SessionOptions
-from ko_tui.backend.source import ApiUnavailable
+from ko_tui.backend.source import ApiUnavailableError
 from ko_tui.config import Settings
 from ko_tui.ovn.output.lflow_list import FlowStore
 from ko_tui.render.lines import plain
@@ -174,7 +174,7 @@ async def test_hostile_names_are_shown_and_not_obeyed(
         await driven.command("console nbctl show")
         await driven.sees("[/foo]")
         safe("console")
-        source.broken = ApiUnavailable("".join(NAMES.values()), NAMES["escape"])
+        source.broken = ApiUnavailableError("".join(NAMES.values()), NAMES["escape"])
         await driven.press("escape", "2", "r")
         await driven.sees("cannot be reached")
         safe("banner")
@@ -193,7 +193,7 @@ async def test_hostile_flows_are_shown_and_not_obeyed(running: Running) -> None:
     store.feed(text.encode())
     store.finish()
     async with running(SMALL, open_session=open_demo, settings=Settings(start="pipeline")) as driven:
-        driven.app.screen.session.answers.put(("flows", "[/foo]"), store)
+        driven.app.screen.session.cache.put(("flows", "[/foo]"), store)
         driven.app.push_screen(FlowsScreen(Datapath("[/foo]", uuid, "switch", 1)))
         await driven.sees("9 flows")
         await driven.settled()

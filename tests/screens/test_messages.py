@@ -6,7 +6,7 @@ from datetime import datetime
 
 import pytest
 
-from ko_tui.backend.source import ApiUnavailable
+from ko_tui.backend.source import ApiUnavailableError
 from ko_tui.config import Settings
 from ko_tui.screens.trace.result import TraceScreen
 from ko_tui.widgets.bars import age_words
@@ -42,7 +42,7 @@ async def test_an_error_goes_with_the_next_screen(running: Running) -> None:
 async def test_what_is_wrong_stands_whole_above_what_is_there(running: Running) -> None:
     async with running() as driven:
         driven.app.screen.show_trouble(
-            ApiUnavailable(
+            ApiUnavailableError(
                 "https://10.20.30.40:6443 did not respond in time.", "Check the network and the VPN."
             )
         )

@@ -11,10 +11,10 @@ import pytest
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.endpoints import pod_endpoints
-from ko_tui.backend.cluster.policies import selects
+from ko_tui.backend.cluster.label_selectors import selector_matches
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.session import Session, SessionOptions
-from ko_tui.backend.source import ApiUnavailable, Cancel, Listing, Resource, WatchEvent
+from ko_tui.backend.source import ApiUnavailableError, Cancel, Listing, Resource, WatchEvent
 from ko_tui.config import Settings
 from ko_tui.screens.dialogs import ColumnChoice, ColumnList
 from ko_tui.screens.inventory.pods import InventoryChanged, PodsScreen
@@ -58,7 +58,7 @@ class Slow(Recorded):
         for page, start in enumerate(range(0, len(pods), 150)):
             assert self.through.acquire(timeout=30)
             if self.breaks and page == self.breaks:
-                raise ApiUnavailable("It went away.")
+                raise ApiUnavailableError("It went away.")
             on_page(pods[start : start + 150])
         return Listing([], "7")
 
@@ -166,7 +166,7 @@ async def test_details_come_part_by_part_and_errors_stand_in_their_place(running
         assert {"detail-services", "detail-policies", "detail-annotations"} <= topics
         shown = driven.text()
         assert "allocated" in shown and "No interface on" in shown
-        source.broken = ApiUnavailable("It is away.")
+        source.broken = ApiUnavailableError("It is away.")
         await driven.press("j")
         # Lists fail, single objects and rows do not.
         await driven.sees("The API server cannot be reached", "allocated")
@@ -402,7 +402,7 @@ async def test_a_lost_watch_counts_down_and_its_end_takes_the_banner_away(
     running: Running, changing: Changing
 ) -> None:
     async with running((120, 24), open_session=opened(changing)) as driven:
-        gone = ApiUnavailable("The connection was refused.")
+        gone = ApiUnavailableError("The connection was refused.")
         lost = WatchEvent("LOST", None, error=gone, retry=600.0)
         changing.happen(lost)
         changing.happen(lost)
@@ -423,7 +423,7 @@ async def test_a_lost_watch_counts_down_and_its_end_takes_the_banner_away(
 async def test_one_may_leave_while_the_watch_is_lost(running: Running, changing: Changing) -> None:
     async with running((120, 24), open_session=opened(changing)) as driven:
         for _ in range(2):
-            changing.happen(WatchEvent("LOST", None, error=ApiUnavailable("It is away."), retry=600.0))
+            changing.happen(WatchEvent("LOST", None, error=ApiUnavailableError("It is away."), retry=600.0))
         await driven.sees("Connection lost: data is stale")
 
 
@@ -489,7 +489,7 @@ async def test_a_table_of_changes_is_the_table_of_the_result(running: Running, c
     ],
 )
 def test_selectors(selector: Any, fits: bool) -> None:
-    assert selects(selector, {"app": "web"}) is fits
+    assert selector_matches(selector, {"app": "web"}) is fits
 
 
 @drives("app.namespace", "go.pods")

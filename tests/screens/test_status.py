@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.operations.members import Member
-from ko_tui.backend.source import ApiUnavailable
+from ko_tui.backend.source import ApiUnavailableError
 from ko_tui.backend.status.collect import collect
 from ko_tui.backend.status.model import ChassisHealth, ComponentHealth, Health, NorthdHealth
 from ko_tui.config import Settings
@@ -244,7 +244,7 @@ async def test_a_new_look_leaves_the_cursor_and_a_failed_one_all_that_is_there(r
         await driven.until(lambda: looked.looks > looks)
         await driven.settled()
         assert screen.board.selected.check.key == "f2"
-        looked.error = ApiUnavailable("The connection was refused.")
+        looked.error = ApiUnavailableError("The connection was refused.")
         await driven.press("r")
         await driven.sees("The connection was refused", "Something is wrong, number 0", "NB 3/3")
         assert "✔" not in await driven.sees("UNKNOWN", "No new result since")

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.source import ApiUnavailable
+from ko_tui.backend.source import ApiUnavailableError
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.config import Settings
 from ko_tui.render.export import as_text
@@ -311,7 +311,7 @@ async def test_a_lost_connection_is_a_banner_with_a_countdown(running: Running) 
     source = session.source
     assert isinstance(source, Recorded)
     async with running(open_session=lambda: session) as driven:
-        source.broken = ApiUnavailable("127.0.0.1:6443 refused the connection.", "Is the VPN up?")
+        source.broken = ApiUnavailableError("127.0.0.1:6443 refused the connection.", "Is the VPN up?")
         await driven.press("r")
         await driven.until(lambda: "cannot be reached" in driven.text())
         shown = driven.text()

@@ -12,9 +12,9 @@ from typing import IO, Any, NamedTuple
 import msgspec
 import yaml
 
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.copied_source import ChangedObjects, CopiedSource
-from ko_tui.backend.cluster.policies import KINDS
+from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.source import ENDPOINT_SLICES, Resource
@@ -115,7 +115,7 @@ def demo_with(fault: str | Fault, folder: Path) -> Iterator[Session]:
     demo = open_session(SessionOptions(demo=True))
     changed = _changed(demo, objects)
     prepared: Any = CopiedSource(demo.source, {}, changed)
-    with OvnCopy(demo) as copy, contextlib.closing(Connection(prepared, demo.options)) as cluster:
+    with OvnCopy(demo) as copy, contextlib.closing(Cluster(prepared, demo.options)) as cluster:
         if commands:
             copy.nbctl(shlex.split(commands))
         applied = prepare_change(

@@ -25,13 +25,13 @@ from ko_tui.i18n import set_language, tr
     ],
 )
 def test_lines(options: SessionOptions, line: str, aimed: str) -> None:
-    assert options.aimed(line) == aimed
+    assert options.add_cluster_flags(line) == aimed
 
 
 def test_commands_that_a_sentence_names() -> None:
     said = "kubectl logs -n a b may say why; kubectl ko fails, ko-tui is read-only. ko-tui --allow-write nb restore"
-    assert SessionOptions().aimed_within(said) == said
-    assert SessionOptions(context="prod").aimed_within(said) == (
+    assert SessionOptions().add_cluster_flags_in(said) == said
+    assert SessionOptions(context="prod").add_cluster_flags_in(said) == (
         "kubectl --context prod logs -n a b may say why; kubectl ko fails, ko-tui is read-only. "
         "ko-tui --context prod --allow-write nb restore"
     )
@@ -40,7 +40,7 @@ def test_commands_that_a_sentence_names() -> None:
 def test_a_phrase_stays_translatable() -> None:
     """Status shows its next steps in Chinese too."""
     said = tr("See kubectl describe and the events in {namespace}.", namespace="kube-system")
-    aimed = SessionOptions(context="prod").aimed_within(said)
+    aimed = SessionOptions(context="prod").add_cluster_flags_in(said)
     assert aimed == "See kubectl --context prod describe and the events in kube-system."
     set_language("zh")
     try:

@@ -9,14 +9,14 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from ko_tui.backend.cluster.connection import Answers
-from ko_tui.backend.source import ExecCancelled
+from ko_tui.backend.cluster.cache import TtlCache
+from ko_tui.backend.source import ExecCancelledError
 from ko_tui.util.clock import from_recorded
 from ko_tui.widgets.bars import age_words
 
 
 def test_askers_at_the_same_time_share_one_flight() -> None:
-    answers, calls, started, go = Answers(), [], threading.Event(), threading.Event()
+    answers, calls, started, go = TtlCache(), [], threading.Event(), threading.Event()
 
     def ask() -> int:
         calls.append(1)
@@ -35,7 +35,7 @@ def test_askers_at_the_same_time_share_one_flight() -> None:
 
 @pytest.mark.parametrize("step", [3600.0, -3600.0])
 def test_a_step_of_the_machines_clock_changes_no_age(step: float, monkeypatch: pytest.MonkeyPatch) -> None:
-    answers, asked = Answers(), itertools.count()
+    answers, asked = TtlCache(), itertools.count()
     old = answers.get("q", lambda: next(asked))
     recorded = time.time()
     monkeypatch.setattr("time.time", lambda real=time.time: real() + step)
@@ -46,7 +46,7 @@ def test_a_step_of_the_machines_clock_changes_no_age(step: float, monkeypatch: p
 
 
 def test_an_error_passes_on_and_is_asked_again() -> None:
-    answers, results = Answers(), iter([ValueError("no"), 3])
+    answers, results = TtlCache(), iter([ValueError("no"), 3])
 
     def ask() -> int:
         got = next(results)
@@ -64,12 +64,12 @@ def test_an_error_passes_on_and_is_asked_again() -> None:
 
 
 def test_a_cancelled_asker_does_not_cancel_the_others() -> None:
-    answers, started, go = Answers(), threading.Event(), threading.Event()
+    answers, started, go = TtlCache(), threading.Event(), threading.Event()
 
     def cancelled() -> int:
         started.set()
         assert go.wait(30)
-        raise ExecCancelled("the first asker went away")
+        raise ExecCancelledError("the first asker went away")
 
     with ThreadPoolExecutor(2) as pool:
         first = pool.submit(answers.get, "q", cancelled)
@@ -77,12 +77,12 @@ def test_a_cancelled_asker_does_not_cancel_the_others() -> None:
         second = pool.submit(answers.get, "q", lambda: 5)
         go.set()
         assert second.result(10).value == 5
-        with pytest.raises(ExecCancelled):
+        with pytest.raises(ExecCancelledError):
             first.result(10)
 
 
 def test_a_refresh_asks_again_except_what_is_slow() -> None:
-    answers, numbers = Answers(), iter(range(9))
+    answers, numbers = TtlCache(), iter(range(9))
     ask = lambda: next(numbers)  # noqa: E731
     first = [answers.get("ports", ask, max_age=60).value, answers.get("flows", ask, max_age=600).value]
     answers.renew()

@@ -10,9 +10,10 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.cluster.runner import AuditLog, CommandRun, audit_path
+from ko_tui.backend.cluster.audit import AuditLog, audit_path
+from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.kube.client import LiveSource
-from ko_tui.backend.kube.kubeconfig import Section, Target
+from ko_tui.backend.kube.kubeconfig import ConfigEntry, ContextConfig
 from ko_tui.backend.source import PodRef, SourceInfo
 from ko_tui.cli import main
 from ko_tui.util.files import replace_file
@@ -97,14 +98,14 @@ def test_a_planted_link_is_not_followed(tmp_path: Path) -> None:
 
 
 def test_no_password_of_the_servers_url_is_logged(tmp_path: Path) -> None:
-    target = Target(
+    target = ContextConfig(
         "prod",
         "c",
         "u",
         "https://root:se@cret@10.0.0.1:6443/k8s",
         "",
-        Section({}, tmp_path),
-        Section({}, tmp_path),
+        ConfigEntry({}, tmp_path),
+        ConfigEntry({}, tmp_path),
     )
     audit = AuditLog(LiveSource(target).info, tmp_path / "audit.jsonl")
     audit(RUN, True, "")

@@ -11,7 +11,7 @@ from ko_tui.backend.cluster.endpoints import service_endpoint
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.snapshot.source import demo_path, open_snapshot
-from ko_tui.backend.source import NotInSnapshot
+from ko_tui.backend.source import NotInSnapshotError
 from ko_tui.backend.trace.lookup import find_endpoint
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.errors import KoError
@@ -88,13 +88,13 @@ def test_a_port_goes_by_its_own_name_too(alone: Session) -> None:
 def test_what_is_not_there_is_said(alone: Session, tmp_path: Path) -> None:
     with pytest.raises(KoError, match="No port of this database belongs to 'default/nobody'"):
         alone.plan(parse_line("default/nobody 8.8.8.8 icmp"))
-    with pytest.raises(NotInSnapshot) as met:
+    with pytest.raises(NotInSnapshotError) as met:
         alone.plan(parse_line("default/client svc/kube-system/kube-dns udp 53"))
     assert "address and port" in met.value.next_step
     northbound = tmp_path / "ovnnb.db"
     northbound.write_bytes(archive_member("db/nb.db"))
     opened = open_session(SessionOptions(snapshot=northbound))
-    with pytest.raises(NotInSnapshot):
+    with pytest.raises(NotInSnapshotError):
         opened.inventory()
     opened.close()
 

@@ -22,7 +22,7 @@ from ko_tui.backend.diagnosis.cause import (
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.session import Session, SessionOptions, open_session
-from ko_tui.backend.source import NETWORK_POLICIES, NotFound
+from ko_tui.backend.source import NETWORK_POLICIES, NotFoundError
 from ko_tui.backend.trace.request import parse_line, parse_words
 from ko_tui.errors import UsageError
 from ko_tui.ovn.explain.objects import ObjectNames
@@ -85,7 +85,7 @@ def test_endpoints_that_a_service_has_lost_are_named() -> None:
         KubeObject(metadata=labels, endpoints=[{"addresses": [address]}], ports=[{"port": port}])
         for address, port in (("10.16.0.10", 8080), ("10.16.0.13", 9999))  # of one the port has changed
     ]
-    session.answers.get(("endpoint slices", "default", "web"), lambda: current)
+    session.cache.get(("endpoint slices", "default", "web"), lambda: current)
     explained = session.trace(session.plan(parse_line("default/server svc/default/web tcp 80"))).explained
     lost = "svc/default/web no longer has this endpoint, but OVN still sends connections to it."
     assert explained.headline == "1 of 3 endpoints of svc/default/web respond."
@@ -119,13 +119,13 @@ def test_a_policy_that_ovn_has_otherwise(
 
     def without_policies(resource: Any, namespace: str, name: str) -> Any:
         if resource is NETWORK_POLICIES:
-            raise NotFound("networkpolicies np1 not found")
+            raise NotFoundError("networkpolicies np1 not found")
         return get(resource, namespace, name)
 
     if spec is None:
         monkeypatch.setattr(session.source, "get", without_policies)
     else:
-        session.answers.get(("spec", "NetworkPolicy", "prod/np1"), lambda: spec)
+        session.cache.get(("spec", "NetworkPolicy", "prod/np1"), lambda: spec)
     explained = session.trace(session.plan(parse_line("default/server prod/api tcp 80"))).explained
     assert explained.cause == f"{cause} Check the log of kube-ovn-controller."
 

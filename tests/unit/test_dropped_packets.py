@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import Answer
+from ko_tui.backend.cluster.cache import Cached
 from ko_tui.backend.drops.sampling import (
     PacketNames,
     Sample,
@@ -148,7 +148,7 @@ def test_an_old_ovn_has_no_drop_sampling(monkeypatch: pytest.MonkeyPatch) -> Non
     session = open_recorded()
     session.options = SessionOptions(kube_ovn_namespace="kube-system", mode="allow-write")
     options = {"northd_internal_version": "22.03.8-20.21.0-58.3"}
-    monkeypatch.setattr(session, "rows", lambda *_, **__: Answer([{"options": options}], 0.0))
+    monkeypatch.setattr(session, "rows", lambda *_, **__: Cached([{"options": options}], 0.0))
     with pytest.raises(UsageError, match="needs OVN 22"):
         plan_sampling(session)
     options["northd_internal_version"] = "22.12.1-20.27.0-70.6"
@@ -179,7 +179,7 @@ def sampling(monkeypatch: pytest.MonkeyPatch) -> Session:
 
     def answer(database: Any, table: str, columns: Any = (), *, where: Any = (), **more: Any) -> Any:
         if table in rows and columns:
-            return Answer(rows[table] if where == wanted[table] else [], 0.0)
+            return Cached(rows[table] if where == wanted[table] else [], 0.0)
         return ask(database, table, columns, where=where, **more)
 
     monkeypatch.setattr(session, "rows", answer)

@@ -7,9 +7,9 @@ import time
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import ToolFailed
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.runner import CommandRun
+from ko_tui.backend.cluster.tool_errors import ToolFailedError
 from ko_tui.backend.diagnosis.endpoints import reason_key
 from ko_tui.backend.drops.counters import (
     NO_FLOW,
@@ -188,14 +188,14 @@ def test_a_shared_flow_has_no_object_of_one_subnet() -> None:
 
 
 def test_half_an_answer_is_none() -> None:
-    with pytest.raises(ToolFailed, match="no socket"):
+    with pytest.raises(ToolFailedError, match="no socket"):
         _filtered(run("", 1, "ovs-ofctl: no socket"), ALL_FLOWS, None)
-    with pytest.raises(ToolFailed, match="ended early"):
+    with pytest.raises(ToolFailedError, match="ended early"):
         _filtered(run(FLOWS.replace("complete 2\n", ""), 0, "timeout"), ALL_FLOWS, None)
 
 
 def test_a_busy_switch_is_named_by_its_daemon() -> None:
-    with pytest.raises(ToolFailed, match="ovs-vswitchd did not respond to ovs-ofctl"):
+    with pytest.raises(ToolFailedError, match="ovs-vswitchd did not respond to ovs-ofctl"):
         _filtered(run("", 1, "Alarm clock"), ALL_FLOWS, None)
 
 
@@ -222,15 +222,15 @@ def test_a_flow_that_was_replaced_counts_from_zero() -> None:
 
 
 def test_a_saved_cluster_without_flows_says_so(monkeypatch: pytest.MonkeyPatch) -> None:
-    from ko_tui.backend.source import NotInSnapshot
+    from ko_tui.backend.source import NotInSnapshotError
 
     def gone(*_: object, **__: object) -> None:
-        raise NotInSnapshot("ovs-ofctl was not run when this cluster was saved.")
+        raise NotInSnapshotError("ovs-ofctl was not run when this cluster was saved.")
 
     session = open_session(SessionOptions(demo=True))
     assert look(session).rows
     monkeypatch.setattr(Session, "run", gone)
-    with pytest.raises(NotInSnapshot, match="no drop counters"):
+    with pytest.raises(NotInSnapshotError, match="no drop counters"):
         look(session)
     session.close()
 

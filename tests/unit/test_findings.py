@@ -12,7 +12,8 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.pods import NO_OVS, Database
+from ko_tui.backend.cluster.databases import DatabaseName
+from ko_tui.backend.cluster.pods import NO_OVS
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.operations.members import Member
 from ko_tui.backend.status.components import History
@@ -51,7 +52,7 @@ def recorded(release: int) -> dict[str, Member]:
     return found[release]
 
 
-def cluster(release: int, situation: str, database: Database = "nb") -> Health:
+def cluster(release: int, situation: str, database: DatabaseName = "nb") -> Health:
     health = Health(0.0)
     pattern = f"cluster-status-{database}-node"
     health.members[database] = [
@@ -67,7 +68,7 @@ def keys(health: Health) -> list[str]:
 
 @pytest.mark.parametrize("release", RELEASES)
 @pytest.mark.parametrize("database", ["nb", "sb"])
-def test_recorded_raft_clusters(release: int, database: Database) -> None:
+def test_recorded_raft_clusters(release: int, database: DatabaseName) -> None:
     assert keys(cluster(release, "-healthy", database)) == []
     assert keys(cluster(release, "-follower-stopped", database)) == ["raft.stale_member"]
     assert keys(cluster(release, "-follower-resumed", database)) == []

@@ -7,14 +7,14 @@ from contextlib import suppress
 import pytest
 
 from ko_tui.backend.cluster import heavy_reads
-from ko_tui.backend.cluster.all_nodes import ask_all
-from ko_tui.backend.cluster.heavy_reads import ReadPaused
-from ko_tui.backend.cluster.unasked import unasked
+from ko_tui.backend.cluster.all_nodes import map_parallel
+from ko_tui.backend.cluster.background import background_work
+from ko_tui.backend.cluster.heavy_reads import ReadPausedError
 from ko_tui.backend.flows.logical import flow_counts
 from ko_tui.backend.flows.openflow import dump_flows
 from ko_tui.backend.inventory import port_states
 from ko_tui.backend.session import Session
-from ko_tui.backend.source import ExecInterrupted, ExecResult, ExecTimeout
+from ko_tui.backend.source import ExecInterruptedError, ExecResult, ExecTimeoutError
 from ko_tui.backend.status.collect import collect
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.screens.worker import may_retry
@@ -75,11 +75,11 @@ def test_only_a_quick_refusal_is_repeated(seconds: float, runs: int) -> None:
 def test_a_stream_that_broke_after_a_long_read_is_not_repeated(monkeypatch: pytest.MonkeyPatch) -> None:
     def script(argv: tuple[str, ...]) -> None:
         if argv == READ:
-            raise ExecInterrupted("The stream ended.")
+            raise ExecInterruptedError("The stream ended.")
 
     monkeypatch.setattr(heavy_reads, "now", iter(range(0, 100, 10)).__next__)
     session, source = scripted(script)
-    with suppress(ExecInterrupted):
+    with suppress(ExecInterruptedError):
         read(session)
     assert source.ran.count(READ) == 1
 
@@ -87,10 +87,10 @@ def test_a_stream_that_broke_after_a_long_read_is_not_repeated(monkeypatch: pyte
 def test_unasked_work_pauses_a_read_that_timed_out_until_a_refresh() -> None:
     session, source = failing_after(5.0)
     read(session)
-    with unasked():
-        answers: list[KoError | None] = [answer for _, answer in ask_all([session], read)]
-        assert isinstance(answers[0], ReadPaused)
-        session.answers.renew()
+    with background_work():
+        answers: list[KoError | None] = [answer for _, answer in map_parallel([session], read)]
+        assert isinstance(answers[0], ReadPausedError)
+        session.cache.renew()
         read(session)
     assert source.ran.count(READ) == 2
 
@@ -104,4 +104,4 @@ def test_a_person_may_repeat_it_at_once() -> None:
 
 @pytest.mark.parametrize("begun", [True, False])
 def test_a_screen_retries_only_a_command_that_never_began(begun: bool) -> None:
-    assert may_retry(ExecTimeout("No end.", begun=begun)) is not begun
+    assert may_retry(ExecTimeoutError("No end.", begun=begun)) is not begun

@@ -175,7 +175,7 @@ def test_times_that_people_write() -> None:
 def test_when_names_the_change_that_broke_a_connection() -> None:
     session = open_session(SessionOptions(demo=True))  # the lab has the same pods
     for name in ("nb", "sb"):
-        session.answers.get(("history", name), partial(Past, history(recorded(name))))
+        session.cache.get(("history", name), partial(Past, history(recorded(name))))
     found = fate(session, parse_words(["default/client", "prod/api-6b9f7", "tcp", "80"]))
     broken, before = found.turns[:2]
     assert (broken.works, before.works) == (False, True)
@@ -191,7 +191,7 @@ def test_a_connection_that_never_changed_has_no_cause() -> None:
     session = open_session(SessionOptions(demo=True))
     for name in ("nb", "sb"):
         known = history(recorded(name))
-        session.answers.get(("history", name), partial(Past, known.after(1798007000.0)))
+        session.cache.get(("history", name), partial(Past, known.after(1798007000.0)))
     (only,) = fate(session, parse_words(["default/client", "default/server", "tcp", "80"])).turns
     assert only.works and not only.causes
     session.close()

@@ -10,11 +10,11 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.cluster import all_nodes, pods
-from ko_tui.backend.cluster.all_nodes import ask_all, run_or_late
+from ko_tui.backend.cluster import all_nodes, leader, pods
+from ko_tui.backend.cluster.all_nodes import map_parallel, run_unless_late
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.objects import KubeObject, Metadata
-from ko_tui.backend.source import Cancel, ExecCancelled, ExecTimeout, PodRef, is_inconclusive
+from ko_tui.backend.source import Cancel, ExecCancelledError, ExecTimeoutError, PodRef, is_inconclusive
 
 PODS = [PodRef("kube-system", f"ovn-central-{number}") for number in range(3)]
 
@@ -28,7 +28,7 @@ class OneHangs:
     def run(self, pod: PodRef, argv: Any, *, timeout: float, cancel: Cancel) -> CommandRun:
         if pod == PODS[0]:
             assert cancel.wait(timeout), "it was never given up"
-            error = ExecCancelled("It was cancelled.")
+            error = ExecCancelledError("It was cancelled.")
             error.begun = self.begun
             raise error
         return CommandRun(tuple(argv), pod, "active", "", 0, 1.0)
@@ -40,11 +40,13 @@ def test_a_hung_daemon_is_given_up_after_the_others(begun: bool, monkeypatch: py
     cluster: Any = OneHangs(begun=begun)
     late = Cancel()
     answers = dict(
-        ask_all(PODS, lambda pod: run_or_late(cluster, pod, ("status",), timeout=60, late=late), late=late)
+        map_parallel(
+            PODS, lambda pod: run_unless_late(cluster, pod, ("status",), timeout=60, late=late), late=late
+        )
     )
     assert list(answers)[2] == PODS[0], "the others are there at once"
     hung = answers[PODS[0]]  # the daemon, its node or the stream: that is not known
-    assert isinstance(hung, ExecTimeout) and hung.begun == begun and is_inconclusive(hung)
+    assert isinstance(hung, ExecTimeoutError) and hung.begun == begun and is_inconclusive(hung)
 
 
 def test_a_leader_that_is_slower_than_the_followers_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -72,6 +74,6 @@ def test_a_leader_that_is_slower_than_the_followers_is_found(monkeypatch: pytest
         for pod in PODS
     ]
     with ThreadPoolExecutor(3) as pool:
-        leader = pods.find_leader("sb", central, run, pool)
-    assert leader.certain and leader.pod.name == PODS[0].name and waits[0] == pods.HEAD_START
+        chosen = leader.find_leader("sb", central, run, pool)
+    assert chosen.certain and chosen.pod.name == PODS[0].name and waits[0] == leader.HEAD_START
     assert waits[-1] is None, "it gets its whole time limit"

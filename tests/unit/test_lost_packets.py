@@ -9,10 +9,11 @@ import pytest
 from msgspec.structs import replace
 
 from ko_tui.backend.capture.pcap import LINKTYPE_ETHERNET, CapturedPacket, decode
-from ko_tui.backend.cluster.connection import Answers, Connection
-from ko_tui.backend.cluster.endpoints import Inventory
-from ko_tui.backend.cluster.port_bindings import SwitchPort, SwitchPorts
+from ko_tui.backend.cluster.cache import TtlCache
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.inventory import Inventory
 from ko_tui.backend.cluster.runner import CommandRun
+from ko_tui.backend.cluster.switch_ports import SwitchPort, SwitchPorts
 from ko_tui.backend.drops.counters import Drop, Drops
 from ko_tui.backend.follow import kernel, loss
 from ko_tui.backend.follow.counts import count
@@ -183,13 +184,13 @@ CLIENT, SENT = Place("pod", "a", "default/client", "c"), Place("tunnel", "a", "t
 RECEIVED, SERVER = Place("tunnel", "b", "tunnel"), Place("pod", "b", "default/web-0", "w")
 
 
-class Node(Connection):
+class Node(Cluster):
     """Its commands print what is given here, and fail else."""
 
     live = False  # its daemons are not asked
 
     def __init__(self, printed: dict[str, str]) -> None:
-        self.printed, self.answers = printed, Answers()
+        self.printed, self.cache = printed, TtlCache()
 
     def ovs(self, node: str, **_: Any) -> PodRef:
         return PodRef("kube-system", node, "openvswitch")
@@ -205,7 +206,7 @@ class Node(Connection):
         return CommandRun(tuple(argv), pod, text, exit_code=0)
 
 
-def found(way: Followed, seen: Sequence[int], cluster: Connection | None = None) -> Loss:
+def found(way: Followed, seen: Sequence[int], cluster: Cluster | None = None) -> Loss:
     """Return the loss when so many packets were seen at each place, and no answer."""
     way.requests = [{(n, n): 84 for n in range(count)} for count in seen]
     way.answers, way.probed = [{} for _ in seen], 3

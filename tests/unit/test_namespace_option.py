@@ -8,7 +8,7 @@ from typing import Any, NoReturn
 import pytest
 
 from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.cluster.pods import NoSuchPart, SwitchNotReady
+from ko_tui.backend.cluster.pods import ComponentNotFoundError, OvsNotReadyError
 from ko_tui.backend.finding import Severity
 from ko_tui.backend.flows.logical import flow_objects
 from ko_tui.backend.inventory import port_states
@@ -74,12 +74,13 @@ def test_rbac_reads_the_variable(capsys: pytest.CaptureFixture[str], monkeypatch
 def test_offered_commands_keep_both_namespaces() -> None:
     options = SessionOptions(namespace="prod", kube_ovn_namespace="net-system")
     assert (
-        options.aimed("ko-tui why api") == "ko-tui --kube-ovn-namespace net-system --namespace prod why api"
+        options.add_cluster_flags("ko-tui why api")
+        == "ko-tui --kube-ovn-namespace net-system --namespace prod why api"
     )
-    assert options.aimed("kubectl get nodes") == "kubectl get nodes"
+    assert options.add_cluster_flags("kubectl get nodes") == "kubectl get nodes"
 
 
-@pytest.mark.parametrize("error", [NoSuchPart, SwitchNotReady, ClusterError])
+@pytest.mark.parametrize("error", [ComponentNotFoundError, OvsNotReadyError, ClusterError])
 def test_a_running_pod_whose_steps_cannot_be_read_is_unknown(
     monkeypatch: pytest.MonkeyPatch, error: type[ClusterError]
 ) -> None:

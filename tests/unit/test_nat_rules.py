@@ -8,10 +8,10 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.cluster.connection import Answers
+from ko_tui.backend.cluster.cache import TtlCache
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.objects import KubeObject, Metadata
-from ko_tui.backend.source import CouldNotStart, PodRef
+from ko_tui.backend.source import PodRef, ProgramStartError
 from ko_tui.backend.trace.nat_gateway import rules_of
 from ko_tui.ovn.output.nat_rules import Flow, read_rules, read_shared_rules, translating_rule
 from ko_tui.ovn.packet import split_port
@@ -94,7 +94,7 @@ def test_the_rules_of_a_gateway(shared: str) -> None:
 
     def run(pod: PodRef, argv: tuple[str, ...], **_: Any) -> CommandRun:
         if argv[0] == "nft" and not shared:
-            raise CouldNotStart("executable file not found", "")
+            raise ProgramStartError("executable file not found", "")
         if argv[0] == "nft":
             missing = shared == "absent"
             error = "Error: No such file or directory" if missing else ""
@@ -102,7 +102,7 @@ def test_the_rules_of_a_gateway(shared: str) -> None:
         return CommandRun(argv, pod, SAVED if argv[0] == "iptables-save" else "", exit_code=0)
 
     with ThreadPoolExecutor(2) as pool:
-        cluster: Any = SimpleNamespace(live=True, pool=pool, run=run, answers=Answers())
+        cluster: Any = SimpleNamespace(live=True, pool=pool, run=run, cache=TtlCache())
         rules = rules_of(cluster, KubeObject(Metadata(name="gateway")))
     own = len(read_rules(SAVED))
     assert len(rules) == (own + (shared == SHARED))

@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 
 import ko_tui
-from ko_tui.backend.cluster.runner import Runner
+from ko_tui.backend.cluster.runner import CommandRunner
 from ko_tui.backend.cluster.southbound import read_ahead
-from ko_tui.backend.guard.check import Mode
+from ko_tui.backend.guard.modes import Mode
 from ko_tui.backend.source import ExecResult, PodRef
 from ko_tui.errors import PolicyRefusal
 from tests import exec_check
@@ -52,7 +52,7 @@ def test_a_trace_reads_only_a_small_database_ahead(mode: Mode, size: int, reads:
 
 
 def test_the_check_notices_a_command_that_passed_a_broken_guard() -> None:
-    Runner(scripted()[1], guard=lambda _: None).run(POD, UNLISTED)  # type: ignore[arg-type]
+    CommandRunner(scripted()[1], guard=lambda _: None).run(POD, UNLISTED)  # type: ignore[arg-type]
     assert exec_check.violations.pop() == "Refused by the guard (read-only): ovn-nbctl ls-add new"
 
 

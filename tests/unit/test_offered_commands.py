@@ -11,8 +11,9 @@ from typing import IO
 
 import pytest
 
+from ko_tui.backend.snapshot.archive import Archive, write_archive
 from ko_tui.backend.snapshot.redaction import Redactor
-from ko_tui.backend.snapshot.source import Archive, demo_path, writing
+from ko_tui.backend.snapshot.source import demo_path
 from ko_tui.cli import main
 from ko_tui.i18n import tr
 from ko_tui.util.templates import fill
@@ -32,7 +33,7 @@ class Renamed(Redactor):
 
 def test_a_name_in_a_saved_cluster(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     demo, saved = Archive(Path(demo_path())), tmp_path / "renamed.kosnap"
-    with writing(saved, Renamed([]).rewrite) as writer:
+    with write_archive(saved, Renamed([]).rewrite) as writer:
         writer.objects, writer.runs = list(demo.manifest.objects), list(demo.manifest.runs)
         for name in demo.manifest.members:
             writer.add(name, demo.read(name))

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.backend.cluster.endpoints import Endpoint, names_of
+from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.trace_names import trace_names
 from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.explain.northbound import HINT_TABLES, find_owner
 from ko_tui.ovn.explain.objects import (
@@ -125,10 +126,10 @@ def test_an_inventory_names_ports_datapaths_and_addresses():
         Endpoint("service", "kube-dns", "kube-system", ("10.96.0.10",)),
         Endpoint("vm", "virt-launcher-x", "tenant", ("10.0.1.1",), lsp="vm-a.tenant", vm="vm-a"),
     ]
-    names = names_of(places)
+    names = trace_names(places)
     assert describe_object(names.addresses["10.96.0.10"]) == "Service kube-system/kube-dns"
     assert describe_object(names.addresses["172.18.0.2"]) == "Node w1"
     assert "10.0.0.9" not in names.addresses
-    assert describe_object(names_of(places, vpc="vpc2").addresses["10.0.0.9"]) == "Pod two/b"
+    assert describe_object(trace_names(places, vpc="vpc2").addresses["10.0.0.9"]) == "Pod two/b"
     assert describe_object(names.port("vm-a.tenant")) == "VirtualMachine tenant/vm-a"
     assert describe_object(names.port("ovn-default-ovn-cluster")) == "RouterPort ovn-default-ovn-cluster"

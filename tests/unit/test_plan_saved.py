@@ -10,7 +10,7 @@ from msgspec import structs
 
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.snapshot.source import demo_path
-from ko_tui.backend.source import PODS, NotFound
+from ko_tui.backend.source import PODS, NotFoundError
 from ko_tui.backend.trace.request import check_request, parse_line
 from ko_tui.backend.trace.run import reply_request
 from ko_tui.cli import main
@@ -47,7 +47,7 @@ def test_a_service_without_a_protocol_brings_its_first_port(session: Session) ->
     ],
 )
 def test_a_name_that_is_no_pods_says_what_to_write(session: Session, named: str, meant: str) -> None:
-    with pytest.raises(NotFound) as met:
+    with pytest.raises(NotFoundError) as met:
         session.plan(parse_line(f"default/client {named} udp 53"))
     assert meant in met.value.next_step
 

@@ -11,7 +11,8 @@ from hypothesis import strategies as st
 
 from ko_tui.backend.capture.tcpdump import CaptureRequest
 from ko_tui.backend.follow.kernel import COUNTERS
-from ko_tui.backend.guard.check import ALLOW_WRITE, STRICT, TOOLS, check, check_argv, guard_for, tables
+from ko_tui.backend.guard.check import TOOLS, check, check_argv, guard_for, tables
+from ko_tui.backend.guard.modes import ALLOW_WRITE, STRICT
 from ko_tui.backend.guard.tables import DROPPING, FIXED, find_fixed
 from ko_tui.errors import PolicyRefusal
 
@@ -257,10 +258,11 @@ def test_the_guard_refuses_everything_else(argv: tuple[str, ...]) -> None:
 def test_what_the_operations_run_by_themselves_passes_the_guard() -> None:
     """Each way of building an argv in the backend: a change there must not meet the guard only on a cluster."""
     from ko_tui.backend.capture.tcpdump import tcpdump_argv
-    from ko_tui.backend.cluster.connection import RowQuery
+    from ko_tui.backend.cluster.leader import role_command
     from ko_tui.backend.cluster.long_running import long_command
-    from ko_tui.backend.cluster.pods import role_command
-    from ko_tui.backend.cluster.southbound import MONITOR, backup_argv
+    from ko_tui.backend.cluster.row_query import RowQuery
+    from ko_tui.backend.cluster.southbound import backup_argv
+    from ko_tui.backend.cluster.southbound_monitor import MONITOR
     from ko_tui.backend.operations import backup, logs
 
     where = ("name=ovn-default",)
@@ -274,7 +276,7 @@ def test_what_the_operations_run_by_themselves_passes_the_guard() -> None:
         RowQuery("nb", "Logical_Switch", ("name", "_uuid"), where).argv(),
         RowQuery("sb", "Port_Binding", record="x").argv(leader_only=False),
         capture.argv,
-        capture.ender,
+        capture.kill_argv,
     ]
     assert [a for a in argvs if not check_argv(a).allowed] == []
 

@@ -10,10 +10,10 @@ from typing import Any
 import pytest
 
 from ko_tui.backend.cluster import node_state
-from ko_tui.backend.cluster.connection import Answers
-from ko_tui.backend.cluster.node_state import silent_controllers
+from ko_tui.backend.cluster.cache import TtlCache
+from ko_tui.backend.cluster.node_state import unresponsive_controllers
 from ko_tui.backend.cluster.port_bindings import PortBinding, PortBindings, port_bindings
-from ko_tui.backend.cluster.routes import Route
+from ko_tui.backend.cluster.routes import KernelRoute
 from ko_tui.backend.diagnosis import bindings
 from ko_tui.backend.diagnosis.bindings import (
     stop_at_unbound_ports,
@@ -26,7 +26,7 @@ from ko_tui.backend.reach import reachability
 from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.session import Session, SessionOptions
 from ko_tui.backend.snapshot.source import SnapshotSource
-from ko_tui.backend.source import SUBNETS, Listing, NotInSnapshot, Resource
+from ko_tui.backend.source import SUBNETS, Listing, NotInSnapshotError, Resource
 from ko_tui.backend.status.collect import collect
 from ko_tui.backend.status.diagnose import diagnose
 from ko_tui.backend.status.ports import interface_faults
@@ -133,7 +133,7 @@ def test_what_a_snapshot_lacks_is_unknown(monkeypatch: pytest.MonkeyPatch) -> No
 
     def without_subnets(self: SnapshotSource, resource: Resource, **options: Any) -> Listing:
         if resource == SUBNETS:
-            raise NotInSnapshot("It does not hold subnets.")
+            raise NotInSnapshotError("It does not hold subnets.")
         return listed(self, resource, **options)
 
     monkeypatch.setattr(SnapshotSource, "list", without_subnets)
@@ -324,7 +324,7 @@ def test_interfaces_of_one_port_on_two_nodes_and_those_that_are_down() -> None:
 )
 def test_the_address_of_tunnels_is_on_their_device(end: str, device: str, wrong: bool) -> None:
     own = {"172.18.0.4": "eth0", "10.0.0.4": "eth1", "100.64.0.4": "ovn0"}
-    assert node_state.misplaced([end], own, device) == ([end] if wrong else [])
+    assert node_state.misplaced_tunnel_addresses([end], own, device) == ([end] if wrong else [])
 
 
 def test_the_status_names_services_with_old_endpoints() -> None:
@@ -447,8 +447,8 @@ def test_the_routes_of_a_node_tell_its_own_addresses_and_ways(monkeypatch: pytes
     assert traced(session, "default/client default/server tcp 8080").explained.verdict is Verdict.DELIVERED
     # The kernel is asked for what Open vSwitch does not list.
     for device, verdict in (("eth0", Verdict.LEFT), ("ovn0", Verdict.DELIVERED)):
-        monkeypatch.setattr(node_state, "route_to", lambda *_, by=device: Route("172.18.0.1", by))
-        session.answers.forget()
+        monkeypatch.setattr(node_state, "route_to", lambda *_, by=device: KernelRoute("172.18.0.1", by))
+        session.cache.forget()
         for end, wanted in (("default/client", Verdict.DELIVERED), ("default/dhcp-pod", verdict)):
             assert traced(session, f"node//kube-ovn-worker {end} tcp 80").explained.verdict is wanted
 
@@ -458,13 +458,13 @@ def test_nodes_whose_ovn_controller_does_not_respond_are_named() -> None:
         said = "not connected\n" if node == "alone" else "connected\n"
         return SimpleNamespace(exit_code=142 if node == "stuck" else 0, stdout=said, stderr="")
 
-    cluster: Any = SimpleNamespace(answers=Answers(), live=True, ovs=str, run=run)
-    assert silent_controllers(cluster, ("good", "stuck", "", "stuck", "alone")) == ["stuck", "alone"]
+    cluster: Any = SimpleNamespace(cache=TtlCache(), live=True, ovs=str, run=run)
+    assert unresponsive_controllers(cluster, ("good", "stuck", "", "stuck", "alone")) == ["stuck", "alone"]
 
 
 def test_reach_names_them_too(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(
-        "ko_tui.backend.reach.reachability.silent_controllers",
+        "ko_tui.backend.reach.reachability.unresponsive_controllers",
         lambda _, nodes: [node for node in nodes if node == "kube-ovn-worker2"],
     )
     found = reach(changed_demo(), parse_words(["all", "default/client", "tcp", "80"]))
@@ -503,7 +503,7 @@ def test_a_port_whose_interface_is_down_gets_no_packets(monkeypatch: pytest.Monk
             exit_code=0, stdout=table if node == "kube-ovn-control-plane" else "", stderr=""
         )
 
-    live: Any = SimpleNamespace(answers=Answers(), live=True, ovs=str, run=run)
+    live: Any = SimpleNamespace(cache=TtlCache(), live=True, ovs=str, run=run)
     for module in (bindings, reachability):
         monkeypatch.setattr(module, "interfaces_down", lambda _, node: node_state.interfaces_down(live, node))
     session = changed_demo()

@@ -22,8 +22,8 @@ from ko_tui.backend.guard.rbac import (
     Profile,
     capture_line,
     cel_string,
-    document,
-    objects,
+    rbac_objects,
+    rbac_yaml,
     read_only_lines,
 )
 from ko_tui.cli import main
@@ -91,7 +91,7 @@ def test_the_expressions_say_the_same_as_the_client_on_mutations(
 def policies() -> dict[str, Admission]:
     found = {}
     for profile in ("read-only", "capture"):
-        loaded = yaml.safe_load_all(document(profile))
+        loaded = yaml.safe_load_all(rbac_yaml(profile))
         found[profile] = Admission(next(o for o in loaded if o["kind"] == "ValidatingAdmissionPolicy"))
     return found
 
@@ -108,11 +108,11 @@ def test_capture_is_a_profile_of_its_own(policies: dict[str, Admission]) -> None
 
 def test_each_profile_asks_for_no_more_than_it_needs() -> None:
     for profile in PROFILES:
-        rules = [r for o in objects(profile) for r in o.get("rules", ())]
+        rules = [r for o in rbac_objects(profile) for r in o.get("rules", ())]
         resources = {name for rule in rules for name in rule["resources"]}
         verbs = {verb for rule in rules for verb in rule["verbs"]}
         assert not resources & {"secrets", "nodes/proxy", "*"} and "*" not in verbs
-        cluster_wide = [o for o in objects(profile) if o["kind"] == "ClusterRole"]
+        cluster_wide = [o for o in rbac_objects(profile) if o["kind"] == "ClusterRole"]
         assert "pods/exec" not in {name for o in cluster_wide for r in o["rules"] for name in r["resources"]}
         if profile != "operator":
             assert verbs == {"get", "list", "watch", "create"}
@@ -132,7 +132,7 @@ def test_names_and_groups_can_be_chosen(capsys: pytest.CaptureFixture[str]) -> N
 def test_the_files_in_deploy_are_what_the_command_prints(profile: Profile) -> None:
     """After a change of the lists: ``ko-tui rbac --PROFILE > deploy/rbac-PROFILE.yaml``."""
     kept = Path(__file__).parent.parent.parent / "deploy" / f"rbac-{profile}.yaml"
-    assert kept.read_text() == document(profile)
+    assert kept.read_text() == rbac_yaml(profile)
 
 
 def test_the_allow_lists_can_be_read(capsys: pytest.CaptureFixture[str]) -> None:

@@ -7,10 +7,10 @@ from typing import Any, cast
 
 import pytest
 
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.operations.rollout import reload
-from ko_tui.backend.source import Cancel, Listing, NotFound
+from ko_tui.backend.source import Cancel, Listing, NotFoundError
 
 
 class Workloads:
@@ -21,11 +21,11 @@ class Workloads:
     def __init__(self, *available: int) -> None:
         self.available = [*available]
         self.source = self
-        self.answers = SimpleNamespace(forget=lambda *_: None)
+        self.cache = SimpleNamespace(forget=lambda *_: None)
 
     def get(self, resource: Any, _namespace: str, name: str) -> KubeObject:
         if (resource.plural, name) != ("deployments", "kube-ovn-pinger"):
-            raise NotFound(name)
+            raise NotFoundError(name)
         count = self.available.pop(0) if len(self.available) > 1 else self.available[0]
         status = {"observedGeneration": 1, "updatedReplicas": 3, "availableReplicas": count}
         return KubeObject(metadata=Metadata(name=name), spec={"replicas": 3}, status=status)
@@ -41,6 +41,6 @@ def test_a_pod_that_was_down_is_not_waited_for(
     available: tuple[int, ...], state: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("ko_tui.backend.operations.rollout.POLL_SECONDS", 0.01)
-    cluster = cast("Connection", Workloads(*available))
+    cluster = cast("Cluster", Workloads(*available))
     steps = reload(cluster, on_text=lambda _: None, cancel=Cancel(), seconds=0.05)
     assert {step.component: step.state for step in steps}["kube-ovn-pinger"] == state

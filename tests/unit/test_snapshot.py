@@ -19,21 +19,10 @@ from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.operations.backup import backup
 from ko_tui.backend.operations.logs import read_daemon_logs
 from ko_tui.backend.session import Session
+from ko_tui.backend.snapshot.archive import FORMAT, Archive, SnapshotError, write_archive
 from ko_tui.backend.snapshot.redaction import Redactor
-from ko_tui.backend.snapshot.source import (
-    FORMAT,
-    Archive,
-    SnapshotError,
-    SnapshotSource,
-    demo_path,
-    open_snapshot,
-    writing,
-)
-from ko_tui.backend.source import (
-    PODS,
-    SERVICES,
-    NotInSnapshot,
-)
+from ko_tui.backend.snapshot.source import SnapshotSource, demo_path, open_snapshot
+from ko_tui.backend.source import PODS, SERVICES, NotInSnapshotError
 from ko_tui.cli import main
 from ko_tui.errors import KoError, UsageError
 from ko_tui.ovn.ovsdb.file import loads
@@ -58,9 +47,9 @@ def test_a_database_file_alone_is_a_source(tmp_path: Path) -> None:
     file.write_bytes(member("25.03.3", "ovnsb.db"))
     source = open_snapshot(file)
     assert len(source.database("sb").table("Logical_Flow")) == 884
-    with pytest.raises(NotInSnapshot, match="northbound"):
+    with pytest.raises(NotInSnapshotError, match="northbound"):
         source.database("nb")
-    with pytest.raises(NotInSnapshot):
+    with pytest.raises(NotInSnapshotError):
         source.list(SERVICES)
 
 
@@ -137,7 +126,7 @@ def test_the_status_of_a_damaged_southbound_database_is_unknown(
     members = {name: demo.read(name) for name in demo.manifest.members}
     members["db/sb.db"] = members["db/sb.db"][:1000]
     path = tmp_path / "damaged.kosnap"
-    with writing(path) as writer:
+    with write_archive(path) as writer:
         writer.objects, writer.runs = list(demo.manifest.objects), list(demo.manifest.runs)
         for name, content in members.items():
             writer.add(name, content)
@@ -273,7 +262,7 @@ def test_a_manifest_survives_encoding(tmp_path: Path) -> None:
     source = open_snapshot(file)
     assert isinstance(source, SnapshotSource)
     assert source.info.cluster == "c"
-    with pytest.raises(NotInSnapshot) as missing:
+    with pytest.raises(NotInSnapshotError) as missing:
         source.database("sb")
     assert "no leader" in missing.value.next_step
     assert msgspec.json.encode(source.info) != b""

@@ -11,7 +11,13 @@ from hypothesis import strategies as st
 
 from ko_tui.backend.kube import exec as stream
 from ko_tui.backend.kube.exec import BadFrame, FrameReader, Piece
-from ko_tui.backend.source import CouldNotStart, ExecFailed, NoSuchContainer, NotAuthorised, PodUnreached
+from ko_tui.backend.source import (
+    ContainerNotFoundError,
+    ExecError,
+    PodUnreachableError,
+    ProgramStartError,
+    UnauthorizedError,
+)
 
 
 def server_frame(opcode: int, payload: bytes, *, final: bool = True) -> bytes:
@@ -98,11 +104,11 @@ def test_exit_codes_of_the_status_channel() -> None:
 @pytest.mark.parametrize(
     ("message", "kind"),
     [
-        ('exec: "nope": executable file not found in $PATH: unknown', CouldNotStart),
-        ("OCI runtime exec failed: exec failed: unable to start container process", CouldNotStart),
-        ('container not found ("openvswitch")', NoSuchContainer),
-        ("something else", ExecFailed),
-        ("", ExecFailed),
+        ('exec: "nope": executable file not found in $PATH: unknown', ProgramStartError),
+        ("OCI runtime exec failed: exec failed: unable to start container process", ProgramStartError),
+        ('container not found ("openvswitch")', ContainerNotFoundError),
+        ("something else", ExecError),
+        ("", ExecError),
     ],
 )
 def test_a_program_that_never_ran(message: str, kind: type[Exception]) -> None:
@@ -111,19 +117,19 @@ def test_a_program_that_never_ran(message: str, kind: type[Exception]) -> None:
 
 
 def test_a_status_that_cannot_be_read() -> None:
-    with pytest.raises(ExecFailed, match="cannot be read"):
+    with pytest.raises(ExecError, match="cannot be read"):
         stream.exit_code(b"\xff{")
 
 
 def test_answers_where_the_stream_was_to_begin() -> None:
     assert isinstance(
-        stream.handshake_refused(404, status(message='pods "x" not found'), "e"), NoSuchContainer
+        stream.handshake_refused(404, status(message='pods "x" not found'), "e"), ContainerNotFoundError
     )
-    assert isinstance(stream.handshake_refused(401, b"", "e"), NotAuthorised)
+    assert isinstance(stream.handshake_refused(401, b"", "e"), UnauthorizedError)
     # From 1.36 on the API server passes the kubelet's own refusal on, which is text.
     plain = stream.handshake_refused(500, b'container not found ("openvswitch")', "e")
-    assert isinstance(plain, NoSuchContainer)
+    assert isinstance(plain, ContainerNotFoundError)
     page = stream.handshake_refused(500, b"<html><title>Server Error</title></html>", "e")
-    assert isinstance(page, PodUnreached)
+    assert isinstance(page, PodUnreachableError)
     bad = stream.handshake_refused(400, status(message="container x is not valid for pod y"), "e")
-    assert isinstance(bad, NoSuchContainer)
+    assert isinstance(bad, ContainerNotFoundError)

@@ -10,8 +10,8 @@ import pytest
 import yaml
 
 from ko_tui.backend.kube.client import open_live
-from ko_tui.backend.kube.kubeconfig import Impersonation, KubeconfigError, in_cluster, load
-from ko_tui.backend.source import ApiUnavailable
+from ko_tui.backend.kube.kubeconfig import Impersonation, KubeconfigError, in_cluster, load_kubeconfig
+from ko_tui.backend.source import ApiUnavailableError
 
 
 def config(name: str, *, server: str = "https://127.0.0.1:6443", **user: Any) -> dict[str, Any]:
@@ -34,9 +34,9 @@ def test_the_named_file_wins_over_the_environment_and_home(tmp_path: Path) -> No
     by_variable = write(tmp_path / "variable", config("variable"))
     named = write(tmp_path / "named", config("named"))
     env = {"HOME": str(tmp_path / "home"), "KUBECONFIG": str(by_variable)}
-    assert load(str(named), env).current == "named"
-    assert load(None, env).current == "variable"
-    assert load(None, {"HOME": str(tmp_path / "home")}).current == "home"
+    assert load_kubeconfig(str(named), env).current == "named"
+    assert load_kubeconfig(None, env).current == "variable"
+    assert load_kubeconfig(None, {"HOME": str(tmp_path / "home")}).current == "home"
     assert home.exists()
 
 
@@ -47,7 +47,7 @@ def test_several_files_merge_and_the_first_to_name_something_wins(tmp_path: Path
     third = config("b")
     paths = [write(tmp_path / str(i), c) for i, c in enumerate((first, second, third))]
     env = {"KUBECONFIG": ":".join(["", str(tmp_path / "missing"), *map(str, paths), ""])}
-    merged = load(None, env)
+    merged = load_kubeconfig(None, env)
     assert merged.current == "a"  # of the second file: the first names none
     assert merged.clusters["a"].text("server") == "https://127.0.0.1:6443"
     assert [(name, merged.target(name).namespace) for name in merged.contexts] == [
@@ -63,7 +63,7 @@ def test_relative_paths_belong_to_the_file_that_holds_them(tmp_path: Path) -> No
     write(tmp_path / "deep" / "crt.pem", "CERT")
     write(tmp_path / "deep" / "pki" / "ca.pem", "CA")
     other = write(tmp_path / "other", config("b"))
-    target = load(None, {"KUBECONFIG": f"{other}:{path}"}).target("a")
+    target = load_kubeconfig(None, {"KUBECONFIG": f"{other}:{path}"}).target("a")
     assert target.cluster.content("certificate-authority") == b"CA"
     assert target.user.content("client-certificate") == b"CERT"
     assert target.user.path("tokenFile") == tmp_path / "deep" / "token"
@@ -72,7 +72,7 @@ def test_relative_paths_belong_to_the_file_that_holds_them(tmp_path: Path) -> No
 def test_inline_content_wins_over_the_file(tmp_path: Path) -> None:
     data = base64.b64encode(b"INLINE").decode()
     user = {"client-certificate": "missing.pem", "client-certificate-data": data}
-    target = load(str(write(tmp_path / "c", config("a", **user))), {}).target()
+    target = load_kubeconfig(str(write(tmp_path / "c", config("a", **user))), {}).target()
     assert target.user.content("client-certificate") == b"INLINE"
 
 
@@ -90,29 +90,29 @@ def test_inline_content_wins_over_the_file(tmp_path: Path) -> None:
 def test_a_file_that_is_no_kubeconfig_is_a_clear_error(tmp_path: Path, content: str, what: str) -> None:
     path = write(tmp_path / "c", content)
     with pytest.raises(KubeconfigError, match=what) as caught:
-        load(str(path), {})
+        load_kubeconfig(str(path), {})
     assert "hunter2" not in str(caught.value)
 
 
 def test_yaml_errors_do_not_quote_secrets(tmp_path: Path) -> None:
     path = write(tmp_path / "c", "users:\n- name: a\n  user: {token: hunter2\n")
     with pytest.raises(KubeconfigError) as caught:
-        load(str(path), {})
+        load_kubeconfig(str(path), {})
     assert "hunter2" not in str(caught.value) and "line" in str(caught.value)
 
 
 def test_missing_things_are_named(tmp_path: Path) -> None:
     with pytest.raises(KubeconfigError, match="does not exist"):
-        load(str(tmp_path / "missing"), {})
+        load_kubeconfig(str(tmp_path / "missing"), {})
     with pytest.raises(KubeconfigError, match="No cluster is configured"):
-        load(None, {"HOME": str(tmp_path)})
-    loaded = load(str(write(tmp_path / "c", config("a"))), {})
+        load_kubeconfig(None, {"HOME": str(tmp_path)})
+    loaded = load_kubeconfig(str(write(tmp_path / "c", config("a"))), {})
     with pytest.raises(KubeconfigError, match="Context 'zzz' not found"):
         loaded.target("zzz")
     broken = config("a")
     broken["clusters"] = []
     with pytest.raises(KubeconfigError, match="has no server"):
-        load(str(write(tmp_path / "d", broken)), {}).target()
+        load_kubeconfig(str(write(tmp_path / "d", broken)), {}).target()
 
 
 def test_in_cluster_is_the_last_resort(tmp_path: Path) -> None:
@@ -138,17 +138,17 @@ def test_impersonation_merges_field_by_field(tmp_path: Path) -> None:
         "as-uid": "7",
         "as-user-extra": {"k": ["v"]},
     }
-    loaded = load(str(write(tmp_path / "c", config("a", **user))), {})
+    loaded = load_kubeconfig(str(write(tmp_path / "c", config("a", **user))), {})
     assert loaded.target().impersonate == Impersonation("alice", ("g1", "g2"), "7", {"k": ("v",)})
     asked = loaded.target(None, Impersonation("bob", ("ops",)))
     assert asked.impersonate == Impersonation("bob", ("ops",), "7", {"k": ("v",)})
-    assert load(str(write(tmp_path / "d", config("a"))), {}).target().impersonate is None
+    assert load_kubeconfig(str(write(tmp_path / "d", config("a"))), {}).target().impersonate is None
 
 
 @pytest.mark.parametrize("user", [{"as-groups": ["g"]}, {"as": "a\r\nAuthorization: x"}])
 def test_impersonation_that_cannot_be_sent_is_an_error(tmp_path: Path, user: dict[str, Any]) -> None:
     with pytest.raises(KubeconfigError):
-        load(str(write(tmp_path / "c", config("a", **user))), {}).target()
+        load_kubeconfig(str(write(tmp_path / "c", config("a", **user))), {}).target()
 
 
 def test_opening_connects_to_nothing_and_says_who_we_are(tmp_path: Path) -> None:
@@ -169,6 +169,6 @@ def test_a_proxy_of_an_unknown_kind_is_a_clear_error(tmp_path: Path) -> None:
     source = open_live(str(write(tmp_path / "c", content)), environment={})
     from ko_tui.backend.source import PODS
 
-    with pytest.raises(ApiUnavailable, match="of a kind that ko-tui cannot use") as caught:
+    with pytest.raises(ApiUnavailableError, match="of a kind that ko-tui cannot use") as caught:
         source.list(PODS)
     assert "secret" not in str(caught.value)

@@ -6,7 +6,7 @@ import pytest
 
 from ko_tui.backend.kube.http import decoded
 from ko_tui.backend.kube.lists import object_decoder
-from ko_tui.backend.source import PODS, VPCS, ApiUnavailable
+from ko_tui.backend.source import PODS, VPCS, ApiUnavailableError
 
 
 @pytest.mark.parametrize("kind", [PODS, VPCS])
@@ -23,5 +23,5 @@ def test_null_is_absent(kind: object) -> None:
 
 @pytest.mark.parametrize("text", [b"", b"<html>", b'{"metadata":7}', b"[]", b'{"metadata":{"name":[]}}'])
 def test_what_is_no_object_is_told(text: bytes) -> None:
-    with pytest.raises(ApiUnavailable, match="cannot be parsed"):
+    with pytest.raises(ApiUnavailableError, match="cannot be parsed"):
         decoded(object_decoder(PODS), text, "get")

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 from rich.cells import cell_len
 
-from ko_tui.backend.cluster.cache import Answer
+from ko_tui.backend.cluster.cache import Cached
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.operations.members import Member
 from ko_tui.backend.status.dns_check import DnsCheck
@@ -48,7 +48,7 @@ def overview(ago: float = 0, dns: DnsCheck | None = None, **changes: Any) -> Ove
         "components": [ComponentHealth("ovs-ovn", "DaemonSet", 1, 1, 1, 0)],
         "chassis": [ChassisHealth("n1", True, lag=0, controller="connected")],
     }
-    return Overview(NOW - ago, Health(NOW - ago, **parts | changes), dns and Answer(dns, NOW))
+    return Overview(NOW - ago, Health(NOW - ago, **parts | changes), dns and Cached(dns, NOW))
 
 
 def model_of(*overviews: Overview, dns_age: str = "") -> StatusModel:

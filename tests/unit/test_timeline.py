@@ -8,7 +8,7 @@ from typing import Any, cast
 
 import pytest
 
-from ko_tui.backend.cluster.connection import Answers
+from ko_tui.backend.cluster.cache import TtlCache
 from ko_tui.backend.operations.members import Member
 from ko_tui.backend.status.components import DAY, MOST, extended, remember
 from ko_tui.backend.status.model import ChassisHealth, Health, Lag, Leader, Timeline
@@ -45,7 +45,7 @@ def after(*queries: Health) -> Timeline:
 
 def cluster(label: str = "prod") -> Any:
     """Return a connection of a new process."""
-    return SimpleNamespace(info=SimpleNamespace(label=label, server="https://x"), answers=Answers())
+    return SimpleNamespace(info=SimpleNamespace(label=label, server="https://x"), cache=TtlCache())
 
 
 @pytest.fixture

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.backend.cluster.tools import prepare
+from ko_tui.backend.cluster.tool_calls import prepare_call
 from ko_tui.cli import main
 from ko_tui.errors import PolicyRefusal, UsageError
 
@@ -22,7 +22,7 @@ from ko_tui.errors import PolicyRefusal, UsageError
     ],
 )
 def test_getopts_spellings(words: str, argv: str) -> None:
-    assert " ".join(prepare(words.split()).argv).endswith(argv)
+    assert " ".join(prepare_call(words.split()).argv).endswith(argv)
 
 
 @pytest.mark.parametrize(
@@ -30,7 +30,7 @@ def test_getopts_spellings(words: str, argv: str) -> None:
 )
 def test_a_glued_option_opens_nothing(words: str) -> None:
     with pytest.raises(PolicyRefusal):
-        prepare(words.split())
+        prepare_call(words.split())
 
 
 @pytest.mark.parametrize(
@@ -45,13 +45,13 @@ def test_a_call_without_a_command_is_a_matter_of_usage(
     words: str, said: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     with pytest.raises(UsageError):
-        prepare(words.split())
+        prepare_call(words.split())
     assert main(["--kubeconfig", "/nowhere", *words.split()]) == 2
     assert said in capsys.readouterr().err
 
 
 def test_a_line_of_a_runbook_is_asked_where_it_can_answer() -> None:
-    call = prepare(
+    call = prepare_call(
         [
             "kubectl",
             "exec",
@@ -67,34 +67,34 @@ def test_a_line_of_a_runbook_is_asked_where_it_can_answer() -> None:
     )
     assert call.tool.word == "nbctl" and call.argv[-1] == "show"
     with pytest.raises(PolicyRefusal):
-        prepare(["kubectl", "exec", "ovn-central-0", "--", "ovn-nbctl", "ls-add", "x"])
+        prepare_call(["kubectl", "exec", "ovn-central-0", "--", "ovn-nbctl", "ls-add", "x"])
     with pytest.raises(UsageError, match="vsctl needs a"):
-        prepare(["kubectl", "exec", "ovs-ovn-0", "--", "ovs-vsctl"])
+        prepare_call(["kubectl", "exec", "ovs-ovn-0", "--", "ovs-vsctl"])
 
 
 @pytest.mark.parametrize("words", ["bash", "exec -it ovn-central-0 -- bash", "kubectl get pods"])
 def test_no_shell_is_opened(words: str) -> None:
     with pytest.raises(UsageError, match="Shells are not supported here") as caught:
-        prepare(words.split())
+        prepare_call(words.split())
     assert "kubectl exec -it" in caught.value.next_step
 
 
 def test_the_short_list_holds_for_both_programs_behind_dpctl() -> None:
-    assert prepare(["dpctl", "n", "show"], "strict").argv[-1] == "dpctl/show"
+    assert prepare_call(["dpctl", "n", "show"], "strict").argv[-1] == "dpctl/show"
     with pytest.raises(PolicyRefusal, match="short list"):
-        prepare(["dpctl", "n", "dump-flows"], "strict")
+        prepare_call(["dpctl", "n", "dump-flows"], "strict")
 
 
 def test_an_abbreviated_option_is_told_its_whole_name() -> None:
     with pytest.raises(PolicyRefusal) as caught:
-        prepare(["vsctl", "n", "--column=name", "list", "Interface"])
+        prepare_call(["vsctl", "n", "--column=name", "list", "Interface"])
     assert "--columns" in caught.value.what and "read-only" in caught.value.what
 
 
 def test_an_option_behind_its_command_is_told_its_place() -> None:
     """The tools themselves would take it for the name of a row."""
     with pytest.raises(PolicyRefusal, match="before the command: ovn-nbctl --columns=name list"):
-        prepare(["nbctl", "list", "ACL", "--columns=name"])
+        prepare_call(["nbctl", "list", "ACL", "--columns=name"])
 
 
 @pytest.mark.parametrize(

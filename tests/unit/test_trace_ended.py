@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.backend.cluster.runner import CommandRun
-from ko_tui.backend.source import PodRef, program
+from ko_tui.backend.source import PodRef, program_name
 from ko_tui.backend.trace.model import TraceFailed
 from ko_tui.backend.trace.run import TRACE_SECONDS, check_trace
 from ko_tui.ovn.output.ovn_trace import parse
@@ -42,4 +42,4 @@ def test_the_end_of_a_run(exit_code: int, seconds: float, said: str) -> None:
     ],
 )
 def test_the_program_of_a_command(line: str, wanted: str) -> None:
-    assert program(line.split()) == wanted
+    assert program_name(line.split()) == wanted

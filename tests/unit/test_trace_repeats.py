@@ -63,7 +63,7 @@ def test_a_switch_in_userspace_recirculates_a_packet_a_few_times(
     monkeypatch: pytest.MonkeyPatch, allowed: tuple[int, int], verdict: Verdict, key: str
 ) -> None:
     """On the client's node: conntrack, the choice of an endpoint, its translation."""
-    monkeypatch.setattr(bindings, "MOST_RECIRCULATIONS", allowed)
+    monkeypatch.setattr(bindings, "MAX_RECIRCULATIONS", allowed)
     session, line = changed_demo(), "default/client svc/default/web tcp 80"
     explained = traced(session, line).explained
     assert (explained.verdict, reason_key(explained)) == (verdict, key)

@@ -20,7 +20,7 @@ from ko_tui.backend.reach.comparison import (
 from ko_tui.backend.reach.network_state import NetworkState
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.snapshot.source import demo_path
-from ko_tui.backend.source import NETWORK_POLICIES, SECURITY_GROUPS, SERVICES, Forbidden, Resource
+from ko_tui.backend.source import NETWORK_POLICIES, SECURITY_GROUPS, SERVICES, ForbiddenError, Resource
 from ko_tui.backend.what_if.manifests import ObjectManifest, UnsupportedChangeError, read_manifests
 from ko_tui.backend.what_if.networks import missing
 from ko_tui.backend.what_if.northbound import NorthboundTransaction
@@ -273,7 +273,7 @@ def test_a_refused_file_as_json(tmp_path: Path, capsys: pytest.CaptureFixture[st
 
 def test_what_cannot_be_listed_is_not_missing(demo: Session, monkeypatch: pytest.MonkeyPatch) -> None:
     def forbidden(*_: object) -> None:
-        raise Forbidden("forbidden")
+        raise ForbiddenError("forbidden")
 
     assert missing(demo, "Vpc", "vpc2", "nope") == ["Vpc nope does not exist."]
     monkeypatch.setattr(type(demo.source), "list", forbidden)

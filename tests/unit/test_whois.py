@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from ko_tui.backend.inventory.whois import read_index, whose
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.session import Session
-from ko_tui.backend.source import Forbidden, Resource
+from ko_tui.backend.source import ForbiddenError, Resource
 from ko_tui.cli import main
 from ko_tui.render.endpoint import whose_lines
 from ko_tui.render.lines import plain
@@ -111,7 +111,7 @@ def test_objects_that_cannot_be_read_may_have_it() -> None:
 
     def refused(resource: Resource, **options: Any) -> Any:
         if resource.plural == "vips":
-            raise Forbidden("vips is forbidden")
+            raise ForbiddenError("vips is forbidden")
         return listed(resource, **options)
 
     session.source.list = refused  # type: ignore[method-assign]

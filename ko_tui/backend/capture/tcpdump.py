@@ -23,12 +23,12 @@ from ko_tui.backend.capture.pcap import (
     Seen,
     decode,
 )
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.long_running import LongCommand, failure, long_command, run_long
-from ko_tui.backend.cluster.policies import interface_of
-from ko_tui.backend.cluster.routes import inside
+from ko_tui.backend.cluster.long_running import LongCommand, describe_failure, long_command, run_long
+from ko_tui.backend.cluster.routes import in_netns
 from ko_tui.backend.cluster.runner import kubectl_line
+from ko_tui.backend.cluster.switch_ports import interface_of
 from ko_tui.backend.guard.tables import INTERFACE as TYPED
 from ko_tui.backend.source import Cancel, PodRef
 from ko_tui.errors import ClusterError, KoError, UsageError
@@ -78,7 +78,7 @@ class CaptureRequest(Struct, frozen=True):
 
 
 def capture(
-    cluster: Connection,
+    cluster: Cluster,
     request: CaptureRequest,
     *,
     cancel: Cancel,
@@ -189,7 +189,7 @@ def file_words(file: str, packets: int, *, partial: bool) -> str:
 
 
 def listen(
-    cluster: Connection,
+    cluster: Cluster,
     pod: PodRef,
     command: LongCommand,
     *,
@@ -212,7 +212,7 @@ def listen(
             on_packets(packets)
 
     run = run_long(cluster, pod, command, cancel=cancel, on_stdout=take, on_lost=on_lost)
-    if why := failure(run):
+    if why := describe_failure(run):
         raise CaptureFailed(why)
 
 
@@ -305,10 +305,10 @@ class CapturePlace(Struct, frozen=True):
     def command(self, request: CaptureRequest) -> LongCommand:
         """Return tcpdump(8) as it runs at this place."""
         argv = tcpdump_argv(self.interface, request)
-        return long_command(inside(self.netns, *argv), request.seconds)
+        return long_command(in_netns(self.netns, *argv), request.seconds)
 
 
-def find_place(cluster: Connection, endpoint: Endpoint, interface: str = "") -> CapturePlace:
+def find_place(cluster: Cluster, endpoint: Endpoint, interface: str = "") -> CapturePlace:
     """Return where to capture an endpoint; ``interface`` selects another one in the same network namespace.
 
     Raises NoInterface when the port has no interface on its node, UsageError for an ``interface`` that cannot be meant.
@@ -332,7 +332,7 @@ def find_place(cluster: Connection, endpoint: Endpoint, interface: str = "") -> 
     return replace(own, interface=interface, why=f"{interface} {where}.")
 
 
-def _own_place(cluster: Connection, endpoint: Endpoint) -> CapturePlace:
+def _own_place(cluster: Cluster, endpoint: Endpoint) -> CapturePlace:
     if not endpoint.node:
         raise NoInterface(
             tr("{key} is not on any node.", key=endpoint.key),

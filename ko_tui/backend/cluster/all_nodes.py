@@ -9,9 +9,9 @@ from concurrent.futures import FIRST_COMPLETED, ThreadPoolExecutor, wait
 from contextvars import copy_context
 from typing import TypeVar
 
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.runner import CommandRun
-from ko_tui.backend.source import Cancel, ExecCancelled, ExecTimeout, PodRef, program
+from ko_tui.backend.source import Cancel, ExecCancelledError, ExecTimeoutError, PodRef, program_name
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.i18n import N_, tr
 
@@ -26,13 +26,13 @@ SLOW_SECONDS = (
 )
 
 
-class NodeSilent(ClusterError):
+class NodeUnresponsiveError(ClusterError):
     """The node began no command before, and gets no more of them."""
 
     title = N_("The node does not respond")
 
 
-def ask_all(
+def map_parallel(
     places: Iterable[K],
     ask: Callable[[K], T],
     *,
@@ -77,21 +77,21 @@ def _caught(ask: Callable[[K], T], place: K) -> T | KoError:
         return error
 
 
-def run_or_late(
-    cluster: Connection, pod: PodRef, argv: Sequence[str], *, timeout: float, late: Cancel | None
+def run_unless_late(
+    cluster: Cluster, pod: PodRef, argv: Sequence[str], *, timeout: float, late: Cancel | None
 ) -> CommandRun:
-    """Run a command of OVN or Open vSwitch until ``late`` ends it. Raises ExecTimeout then.
+    """Run a command of OVN or Open vSwitch until ``late`` ends it. Raises ExecTimeoutError then.
 
     That proves nothing about the daemon: its tool was not given the time to say that there is no answer.
     """
     try:
         return cluster.run(pod, argv, timeout=timeout, cancel=late)
-    except ExecCancelled as cancelled:
-        slow = ExecTimeout(
+    except ExecCancelledError as cancelled:
+        slow = ExecTimeoutError(
             tr(
                 "{pod} is slow: {tool} was still running long after the other nodes had responded.",
                 pod=pod,
-                tool=program(argv),
+                tool=program_name(argv),
             ),
             tr("See the log of that pod, and the load of its node."),
         )
@@ -99,15 +99,15 @@ def run_or_late(
         raise slow from None
 
 
-def run_within(cluster: Connection, node: str, cancel: Cancel | None = None) -> Ask:
+def node_runner(cluster: Cluster, node: str, cancel: Cancel | None = None) -> Ask:
     """Return a function that runs commands on one node: each in SECONDS, and all in NODE_SECONDS from now on.
 
-    It raises ExecTimeout when the time is over, and the errors of the source.
+    It raises ExecTimeoutError when the time is over, and the errors of the source.
     """
     deadline = time.monotonic() + NODE_SECONDS
 
-    def over() -> ExecTimeout:
-        return ExecTimeout(
+    def over() -> ExecTimeoutError:
+        return ExecTimeoutError(
             tr("{node} took more than {total:g} s to respond.", node=node, total=NODE_SECONDS),
             tr("See the load of that node."),
         )
@@ -118,7 +118,7 @@ def run_within(cluster: Connection, node: str, cancel: Cancel | None = None) -> 
             raise over()
         try:
             return cluster.run(pod, argv, timeout=min(SECONDS, left), cancel=cancel)
-        except ExecTimeout:
+        except ExecTimeoutError:
             if left >= SECONDS:
                 raise
         raise over()
@@ -126,7 +126,7 @@ def run_within(cluster: Connection, node: str, cancel: Cancel | None = None) -> 
     return ask
 
 
-class SilentNodes:
+class UnresponsiveNodes:
     """The nodes that began no command during one operation. Safe from several threads."""
 
     def __init__(self) -> None:
@@ -139,17 +139,20 @@ class SilentNodes:
             self._why[node] = why
 
     def ask(self, node: str, question: Callable[[], T]) -> T:
-        """Return the answer of ``question``. Raises NodeSilent at once when an earlier command did not begin there."""
+        """Return the answer of ``question``.
+
+        Raises NodeUnresponsiveError at once when an earlier command did not begin there.
+        """
         with self._lock:
             why = self._why.get(node)
         if why is not None:
-            raise NodeSilent(
+            raise NodeUnresponsiveError(
                 tr("skipped after an earlier failure: {why}", why=why),
                 tr("See kubectl get node, and the kubelet of that node."),
             )
         try:
             return question()
-        except ExecTimeout as error:
+        except ExecTimeoutError as error:
             if not error.begun:
                 self.add(node, error.what)
             raise

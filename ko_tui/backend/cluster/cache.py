@@ -12,13 +12,13 @@ from typing import Any, Generic, TypeVar
 
 from msgspec import Struct
 
-from ko_tui.backend.source import ExecCancelled, Interrupted
+from ko_tui.backend.source import ExecCancelledError, RequestCancelledError
 from ko_tui.util.clock import now
 
 T = TypeVar("T")
 
 
-class Answer(Struct, Generic[T], frozen=True):
+class Cached(Struct, Generic[T], frozen=True):
     """A value and when it was fetched, by ``clock.now``."""
 
     value: T
@@ -36,20 +36,20 @@ RENEWED_AGE = 120.0  # seconds; answers that are used for longer are slow to get
 class Flight(threading.Event):
     """A question under way; the event is set once it has an answer or an error."""
 
-    answer: Answer[Any]
+    answer: Cached[Any]
     error: BaseException | None = None
 
 
-class Answers:
+class TtlCache:
     """A cache for one connection."""
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
         self._renewed_at = 0.0
-        self._answers: dict[Hashable, Answer[Any]] = {}
+        self._answers: dict[Hashable, Cached[Any]] = {}
         self._flights: dict[Hashable, Flight] = {}
 
-    def get(self, question: Hashable, ask: Callable[[], T], *, max_age: float = 30.0) -> Answer[T]:
+    def get(self, question: Hashable, ask: Callable[[], T], *, max_age: float = 30.0) -> Cached[T]:
         """Return the cached answer if younger than ``max_age`` seconds, else that of ``ask``. Raises its errors."""
         while True:
             with self._lock:
@@ -63,11 +63,11 @@ class Answers:
             flight.wait()
             if flight.error is None:
                 return flight.answer
-            if not isinstance(flight.error, (ExecCancelled, Interrupted)):
+            if not isinstance(flight.error, (ExecCancelledError, RequestCancelledError)):
                 raise flight.error
             # Somebody else's question was cancelled, not this one.
         try:
-            flight.answer = Answer(ask(), now())
+            flight.answer = Cached(ask(), now())
             with self._lock:
                 self._answers[question] = flight.answer
             return flight.answer
@@ -79,7 +79,7 @@ class Answers:
                 del self._flights[question]
             flight.set()
 
-    def recent(self, question: Hashable, max_age: float) -> Answer[Any] | None:
+    def recent(self, question: Hashable, max_age: float) -> Cached[Any] | None:
         """Return the cached answer if :meth:`get` would use it; else None."""
         cached = self._answers.get(question)
         if cached is None or cached.age > max_age:
@@ -90,14 +90,14 @@ class Answers:
     def put(self, question: Hashable, value: object) -> None:
         """Cache an answer."""
         with self._lock:
-            self._answers[question] = Answer(value, now())
+            self._answers[question] = Cached(value, now())
 
     def renew(self) -> None:
         """Stop using the present answers, except those that may be used for longer than RENEWED_AGE."""
         with self._lock:
             self._renewed_at = now()
 
-    def peek(self, question: Hashable) -> Answer[Any] | None:
+    def peek(self, question: Hashable) -> Cached[Any] | None:
         """Return the cached answer, however old; None when there is none."""
         with self._lock:
             return self._answers.get(question)

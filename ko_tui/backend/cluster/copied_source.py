@@ -9,9 +9,9 @@ from typing import Any, NoReturn
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import Answers
+from ko_tui.backend.cluster.cache import TtlCache
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.source import Listing, NotFound, NotInSnapshot, Resource, Source, SourceInfo
+from ko_tui.backend.source import Listing, NotFoundError, NotInSnapshotError, Resource, Source, SourceInfo
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.file import Database
 
@@ -31,7 +31,7 @@ class CopiedSource:
         self._objects = objects
         self._databases = databases
         self._changed = changed
-        self._lists = Answers()
+        self._lists = TtlCache()
         self._info = SourceInfo(
             "snapshot", objects.info.label, taken_at=taken_at, namespace=objects.info.namespace
         )
@@ -56,7 +56,9 @@ class CopiedSource:
         key = f"{namespace}/{name}" if namespace else name
         found = self._changed.get((resource, key), missing := KubeObject())
         if found is None:
-            raise NotFound(tr("The snapshot holds no {plural} {where}.", plural=resource.plural, where=key))
+            raise NotFoundError(
+                tr("The snapshot holds no {plural} {where}.", plural=resource.plural, where=key)
+            )
         return self._objects.get(resource, namespace, name) if found is missing else found
 
     def database(self, name: str) -> Database:
@@ -65,12 +67,12 @@ class CopiedSource:
 
     def _not_here(self, *_: Any, **__: Any) -> NoReturn:
         if self._info.taken_at:
-            raise NotInSnapshot(
+            raise NotInSnapshotError(
                 tr("Only OVN's databases are recorded for an earlier time."),
                 tr("Type :at to return to now."),
                 title=tr("Not recorded"),
             )
-        raise NotInSnapshot(tr("A copy of the databases runs no commands."))
+        raise NotInSnapshotError(tr("A copy of the databases runs no commands."))
 
     exec = logs = watch = create = patch = delete = _not_here
 

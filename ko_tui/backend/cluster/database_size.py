@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from ko_tui.backend.cluster.connection import Connection, check
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.tool_errors import require_success
 from ko_tui.errors import KoError
 from ko_tui.util.regex import regex
 
@@ -15,21 +16,21 @@ _MEMORY = ("ovn-appctl", "-T", "5", "-t", "/var/run/ovn/ovnsb_db.ctl", "memory/s
 _CELLS = regex(r"\bcells:(\d+)")
 
 
-def max_flows(cluster: Connection) -> int | None:
+def max_flows(cluster: Cluster) -> int | None:
     """Return an upper bound for the rows of Logical_Flow of a live cluster; None when the server prints no size.
 
     Raises ClusterError kinds.
     """
 
     def ask() -> int | None:
-        run = check(cluster.run(cluster.leader("sb").pod, _MEMORY, timeout=8))
+        run = require_success(cluster.run(cluster.leader("sb").pod, _MEMORY, timeout=8))
         cells = _CELLS.search(run.stdout)
         return int(cells[1]) // CELLS_OF_A_ROW if cells is not None else None
 
-    return cluster.answers.get("southbound-size", ask, max_age=SIZE_AGE).value
+    return cluster.cache.get("southbound-size", ask, max_age=SIZE_AGE).value
 
 
-def is_large(cluster: Connection) -> bool:
+def is_large(cluster: Cluster) -> bool:
     """Return whether reading all logical flows would burden the cluster; True when its server does not respond."""
     try:
         return cluster.live and (max_flows(cluster) or 0) > LARGE_FLOWS

@@ -8,10 +8,10 @@ from __future__ import annotations
 
 from typing import Protocol, Unpack
 
-from ko_tui.backend.cluster.cache import Answers
+from ko_tui.backend.cluster.background import is_background_work
+from ko_tui.backend.cluster.cache import TtlCache
 from ko_tui.backend.cluster.runner import CommandRun, RunOptions
-from ko_tui.backend.cluster.unasked import is_unasked
-from ko_tui.backend.source import ExecInterrupted, ExecTimeout, PodRef, program
+from ko_tui.backend.source import ExecInterruptedError, ExecTimeoutError, PodRef, program_name
 from ko_tui.errors import ClusterError
 from ko_tui.i18n import tr
 from ko_tui.ovn.output.cluster_status import gave_up
@@ -21,14 +21,14 @@ HEAVY_SECONDS = 3.0  # with Kube-OVN's election timer of 5 s, a shorter read can
 PAUSE_SECONDS = 60.0  # before a heavy read that failed is made again unasked
 
 
-class ReadPaused(ClusterError):
+class ReadPausedError(ClusterError):
     """The same read timed out a moment ago."""
 
 
-class CommandRunner(Protocol):
+class CachingRunner(Protocol):
     """The part of a connection that runs commands and caches answers."""
 
-    answers: Answers
+    cache: TtlCache
 
     def run(self, pod: PodRef, argv: tuple[str, ...], **options: Unpack[RunOptions]) -> CommandRun: ...
 
@@ -38,39 +38,39 @@ def is_heavy(run: CommandRun) -> bool:
     return run.duration_ms >= HEAVY_SECONDS * 1000 or gave_up(run.stderr)
 
 
-def timed_out(cluster: CommandRunner, argv: tuple[str, ...]) -> bool:
+def timed_out(cluster: CachingRunner, argv: tuple[str, ...]) -> bool:
     """Return whether the last run of a read was heavy and failed, within PAUSE_SECONDS and since the last refresh."""
-    return cluster.answers.recent(("timed out", argv), PAUSE_SECONDS) is not None
+    return cluster.cache.recent(("timed out", argv), PAUSE_SECONDS) is not None
 
 
 def run_read(
-    cluster: CommandRunner, pod: PodRef, argv: tuple[str, ...], **options: Unpack[RunOptions]
+    cluster: CachingRunner, pod: PodRef, argv: tuple[str, ...], **options: Unpack[RunOptions]
 ) -> CommandRun:
     """Run a command on a database server, and note it for :func:`timed_out`; one that ``writes`` is not noted.
 
-    Raises ReadPaused for unasked work that would repeat such a read, and the errors of the command.
+    Raises ReadPausedError for unasked work that would repeat such a read, and the errors of the command.
     """
     if options.get("writes"):
         return cluster.run(pod, argv, **options)
-    if is_unasked() and timed_out(cluster, argv):
-        raise ReadPaused(
+    if is_background_work() and timed_out(cluster, argv):
+        raise ReadPausedError(
             tr(
                 "A read by {tool} timed out. It is paused for {seconds:g} s to protect the database.",
-                tool=program(argv),
+                tool=program_name(argv),
                 seconds=PAUSE_SECONDS,
             ),
             tr("Check the load of ovn-central, then refresh."),
             title=tr("Read paused"),
         )
     key = ("timed out", argv)
-    cluster.answers.forget(key)
+    cluster.cache.forget(key)
     started = now()
     try:
         run = cluster.run(pod, argv, **options)
-    except (ExecTimeout, ExecInterrupted) as error:
+    except (ExecTimeoutError, ExecInterruptedError) as error:
         if error.begun and now() - started >= HEAVY_SECONDS:
-            cluster.answers.put(key, True)
+            cluster.cache.put(key, True)
         raise
     if run.exit_code != 0 and is_heavy(run):
-        cluster.answers.put(key, True)
+        cluster.cache.put(key, True)
     return run

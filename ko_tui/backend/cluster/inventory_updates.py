@@ -14,7 +14,8 @@ from typing import Literal
 
 from msgspec import Struct, field
 
-from ko_tui.backend.cluster.endpoints import ROWS_OF, Endpoint, Inventory, object_of
+from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.inventory import ENDPOINTS_OF, Inventory, object_id
 from ko_tui.backend.source import Cancel, Resource, Source
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.i18n import tr
@@ -26,7 +27,7 @@ RELIST_SECONDS = 5.0  # after which a failed list is repeated
 REPORT_ATTEMPTS = 2  # a connection that is back at the first attempt is not reported
 
 
-class InventoryNews(Struct, frozen=True):
+class InventoryEvent(Struct, frozen=True):
     """What happened to an inventory.
 
     ``changed``: ``objects`` are the endpoints of each changed object now, by :func:`object_of`; none when it is gone.
@@ -41,7 +42,7 @@ class InventoryNews(Struct, frozen=True):
     retry: float = 0.0
 
 
-class Following:
+class InventoryWatcher:
     """Follows one inventory; iterate over it once. :attr:`inventory` is the newest, with all changes so far."""
 
     def __init__(self, source: Source, inventory: Inventory, cancel: Cancel) -> None:
@@ -50,7 +51,7 @@ class Following:
         self._versions = inventory.versions
         self._first = inventory
         self._known: dict[str, tuple[Endpoint, ...]] = {}
-        self._news: SimpleQueue[InventoryNews | None] = SimpleQueue()
+        self._news: SimpleQueue[InventoryEvent | None] = SimpleQueue()
         self._lock = threading.Lock()
         self._down: set[str] = set()
         self._newest: tuple[Endpoint, ...] | None = None
@@ -69,13 +70,13 @@ class Following:
         """Whether every kind that can be watched has a working connection."""
         return self._begun and not self._down
 
-    def __iter__(self) -> Iterator[InventoryNews]:
+    def __iter__(self) -> Iterator[InventoryEvent]:
         for endpoint in self._first.endpoints:
-            name = object_of(endpoint)
+            name = object_id(endpoint)
             known = self._known.get(name)
             self._known[name] = (endpoint,) if known is None else (*known, endpoint)
         self._begun = True
-        watched = [r for r in ROWS_OF if r.plural in self._versions]
+        watched = [r for r in ENDPOINTS_OF if r.plural in self._versions]
         for resource in watched:
             threading.Thread(
                 target=self._watch, args=(resource,), name=f"watch-{resource.plural}", daemon=True
@@ -83,7 +84,7 @@ class Following:
         self._cancel.on_cancel(lambda: self._news.put(None))
         ended = 0
         shown = 0.0
-        held: list[InventoryNews | None] = []  # what ended a batch
+        held: list[InventoryEvent | None] = []  # what ended a batch
         while ended < len(watched) and not self._cancel.cancelled:
             news = held.pop() if held else self._news.get()
             if news is None:
@@ -111,7 +112,7 @@ class Following:
                         self._known.pop(name, None)
                 self._newest = None
             shown = time.monotonic()
-            yield InventoryNews("changed", objects)
+            yield InventoryEvent("changed", objects)
 
     # -- one kind, in its own thread --------------------------------------------------------------------------
 
@@ -124,7 +125,7 @@ class Following:
             if not isinstance(error, KoError):
                 error = ClusterError(tr("{name}: {error}", name=type(error).__name__, error=error))
             if not self._cancel.cancelled:
-                self._news.put(InventoryNews("unwatched", what=resource.plural, error=error))
+                self._news.put(InventoryEvent("unwatched", what=resource.plural, error=error))
         finally:
             self._news.put(None)
 
@@ -142,16 +143,16 @@ class Following:
                 attempts = 0
                 self._back(resource)
             elif event.object is not None:
-                endpoints = tuple(ROWS_OF[resource](event.object))
+                endpoints = tuple(ENDPOINTS_OF[resource](event.object))
                 gone = event.type == "DELETED"
-                name = object_of(endpoints[0])
-                self._news.put(InventoryNews("changed", {name: () if gone else endpoints}))
+                name = object_id(endpoints[0])
+                self._news.put(InventoryEvent("changed", {name: () if gone else endpoints}))
         return None
 
     def _lost(self, resource: Resource, error: KoError | None, retry: float) -> None:
         with self._lock:
             self._down.add(resource.plural)
-        self._news.put(InventoryNews("lost", what=resource.plural, error=error, retry=retry))
+        self._news.put(InventoryEvent("lost", what=resource.plural, error=error, retry=retry))
 
     def _back(self, resource: Resource) -> None:
         with self._lock:
@@ -159,7 +160,7 @@ class Following:
             self._down.discard(resource.plural)
             all_hold = not self._down
         if was and all_hold:
-            self._news.put(InventoryNews("back"))
+            self._news.put(InventoryEvent("back"))
 
     def _list_again(self, resource: Resource) -> str | None:
         """List the kind, report what has changed, and return the new version; None when cancelled."""
@@ -173,15 +174,15 @@ class Following:
                 continue
             now: dict[str, tuple[Endpoint, ...]] = {}
             for item in listing.items:
-                endpoints = tuple(ROWS_OF[resource](item))
-                now[object_of(endpoints[0])] = endpoints
+                endpoints = tuple(ENDPOINTS_OF[resource](item))
+                now[object_id(endpoints[0])] = endpoints
             with self._lock:
                 known = {n: e for n, e in self._known.items() if _kind(e[0]) == resource.plural}
             changed = {name: endpoints for name, endpoints in now.items() if known.get(name) != endpoints}
             if listing.complete:
                 changed |= dict.fromkeys(known.keys() - now.keys(), ())
             if changed:
-                self._news.put(InventoryNews("changed", changed))
+                self._news.put(InventoryEvent("changed", changed))
             self._back(resource)
             return listing.resource_version
         return None

@@ -14,9 +14,9 @@ from typing import Unpack
 
 from msgspec import Struct
 
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.runner import TO_A_FILE, CommandRun, RunOptions
-from ko_tui.backend.source import Cancel, ExecCancelled, ExecFailed, PodRef
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.runner import MAX_FILE_OUTPUT, CommandRun, RunOptions
+from ko_tui.backend.source import Cancel, ExecCancelledError, ExecError, PodRef
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 
@@ -29,7 +29,7 @@ class LongCommand(Struct, frozen=True):
     """A command limited to ``seconds``: ``argv`` as it runs, ``ender`` the command that ends it."""
 
     argv: tuple[str, ...]
-    ender: tuple[str, ...]
+    kill_argv: tuple[str, ...]
     seconds: int
 
 
@@ -42,7 +42,7 @@ def long_command(argv: Sequence[str], seconds: int) -> LongCommand:
 
 
 def run_long(
-    cluster: Connection,
+    cluster: Cluster,
     pod: PodRef,
     command: LongCommand,
     *,
@@ -57,14 +57,14 @@ def run_long(
     ended = lost = False
     started = time.monotonic()
     cancel = options.get("cancel") or Cancel()
-    options |= {"timeout": command.seconds + 10, "max_output": TO_A_FILE}
+    options |= {"timeout": command.seconds + 10, "max_output": MAX_FILE_OUTPUT}
     try:
         run = cluster.runner.run(pod, command.argv, **options)
         ended = True
         return run
-    except ExecCancelled:
+    except ExecCancelledError:
         return None
-    except ExecFailed:
+    except ExecError:
         if cancel.cancelled:
             return None
         lost = True
@@ -76,7 +76,7 @@ def run_long(
             end_long(cluster, pod, command)
 
 
-def failure(run: CommandRun | None) -> str:
+def describe_failure(run: CommandRun | None) -> str:
     """Return why a long command failed; "" when it ended in order, its time was up (124, 143) or it was cancelled."""
     if run is None or run.exit_code in (0, 124, 143):
         return ""
@@ -86,7 +86,7 @@ def failure(run: CommandRun | None) -> str:
 
 
 def _end_when_back(
-    cluster: Connection,
+    cluster: Cluster,
     pod: PodRef,
     command: LongCommand,
     cancel: Cancel,
@@ -110,10 +110,10 @@ def _end_when_back(
     )
 
 
-def end_long(cluster: Connection, pod: PodRef, command: LongCommand, cancel: Cancel | None = None) -> bool:
+def end_long(cluster: Cluster, pod: PodRef, command: LongCommand, cancel: Cancel | None = None) -> bool:
     """Send the command its signal; return whether that reached the pod."""
     try:
-        cluster.runner.run(pod, command.ender, timeout=8, cancel=cancel or Cancel())
+        cluster.runner.run(pod, command.kill_argv, timeout=8, cancel=cancel or Cancel())
     except KoError:
         return False
     return True

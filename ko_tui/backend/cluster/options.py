@@ -46,11 +46,11 @@ class SessionOptions(Struct, frozen=True):
     config: str = ""  # the configuration file, if not the default one
     stays: bool = False  # a screen's: its southbound contents are kept current
 
-    def aimed(self, line: str) -> str:
+    def add_cluster_flags(self, line: str) -> str:
         """Return ``kubectl ...`` or ``ko-tui ...`` with the options that select this session's cluster and user."""
         return _BEGINS.sub(self._with_cluster, line)
 
-    def aimed_within(self, sentence: str) -> str:
+    def add_cluster_flags_in(self, sentence: str) -> str:
         """Return a sentence with these options in every command that it names."""
         if isinstance(sentence, Phrase):
             return sentence.edited(partial(_NAMED.sub, self._with_cluster))

@@ -7,16 +7,13 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property, lru_cache
 
-from msgspec import Struct, field
+from msgspec import Struct
 
-from ko_tui.backend.cluster.connection import Connection, check
-from ko_tui.backend.cluster.endpoints import Endpoint, within
-from ko_tui.backend.cluster.runner import CommandRun
-from ko_tui.backend.source import Cancel
-from ko_tui.errors import ClusterError, KoError
-from ko_tui.i18n import tr
+from ko_tui.backend.cluster.addresses import in_networks
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.errors import KoError
 from ko_tui.ovn.ovsdb.file import Database
-from ko_tui.ovn.ovsdb.rows import Row, many, parse_table
+from ko_tui.ovn.ovsdb.rows import Row, many
 
 MAX_AGE = 30.0  # seconds for which the bindings are used again
 ON_A_NODE = frozenset({"", "l3gateway", "l2gateway", "chassisredirect", "virtual", "external"})
@@ -54,7 +51,7 @@ class PortBinding(Struct, frozen=True):
         """Whether the port is on no node although its type needs one."""
         return self.type in ON_A_NODE and not self.bound
 
-    def kept_for(self, node: str) -> str:
+    def other_requested_hosts(self, node: str) -> str:
         """Return the nodes that may claim the port where its own ``node`` may not; "" when it may."""
         return ", ".join(self.hosts) if node and node not in self.hosts else ""
 
@@ -72,7 +69,9 @@ class PortBindings:
     def is_unbound(self, name: str) -> bool:
         """Return whether a port is on no node although it needs one; False for an unknown port."""
         port = self.ports.get(name)
-        return port is not None and port.needs_node and self._any_bound and not self.outward(name)
+        return (
+            port is not None and port.needs_node and self._any_bound and not self.localnet_of_external(name)
+        )
 
     def gateway(self, port: str, name: str) -> PortBinding | None:
         """Return the router's port on the switch of ``port``: the one called ``name``, else the first."""
@@ -87,7 +86,7 @@ class PortBindings:
         )
         return self.ports.get(name) or next(serving, None)
 
-    def way_out(self, name: str) -> str:
+    def localnet_of(self, name: str) -> str:
         """Return the port by which the switch of a port, or behind a router's, is connected to the physical network.
 
         Returns "" when it is not.
@@ -95,7 +94,7 @@ class PortBindings:
         port = self.ports.get(name)
         return self._outward.get(self.ports.get(port.peer, port).datapath, "") if port is not None else ""
 
-    def outward(self, name: str) -> str:
+    def localnet_of_external(self, name: str) -> str:
         """Return the localnet port by which packets go to an external port without a node; "" for other ports."""
         port = self.ports.get(name)
         outside = port is not None and port.type == "external" and not port.bound
@@ -116,7 +115,7 @@ class PortBindings:
         """Return every port that is on no node although it needs one."""
         return [port for port in self.ports.values() if self.is_unbound(port.name)]
 
-    def closed_to(self, port: str, address: str) -> str:
+    def dead_end_port(self, port: str, address: str) -> str:
         """Return the router port behind which nothing can have ``address``: no port there does, and none is open.
 
         ``port`` is any port of that router. Returns "" where something may have it, or where that is unknown.
@@ -124,7 +123,7 @@ class PortBindings:
         router = self.ports[port].datapath if port in self.ports else ""
         for one in self.ports.values():
             if one.datapath != router or not any(
-                "/" in own and within(address, own) for own in one.addresses
+                "/" in own and in_networks(address, own) for own in one.addresses
             ):
                 continue
             peer = self.ports.get(one.peer)
@@ -196,7 +195,7 @@ class PortBindings:
 
 
 def port_bindings(
-    cluster: Connection, *, max_age: float = MAX_AGE, contents: Database | None = None
+    cluster: Cluster, *, max_age: float = MAX_AGE, contents: Database | None = None
 ) -> PortBindings:
     """Return the logical ports of a cluster, or of its southbound ``contents``. Raises ClusterError kinds."""
 
@@ -210,13 +209,13 @@ def port_bindings(
         return PortBindings({port.name: port for port in ports})
 
     age = 0.0 if contents is not None else max_age if cluster.live else float("inf")
-    return cluster.answers.get("port-bindings", ask, max_age=age).value
+    return cluster.cache.get("port-bindings", ask, max_age=age).value
 
 
-def current_bindings(cluster: Connection, names: Iterable[str]) -> PortBindings:
+def current_bindings(cluster: Cluster, names: Iterable[str]) -> PortBindings:
     """Return the logical ports of a cluster, those called ``names`` as they are now. Raises ClusterError kinds."""
     known = port_bindings(cluster)
-    answer = cluster.answers.peek("port-bindings")
+    answer = cluster.cache.peek("port-bindings")
     if not cluster.live or answer is None or answer.age < _CURRENT:
         return known
     ports = dict(known.ports)
@@ -228,7 +227,7 @@ def current_bindings(cluster: Connection, names: Iterable[str]) -> PortBindings:
     return PortBindings(ports)
 
 
-def _with_chassis(cluster: Connection, row: Row) -> Row:
+def _with_chassis(cluster: Cluster, row: Row) -> Row:
     """Return the row of a port; of a VM that is migrated, with all nodes that have its interface, the old one first.
 
     ``additional_chassis`` exists since OVN 22.06, so only the few rows that need it are read with all columns.
@@ -271,7 +270,7 @@ def _binding(row: Row, newer: Mapping[str, tuple[str, ...]]) -> PortBinding:
     )
 
 
-def _northbound_addresses(cluster: Connection) -> dict[str, tuple[str, ...]]:
+def _northbound_addresses(cluster: Cluster) -> dict[str, tuple[str, ...]]:
     """Return port -> addresses as a saved northbound database has them: ovn-northd may not have copied them yet."""
     try:
         rows = cluster.rows("nb", "Logical_Switch_Port", ("name", "addresses", "dynamic_addresses")).value
@@ -296,157 +295,3 @@ def _canonical(text: str) -> str:
     with suppress(OSError, ValueError):
         return f"{socket.inet_ntop(family, socket.inet_pton(family, address))}{slash}{length}"
     return ""
-
-
-# -- Ports of a node's br-int --
-
-
-BRIDGE = "br-int"
-TUNNELS = frozenset({"geneve", "vxlan", "stt"})
-PORTS_AGE = 20.0  # seconds for which a node's ports are used again
-_LIST_PORTS = (
-    "--format=json", "--columns=name,ofport,type,options,external_ids,error",
-    "list", "Interface", "--", "list-ifaces", BRIDGE, "--", "get", "Open_vSwitch", ".", "external_ids",
-)  # fmt: skip
-
-
-class SwitchPort(Struct, frozen=True):
-    """``name`` of the interface, ``number`` for OpenFlow (-1: it does not work), ``lsp`` its logical port."""
-
-    name: str
-    number: int
-    kind: str
-    lsp: str = ""
-    remote: str = ""  # of a tunnel
-    error: str = ""
-    netns: str = ""  # of its pod
-
-    @property
-    def label(self) -> str:
-        return f"{self.lsp} ({self.name})" if self.lsp else self.name
-
-
-class SwitchPorts(Struct, frozen=True):
-    """All ports of a node's br-int. ``run`` is the command that listed them, and the settings of ovn-controller."""
-
-    node: str
-    ports: tuple[SwitchPort, ...]
-    run: CommandRun
-    by_number: dict[int, SwitchPort] = field(default_factory=dict)
-
-    def of(self, endpoint: Endpoint) -> SwitchPort:
-        """Return the port of an endpoint. Raises ClusterError when it does not exist or does not work."""
-        ports = [port for port in self.ports if port.lsp == endpoint.lsp]
-        working = [port for port in ports if port.number > 0]
-        if working:
-            return working[0]
-        title = tr("The port is not on its node's switch")
-        if not ports:
-            raise ClusterError(
-                tr("No interface on node {node} carries the port {lsp}.", node=self.node, lsp=endpoint.lsp),
-                tr("The pod's network was not set up on that node; see the kube-ovn-cni log there."),
-                title=title,
-            )
-        error = ports[0].error and f": {ports[0].error}"
-        facts = {"name": ports[0].name, "key": endpoint.key, "node": self.node, "error": error}
-        raise ClusterError(
-            tr("The interface {name} of {key} on node {node} has no OpenFlow port{error}.", **facts),
-            tr("The device is gone or cannot be opened; see the kube-ovn-cni and ovs-vswitchd logs there."),
-            title=title,
-        )
-
-    def tunnel_from(self, address: str) -> SwitchPort | None:
-        """Return the port where packets from ``address`` arrive; one with ``remote_ip=flow`` takes all."""
-        tunnels = {p.remote: p for p in reversed(self.ports) if p.kind in TUNNELS and p.number > 0}
-        return tunnels.get(address) or tunnels.get("flow")
-
-
-def switch_ports(
-    cluster: Connection, node: str, *, seconds: int = 20, cancel: Cancel | None = None
-) -> SwitchPorts:
-    """Return the ports of a node's br-int, cached for PORTS_AGE seconds. Raises ClusterError kinds."""
-
-    def ask() -> SwitchPorts:
-        argv = ("ovs-vsctl", f"--timeout={seconds}", *_LIST_PORTS)
-        run = check(cluster.run(cluster.ovs(node), argv, timeout=seconds * 1.5, cancel=cancel))
-        table, _, names = run.stdout.partition("\n")
-        on_bridge = set(names.split())  # port numbers are each bridge's own
-        ports = []
-        for row in parse_table(table):
-            if str(row["name"]) not in on_bridge:
-                continue
-            number = row["ofport"]
-            ids = row["external_ids"] or {}
-            options = row["options"] or {}
-            ports.append(
-                SwitchPort(
-                    name=str(row["name"]),
-                    number=number if isinstance(number, int) else -1,
-                    kind=str(row["type"] or ""),
-                    lsp=str(ids.get("iface-id", "")),
-                    remote=str(options.get("remote_ip", "")),
-                    error=str(row["error"] or ""),
-                    netns=str(ids.get("pod_netns", "")),
-                )
-            )
-        return SwitchPorts(node, tuple(ports), run, {port.number: port for port in ports if port.number > 0})
-
-    return cluster.answers.get(("switch-ports", node), ask, max_age=PORTS_AGE).value
-
-
-def node_of_tunnel(cluster: Connection, address: str) -> str:
-    """Return the node whose tunnels end at ``address``, by the southbound's Encap and Chassis; "" when unknown."""
-    return next((node for ip, node in _tunnel_ends(cluster) if ip == address), "")
-
-
-def tunnel_address(cluster: Connection, node: str) -> str:
-    """Return an address where the node's tunnels end; "" when unknown."""
-    return next(iter(tunnel_addresses(cluster, node)), "")
-
-
-def tunnel_types(cluster: Connection, node: str) -> set[str]:
-    """Return the types of a node's tunnels, such as geneve. Raises ClusterError kinds."""
-    rows = cluster.rows("sb", "Encap", ("type", "chassis_name"), max_age=120.0).value
-    names = {str(row["name"]) for row in _chassis(cluster) if row["hostname"] == node}
-    return {str(row["type"]) for row in rows if str(row["chassis_name"]) in names}
-
-
-def tunnel_addresses(cluster: Connection, node: str) -> list[str]:
-    """Return the addresses where the node's tunnels end. Raises ClusterError kinds."""
-    return [ip for ip, name in _tunnel_ends(cluster) if name == node]
-
-
-def node_names(cluster: Connection) -> dict[str, str]:
-    """Return UUID of a Chassis row -> name of the node. Raises ClusterError kinds."""
-    return {str(row["_uuid"]): str(row["hostname"]) for row in _chassis(cluster)}
-
-
-def networks_of(cluster: Connection, node: str) -> dict[str, str] | None:
-    """Return the physical networks of a node, each with its bridge (ovn-controller(8), ovn-bridge-mappings).
-
-    Returns None when that is unknown. Raises ClusterError kinds.
-    """
-    mappings = _settings(cluster, node).get("ovn-bridge-mappings")
-    pairs = (one.partition(":") for one in str(mappings).split(","))
-    return None if mappings is None else {network: bridge for network, _, bridge in pairs}
-
-
-def in_userspace(cluster: Connection, node: str) -> bool:
-    """Return whether ovs-vswitchd forwards a node's packets (DPDK), not the kernel. Raises ClusterError kinds."""
-    return _settings(cluster, node).get("datapath-type") == "netdev"
-
-
-def _settings(cluster: Connection, node: str) -> Mapping[str, object]:
-    """Return what a node's ovn-controller reports of its settings (ovn-sb(5), Chassis)."""
-    return next((row["other_config"] or {} for row in _chassis(cluster) if row["hostname"] == node), {})
-
-
-def _chassis(cluster: Connection) -> list[Row]:
-    return cluster.rows("sb", "Chassis", ("_uuid", "name", "hostname", "other_config"), max_age=120.0).value
-
-
-def _tunnel_ends(cluster: Connection) -> list[tuple[str, str]]:
-    """Return (address, node) of every tunnel end of the cluster."""
-    encaps = cluster.rows("sb", "Encap", ("ip", "chassis_name"), max_age=120.0).value
-    nodes = {str(row["name"]): str(row["hostname"]) for row in _chassis(cluster)}
-    return [(str(row["ip"]), nodes[name]) for row in encaps if (name := str(row["chassis_name"])) in nodes]

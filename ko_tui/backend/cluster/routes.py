@@ -6,7 +6,8 @@ import json
 import re
 from typing import NamedTuple
 
-from ko_tui.backend.cluster.connection import Connection, check
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.tool_errors import require_success
 from ko_tui.backend.source import Cancel, PodRef
 from ko_tui.util.regex import regex
 
@@ -14,7 +15,7 @@ from ko_tui.util.regex import regex
 NO_ROUTE = ("unreachable", "No route to host", "Invalid argument", "Permission denied")
 
 
-class Route(NamedTuple):
+class KernelRoute(NamedTuple):
     """``hop``: the address that must reply to ARP or NDP requests. ``source``: its own. All are "" without a route."""
 
     hop: str = ""
@@ -36,7 +37,7 @@ _UP = regex(r"[^\n]*[<,]UP[,>]")
 _ADDRESS = regex(r"^ +inet6? ([0-9a-f.:]+)", re.MULTILINE)
 
 
-def read_links(text: str) -> list[Link]:
+def parse_links(text: str) -> list[Link]:
     """Return the devices that ``ip link show`` or ``ip addr show`` printed."""
     parts = re.split(r"^(?=\d+: )", text, flags=re.MULTILINE)
     found = ((_LINK.match(part), part) for part in parts)
@@ -47,27 +48,29 @@ def read_links(text: str) -> list[Link]:
     ]
 
 
-def inside(netns: str, *argv: str) -> tuple[str, ...]:
+def in_netns(netns: str, *argv: str) -> tuple[str, ...]:
     """Return a command as it runs in a network namespace; "" is that of the container."""
     return ("nsenter", f"--net={netns}", *argv) if netns else argv
 
 
 def route_to(
-    cluster: Connection,
+    cluster: Cluster,
     pod: PodRef,
     target: str,
     *,
     source: str = "",
     netns: str = "",
     cancel: Cancel | None = None,
-) -> Route:
+) -> KernelRoute:
     """Return the route to an address in the network of a container, or in ``netns``. Raises ClusterError kinds.
 
     ``source``: the address of its own from which packets are sent, by which a rule may choose another table.
     """
-    argv = inside(netns, "ip", "-j", "route", "get", target, *(("from", source) if source else ()))
+    argv = in_netns(netns, "ip", "-j", "route", "get", target, *(("from", source) if source else ()))
     run = cluster.run(pod, argv, timeout=15, cancel=cancel)
-    if any(words in run.stderr for words in NO_ROUTE) or not check(run).stdout.strip():
-        return Route()
+    if any(words in run.stderr for words in NO_ROUTE) or not require_success(run).stdout.strip():
+        return KernelRoute()
     route = json.loads(run.stdout)[0]
-    return Route(str(route.get("gateway", target)), str(route.get("dev", "")), str(route.get("prefsrc", "")))
+    return KernelRoute(
+        str(route.get("gateway", target)), str(route.get("dev", "")), str(route.get("prefsrc", ""))
+    )

@@ -7,8 +7,8 @@ from collections.abc import Iterator, Sequence
 from functools import partial
 from typing import NamedTuple
 
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.endpoints import networks, within
+from ko_tui.backend.cluster.addresses import in_networks, parse_networks
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.catalog import text_for
 from ko_tui.ovn.explain.model import ExplainedStage
 from ko_tui.ovn.ovsdb.rows import many
@@ -35,19 +35,19 @@ class UnusedRoute(NamedTuple):
         """Return whether it is for a packet with these addresses, "src" and "dst"; a policy as far as it names some."""
         named = re.findall(r"ip[46]\.(src|dst) == ([\da-f.:/]+)", self.prefix)
         terms = named if self.why == "policy" else [(self.by, self.prefix)]
-        return bool(terms) and all(within(ends[side], prefix) for side, prefix in terms if side in ends)
+        return bool(terms) and all(in_networks(ends[side], prefix) for side, prefix in terms if side in ends)
 
     def text(self) -> str:
         """Return why it has no effect."""
         return text_for(f"cause.route_{self.why}", prefix=self.prefix, hop=self.hop)
 
 
-def unused_routes(cluster: Connection) -> Sequence[UnusedRoute]:
+def unused_routes(cluster: Cluster) -> Sequence[UnusedRoute]:
     """Return the routes that ovn-northd leaves out. Raises ClusterError kinds."""
-    return cluster.answers.get("unused routes", lambda: list(_unused(cluster)), max_age=MAX_AGE).value
+    return cluster.cache.get("unused routes", lambda: list(_unused(cluster)), max_age=MAX_AGE).value
 
 
-def _unused(cluster: Connection) -> Iterator[UnusedRoute]:
+def _unused(cluster: Cluster) -> Iterator[UnusedRoute]:
     rows = partial(cluster.rows, "nb", max_age=MAX_AGE)
     columns: tuple[str, ...] = (
         "_uuid",
@@ -76,25 +76,27 @@ def _unused(cluster: Connection) -> Iterator[UnusedRoute]:
             prefix = str(route["ip_prefix"])
             hop = str(route["nexthop"])
             why = "bfd" if set(many(route["bfd"])) - up else ""
-            if own and networks(hop) and not within(hop, near) and not many(route["output_port"]):
+            if own and parse_networks(hop) and not in_networks(hop, near) and not many(route["output_port"]):
                 why = "network"
-            elif networks(hop) and within(hop, cut_off):
+            elif parse_networks(hop) and in_networks(hop, cut_off):
                 why = "transit" if "ic-learned-route" in (route["external_ids"] or {}) else "switch"
             if why:
                 by = "src" if "src-ip" in many(route["policy"]) else "dst"
                 yield UnusedRoute(name, prefix, hop, why, int(prefix.partition("/")[2] or 128), by)
         for policy in filter(None, map(policies.get, many(router["policies"]) if own else ())):
-            for hop in (hop for hop in many(policy["nexthops"]) if networks(hop) and not within(hop, near)):
+            for hop in (
+                hop for hop in many(policy["nexthops"]) if parse_networks(hop) and not in_networks(hop, near)
+            ):
                 yield UnusedRoute(name, str(policy["match"]), hop, "policy", int(policy["priority"]))
 
 
-def unused_route(cluster: Connection, router: str, address: str) -> str:
+def why_route_unused(cluster: Cluster, router: str, address: str) -> str:
     """Return why a route to an address is not used; "" for none."""
     routes = (one for one in unused_routes(cluster) if one.router == router and one.why != "policy")
     return next((one.text() for one in routes if one.fits(dst=address)), "")
 
 
-def passed_over(cluster: Connection, stages: Sequence[ExplainedStage], **ends: str) -> Iterator[str]:
+def ignored_routes(cluster: Cluster, stages: Sequence[ExplainedStage], **ends: str) -> Iterator[str]:
     """Yield why routes and policies have no effect that would decide a packet's way. Raises ClusterError kinds."""
     ranks = {(one.datapath, True): one.stage.priority for one in stages if one.stage.name == "lr_in_policy"}
     for step in (one for one in stages if one.stage.name == "lr_in_ip_routing"):

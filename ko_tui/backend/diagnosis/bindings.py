@@ -11,26 +11,20 @@ from concurrent.futures import TimeoutError as NotReady
 from contextlib import suppress
 from functools import partial
 
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.endpoints import Endpoint, within
+from ko_tui.backend.cluster.addresses import in_networks
+from ko_tui.backend.cluster.chassis import bridge_mappings, in_userspace, node_names, tunnel_types
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.node_state import (
-    MOST_RECIRCULATIONS,
+    MAX_RECIRCULATIONS,
     allowed_recirculations,
     interfaces_down,
     lacks_ovn0,
     node_fault,
     uplinks_down,
 )
-from ko_tui.backend.cluster.policies import balanced_among, host_of
-from ko_tui.backend.cluster.port_bindings import (
-    MAX_AGE,
-    PortBindings,
-    in_userspace,
-    networks_of,
-    node_names,
-    port_bindings,
-    tunnel_types,
-)
+from ko_tui.backend.cluster.port_bindings import MAX_AGE, PortBindings, port_bindings
+from ko_tui.backend.cluster.services import host_of, load_balancer_backends
 from ko_tui.backend.trace.lookup import known_names, receiver
 from ko_tui.backend.trace.model import TracePlan
 from ko_tui.catalog import text_for
@@ -67,9 +61,9 @@ def finished(bindings: Future[PortBindings]) -> PortBindings:
         return PortBindings({})
 
 
-def read_bindings(cluster: Connection) -> PortBindings:
+def read_bindings(cluster: Cluster) -> PortBindings:
     """Return the cluster's port bindings, without any port when they cannot be read in time."""
-    known = cluster.answers.peek("port-bindings")
+    known = cluster.cache.peek("port-bindings")
     if cluster.live and (known is None or known.age > MAX_AGE):
         return finished(cluster.pool.submit(port_bindings, cluster))
     try:
@@ -78,7 +72,7 @@ def read_bindings(cluster: Connection) -> PortBindings:
         return PortBindings({})
 
 
-def stopped_node(cluster: Connection, plan: TracePlan, bindings: PortBindings) -> str:
+def stopped_node(cluster: Cluster, plan: TracePlan, bindings: PortBindings) -> str:
     """Return the node of an end whose chassis is gone: ovn-controller removes it when it is stopped; "" for none.
 
     The node keeps its flows, by which its pods still reach each other.
@@ -89,7 +83,7 @@ def stopped_node(cluster: Connection, plan: TracePlan, bindings: PortBindings) -
     return ""
 
 
-def stop_outside_of_flows(cluster: Connection, trace: Trace, plan: TracePlan, bindings: PortBindings) -> None:
+def stop_outside_of_flows(cluster: Cluster, trace: Trace, plan: TracePlan, bindings: PortBindings) -> None:
     """Change the verdict of a trace to dropped where its ports tell that, which ovn-trace does not see."""
     if not stopped_node(cluster, plan, bindings) or plan.source.node != plan.destination.node:
         stop_at_unbound_ports(trace, plan.packet.inport, bindings)
@@ -111,7 +105,7 @@ def stop_at_unbound_ports(trace: Trace, inport: str, bindings: PortBindings) -> 
             if bindings.is_unbound(end.port):
                 end.verdict = Verdict.DROPPED
                 end.reason = UNBOUND
-            elif (way_out := bindings.outward(end.port)) and (way_out, end.port) in ways:
+            elif (way_out := bindings.localnet_of_external(end.port)) and (way_out, end.port) in ways:
                 end.verdict = Verdict.DROPPED  # back to where it came from
                 end.reason = "loopback"
     trace.verdict = whole(trace)
@@ -129,7 +123,7 @@ def stop_where_misrouted(trace: Trace, plan: TracePlan, bindings: PortBindings) 
     outside = (way.startswith("node-") or way in bindings.networks for way in ways_out)
     if not ends or not all(outside) or plan.source.kind == "node" or ends[0].datapath == plan.source.switch:
         return
-    among = balanced_among(trace)
+    among = load_balancer_backends(trace)
     # without a load balancer a chosen endpoint has no effect
     chosen = (plan.lb_dst or among[0]) if among else ""
     address = host_of(chosen) or plan.packet.ip_dst
@@ -161,7 +155,7 @@ def _lost_between(trace: Trace, bindings: PortBindings) -> Outcome | None:
 
 
 def nodes_passed(
-    cluster: Connection, explained: ExplainedTrace, inport: str, bindings: PortBindings
+    cluster: Cluster, explained: ExplainedTrace, inport: str, bindings: PortBindings
 ) -> tuple[str, ...]:
     """Return the nodes that a packet passes, in order; () where they are not known. Set ``node`` of its stages.
 
@@ -207,7 +201,7 @@ def _place_stages(
 
 
 def _recirculated(
-    cluster: Connection, explained: ExplainedTrace, inport: str, bindings: PortBindings
+    cluster: Cluster, explained: ExplainedTrace, inport: str, bindings: PortBindings
 ) -> Diagnosis | None:
     """Return that a node with a datapath in userspace drops a packet because it recirculates too often there."""
     redirected = {port for _, port, is_gateway in explained.trace.passed if is_gateway}
@@ -220,13 +214,13 @@ def _recirculated(
         ways[-1][1].append(step.stage)
     for number, (chassis, stages) in enumerate(ways):
         count = recirculations(stages) + bool(number)  # once more for a packet out of a tunnel
-        node = node_names(cluster).get(chassis, "") if count > MOST_RECIRCULATIONS[0] else ""
+        node = node_names(cluster).get(chassis, "") if count > MAX_RECIRCULATIONS[0] else ""
         if not node or not in_userspace(cluster, node):
             continue
         allowed = allowed_recirculations(cluster, node)
-        if count > (allowed or MOST_RECIRCULATIONS[0]):
+        if count > (allowed or MAX_RECIRCULATIONS[0]):
             facts = {"node": node, "count": count}
-            if allowed or count > MOST_RECIRCULATIONS[1]:
+            if allowed or count > MAX_RECIRCULATIONS[1]:
                 return Diagnosis("recirculated", facts, Verdict.DROPPED)
             return Diagnosis("perhaps_recirculated", facts, Verdict.UNKNOWN)
     return None
@@ -236,7 +230,7 @@ def _recirculated(
 
 
 def diagnose_ports(
-    cluster: Connection, plan: TracePlan, explained: ExplainedTrace, bindings: PortBindings
+    cluster: Cluster, plan: TracePlan, explained: ExplainedTrace, bindings: PortBindings
 ) -> Diagnosis | None:
     """Return the first fact of a packet's ports that its flows do not tell; None when there is none."""
     outcome = main_outcome(explained.trace)
@@ -262,7 +256,7 @@ def diagnose_ports(
 
 
 def _without_chassis(
-    cluster: Connection, plan: TracePlan, outcome: Outcome, bindings: PortBindings
+    cluster: Cluster, plan: TracePlan, outcome: Outcome, bindings: PortBindings
 ) -> Diagnosis | None:
     """Return that the node of an end has no chassis. Other nodes have no tunnel to it."""
     node = stopped_node(cluster, plan, bindings)
@@ -278,14 +272,14 @@ def _kept_for_others(plan: TracePlan, outcome: Outcome, bindings: PortBindings) 
     """Return that only other nodes than its own may claim an unbound port, as after a migration that failed."""
     port = bindings.ports.get(outcome.port) if outcome.reason == UNBOUND else None
     end = next((one for one in (plan.source, plan.destination) if port and one.lsp == port.name), None)
-    if port is None or end is None or not (requested := port.kept_for(end.node)):
+    if port is None or end is None or not (requested := port.other_requested_hosts(end.node)):
         return None
     facts = {"end": end.key, "port": port.name, "node": end.node, "requested": requested}
     return Diagnosis("requested_chassis", facts, Verdict.DROPPED)
 
 
 def _shared(
-    cluster: Connection, plan: TracePlan, explained: ExplainedTrace, outcome: Outcome, bindings: PortBindings
+    cluster: Cluster, plan: TracePlan, explained: ExplainedTrace, outcome: Outcome, bindings: PortBindings
 ) -> Diagnosis | None:
     """Return that several ports of a switch have an address of the packet, so that chance decides who gets it."""
     packet = plan.packet
@@ -312,7 +306,7 @@ def _shared(
     return None
 
 
-def _on_other_node(cluster: Connection, plan: TracePlan, bindings: PortBindings) -> Diagnosis | None:
+def _on_other_node(cluster: Cluster, plan: TracePlan, bindings: PortBindings) -> Diagnosis | None:
     """Return that another node than a pod's own has claimed its port: an interface with its iface-id was left there."""
     names = node_names(cluster)
     for end in (plan.destination, plan.source):
@@ -325,7 +319,7 @@ def _on_other_node(cluster: Connection, plan: TracePlan, bindings: PortBindings)
 
 
 def _disabled(
-    cluster: Connection, plan: TracePlan, explained: ExplainedTrace, outcome: Outcome
+    cluster: Cluster, plan: TracePlan, explained: ExplainedTrace, outcome: Outcome
 ) -> Diagnosis | None:
     """Return that the receiver's port is disabled, for which a router has no MAC address, or the port of a router."""
     here = next((one.block for one in explained.stages if one.stage is outcome.stage), None)
@@ -368,7 +362,7 @@ def _without_router(plan: TracePlan, outcome: Outcome, bindings: PortBindings) -
     at_sender = outcome.stage is not None and outcome.stage.name == "ls_in_l2_unknown"
     end = plan.source if at_sender else plan.destination
     port = bindings.ports.get(end.lsp) if at_sender or outcome.reason == "resolve" else None
-    if port is None or within(plan.packet.ip_dst, plan.source.cidr) or bindings.way_out(end.lsp):
+    if port is None or in_networks(plan.packet.ip_dst, plan.source.cidr) or bindings.localnet_of(end.lsp):
         return None
     routed = any(one.datapath == port.datapath and one.peer for one in bindings.ports.values())
     return None if routed else Diagnosis("no_router", {"switch": end.switch}, Verdict.DROPPED)
@@ -378,18 +372,18 @@ def _nobody(explained: ExplainedTrace, outcome: Outcome, bindings: PortBindings)
     """Return that no port has the next hop of a router, on a switch where nothing else could reply."""
     hop = next_hop(outcome, explained.stages) if outcome.reason == "resolve" else ""
     here = next((one.block for one in explained.stages if one.stage is outcome.stage), None)
-    port = bindings.closed_to(here.inport, hop) if hop and here is not None else ""
+    port = bindings.dead_end_port(here.inport, hop) if hop and here is not None else ""
     return Diagnosis("nobody", {"target": hop, "port": port}, Verdict.DROPPED) if port else None
 
 
 def faulty_node(
-    cluster: Connection, plan: TracePlan, explained: ExplainedTrace, bindings: PortBindings
+    cluster: Cluster, plan: TracePlan, explained: ExplainedTrace, bindings: PortBindings
 ) -> Diagnosis | None:
     """Return why a node that a packet passes does not forward it, or is not the one of its ends; None when all do."""
     passed = nodes_passed(cluster, explained, plan.packet.inport, bindings)
     last = next(iter(explained.trace.outputs), "")
     # The nodes of an underlay subnet are connected by the physical network.
-    by_tunnel = len(passed) > 1 and last in bindings.ports and not bindings.way_out(last)
+    by_tunnel = len(passed) > 1 and last in bindings.ports and not bindings.localnet_of(last)
     nodes = dict.fromkeys((plan.source.node, *passed))
     faults = (node_fault(cluster, node, by_tunnel=by_tunnel) for node in nodes)
     to_node = (port.removeprefix("node-") for port in explained.trace.outputs if port.startswith("node-"))
@@ -414,7 +408,7 @@ def faulty_node(
 
 
 def _without_network(
-    cluster: Connection, plan: TracePlan, explained: ExplainedTrace, bindings: PortBindings
+    cluster: Cluster, plan: TracePlan, explained: ExplainedTrace, bindings: PortBindings
 ) -> Diagnosis | None:
     """Return that the node where a packet leaves has no bridge to the physical network of the port, or no NIC in it."""
     if explained.verdict not in (Verdict.DELIVERED, Verdict.CONTROLLER):
@@ -428,7 +422,7 @@ def _without_network(
 
 
 def cut_off(
-    cluster: Connection, source: Endpoint, node: str, way_out: str, bindings: PortBindings
+    cluster: Cluster, source: Endpoint, node: str, way_out: str, bindings: PortBindings
 ) -> Diagnosis | None:
     """Return why a node does not connect a switch to its physical network: another VLAN, no bridge, or no NIC in it.
 
@@ -436,10 +430,10 @@ def cut_off(
     """
     if (port := bindings.ports.get(way_out)) is None:
         return None
-    if way_out == bindings.way_out(source.lsp) and source.vlan not in ("", str(port.tag)):
+    if way_out == bindings.localnet_of(source.lsp) and source.vlan not in ("", str(port.tag)):
         facts = {"switch": source.switch, "tag": port.tag, "vlan": source.vlan, "port": way_out}
         return Diagnosis("other_vlan", facts, Verdict.DROPPED)
-    if (connected := networks_of(cluster, node)) is None:
+    if (connected := bridge_mappings(cluster, node)) is None:
         return None
     facts = {"node": node, "network": port.network}
     if port.network not in connected:
@@ -449,7 +443,7 @@ def cut_off(
 
 
 def _without_nat(
-    cluster: Connection, plan: TracePlan, explained: ExplainedTrace, bindings: PortBindings
+    cluster: Cluster, plan: TracePlan, explained: ExplainedTrace, bindings: PortBindings
 ) -> Diagnosis | None:
     """Return that a router does not translate a packet for or from outside, and whether it lacks a gateway node.
 
@@ -462,14 +456,16 @@ def _without_nat(
         (one.block for one in reversed(explained.stages) if one.stage.name.startswith("lr_out")), None
     )
     port = bindings.ports.get(left.outport.removeprefix("cr-")) if left is not None else None
-    if left is None or port is None or not bindings.way_out(port.name):
+    if left is None or port is None or not bindings.localnet_of(port.name):
         return None
     facts = {"port": port.name, "router": left.datapath, "address": packet.ip_dst}
     if f"cr-{port.name}" not in bindings.ports:
         routers = rows("Logical_Router", ("name", "nat")).value
         own = {uuid for row in routers if row["name"] == left.datapath for uuid in many(row["nat"])}
         for rule in rows("NAT", ("_uuid", "external_ip", "logical_ip")).value:
-            meant = packet.ip_dst == rule["external_ip"] or within(packet.ip_src, str(rule["logical_ip"]))
+            meant = packet.ip_dst == rule["external_ip"] or in_networks(
+                packet.ip_src, str(rule["logical_ip"])
+            )
             if rule["_uuid"] in own and meant:
                 return Diagnosis("no_gateway", facts, Verdict.DROPPED)
     own_address = explained.last_packet.get(f"ip{packet.family}.src") == packet.ip_src in plan.source.ips

@@ -15,22 +15,17 @@ from typing import Any
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.endpoints import Endpoint, within
-from ko_tui.backend.cluster.label_selectors import selector_words
-from ko_tui.backend.cluster.policies import (
-    KINDS,
-    WIDE,
-    balanced_among,
-    host_of,
-    kubernetes_owner,
-    namespace_labels,
-    selects,
-)
-from ko_tui.backend.cluster.static_routes import unused_route
+from ko_tui.backend.cluster.addresses import in_networks
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.kinds import CLUSTER_POLICY_KINDS, KINDS, kubernetes_owner
+from ko_tui.backend.cluster.label_selectors import format_selector, selector_matches
+from ko_tui.backend.cluster.policies import namespace_labels
+from ko_tui.backend.cluster.services import host_of, load_balancer_backends
+from ko_tui.backend.cluster.static_routes import why_route_unused
 from ko_tui.backend.diagnosis.endpoints import meant_for_node
 from ko_tui.backend.flows.logical import flow_objects
-from ko_tui.backend.source import PODS, NotFound
+from ko_tui.backend.source import PODS, NotFoundError
 from ko_tui.backend.trace.lookup import endpoint_of_port, known_names, owner_of_address
 from ko_tui.backend.trace.model import TracePlan, TraceResult
 from ko_tui.catalog import text_for
@@ -82,7 +77,7 @@ class Cause(Struct, frozen=True):
 
 
 def cause(
-    cluster: Connection, plan: TracePlan, explained: ExplainedTrace, with_end: bool | None = True
+    cluster: Cluster, plan: TracePlan, explained: ExplainedTrace, with_end: bool | None = True
 ) -> Cause:
     """Return the rule or route that decided, and the condition that fails.
 
@@ -98,7 +93,7 @@ def cause(
 class _Case(Struct, frozen=True):
     """A trace whose cause is looked for. The methods raise the source's errors."""
 
-    cluster: Connection
+    cluster: Cluster
     plan: TracePlan
     explained: ExplainedTrace
     with_end: bool | None
@@ -116,7 +111,7 @@ class _Case(Struct, frozen=True):
         stage = outcome.decided
         vpc = ObjectRef("Vpc", outcome.datapath)
         if outcome.reason == "no_route" and (
-            text := unused_route(self.cluster, outcome.datapath, self.plan.packet.ip_dst)
+            text := why_route_unused(self.cluster, outcome.datapath, self.plan.packet.ip_dst)
         ):
             return Cause(text, vpc)
         if outcome.verdict is not Verdict.DROPPED or stage is None or outcome.reason == "acl_default":
@@ -156,7 +151,7 @@ class _Case(Struct, frozen=True):
         if use == "acl_np_drop" and thing is not None and thing.kind == "NetworkPolicy":
             try:
                 rules = _spec(self.cluster, thing).get(direction) or []
-            except NotFound:
+            except NotFoundError:
                 return Cause(text_for("cause.left_over", name=thing.path))
             text = failed_rule(rules, peer, thing.namespace, direction, bool(self.with_end))
             dns = f" {text_for('cause.dns')}" if text and direction == "egress" and peer.port == "53" else ""
@@ -174,7 +169,7 @@ class _Case(Struct, frozen=True):
             by_hand = replace(row, owner=None) if row is not None and not spec.get("acls") else None
             return Cause(subnet_acl(spec, stage, subnet.name), by_hand or subnet)
         thing = kubernetes_owner(row) if row is not None else None
-        if thing is None or thing.kind not in dict(WIDE):
+        if thing is None or thing.kind not in dict(CLUSTER_POLICY_KINDS):
             return Cause()
         return Cause(denying_rule(_spec(self.cluster, thing), peer, direction), thing)
 
@@ -198,7 +193,7 @@ class _Case(Struct, frozen=True):
 
     def _labels_of(self, end: Endpoint) -> Mapping[str, str]:
         """Return the labels of a pod, at most a minute old. Without ``with_end`` many will be asked for."""
-        answers = self.cluster.answers
+        answers = self.cluster.cache
         source = self.cluster.source
         if self.with_end is None:
             return {}
@@ -251,11 +246,11 @@ def _with_endpoint(
     """Return a packet to a Service as it goes to the first endpoint, when ovn-trace did not choose one."""
     field = f"ip{plan.packet.family}.dst"
     port = f"{plan.packet.protocol}.dst"
-    ends = balanced_among(explained.trace) if packet.get(field) == UNKNOWN else ()
+    ends = load_balancer_backends(explained.trace) if packet.get(field) == UNKNOWN else ()
     return {**packet, field: host_of(ends[0]), port: ends[0].rpartition(":")[2]} if ends else packet
 
 
-def allowing_rule(cluster: Connection, plan: TracePlan, explained: ExplainedTrace) -> Cause:
+def allowing_rule(cluster: Cluster, plan: TracePlan, explained: ExplainedTrace) -> Cause:
     """Return the NetworkPolicy rule that let a delivered packet in, or that no policy blocks it."""
     names = known_names(cluster, plan.source, plan.destination)
     for step in reversed(explained.stages):
@@ -272,11 +267,11 @@ def allowing_rule(cluster: Connection, plan: TracePlan, explained: ExplainedTrac
     return Cause(text_for("cause.not_blocked"))
 
 
-def _spec(cluster: Connection, thing: ObjectRef) -> Spec:
+def _spec(cluster: Cluster, thing: ObjectRef) -> Spec:
     """Return the spec of an object, at most a minute old. Raises the source's errors."""
     resource = KINDS[thing.kind]
     ask = lambda: cluster.source.get(resource, thing.namespace, thing.name).spec  # noqa: E731
-    return cluster.answers.get(("spec", thing.kind, thing.path), ask, max_age=60.0).value
+    return cluster.cache.get(("spec", thing.kind, thing.path), ask, max_age=60.0).value
 
 
 # -- Which rule of a policy, security group, subnet or VPC stops a packet, in words --
@@ -356,7 +351,7 @@ def policy_words(kind: str, spec: Spec, namespace: str) -> tuple[str, list[str]]
         return "", rules
     if "subject" in spec:
         return _peer_words(_as_peers(spec["subject"])[0], ""), rules
-    labels = selector_words(spec.get("podSelector"))
+    labels = format_selector(spec.get("podSelector"))
     return text_for("cause.pods" if labels else "cause.all_pods", labels=labels, where=""), rules
 
 
@@ -373,15 +368,15 @@ def _facts(number: int, peers: Sequence[Spec], ports: Sequence[Spec], namespace:
 def is_peer(each: Spec, peer: Peer, namespace: str) -> bool:
     block = each.get("ipBlock")
     if block is not None:
-        excepted = any(within(peer.address, str(cidr)) for cidr in block.get("except") or [])
-        return within(peer.address, str(block.get("cidr"))) and not excepted
+        excepted = any(in_networks(peer.address, str(cidr)) for cidr in block.get("except") or [])
+        return in_networks(peer.address, str(block.get("cidr"))) and not excepted
     if peer.labels is None:
         return False
     of_namespace = each.get("namespaceSelector")
     if of_namespace is None and peer.namespace != namespace:
         return False
-    in_namespace = of_namespace is None or selects(of_namespace, peer.namespace_labels)
-    return in_namespace and selects(each.get("podSelector") or {}, peer.labels)
+    in_namespace = of_namespace is None or selector_matches(of_namespace, peer.namespace_labels)
+    return in_namespace and selector_matches(each.get("podSelector") or {}, peer.labels)
 
 
 def is_port(each: Spec, peer: Peer) -> bool | None:
@@ -409,14 +404,14 @@ def _peer_words(each: Spec, namespace: str) -> str:
         cidr = str(block["cidr"])
         excepted = ", ".join(map(str, block.get("except") or []))
         return text_for("cause.except", cidr=cidr, excepted=excepted) if excepted else cidr
-    pods = selector_words(each.get("podSelector"))
+    pods = format_selector(each.get("podSelector"))
     of_namespace = each.get("namespaceSelector")
     named = (of_namespace or {}).get("matchLabels") or {}
     if of_namespace is None:
         where = text_for("cause.in_namespace", namespace=namespace)
     elif set(named) == {NAMESPACE_NAME} and not of_namespace.get("matchExpressions"):
         where = text_for("cause.in_namespace", namespace=named[NAMESPACE_NAME])
-    elif selected := selector_words(of_namespace):
+    elif selected := format_selector(of_namespace):
         where = text_for("cause.in_namespaces", labels=selected)
     else:
         where = tr(" in any namespace")
@@ -434,7 +429,7 @@ def _has(peers: Sequence[Spec], peer: Peer, namespace: str) -> Iterator[str]:
                 yield text_for("cause.has_address", address=peer.address)
             continue
         of_namespace = each.get("namespaceSelector")
-        fits = of_namespace is None or selects(of_namespace, peer.namespace_labels)
+        fits = of_namespace is None or selector_matches(of_namespace, peer.namespace_labels)
         failed = {} if fits or of_namespace is None else of_namespace
         by_name = set(failed.get("matchLabels") or {}) == {NAMESPACE_NAME}
         if by_name or (of_namespace is None and peer.namespace != namespace):
@@ -538,7 +533,7 @@ def group_rules(specs: Mapping[str, Spec], peer: Peer, direction: str, with_end:
                 fits = peer.port.isdecimal() and int(low) <= int(peer.port) <= int(
                     rule.get("portRangeMax") or low
                 )
-            if only_allows and fits and "/" in remote and peer.address and within(peer.address, remote):
+            if only_allows and fits and "/" in remote and peer.address and in_networks(peer.address, remote):
                 return tr(
                     "SecurityGroup {names} allows this {direction}, but OVN does not apply the rule to the "
                     "port yet. Check the log of kube-ovn-controller.",
@@ -558,7 +553,7 @@ def private_subnet(spec: Spec, name: str, peer: Peer, target: str = "", with_end
     not among those to which they may connect."""
     cidr = str(spec.get("cidrBlock") or "")
     allowed = ", ".join([cidr, *map(str, spec.get("allowSubnets") or [])])
-    if target and within(peer.address, cidr) and not within(target, cidr):
+    if target and in_networks(peer.address, cidr) and not in_networks(target, cidr):
         return text_for("cause.private_subnet_out", name=name, allowed=allowed)
     text = text_for("cause.private_subnet", name=name, allowed=allowed)
     return text + (text_for("cause.not_among", address=peer.address) if with_end else "")
@@ -737,4 +732,4 @@ def _acl(end: Endpoint, outcome: Outcome, names: ObjectNames) -> Steps:
 
 def service_endpoints(result: TraceResult) -> Sequence[str]:
     """Return the endpoints that the Service's own flow chooses among."""
-    return result.balanced or balanced_among(result.explained.trace)
+    return result.balanced or load_balancer_backends(result.explained.trace)

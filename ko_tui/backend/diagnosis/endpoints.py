@@ -7,18 +7,26 @@ from contextlib import suppress
 from functools import partial
 from ipaddress import ip_address
 
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.endpoints import DEFAULT_VPC, Endpoint, networks, within
+from ko_tui.backend.cluster.addresses import in_networks, parse_networks
+from ko_tui.backend.cluster.chassis import in_userspace
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.node_state import device_to, lacks_ovn0
 from ko_tui.backend.cluster.pods import node_is_ready
-from ko_tui.backend.cluster.policies import balanced_among, host_of, offline_endpoints, stale_endpoints
-from ko_tui.backend.cluster.port_bindings import PortBindings, in_userspace
+from ko_tui.backend.cluster.port_bindings import PortBindings
+from ko_tui.backend.cluster.services import (
+    host_of,
+    load_balancer_backends,
+    offline_endpoints,
+    stale_endpoints,
+)
 from ko_tui.backend.diagnosis.bindings import diagnose_ports, faulty_node
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import NODES, SUBNETS
 from ko_tui.backend.trace.lookup import listed, receiver, service_ports
 from ko_tui.backend.trace.model import TracePlan
 from ko_tui.backend.trace.request import is_address
+from ko_tui.backend.views import DEFAULT_VPC
 from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
 from ko_tui.ovn.explain.model import Diagnosis, ExplainedTrace
@@ -35,9 +43,7 @@ _DHCP = ((68, 67), (546, 547))  # ports of client and server
 _LOAD_BALANCER_STAGES = ("ls_in_lb", "lr_in_dnat")
 
 
-def judge_ends(
-    cluster: Connection, plan: TracePlan, explained: ExplainedTrace, bindings: PortBindings
-) -> None:
+def judge_ends(cluster: Cluster, plan: TracePlan, explained: ExplainedTrace, bindings: PortBindings) -> None:
     """Add the first fact of both ends and their ports that tells more than the flows, and the verdict that it gives."""
     end = (
         ended(plan.destination)
@@ -61,7 +67,7 @@ def judge_ends(
 
 
 def _other_mac(
-    cluster: Connection, plan: TracePlan, explained: ExplainedTrace, bindings: PortBindings
+    cluster: Cluster, plan: TracePlan, explained: ExplainedTrace, bindings: PortBindings
 ) -> Diagnosis | None:
     """Return that the pod to which a packet goes has no logical port, or one with another MAC address."""
     address = explained.last_packet.get(f"ip{plan.packet.family}.dst", "")
@@ -78,14 +84,14 @@ def _other_mac(
     return Diagnosis("other_mac", facts, Verdict.DROPPED) if port.mac not in ("", end.mac) else None
 
 
-def _stale_endpoint(cluster: Connection, plan: TracePlan, explained: ExplainedTrace) -> Diagnosis | None:
+def _stale_endpoint(cluster: Cluster, plan: TracePlan, explained: ExplainedTrace) -> Diagnosis | None:
     """Return that a load balancer chose an endpoint that the Service has lost."""
     service = plan.destination
     address = explained.last_packet.get(f"ip{plan.packet.family}.dst", "")
     served = {(port.protocol, port.number) for port in service_ports(service)}
     if service.kind != "service" or (plan.packet.protocol, plan.packet.dst_port) not in served:
         return None
-    among = balanced_among(explained.trace)
+    among = load_balancer_backends(explained.trace)
     chosen = next((end for end in among if host_of(end) == address), plan.lb_dst)
     if not chosen or not stale_endpoints(cluster, service.namespace, service.name, [chosen]):
         return None
@@ -93,7 +99,7 @@ def _stale_endpoint(cluster: Connection, plan: TracePlan, explained: ExplainedTr
 
 
 def _own_hop(
-    cluster: Connection, plan: TracePlan, explained: ExplainedTrace, bindings: PortBindings
+    cluster: Cluster, plan: TracePlan, explained: ExplainedTrace, bindings: PortBindings
 ) -> Diagnosis | None:
     """Return that the next hop of a router is its own address, so that the packet is lost.
 
@@ -122,7 +128,7 @@ def _own_hop(
     return Diagnosis("own_hop", facts, Verdict.DROPPED)
 
 
-def _offline(cluster: Connection, plan: TracePlan, explained: ExplainedTrace) -> Diagnosis | None:
+def _offline(cluster: Cluster, plan: TracePlan, explained: ExplainedTrace) -> Diagnosis | None:
     """Return that OVN's own health check has taken out the endpoints of a Service, and none is left."""
     outcome = main_outcome(explained.trace)
     service = plan.destination
@@ -133,7 +139,7 @@ def _offline(cluster: Connection, plan: TracePlan, explained: ExplainedTrace) ->
     return None
 
 
-def _for_clients_outside(cluster: Connection, plan: TracePlan, explained: ExplainedTrace) -> Diagnosis | None:
+def _for_clients_outside(cluster: Cluster, plan: TracePlan, explained: ExplainedTrace) -> Diagnosis | None:
     """Return that a load balancer of a router does not serve the pods behind it, which get replies from its endpoints.
 
     A router with a gateway port translates back only replies that leave by it (ovn-northd(8), lr_out_undnat).
@@ -172,7 +178,7 @@ def verdict_of_ends(plan: TracePlan) -> Diagnosis | None:
     return end if end is not None and end.verdict is not None else None
 
 
-def judge_affinity(cluster: Connection, plan: TracePlan, explained: ExplainedTrace) -> None:
+def judge_affinity(cluster: Cluster, plan: TracePlan, explained: ExplainedTrace) -> None:
     """Add that only later connections of a client arrive, to a Service with session affinity.
 
     The first packet selects an endpoint and is dropped. A datapath in userspace drops its repeats as well.
@@ -191,7 +197,7 @@ def conclude(explained: ExplainedTrace, end: Diagnosis | None) -> None:
         explained.headline = explained.reason = end.text()
 
 
-def _by_kernel(cluster: Connection, plan: TracePlan, explained: ExplainedTrace) -> Diagnosis | None:
+def _by_kernel(cluster: Cluster, plan: TracePlan, explained: ExplainedTrace) -> Diagnosis | None:
     """Return that a real packet, or its reply, leaves by another port: the sender's kernel decides that."""
     source = plan.source
     destination = plan.destination
@@ -200,7 +206,7 @@ def _by_kernel(cluster: Connection, plan: TracePlan, explained: ExplainedTrace) 
         return None  # sent by a certain port, not by a route
     values: dict[str, object] = {"place": source.key, "address": address}
     if source.kind == "node":
-        to_node = (destination.kind == "node" or destination.host_network) and not within(
+        to_node = (destination.kind == "node" or destination.host_network) and not in_networks(
             address, source.cidr
         )
         elsewhere = to_node or (
@@ -210,7 +216,7 @@ def _by_kernel(cluster: Connection, plan: TracePlan, explained: ExplainedTrace) 
             return Diagnosis("no_ovn0", {"node": source.node}, Verdict.DROPPED)
         if elsewhere:
             return Diagnosis("node_sends", values, Verdict.LEFT)
-    if source.kind == "attachment" and not within(address, source.cidr):
+    if source.kind == "attachment" and not in_networks(address, source.cidr):
         return Diagnosis("nic_sends", values, Verdict.UNKNOWN if explained.arrives else None)
     end = next((o for o in explained.outcomes if o.verdict is Verdict.DELIVERED and not o.port_type), None)
     if end is None or end.datapath == source.switch or ".ovn" not in end.port:
@@ -241,7 +247,9 @@ def _diagnose(plan: TracePlan, explained: ExplainedTrace) -> Diagnosis | None:
     passed = {stage.datapath for stage in explained.stages}
     apart = source.vpc != destination.vpc and passed.isdisjoint((destination.vpc, destination.switch))
     if destination.lsp and source.vpc and destination.vpc and apart and not arrived:
-        overlap = any(a.overlaps(b) for a in networks(source.cidr) for b in networks(destination.cidr))
+        overlap = any(
+            a.overlaps(b) for a in parse_networks(source.cidr) for b in parse_networks(destination.cidr)
+        )
         facts = {**values, "vpc": destination.vpc, "here": source.vpc}
         facts["connect"] = text_for("next.overlapping_vpcs" if overlap else "next.peering")
         return Diagnosis("other_vpc", facts, Verdict.DROPPED)
@@ -277,7 +285,7 @@ def _leaves(plan: TracePlan, explained: ExplainedTrace) -> Diagnosis | None:
     return Diagnosis("leaves", {"port": ports[0], "address": address}, Verdict.LEFT)
 
 
-def _behind_nodes(cluster: Connection, plan: TracePlan, explained: ExplainedTrace) -> Diagnosis | None:
+def _behind_nodes(cluster: Cluster, plan: TracePlan, explained: ExplainedTrace) -> Diagnosis | None:
     """Return that a packet leaves to a physical network for a pod that has its node's address there (natOutgoing)."""
     address = explained.last_packet.get(f"ip{plan.packet.family}.dst", "")
     if not address or not _ways_out(explained)[1] or plan.destination.vpc not in ("", plan.source.vpc):
@@ -287,7 +295,7 @@ def _behind_nodes(cluster: Connection, plan: TracePlan, explained: ExplainedTrac
         hidden = subnet.spec.get("natOutgoing") and not (
             subnet.spec.get("vlan") or subnet.annotations.get(BGP)
         )
-        if here and hidden and within(address, str(subnet.spec.get("cidrBlock") or "")):
+        if here and hidden and in_networks(address, str(subnet.spec.get("cidrBlock") or "")):
             facts = {"address": address, "subnet": subnet.name, "switch": plan.source.switch}
             return Diagnosis("behind_nodes", facts, Verdict.DROPPED)
     return None
@@ -300,13 +308,13 @@ def _ways_out(explained: ExplainedTrace) -> tuple[bool, bool]:
     return all(port.startswith("node-") for port in ports), types == {"localnet"}
 
 
-def on_lost_node(cluster: Connection, end: Endpoint) -> Diagnosis | None:
+def on_lost_node(cluster: Cluster, end: Endpoint) -> Diagnosis | None:
     """Return that it is not known whether a pod responds, since neither it nor its node is ready; None otherwise."""
     if end.ready or not end.node or end.kind not in ("pod", "vm", "attachment"):
         return None
     with suppress(KoError):
         ask = partial(cluster.source.get, NODES, "", end.node)
-        if not node_is_ready(cluster.answers.get(("node", end.node), ask, max_age=10.0).value):
+        if not node_is_ready(cluster.cache.get(("node", end.node), ask, max_age=10.0).value):
             return Diagnosis("node_lost", {"end": end.key, "node": end.node}, Verdict.UNKNOWN)
     return None
 
@@ -325,11 +333,11 @@ def meant_for_node(explained: ExplainedTrace) -> bool:
     )
 
 
-def _subnets(cluster: Connection) -> Sequence[KubeObject]:
-    return cluster.answers.get("listed-subnets", lambda: listed(cluster, SUBNETS), max_age=10.0).value
+def _subnets(cluster: Cluster) -> Sequence[KubeObject]:
+    return cluster.cache.get("listed-subnets", lambda: listed(cluster, SUBNETS), max_age=10.0).value
 
 
-def _node_has_route(cluster: Connection, node: str, address: str) -> bool | None:
+def _node_has_route(cluster: Cluster, node: str, address: str) -> bool | None:
     """Return whether a node has a route by ovn0 to an address; None when that is unknown.
 
     Kube-OVN makes one for the ready overlay subnets of the default VPC (kube-ovn pkg/daemon, reconcileRouters).
@@ -343,7 +351,7 @@ def _node_has_route(cluster: Connection, node: str, address: str) -> bool | None
         if subnet.spec.get("vpc", DEFAULT_VPC) == DEFAULT_VPC
         and (not subnet.spec.get("vlan") or subnet.spec.get("logicalGateway"))
     )
-    return any(within(address, cidr) for cidr in by_ovn0) if subnets else None
+    return any(in_networks(address, cidr) for cidr in by_ovn0) if subnets else None
 
 
 def reason_key(explained: ExplainedTrace) -> str:
@@ -384,7 +392,11 @@ def _service(plan: TracePlan, explained: ExplainedTrace, values: dict[str, objec
         return Diagnosis("service_ping", {**values, "port": listed or "tcp 80"}, left)
     if "new" not in (packet.ct or ("new",))[0]:
         return Diagnosis("known_connection", values)
-    if packet.protocol in PORT_PROTOCOLS and port not in ports and not balanced_among(explained.trace):
+    if (
+        packet.protocol in PORT_PROTOCOLS
+        and port not in ports
+        and not load_balancer_backends(explained.trace)
+    ):
         return Diagnosis("not_served", {**values, "port": port, "ports": listed}, Verdict.DROPPED)
     stages = [step.stage for step in explained.stages if step.stage.name in _LOAD_BALANCER_STAGES]
     passed = {step.datapath for step in explained.stages}

@@ -15,20 +15,28 @@ from typing import Any
 
 from msgspec import Struct, field
 
-from ko_tui.backend.cluster.all_nodes import ask_all, run_or_late
-from ko_tui.backend.cluster.connection import Connection, ToolFailed, check
+from ko_tui.backend.cluster.all_nodes import map_parallel, run_unless_late
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import service_endpoint
 from ko_tui.backend.cluster.pods import OVS_LABELS, node_of
-from ko_tui.backend.cluster.port_bindings import switch_ports
 from ko_tui.backend.cluster.runner import CommandRun
-from ko_tui.backend.cluster.static_routes import unused_route
+from ko_tui.backend.cluster.static_routes import why_route_unused
+from ko_tui.backend.cluster.switch_ports import switch_ports
+from ko_tui.backend.cluster.tool_errors import ToolFailedError, require_success
 from ko_tui.backend.diagnosis.cause import rules_in_words
 from ko_tui.backend.flows.logical import Datapath, NorthboundRows, datapaths, flow_rows
 from ko_tui.backend.flows.openflow import dump_flows, port_names
-from ko_tui.backend.guard.check import STRICT
+from ko_tui.backend.guard.modes import STRICT
 from ko_tui.backend.guard.tables import ALL_FLOWS, COMPLETE, DROP_ACTIONS, DROPPING, OWN_FLOWS
 from ko_tui.backend.inventory.whois import selected_pods
-from ko_tui.backend.source import NETWORK_POLICIES, SERVICES, Cancel, CouldNotStart, Forbidden, NotInSnapshot
+from ko_tui.backend.source import (
+    NETWORK_POLICIES,
+    SERVICES,
+    Cancel,
+    ForbiddenError,
+    NotInSnapshotError,
+    ProgramStartError,
+)
 from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
@@ -168,7 +176,7 @@ class Drops(Struct):
 
 
 def look(
-    cluster: Connection,
+    cluster: Cluster,
     before: Drops | None = None,
     *,
     only: Collection[str] = (),
@@ -176,7 +184,8 @@ def look(
 ) -> Drops:
     """Read the drop counters of every node, or ``only`` of some; with ``before``, the last look, also their growth.
 
-    A node that cannot be read is listed in ``failed``. Raises NotInSnapshot for a saved cluster without flows, and the
+    A node that cannot be read is listed in ``failed``. Raises NotInSnapshotError for a saved cluster without flows,
+    and the
     errors of listing the pods.
     """
     nodes = sorted(only or {node_of(pod) for pod in cluster.app_pods(*OVS_LABELS)} - {""})
@@ -188,19 +197,19 @@ def look(
     if cancel is not None:
         cancel.on_cancel(late.cancel)
     read = lambda node: read_node(cluster, node, drops.readings.get(node), late)  # noqa: E731
-    for node, answer in ask_all(nodes, read, cancel=cancel, late=late):
+    for node, answer in map_parallel(nodes, read, cancel=cancel, late=late):
         if isinstance(answer, KoError):
             drops.failed[node] = answer.what
         else:
             fresh[node] = answer
     if not fresh and not cluster.live:
         if cluster.is_past:
-            raise NotInSnapshot(
+            raise NotInSnapshotError(
                 tr("Only OVN's databases are recorded for an earlier time."),
                 tr("Type :at to return to now."),
                 title=tr("Not recorded"),
             )
-        raise NotInSnapshot(
+        raise NotInSnapshotError(
             tr("This snapshot has no OpenFlow flows, so no drop counters."),
             tr(
                 "Save it again with a user that may run commands in the Open vSwitch pods: ko-tui snapshot save"
@@ -221,17 +230,17 @@ def look(
     return drops
 
 
-def read_node(cluster: Connection, node: str, before: Reading | None, late: Cancel) -> Reading:
+def read_node(cluster: Cluster, node: str, before: Reading | None, late: Cancel) -> Reading:
     """Return the flows of a node that have dropped packets."""
-    known: _Known = cluster.answers.get(KNOWN, _Known, max_age=math.inf).value
+    known: _Known = cluster.cache.get(KNOWN, _Known, max_age=math.inf).value
     if cluster.live and not known.no_filter and cluster.options.mode != STRICT:
         selection = _selection(before)
         try:
             argv = (*DROPPING, selection)
-            run = run_or_late(cluster, cluster.ovs(node), argv, timeout=DUMP_SECONDS, late=late)
+            run = run_unless_late(cluster, cluster.ovs(node), argv, timeout=DUMP_SECONDS, late=late)
             if run.exit_code != NOT_FOUND and _NO_PROGRAM.search(run.stderr) is None:
                 return _filtered(run, selection, before)
-        except (Forbidden, CouldNotStart):
+        except (ForbiddenError, ProgramStartError):
             pass  # an admission policy of an older ko-tui, an image without a shell
         known.no_filter = True
     dump = dump_flows(cluster, node, named=False, cancel=late)
@@ -253,11 +262,13 @@ def _selection(before: Reading | None) -> str:
 
 
 def _filtered(run: CommandRun, selection: str, before: Reading | None) -> Reading:
-    """Return a reading from the output of DROPPING. Raises ToolFailed when it is not complete."""
+    """Return a reading from the output of DROPPING. Raises ToolFailedError when it is not complete."""
     lines = run.stdout.splitlines()
     if not COMPLETE.issubset(lines):
-        check(run)
-        raise ToolFailed(tr("ovs-ofctl in {pod} ended early: {why}", pod=run.pod, why=run.stderr.strip()))
+        require_success(run)
+        raise ToolFailedError(
+            tr("ovs-ofctl in {pod} ended early: {why}", pod=run.pod, why=run.stderr.strip())
+        )
     printed = map(parse_line, (line for line in lines if "actions=" in line))
     flows = _by_key(filter(drops_packets, printed))
     selected = frozenset(line for line in lines if _SELECTOR.fullmatch(line))
@@ -395,9 +406,9 @@ class DropDetails(Struct, frozen=True):
     addresses: tuple[str, ...] = ()
 
 
-def drop_details(cluster: Connection, cookie: str, owner: ObjectRef | None) -> DropDetails:
+def drop_details(cluster: Cluster, cookie: str, owner: ObjectRef | None) -> DropDetails:
     """Return the rule behind a drop, given the flow's cookie and its object. Raises the errors of the source."""
-    known: _Known = cluster.answers.get(KNOWN, _Known, max_age=math.inf).value
+    known: _Known = cluster.cache.get(KNOWN, _Known, max_age=math.inf).value
     row = known.flows.get(cookie)
     flow = None
     stage = ""
@@ -422,7 +433,7 @@ def drop_details(cluster: Connection, cookie: str, owner: ObjectRef | None) -> D
 _SERVED = regex(r"\b(tcp|udp|sctp)\.dst == (\d+)")
 
 
-def packet_words(cluster: Connection, drop: Drop) -> str:
+def packet_words(cluster: Cluster, drop: Drop) -> str:
     """Return what the match of a drop tells of a packet, for the trace form: ``only to prod/api tcp 80``, or "".
 
     Raises the errors of the source.
@@ -494,11 +505,11 @@ class _Known(Struct):
 class Rules:
     """The rules behind flows. What the databases say of a cookie is asked once: a row with that UUID never changes."""
 
-    def __init__(self, cluster: Connection) -> None:
+    def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
         self._datapaths: dict[int, Datapath] = {}
         self._owners: dict[str, ObjectRef | None] = {}
-        known: _Known = cluster.answers.get(KNOWN, _Known, max_age=math.inf).value
+        known: _Known = cluster.cache.get(KNOWN, _Known, max_age=math.inf).value
         self._flows = known.flows
         self._ports = known.ports
 
@@ -596,7 +607,7 @@ class Rules:
         text = reason_text(outcome, (), ObjectNames())
         if key == "no_route":
             with suppress(KoError):  # the addresses are not known: any of them has a default route
-                text = unused_route(self._cluster, place, "0.0.0.0") or text
+                text = why_route_unused(self._cluster, place, "0.0.0.0") or text
         owner = self._exact_owner(flow, match, key, datapath) or self._owners.get(flow.cookie)
         if owner is None or (owner.owner or owner).kind in ("Subnet", "Vpc"):
             # Equal flows of several datapaths are one, with the hint of only one of them.
@@ -643,7 +654,7 @@ def _stage(row: Row) -> str:
     return str((row["external_ids"] or {}).get("stage-name", ""))
 
 
-def services_by_address(cluster: Connection) -> Mapping[str, ObjectRef]:
+def services_by_address(cluster: Cluster) -> Mapping[str, ObjectRef]:
     """Return the Services by each of their addresses, at most a minute old. Raises ClusterError kinds."""
 
     def ask() -> dict[str, ObjectRef]:
@@ -651,7 +662,7 @@ def services_by_address(cluster: Connection) -> Mapping[str, ObjectRef]:
         things = [(end, ObjectRef("Service", end.name, namespace=end.namespace)) for end in ends]
         return {address: thing for end, thing in things for address in (*end.ips, *end.outside)}
 
-    return cluster.answers.get("services by address", ask, max_age=60).value
+    return cluster.cache.get("services by address", ask, max_age=60).value
 
 
 def _is_known(owner: ObjectRef | None) -> bool:

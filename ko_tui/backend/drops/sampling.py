@@ -17,11 +17,13 @@ from typing import Any
 from msgspec import Struct, field
 
 from ko_tui.backend.cluster.all_nodes import PARALLEL
-from ko_tui.backend.cluster.connection import Connection, ToolFailed
-from ko_tui.backend.cluster.endpoints import Endpoint, Inventory
-from ko_tui.backend.cluster.long_running import failure, long_command, run_long
+from ko_tui.backend.cluster.background import background_work
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.inventory import Inventory
+from ko_tui.backend.cluster.long_running import describe_failure, long_command, run_long
 from ko_tui.backend.cluster.pods import CNI
-from ko_tui.backend.cluster.unasked import unasked
+from ko_tui.backend.cluster.tool_errors import ToolFailedError
 from ko_tui.backend.drops.counters import (
     CARRIED_OUT,
     DENY_ALL,
@@ -197,7 +199,7 @@ class DroppedPacket(Struct, frozen=True):
 class PacketNames:
     """Gives samples their names: the ends from the inventory, the rules as the drop counters have them."""
 
-    def __init__(self, cluster: Connection) -> None:
+    def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
         self._rules = Rules(cluster)
         self._known: dict[tuple[str, int, int], Rule] = {}
@@ -296,7 +298,7 @@ class PacketNames:
                 engine="local",
             )
             self._traced[key] = None
-            with suppress(KoError), unasked():
+            with suppress(KoError), background_work():
                 self._traced[key] = self._trace(request, sample, stage)
         return self._traced[key]
 
@@ -369,7 +371,7 @@ class Watched(Struct):
 class _Listeners:
     """One listener a node, each in a thread of its own."""
 
-    def __init__(self, cluster: Connection, nodes: Sequence[str], seconds: int) -> None:
+    def __init__(self, cluster: Cluster, nodes: Sequence[str], seconds: int) -> None:
         self._cluster = cluster
         self._seconds = seconds
         self._over = Cancel()
@@ -402,7 +404,7 @@ class _Listeners:
         try:
             pod = self._cluster.ovs(stream.node)
             command = long_command(LISTENER, self._seconds)
-            why = failure(
+            why = describe_failure(
                 run_long(self._cluster, pod, command, cancel=self._over, on_stdout=take, writes=True)
             )
         except KoError as error:
@@ -457,7 +459,7 @@ class _Listeners:
 
 
 def watch_packets(
-    cluster: Connection,
+    cluster: Cluster,
     plan: SamplingPlan,
     *,
     cancel: Cancel,
@@ -583,7 +585,7 @@ class AclSample(Struct, frozen=True):
         }
 
 
-def decode_acl_sample(cluster: Connection, text: str) -> AclSample:
+def decode_acl_sample(cluster: Cluster, text: str) -> AclSample:
     """Return what a sample's cookie or metadata stands for, given as decimal or 0x number. Raises UsageError.
 
     A cookie holds, from its highest bits: 8 of the application, 24 of the datapath's key, 32 of metadata.
@@ -603,7 +605,7 @@ def decode_acl_sample(cluster: Connection, text: str) -> AclSample:
     places = {each.tunnel_key: each.name for each in datapaths(cluster).value} if key else {}
     acl = None
     apps = list[Row]()
-    with suppress(ToolFailed, UsageError):  # OVN before 24.09 has no such tables
+    with suppress(ToolFailedError, UsageError):  # OVN before 24.09 has no such tables
         apps = cluster.rows("nb", "Sampling_App", ("id", "type")).value
         acl = _sampled_acl(cluster, metadata)
     named = next((str(app["type"]) for app in apps if int(app["id"]) == application), "")
@@ -616,7 +618,7 @@ def decode_acl_sample(cluster: Connection, text: str) -> AclSample:
     return AclSample(metadata, application, named, places.get(key, ""), acl, rule)
 
 
-def _sampled_acl(cluster: Connection, metadata: int) -> ObjectRef | None:
+def _sampled_acl(cluster: Cluster, metadata: int) -> ObjectRef | None:
     northbound = NorthboundRows(cluster)
     for row in cluster.rows("nb", "Sample", ("_uuid",), where=(f"metadata={metadata}",)).value:
         for column in ("sample_new", "sample_est"):
@@ -626,9 +628,7 @@ def _sampled_acl(cluster: Connection, metadata: int) -> ObjectRef | None:
     return None
 
 
-def listen_to_acls(
-    cluster: Connection, node: str, *, cancel: Cancel, on_cookie: Callable[[str], None]
-) -> None:
+def listen_to_acls(cluster: Cluster, node: str, *, cancel: Cancel, on_cookie: Callable[[str], None]) -> None:
     """Give the cookie of each sample of a node's ACLs to ``on_cookie``. Raises ClusterError kinds."""
     daemons = cluster.source.get(DAEMONSETS, cluster.namespace, CNI)
     containers = ((daemons.spec.get("template") or {}).get("spec") or {}).get("containers") or []
@@ -653,7 +653,7 @@ def listen_to_acls(
 
     argv = (ACL_LISTENER, "listen", f"--group-id={group}")
     run = run_long(cluster, cluster.cni(node), long_command(argv, MAX_SECONDS), cancel=cancel, on_stdout=take)
-    if why := failure(run):
+    if why := describe_failure(run):
         raise ClusterError(
             tr("No samples from node {node}: {why}", node=node, why=why),
             tr("They need Open vSwitch 3.4 and a kernel with psample. ko-tui drops --packets does not."),

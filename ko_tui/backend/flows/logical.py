@@ -10,10 +10,12 @@ from typing import TYPE_CHECKING, Literal
 
 from msgspec import Struct
 
-from ko_tui.backend.cluster.connection import Answer, Connection, check
+from ko_tui.backend.cluster.cache import Cached
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.database_size import is_large
-from ko_tui.backend.cluster.endpoints import names_of
-from ko_tui.backend.cluster.pods import Leader
+from ko_tui.backend.cluster.leader import DatabaseLeader
+from ko_tui.backend.cluster.tool_errors import require_success
+from ko_tui.backend.cluster.trace_names import trace_names
 from ko_tui.backend.source import Cancel
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.i18n import tr
@@ -47,7 +49,7 @@ class Datapath(Struct, frozen=True):
     kubernetes: str = ""  # "Subnet ovn-default", "Vpc ovn-cluster"
 
 
-def datapaths(cluster: Connection, max_age: float = 60.0) -> Answer[list[Datapath]]:
+def datapaths(cluster: Cluster, max_age: float = 60.0) -> Cached[list[Datapath]]:
     """Return every datapath, switches first; an answer younger than ``max_age`` seconds is used again."""
 
     def ask() -> list[Datapath]:
@@ -61,7 +63,7 @@ def datapaths(cluster: Connection, max_age: float = 60.0) -> Answer[list[Datapat
             datapaths.append(Datapath(name, str(row["_uuid"]), kind, int(row["tunnel_key"] or 0), kubernetes))
         return sorted(datapaths, key=lambda d: (d.kind == "router", _natural(d.name)))
 
-    return cluster.answers.get("datapaths", ask, max_age=max_age)
+    return cluster.cache.get("datapaths", ask, max_age=max_age)
 
 
 def _natural(name: str) -> list[str | int]:
@@ -72,14 +74,14 @@ def _natural(name: str) -> list[str | int]:
 Known = tuple[OvnVersion | None, ObjectNames | None, dict[str, ObjectRef]]
 
 
-def known_of(cluster: Connection, text: str) -> Known:
+def known_of(cluster: Cluster, text: str) -> Known:
     """Return the cluster's OVN release, its names, and the objects that words of a text stand for, as far as known."""
     with suppress(TimeoutError):  # a text is also explained while the cluster does not respond
         return cluster.pool.submit(_known, cluster, text).result(NAMES_SECONDS if cluster.live else None)
     return None, None, {}
 
 
-def _known(cluster: Connection, text: str) -> Known:
+def _known(cluster: Cluster, text: str) -> Known:
     version = None
     names = None
     found = dict[str, ObjectRef | None]()
@@ -88,7 +90,7 @@ def _known(cluster: Connection, text: str) -> Known:
         for row in cluster.rows("sb", "SB_Global", ("options",), max_age=OWNER_AGE).value:
             version = known_release((row["options"] or {}).get("northd_internal_version", ""))
     with suppress(KoError):
-        names = names_of(cluster.inventory().endpoints)
+        names = trace_names(cluster.inventory().endpoints)
         rows = NorthboundRows(cluster)
         found |= {word: names.addresses.get(word) or names.ports.get(word) for word in words}
         uuids = [word for word in words if _UUID.fullmatch(word)][:UUIDS_AT_ONCE]
@@ -106,7 +108,7 @@ def _known(cluster: Connection, text: str) -> Known:
     return version, names, {word: one for word, one in found.items() if one and owner_label(one)}
 
 
-def flow_counts(cluster: Connection, max_age: float = 120.0) -> Answer[dict[str, int]]:
+def flow_counts(cluster: Cluster, max_age: float = 120.0) -> Cached[dict[str, int]]:
     """Return datapath UUID -> number of logical flows; an answer younger than ``max_age`` seconds is used again.
 
     Raises ClusterError kinds, also for a large cluster: its flows are not counted.
@@ -129,18 +131,18 @@ def flow_counts(cluster: Connection, max_age: float = 120.0) -> Answer[dict[str,
         )
         counts: Counter[str] = Counter()
         datapath = ""
-        for line in check(run).stdout.splitlines():
+        for line in require_success(run).stdout.splitlines():
             if (header := _HEADER.match(line)) is not None:
                 datapath = header["uuid"]
             elif (count := _COUNT.match(line)) is not None and datapath:
                 counts[datapath] += int(count["count"])
         return dict(counts)
 
-    return cluster.answers.get("flow-counts", ask, max_age=max_age)
+    return cluster.cache.get("flow-counts", ask, max_age=max_age)
 
 
 def load_flows(
-    cluster: Connection,
+    cluster: Cluster,
     datapath: str,
     *,
     cancel: Cancel | None = None,
@@ -153,7 +155,7 @@ def load_flows(
     size = 0
     database = _whole_database(cluster, cancel)
     if database is not None:
-        from ko_tui.backend.cluster.saved_tools import lflow_list
+        from ko_tui.backend.cluster.saved_lflows import lflow_list
 
         store.feed("".join(lflow_list(database, [*filter(None, [datapath])], uuids=True)).encode())
         store.finish()
@@ -178,13 +180,13 @@ def load_flows(
         on_stdout=take,
         begin=begin,
     )
-    check(run)
+    require_success(run)
     store.finish()
     return store
 
 
 def flow_rows(
-    cluster: Connection,
+    cluster: Cluster,
     uuids: Sequence[str],
     columns: Sequence[str],
     table: str = "Logical_Flow",
@@ -210,18 +212,18 @@ def flow_rows(
         argv = (*words, *uuids[start : start + UUIDS_AT_ONCE])
         argv_for = lambda leader, words=argv: _sbctl(leader, ROWS_SECONDS, *words)  # noqa: E731
         run, _ = cluster.run_on_leader("sb", argv_for, timeout=ROWS_SECONDS + 5)
-        rows += parse_table(check(run).stdout)
+        rows += parse_table(require_success(run).stdout)
     return [row for row in rows if str(row["_uuid"])[:8] in prefixes]
 
 
-def _sbctl(leader: Leader, seconds: int, *words: str) -> tuple[str, ...]:
+def _sbctl(leader: DatabaseLeader, seconds: int, *words: str) -> tuple[str, ...]:
     return ("ovn-sbctl", f"--timeout={seconds}", *(() if leader.certain else ("--no-leader-only",)), *words)
 
 
 # -- where ovn-sbctl cannot be asked: the flows from the contents of the database, in the form of lflow-list --
 
 
-def _whole_database(cluster: Connection, cancel: Cancel | None = None) -> Database | None:
+def _whole_database(cluster: Cluster, cancel: Cancel | None = None) -> Database | None:
     """Return the southbound contents of a saved cluster, or of a member that has lost its cluster; else None."""
     if not cluster.live:
         return cluster.saved_southbound()
@@ -229,9 +231,7 @@ def _whole_database(cluster: Connection, cancel: Cancel | None = None) -> Databa
         return None
     from ko_tui.backend.cluster.southbound import fetch_southbound
 
-    return cluster.answers.get(
-        "cut-off", lambda: fetch_southbound(cluster, cancel=cancel), max_age=60.0
-    ).value
+    return cluster.cache.get("cut-off", lambda: fetch_southbound(cluster, cancel=cancel), max_age=60.0).value
 
 
 # -- The objects behind logical flows: flow -> northbound row -> what Kube-OVN made it from --
@@ -247,7 +247,7 @@ class NorthboundRows(NbRows):
     raised.
     """
 
-    def __init__(self, cluster: Connection, max_age: float = OWNER_AGE, *, required: str = "") -> None:
+    def __init__(self, cluster: Cluster, max_age: float = OWNER_AGE, *, required: str = "") -> None:
         super().__init__(self._table)
         self._cluster = cluster
         self._max_age = max_age
@@ -263,7 +263,7 @@ class NorthboundRows(NbRows):
 
 
 def flow_objects(
-    cluster: Connection, uuids: Sequence[str], *, cancel: Cancel | None = None, required: str = ""
+    cluster: Cluster, uuids: Sequence[str], *, cancel: Cancel | None = None, required: str = ""
 ) -> dict[str, ObjectRef]:
     """Return the object behind each logical flow that has one, by the flow's UUID (first eight digits).
 

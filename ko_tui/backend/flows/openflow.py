@@ -11,10 +11,11 @@ from collections.abc import Iterable, Sequence
 from msgspec import Struct, field
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import Connection, check
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.database_size import is_large
+from ko_tui.backend.cluster.tool_errors import require_success
 from ko_tui.backend.flows.logical import Datapath, datapaths, flow_rows
-from ko_tui.backend.source import Cancel, NoSuchContainer
+from ko_tui.backend.source import Cancel, ContainerNotFoundError
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.openflow_release import release_of_stages
@@ -63,18 +64,18 @@ class NodeFlows(Struct, frozen=True):
     unnamed: str = ""
 
 
-def dump_flows(
-    cluster: Connection, node: str, *, named: bool = True, cancel: Cancel | None = None
-) -> NodeFlows:
+def dump_flows(cluster: Cluster, node: str, *, named: bool = True, cancel: Cancel | None = None) -> NodeFlows:
     """Return the flows of br-int, with ``named`` its tables by their logical stages.
 
     Raises ClusterError kinds.
     """
     argv = ("ovs-ofctl", "--timeout=60", "--no-names", "dump-flows", "br-int")
     try:
-        run = check(cluster.run(cluster.ovs(node), argv, timeout=DUMP_SECONDS, cancel=cancel))
-    except NoSuchContainer:  # its pod was replaced since the pods were listed
-        run = check(cluster.run(cluster.ovs(node, max_age=0.0), argv, timeout=DUMP_SECONDS, cancel=cancel))
+        run = require_success(cluster.run(cluster.ovs(node), argv, timeout=DUMP_SECONDS, cancel=cancel))
+    except ContainerNotFoundError:  # its pod was replaced since the pods were listed
+        run = require_success(
+            cluster.run(cluster.ovs(node, max_age=0.0), argv, timeout=DUMP_SECONDS, cancel=cancel)
+        )
     flows = tuple(parse_dump(run.stdout))
     taken_at = now()
     unnamed = NodeFlows(flows, taken_at, command=run.kubectl())
@@ -104,18 +105,18 @@ def dump_flows(
     )
 
 
-def logical_flow(cluster: Connection, cookie: str) -> tuple[str, str] | None:
+def logical_flow(cluster: Cluster, cookie: str) -> tuple[str, str] | None:
     """Return stage and match of the logical flow behind a cookie; None when the flow is ovn-controller's own."""
     ask = lambda: flows_by_cookie(cluster, [cookie])  # noqa: E731
-    return cluster.answers.get(("cookie", cookie), ask, max_age=600.0).value.get(cookie)
+    return cluster.cache.get(("cookie", cookie), ask, max_age=600.0).value.get(cookie)
 
 
-def flows_by_cookie(cluster: Connection, cookies: Sequence[str]) -> dict[str, tuple[str, str]]:
+def flows_by_cookie(cluster: Cluster, cookies: Sequence[str]) -> dict[str, tuple[str, str]]:
     """Return cookie -> stage and match of the logical flow behind it; cookies without one are left out."""
     return _by_cookie(flow_rows(cluster, cookies, COLUMNS))
 
 
-def southbound_rows(cluster: Connection) -> dict[str, str]:
+def southbound_rows(cluster: Cluster) -> dict[str, str]:
     """Return cookie -> the row behind it (``Port_Binding client.default``), for tables other than Logical_Flow."""
     names = {d.uuid: d.name for d in datapaths(cluster).value}
     return {
@@ -151,14 +152,14 @@ def sample(flows: Sequence[OpenFlow]) -> list[str]:
     return list(dict.fromkeys(cookie for of_table in cookies.values() for cookie in of_table))
 
 
-def _logical_flows(cluster: Connection, flows: Sequence[OpenFlow]) -> tuple[list[Row], bool]:
+def _logical_flows(cluster: Cluster, flows: Sequence[OpenFlow]) -> tuple[list[Row], bool]:
     """Return rows of Logical_Flow, and whether they are all."""
     if not is_large(cluster):
         return cluster.rows("sb", "Logical_Flow", COLUMNS, max_age=MAX_AGE).value, True
     return flow_rows(cluster, sample(flows), COLUMNS), False
 
 
-def port_names(cluster: Connection, switches_and_routers: Sequence[Datapath]) -> dict[tuple[int, int], str]:
+def port_names(cluster: Cluster, switches_and_routers: Sequence[Datapath]) -> dict[tuple[int, int], str]:
     """Return (tunnel key of the datapath, of the port) -> logical port."""
     keys = {d.uuid: d.tunnel_key for d in switches_and_routers}
     columns = ("datapath", "tunnel_key", "logical_port")

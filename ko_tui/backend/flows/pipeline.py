@@ -9,7 +9,8 @@ from typing import TYPE_CHECKING
 from msgspec import Struct, field
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.endpoints import Endpoint, names_of
+from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.trace_names import trace_names
 from ko_tui.backend.drops.counters import services_by_address
 from ko_tui.backend.flows.logical import ROWS_SECONDS
 from ko_tui.errors import KoError
@@ -23,7 +24,7 @@ from ko_tui.ovn.versions import DEFAULT, OvnVersion
 from ko_tui.util.regex import regex
 
 if TYPE_CHECKING:
-    from ko_tui.backend.cluster.connection import Connection
+    from ko_tui.backend.cluster.connection import Cluster
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
 
@@ -79,17 +80,17 @@ def build_pipelines(stages: Sequence[StageFlows], endpoints: Sequence[Endpoint] 
 
 def _names(endpoints: Sequence[Endpoint]) -> ObjectNames:
     """Return the names of ports and addresses, with those of MACs and of the port groups of nodes."""
-    names = names_of(endpoints)
+    names = trace_names(endpoints)
     macs = {end.mac: names.ports[end.lsp] for end in endpoints if end.mac and end.lsp in names.ports}
     nodes = (end.name for end in endpoints if end.kind == "node")
     groups = {f"node.{node}".replace("-", "."): ObjectRef("Node", node) for node in nodes}
     return replace(names, addresses={**macs, **names.addresses}, port_groups={**groups, **names.port_groups})
 
 
-def endpoints_at_hand(cluster: Connection) -> Sequence[Endpoint]:
+def endpoints_at_hand(cluster: Cluster) -> Sequence[Endpoint]:
     """Return the endpoints that are known without a request to the cluster; there may be none."""
     if cluster.live:
-        cached = cluster.answers.peek("inventory")
+        cached = cluster.cache.peek("inventory")
         return cached.value.endpoints if cached is not None else ()
     try:
         return cluster.inventory().endpoints
@@ -140,7 +141,7 @@ class Subjects(Struct, frozen=True):
         return {name for nic in nics for name in (nic.switch, nic.vpc) if name}
 
 
-def find_subjects(cluster: Connection, text: str) -> Subjects:
+def find_subjects(cluster: Cluster, text: str) -> Subjects:
     """Return what ``text`` names: by a port or address, a name or workload, or else the beginning of a name."""
     endpoints = cluster.inventory().endpoints
     if holders := [end for end in endpoints if text in (end.lsp, end.mac, *end.ips)]:
@@ -171,7 +172,7 @@ def _begins(endpoint: Endpoint, text: str) -> bool:
     return any(name.startswith(text) for name in names)
 
 
-def _with_groups(cluster: Connection, own: set[str]) -> list[str]:
+def _with_groups(cluster: Cluster, own: set[str]) -> list[str]:
     """Return ports and addresses together with the address sets and port groups that have one."""
     names = sorted(own)
     for table, column in (("Address_Set", "addresses"), ("Port_Group", "ports")):

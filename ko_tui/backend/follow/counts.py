@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
 
-from ko_tui.backend.cluster.policies import host_of
+from ko_tui.backend.cluster.services import host_of
 from ko_tui.backend.follow.model import Followed, Mark, Place, Sighting
 from ko_tui.i18n import tr
 from ko_tui.ovn.packet import PORT_PROTOCOLS, Packet, split_port

@@ -16,10 +16,10 @@ from msgspec import Struct, field
 
 from ko_tui.backend.capture.pcap import LINKTYPE_ETHERNET, CapturedPacket, decode
 from ko_tui.backend.capture.tcpdump import CapturePlace, CaptureRequest, find_place, listen
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.endpoints import within
-from ko_tui.backend.cluster.port_bindings import tunnel_address
-from ko_tui.backend.cluster.routes import Route, inside, read_links, route_to
+from ko_tui.backend.cluster.addresses import in_networks
+from ko_tui.backend.cluster.chassis import tunnel_address
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.routes import KernelRoute, in_netns, parse_links, route_to
 from ko_tui.backend.follow.counts import addresses_of, server_ports
 from ko_tui.backend.follow.model import Cause, Followed, Place, cause
 from ko_tui.backend.source import Cancel, PodRef
@@ -71,20 +71,20 @@ class Kernel(Struct, frozen=True):
     netns: str = ""
     interface: str = ""
 
-    def read(self, cluster: Connection, *argv: str) -> str:
+    def read(self, cluster: Cluster, *argv: str) -> str:
         """Return what a command prints in this network, even when it fails; "" when it cannot run."""
         try:
-            return cluster.run(self.pod, inside(self.netns, *argv), timeout=SECONDS).stdout
+            return cluster.run(self.pod, in_netns(self.netns, *argv), timeout=SECONDS).stdout
         except KoError:
             return ""
 
-    def route(self, cluster: Connection, target: str, source: str = "") -> Route | None:
+    def route(self, cluster: Cluster, target: str, source: str = "") -> KernelRoute | None:
         """Return the route to an address; None when it cannot be read."""
         with suppress(KoError, ValueError):
             return route_to(cluster, self.pod, target, source=source, netns=self.netns)
         return None
 
-    def no_way_to(self, cluster: Connection, target: str, source: str = "") -> Cause | None:
+    def no_way_to(self, cluster: Cluster, target: str, source: str = "") -> Cause | None:
         """Return why it cannot send to an address; None when it has a route and a next hop that replies."""
         route = self.route(cluster, target, source)
         if route is not None and not route.hop:
@@ -93,7 +93,7 @@ class Kernel(Struct, frozen=True):
             return cause("silent_hop", name=self.name, hop=route.hop, interface=route.interface)
         return None
 
-    def old_neighbour(self, cluster: Connection, target: str, known: Collection[str]) -> Cause | None:
+    def old_neighbour(self, cluster: Cluster, target: str, known: Collection[str]) -> Cause | None:
         """Return that it sends to a MAC address that is none of the ``known`` ones; None when it does not."""
         route = self.route(cluster, target)
         mac = self.neighbour(cluster, route)[0] if route is not None else ""
@@ -101,7 +101,7 @@ class Kernel(Struct, frozen=True):
             return None
         return cause("old_neighbour", name=self.name, mac=mac, hop=route.hop, interface=route.interface)
 
-    def neighbour(self, cluster: Connection, route: Route) -> tuple[str, bool]:
+    def neighbour(self, cluster: Cluster, route: KernelRoute) -> tuple[str, bool]:
         """Return the MAC address of a next hop, "" when unknown, and whether it replies to ARP or NDP requests."""
         lines = self.read(cluster, "ip", "-6" if ":" in route.hop else "-4", "neigh").splitlines()
         words = next((x for x in lines if x.startswith(f"{route.hop} dev {route.interface} ")), "").split()
@@ -115,14 +115,14 @@ class KernelDrops(Struct):
     ``repeated``: how many packets may have been counted for each that is missing.
     """
 
-    cluster: Connection
+    cluster: Cluster
     six: bool = False
     repeated: float = MOST_REPEATED
     kernels: dict[str, Kernel] = field(default_factory=dict)
     before: dict[str, Counters] = field(default_factory=dict)
 
     @classmethod
-    def read(cls, cluster: Connection, places: Collection[Place], family: int) -> KernelDrops:
+    def read(cls, cluster: Cluster, places: Collection[Place], family: int) -> KernelDrops:
         """Read the counters of all nodes and pods at once. One that cannot be read is left out."""
         drops = cls(cluster, family == 6)
         names = {(place.node, place.node) for place in places}
@@ -231,7 +231,7 @@ class KernelDrops(Struct):
             return None
         now = dict(_UNSENT.findall(kernel.read(self.cluster, *COUNTERS)))
         count = int(now.get(kernel.interface, 0)) - self.before[name].get(f"{UNSENT} {kernel.interface}", 0)
-        links = read_links(kernel.read(self.cluster, "ip", "link", "show")) if count > 0 else []
+        links = parse_links(kernel.read(self.cluster, "ip", "link", "show")) if count > 0 else []
         own = next((link.mtu for link in links if link.name == kernel.interface), 0)
         facts = {"name": name, "interface": kernel.interface, "own": own, "mtu": mtu}
         return cause("unsent", **facts) if own > mtu else None
@@ -283,7 +283,7 @@ def _concerns(rule: str, way: Followed, *, counted: bool = False) -> bool:
         known = {"saddr": near, "s": near, "daddr": far, "d": far, port: ports}
         own = [(known.get(name, ()), value) for name, value in named if not (counted and _SET.match(value))]
         if (own or counted) and all(
-            value in ends or any(within(end, value) for end in ends) for ends, value in own
+            value in ends or any(in_networks(end, value) for end in ends) for ends, value in own
         ):
             return True
     return False
@@ -303,7 +303,7 @@ def _protocol_counters(text: str) -> dict[str, int]:
     }
 
 
-def receivers(cluster: Connection, plan: TracePlan) -> dict[int, str]:
+def receivers(cluster: Cluster, plan: TracePlan) -> dict[int, str]:
     """Return client port -> endpoint of the connections by a load balancer, whatever OVN would choose for new ones.
 
     Conntrack of the sender's node has them. The sender's own endpoint is left out.
@@ -339,7 +339,7 @@ def wrong_inside(kernels: KernelDrops, name: str, own: str, target: str, interfa
     end = next((end for end in ends if end.key in (name, f"node//{name}") and own in end.ips), None)
     printed = kernel.read(cluster, "ip", "addr", "show")
     if printed and end is not None and not end.vm:
-        if own not in {address for link in read_links(printed) for address in link.addresses}:
+        if own not in {address for link in parse_links(printed) for address in link.addresses}:
             return cause("no_address", name=name, address=own)
         if state := re.search(rf" {re.escape(own)}/.* (tentative|dadfailed)\b", printed):
             return cause("unusable_address", name=name, address=own, state=state[1])
@@ -400,7 +400,7 @@ def explain_silence(way: Followed, kernels: KernelDrops) -> Cause | None:
 
 
 def stale_mac(
-    cluster: Connection, outside: Place, interface: str, own: Collection[str], target: str
+    cluster: Cluster, outside: Place, interface: str, own: Collection[str], target: str
 ) -> Cause | None:
     """Return that replies from ``target`` have another MAC address than requests to it come from, and what to do.
 

@@ -12,11 +12,13 @@ from itertools import takewhile
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.endpoints import Endpoint, within
-from ko_tui.backend.cluster.node_state import silent_controllers, silent_switch
-from ko_tui.backend.cluster.policies import host_of
-from ko_tui.backend.cluster.port_bindings import BRIDGE, switch_ports, tunnel_address
+from ko_tui.backend.cluster.addresses import in_networks
+from ko_tui.backend.cluster.chassis import tunnel_address
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.node_state import unresponsive_controllers, vswitchd_problem
+from ko_tui.backend.cluster.services import host_of
+from ko_tui.backend.cluster.switch_ports import BRIDGE, switch_ports
 from ko_tui.backend.diagnosis.cause import acl_match, gateway_node
 from ko_tui.backend.drops.counters import OWN, Drop, Drops, look
 from ko_tui.backend.follow.counts import addresses_of, server_ports
@@ -52,7 +54,7 @@ _METER = regex(r"\bset_meter\((\d+)")
 _LIMIT = regex(r"^zone=(\d+),limit=(\d+),count=(\d+)", re.MULTILINE)
 
 
-def predicted(cluster: Connection, way: Followed) -> Cause | None:
+def predicted(cluster: Cluster, way: Followed) -> Cause | None:
     """Return why OVN does not deliver the packets, by their trace; None when it does."""
     plan = way.result.plan
     known = way.result.explained.endpoints
@@ -77,7 +79,7 @@ def predicted(cluster: Connection, way: Followed) -> Cause | None:
     return why, next(iter(explained.next_steps), "")
 
 
-def explain_difference(cluster: Connection, way: Followed) -> Cause | None:
+def explain_difference(cluster: Cluster, way: Followed) -> Cause | None:
     """Return why packets arrive that OVN should drop; None when it should not."""
     if len(way.places) < 2 or not way.requests or not way.requests[-1] or way.kept:
         return None
@@ -86,7 +88,7 @@ def explain_difference(cluster: Connection, way: Followed) -> Cause | None:
         if why is None or way.result.explained.verdict is not Verdict.DROPPED:
             return None
         nodes = dict.fromkeys(place.node for place in way.places)
-        if silent := silent_controllers(cluster, nodes):
+        if silent := unresponsive_controllers(cluster, nodes):
             return cause("old_flows", why=why[0], node=silent[0])
         if findings := trace_datapath(cluster, way.result, seconds=SWITCH_SECONDS).findings:
             return cause("other_flows", why=why[0], finding=findings[0].what, step=findings[0].next_step)
@@ -101,14 +103,14 @@ def unknown_hop(result: TraceResult) -> str:
     return next_hop(outcome, result.explained.stages) if waits and outcome else ""
 
 
-def status_of(cluster: Connection, nodes: Collection[str]) -> Health:
+def status_of(cluster: Cluster, nodes: Collection[str]) -> Health:
     """Return Status of these nodes, an empty one when it cannot be read. It is read while packets are counted."""
     with suppress(KoError):
-        return cluster.answers.get(STATUS, lambda: collect(cluster, nodes=nodes, packets=True)).value
+        return cluster.cache.get(STATUS, lambda: collect(cluster, nodes=nodes, packets=True)).value
     return Health(time.time())
 
 
-def from_status(cluster: Connection, way: Followed, *nodes: str) -> Cause | None:
+def from_status(cluster: Cluster, way: Followed, *nodes: str) -> Cause | None:
     """Return the first finding of Status on these nodes, or on the ends of the packets, that loses packets."""
     passed = {*nodes, *(place.node for place in way.places), *way.sent_to.values()}
     both = (way.result.plan.source, way.result.plan.destination)
@@ -122,7 +124,7 @@ def from_status(cluster: Connection, way: Followed, *nodes: str) -> Cause | None
     return None
 
 
-def few(cluster: Connection, way: Followed) -> Cause | None:
+def few(cluster: Cluster, way: Followed) -> Cause | None:
     """Return a finding on the ends of too few packets, else that they tell no cause; None when they are ENOUGH."""
     count = len(way.sent)
     if (way.probed and not way.others) or (count + way.others >= ENOUGH and count >= ENOUGH_OF_ONE):
@@ -136,7 +138,7 @@ def may_be_missed(count: int) -> int:
 
 
 def find_loss(
-    cluster: Connection, way: Followed, before: Drops, kernels: KernelDrops | None = None
+    cluster: Cluster, way: Followed, before: Drops, kernels: KernelDrops | None = None
 ) -> Loss | None:
     """Return where packets are lost first, and why; None when none is missing or none was seen."""
     kernels = kernels or KernelDrops(cluster)
@@ -192,7 +194,7 @@ def find_loss(
     return Loss(0, True, lost, lost, *found) if found else None
 
 
-def shared_port(cluster: Connection, place: Place) -> Cause | None:
+def shared_port(cluster: Cluster, place: Place) -> Cause | None:
     """Return that several interfaces of a node have the logical port of a place; None when only one has it."""
     with suppress(KoError):
         ports = switch_ports(cluster, place.node).ports
@@ -206,7 +208,7 @@ def shared_port(cluster: Connection, place: Place) -> Cause | None:
 class _Leg(Struct, frozen=True):
     """The way between two places, with the packets that did not pass it, and the sizes of those that did."""
 
-    cluster: Connection
+    cluster: Cluster
     way: Followed
     before: Drops
     kernels: KernelDrops
@@ -232,7 +234,7 @@ class _Leg(Struct, frozen=True):
         if known := self._known():
             return known
         for node in dict.fromkeys((here.node, there.node)):
-            if silent_switch(self.cluster, node):
+            if vswitchd_problem(self.cluster, node):
                 return cause("ovs_silent", node=node)
         if not is_stalled(self.way) and (too_few := few(self.cluster, self.way)):
             return too_few
@@ -326,7 +328,7 @@ class _Leg(Struct, frozen=True):
             match = acl_match(hottest.logical) if hottest.reason == "acl" else match
             if hottest.reason == "implicit" or (hottest.reason == "no_interface" and there.interface):
                 return cause("no_flow", node=node, table=hottest.flow.table)
-            key = "old_rule" if silent_controllers(self.cluster, [node]) else "rule"
+            key = "old_rule" if unresponsive_controllers(self.cluster, [node]) else "rule"
             return stale or cause(key, node=node, rule=hottest.rule + (f" ({match})" if match else ""))
         if found := self._dropped_by_node(here):
             return found
@@ -418,11 +420,11 @@ class _Leg(Struct, frozen=True):
         return _node(self.cluster, self.way.places[self.at].node).read(self.cluster, *argv).strip()
 
 
-def _node(cluster: Connection, name: str) -> Kernel:
+def _node(cluster: Cluster, name: str) -> Kernel:
     return Kernel(name, name, cluster.ovs(name))
 
 
-def _no_answer(cluster: Connection, way: Followed, kernels: KernelDrops, lost: int) -> Cause | None:
+def _no_answer(cluster: Cluster, way: Followed, kernels: KernelDrops, lost: int) -> Cause | None:
     """Return why packets arrive and are not answered; None when they may need no answer."""
     last = way.places[-1]
     packet = way.result.plan.packet
@@ -449,7 +451,7 @@ def _no_answer(cluster: Connection, way: Followed, kernels: KernelDrops, lost: i
     return cause("gateway_answer" if passes_on else "no_answer", name=name)
 
 
-def _no_answer_from_outside(cluster: Connection, way: Followed, last: Place) -> Cause:
+def _no_answer_from_outside(cluster: Cluster, way: Followed, last: Place) -> Cause:
     """Return why nothing answers packets that left the cluster."""
     plan = way.result.plan
     stages = way.result.explained.stages
@@ -469,16 +471,16 @@ def _no_answer_from_outside(cluster: Connection, way: Followed, last: Place) -> 
     return found or cause("outside", node=node, source=", ".join(sorted(way.outside)))
 
 
-def _unready_rule(cluster: Connection, source: Endpoint, address: str) -> UnreadyObject | None:
+def _unready_rule(cluster: Cluster, source: Endpoint, address: str) -> UnreadyObject | None:
     """Return the NAT rule of an endpoint that is not ready; None when there is none or it cannot be read."""
     own = {address, source.switch, source.lsp, source.cidr}
     for one in status_of(cluster, [source.node]).unready:
-        if one.serves in own or ("/" in one.serves and within(address, one.serves)):
+        if one.serves in own or ("/" in one.serves and in_networks(address, one.serves)):
             return one
     return None
 
 
-def _is_known_outside(cluster: Connection, node: str, mac: str) -> bool:
+def _is_known_outside(cluster: Cluster, node: str, mac: str) -> bool:
     """Return whether a bridge of the node to the physical network has learned a MAC address; True when unknown."""
     kernel = _node(cluster, node)
     bridges = {*kernel.read(cluster, "ovs-vsctl", "--timeout=10", "list-br").split()} - {BRIDGE}

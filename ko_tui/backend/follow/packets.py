@@ -23,12 +23,14 @@ from ko_tui.backend.capture.pcap import (
     decode,
 )
 from ko_tui.backend.capture.tcpdump import CapturePlace, CaptureRequest, listen
-from ko_tui.backend.cluster.all_nodes import ask_all
-from ko_tui.backend.cluster.connection import Connection, check
+from ko_tui.backend.cluster.all_nodes import map_parallel
+from ko_tui.backend.cluster.chassis import node_of_tunnel
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.long_running import LongCommand, end_long
-from ko_tui.backend.cluster.node_state import ask_switches, silent_switch
-from ko_tui.backend.cluster.port_bindings import BRIDGE, node_of_tunnel, switch_ports
-from ko_tui.backend.cluster.routes import read_links
+from ko_tui.backend.cluster.node_state import prefetch_node_state, vswitchd_problem
+from ko_tui.backend.cluster.routes import parse_links
+from ko_tui.backend.cluster.switch_ports import BRIDGE, switch_ports
+from ko_tui.backend.cluster.tool_errors import require_success
 from ko_tui.backend.diagnosis.cause import service_endpoints
 from ko_tui.backend.drops.counters import look
 from ko_tui.backend.follow.counts import addresses_of, count, misses_some, server_ports
@@ -86,7 +88,7 @@ class NothingToFollow(ClusterError):
 Spot = tuple[str, str, str]  # node, network namespace to enter, interface
 
 
-def need_packets(cluster: Connection) -> None:
+def need_packets(cluster: Cluster) -> None:
     """Raise NothingToFollow for a saved cluster."""
     if not cluster.live:
         raise NothingToFollow(tr("A saved cluster has no packets."), tr("Open the live cluster."))
@@ -114,7 +116,7 @@ OnCounts = Callable[[Sequence[Followed]], None]
 
 
 def follow(
-    cluster: Connection,
+    cluster: Cluster,
     result: TraceResult,
     *,
     probe: bool = False,
@@ -196,7 +198,7 @@ class _Watch:
 
     def __init__(
         self,
-        cluster: Connection,
+        cluster: Cluster,
         ways: Sequence[Followed],
         cancel: Cancel,
         on_text: OnText,
@@ -211,8 +213,8 @@ class _Watch:
         left_out = tr("at most {most} nodes are watched", most=MOST_NODES)
         self.failed: dict[str, str] = dict.fromkeys(nodes[MOST_NODES:], left_out)
         nodes = nodes[:MOST_NODES]
-        ask_switches(cluster, nodes)
-        self.silent = [node for node in nodes if silent_switch(cluster, node)]
+        prefetch_node_state(cluster, nodes)
+        self.silent = [node for node in nodes if vswitchd_problem(cluster, node)]
         places = {place for way in ways for place in way.places} | {Place("node", node, "") for node in nodes}
         before = cluster.pool.submit(look, cluster, only={*nodes} - {*self.silent}, cancel=cancel)
         self.read_at = time.monotonic()
@@ -220,7 +222,7 @@ class _Watch:
         self.interfaces: dict[str, dict[int, tuple[str, int]]] = {}
         self.own: dict[str, dict[str, Place | None]] = {}
         read = lambda node: (_places(cluster, node), _interfaces(cluster, node))  # noqa: E731
-        for node, answer in ask_all(nodes, read, cancel=cancel):
+        for node, answer in map_parallel(nodes, read, cancel=cancel):
             if not isinstance(answer, KoError):
                 self.own[node], self.interfaces[node] = answer
                 names = (name for name, _ in answer[1].values() if name.startswith(OF_TUNNELS))
@@ -263,7 +265,7 @@ class _Watch:
                 busy = min(max(self._wait_for_all(self.listening) - LATE, 0), LATE * 6)
                 self._wait(lambda: bool(probe), SETTLE)
                 began = self.began = time.monotonic()
-                self.cluster.answers.forget(STATUS)
+                self.cluster.cache.forget(STATUS)
                 self.cluster.pool.submit(status_of, self.cluster, [*self.interfaces])
                 if probe:
                     source = self.ways[0].places[0].name
@@ -430,7 +432,7 @@ class _Watch:
             run = self.cluster.run(
                 self.cluster.ovs(place.node), (*argv, *map(bytes.hex, group)), timeout=15, writes=True
             )
-            check(run)
+            require_success(run)
             with self.changed:
                 for content in group:
                     sent = decode(CapturedPacket(0.0, len(content), content, LINKTYPE_ETHERNET))
@@ -481,7 +483,7 @@ def _hosts(addresses: Collection[str]) -> str:
     return f"({' or '.join(f'host {address}' for address in sorted(addresses))})"
 
 
-def _places(cluster: Connection, node: str) -> dict[str, Place | None]:
+def _places(cluster: Cluster, node: str) -> dict[str, Place | None]:
     """Return interface -> place of a node's br-int; None for those that only lead elsewhere."""
     ends = {end.lsp: end for end in cluster.inventory().endpoints if end.lsp}
     places: dict[str, Place | None] = {}
@@ -493,7 +495,7 @@ def _places(cluster: Connection, node: str) -> dict[str, Place | None]:
     return places
 
 
-def _interfaces(cluster: Connection, node: str) -> dict[int, tuple[str, int]]:
+def _interfaces(cluster: Cluster, node: str) -> dict[int, tuple[str, int]]:
     """Return number -> (name, MTU) of a node's network interfaces."""
-    run = check(cluster.run(cluster.ovs(node), ("ip", "link", "show"), timeout=10))
-    return {link.number: (link.name, link.mtu) for link in read_links(run.stdout)}
+    run = require_success(cluster.run(cluster.ovs(node), ("ip", "link", "show"), timeout=10))
+    return {link.number: (link.name, link.mtu) for link in parse_links(run.stdout)}

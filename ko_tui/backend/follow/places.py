@@ -6,10 +6,12 @@ from collections.abc import Sequence
 from contextlib import suppress
 
 from ko_tui.backend.capture.tcpdump import find_place
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.endpoints import Endpoint, within
-from ko_tui.backend.cluster.policies import host_of
-from ko_tui.backend.cluster.port_bindings import node_names, switch_ports
+from ko_tui.backend.cluster.addresses import in_networks
+from ko_tui.backend.cluster.chassis import node_names
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.services import host_of
+from ko_tui.backend.cluster.switch_ports import switch_ports
 from ko_tui.backend.diagnosis.bindings import read_bindings
 from ko_tui.backend.diagnosis.cause import service_endpoints
 from ko_tui.backend.follow.counts import addresses_of
@@ -21,7 +23,7 @@ from ko_tui.errors import ClusterError, KoError
 from ko_tui.ovn.output.trace_model import Verdict
 
 
-def ways_of(cluster: Connection, result: TraceResult) -> list[Followed]:
+def ways_of(cluster: Cluster, result: TraceResult) -> list[Followed]:
     """Return the first and the last place of the way to each endpoint of a Service that OVN may choose, else of one."""
     plan = result.plan
     offered = service_endpoints(result)
@@ -40,7 +42,7 @@ def ways_of(cluster: Connection, result: TraceResult) -> list[Followed]:
     return ways
 
 
-def _last_place(cluster: Connection, way: Followed) -> Place | None:
+def _last_place(cluster: Cluster, way: Followed) -> Place | None:
     """Return where the packets should arrive: at a pod, at a node or outside; None when OVN itself replies."""
     plan = way.result.plan
     explained = way.result.explained
@@ -51,14 +53,14 @@ def _last_place(cluster: Connection, way: Followed) -> Place | None:
     ports = {one.port for one in explained.outcomes if one.verdict is Verdict.DELIVERED}
     if host:
         found = [end for end in ends if end.lsp and host in end.ips and end.vpc == plan.source.vpc]
-        if not found and any(within(host, end.cidr) for end in ends):
+        if not found and any(in_networks(host, end.cidr) for end in ends):
             return None  # no port has the address
     else:
         found = [end for end in ends if end.lsp and end.lsp in ports] or [plan.destination]
     end = found[0] if found else plan.destination
     leaves = explained.nodes[-1] if explained.nodes else plan.source.node
     if not end.lsp:
-        inner = end.kind == "service" or within(plan.packet.ip_dst, plan.source.cidr)
+        inner = end.kind == "service" or in_networks(plan.packet.ip_dst, plan.source.cidr)
         stays = inner and not (host or plan.source.vlan) and explained.verdict is Verdict.DROPPED
         return None if stays else Place("outside", leaves, "")
     if end.kind != "node":
@@ -66,7 +68,7 @@ def _last_place(cluster: Connection, way: Followed) -> Place | None:
     return _place_of(cluster, end) if addresses_of(way)[1] & {*end.ips} else Place("outside", end.node, "")
 
 
-def _place_of(cluster: Connection, end: Endpoint) -> Place:
+def _place_of(cluster: Cluster, end: Endpoint) -> Place:
     """Return the interface of an endpoint on its node; "" is that of one which has none."""
     name = ""
     with suppress(ClusterError):  # it is named by the node's database, which may be out of reach too
@@ -76,7 +78,7 @@ def _place_of(cluster: Connection, end: Endpoint) -> Place:
     )
 
 
-def nodes_to_watch(cluster: Connection, result: TraceResult, ways: Sequence[Followed]) -> list[str]:
+def nodes_to_watch(cluster: Cluster, result: TraceResult, ways: Sequence[Followed]) -> list[str]:
     """Return the nodes where packets may pass, the likely ones first.
 
     They are those of both ends and of the trace, those that have claimed the ports of the ends, and the gateways of
@@ -95,7 +97,7 @@ def nodes_to_watch(cluster: Connection, result: TraceResult, ways: Sequence[Foll
     return list(dict.fromkeys(filter(None, nodes)))
 
 
-def _behind_gateway(cluster: Connection, result: TraceResult, endpoint: Endpoint) -> Place | None:
+def _behind_gateway(cluster: Cluster, result: TraceResult, endpoint: Endpoint) -> Place | None:
     """Return the interface by which the gateway pod of a VPC sends a packet out; None where it does not."""
     found = gateway_behind(cluster, endpoint.lsp)
     target = result.explained.last_packet.get(f"ip{result.plan.packet.family}.dst", "")

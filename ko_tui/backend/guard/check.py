@@ -11,20 +11,16 @@ import json
 import re
 import unicodedata
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import Literal
 
 from msgspec import Struct
 
 from ko_tui.backend.guard import tables
+from ko_tui.backend.guard.modes import ALLOW_WRITE, READ_ONLY, STRICT, Mode
 from ko_tui.backend.guard.tables import find_fixed
 from ko_tui.errors import PolicyRefusal
 from ko_tui.i18n import tr
 from ko_tui.util.regex import regex
 
-Mode = Literal["read-only", "strict", "allow-write"]
-READ_ONLY: Mode = "read-only"
-STRICT: Mode = "strict"
-ALLOW_WRITE: Mode = "allow-write"
 NOT_STRICT = tr("a start without --read-only-strict")
 
 
@@ -50,7 +46,7 @@ def check(tool: str, argv: Sequence[str], *, mode: Mode = READ_ONLY, capture: bo
         return _refuse(tr("{tool!r} is not one of the tools.", tool=tool), f"{tool}: unknown", never=True)
     try:
         check_words(argv)
-    except Refused as refused:
+    except RefusedError as refused:
         return _refuse(refused.reason, f"{tool}: words", never=True)
     if tool in tables.ABOUT_TOOLS and len(argv) == 1 and argv[0] in tables.COMMANDS["about"]:
         return Decision(True, "", tuple(argv), False, f"{tool}: {argv[0]}")
@@ -59,7 +55,7 @@ def check(tool: str, argv: Sequence[str], *, mode: Mode = READ_ONLY, capture: bo
         return _refuse(tr("A capture reads the payload of packets."), f"tcpdump: {rule}", unlock=unlock)
     try:
         limited, commands = checker(tool, argv, False)
-    except Refused as refused:
+    except RefusedError as refused:
         reason: str = refused.reason
         never = not refused.unlock
         if refused.unlock:
@@ -67,7 +63,7 @@ def check(tool: str, argv: Sequence[str], *, mode: Mode = READ_ONLY, capture: bo
                 limited, commands = checker(tool, argv, True)
                 if mode == ALLOW_WRITE:
                     return Decision(True, "", limited, True, f"{tool}: {' '.join(commands)} (writes)")
-            except Refused as in_any_mode:
+            except RefusedError as in_any_mode:
                 reason = in_any_mode.reason
                 never = True
         unlock = tr("--allow-write without --read-only-strict") if mode == STRICT else "--allow-write"
@@ -90,7 +86,7 @@ def _refuse(reason: str, rule: str, *, never: bool = False, unlock: str = "--all
     return Decision(False, tr("{reason} {way}", reason=reason, way=way), (), False, rule)
 
 
-def listing() -> dict[str, tuple[str, ...]]:
+def read_only_commands() -> dict[str, tuple[str, ...]]:
     """Return what may run read-only: tool (and daemon) -> its commands, sorted."""
     commands_of: dict[str, Iterable[str]] = {
         **tables.CTL,
@@ -132,7 +128,7 @@ def check_argv(argv: Sequence[str], *, mode: Mode = READ_ONLY) -> Decision:
     try:
         check_words(argv)
         words, entered = _unwrap(argv)
-    except Refused as refused:
+    except RefusedError as refused:
         return _refused(refused.reason, "words")
     entry = find_fixed(words)
     if entry is None or (entered and not entry.in_pods):
@@ -155,11 +151,11 @@ def _unwrap(argv: Sequence[str]) -> tuple[list[str], bool]:
     entered = False
     if words[:3] == ["timeout", "-k", "2"]:
         if len(words) < 5 or not _TIME_LIMIT.fullmatch(words[3]):
-            raise Refused(tr("This use of timeout is not allowed."))
+            raise RefusedError(tr("This use of timeout is not allowed."))
         words = words[4:]
     if words[:1] == ["nsenter"]:
         if len(words) < 3 or not _NETNS.fullmatch(words[1]):
-            raise Refused(tr("This use of nsenter is not allowed."))
+            raise RefusedError(tr("This use of nsenter is not allowed."))
         words = words[2:]
         entered = True
     return words, entered
@@ -173,7 +169,7 @@ def _refused(reason: str, rule: str) -> Decision:
 # -- What no argv may hold, and options --
 
 
-class Refused(Exception):
+class RefusedError(Exception):
     """An argv that may not run. ``unlock``: ``--allow-write`` would allow it."""
 
     def __init__(self, reason: str, *, unlock: bool = True) -> None:
@@ -192,16 +188,18 @@ COMMAND = regex(r"[a-z][a-z0-9_-]*(/[a-z0-9_-]+)*")
 def check_words(words: Sequence[str]) -> None:
     """Raise Refused for what no argv may hold, whatever the tool."""
     if len(words) > MAX_WORDS or sum(len(w) for w in words) > MAX_LENGTH:
-        raise Refused(tr("The command line is too long.", unlock=False))
+        raise RefusedError(tr("The command line is too long.", unlock=False))
     for word in words:
         if not word:
-            raise Refused(tr("An argument is empty.", unlock=False))
+            raise RefusedError(tr("An argument is empty.", unlock=False))
         if any(not c.isprintable() for c in word):
-            raise Refused(tr("The argument {word!a} contains a control character.", unlock=False, word=word))
+            raise RefusedError(
+                tr("The argument {word!a} contains a control character.", unlock=False, word=word)
+            )
         for character in "" if word.isascii() else word:
             meant = taken_for(character)
             if meant:
-                raise Refused(
+                raise RefusedError(
                     tr(
                         "The argument {word!r} holds {character!r}, which only looks like {meant!r}.",
                         unlock=False,
@@ -247,20 +245,20 @@ def options_first(
         if name not in table:
             whole = sorted(n for n in table if name.startswith("--") and len(name) > 3 and n.startswith(name))
             hint = tr(" Write the option in full: {whole}.", whole=" or ".join(whole)) if whole else ""
-            raise Refused(tr("The option {name} is not on the list.{hint}", name=name, hint=hint))
+            raise RefusedError(tr("The option {name} is not on the list.{hint}", name=name, hint=hint))
         pattern = table[name]
         if pattern is None and equals:
-            raise Refused(tr("The option {name} may not have a value.", name=name))
+            raise RefusedError(tr("The option {name} may not have a value.", name=name))
         if pattern is None or (pattern.startswith("|") and not equals):
             options.append((name, None))  # a value that may be left out is never the next word
             continue
         if not equals and not apart:
-            raise Refused(tr("Write the value of {name} after an equals sign.", unlock=False, name=name))
+            raise RefusedError(tr("Write the value of {name} after an equals sign.", unlock=False, name=name))
         if not equals and not rest:
-            raise Refused(tr("The option {name} needs a value.", unlock=False, name=name))
+            raise RefusedError(tr("The option {name} needs a value.", unlock=False, name=name))
         value = value if equals else rest.pop(0)
         if re.fullmatch(pattern, value) is None:
-            raise Refused(tr("The value {value!r} of {name} is not allowed.", value=value, name=name))
+            raise RefusedError(tr("The value {value!r} of {name} is not allowed.", value=value, name=name))
         options.append((name, value))
     return options, rest
 
@@ -280,7 +278,7 @@ def operands(words: Sequence[str], what: str) -> None:
     """Raise Refused if a word looks like an option."""
     for word in words:
         if word.startswith("-"):
-            raise Refused(
+            raise RefusedError(
                 tr("The argument {word!r} of {problem} looks like an option.", word=word, problem=what)
             )
 
@@ -288,7 +286,7 @@ def operands(words: Sequence[str], what: str) -> None:
 def operand(word: str, pattern: str, what: str, *, unlock: bool = False) -> None:
     """Raise Refused unless ``word`` matches ``pattern``: anything else could be a remote, a path or an option."""
     if re.fullmatch(pattern, word) is None:
-        raise Refused(tr("{word!r} is not {problem}.", unlock=unlock, word=word, problem=what))
+        raise RefusedError(tr("{word!r} is not {problem}.", unlock=unlock, word=word, problem=what))
 
 
 # -- One check per tool --
@@ -322,7 +320,7 @@ def check_ctl(tool: str, words: Sequence[str], write: bool) -> Parsed:
         if index == 0:
             options = [*first, *options]
         if not rest:
-            raise Refused(tr("A command of {tool} is missing.", unlock=False, tool=tool))
+            raise RefusedError(tr("A command of {tool} is missing.", unlock=False, tool=tool))
         command = rest[0]
         _check_command(tool, command, rest[1:], write)
         known = tables.CTL[tool].get(command, frozenset())
@@ -330,7 +328,7 @@ def check_ctl(tool: str, words: Sequence[str], write: bool) -> Parsed:
             if index == 0 and name in own and name not in extra:
                 given.add(name)
             elif name not in known and not (index == 0 and name in own) and not write:
-                raise Refused(
+                raise RefusedError(
                     tr(
                         "The option {name} is not on the list for {tool} {command}.",
                         name=name,
@@ -339,7 +337,7 @@ def check_ctl(tool: str, words: Sequence[str], write: bool) -> Parsed:
                     )
                 )
             if name == "--wait" and value not in ("none", "sb", "hv"):
-                raise Refused(tr("Unknown value: --wait={value}.", unlock=False, value=value))
+                raise RefusedError(tr("Unknown value: --wait={value}.", unlock=False, value=value))
         commands.append(command)
     return _limited(words, given, *commands, harmless="" if write else "--dry-run")
 
@@ -355,13 +353,17 @@ def _limited(
 
 def _check_command(tool: str, command: str, arguments: Sequence[str], write: bool) -> None:
     if COMMAND.fullmatch(command) is None:
-        raise Refused(tr("{command!r} is not a command of {tool}.", unlock=False, command=command, tool=tool))
+        raise RefusedError(
+            tr("{command!r} is not a command of {tool}.", unlock=False, command=command, tool=tool)
+        )
     if not write and command not in tables.CTL[tool]:
-        raise Refused(tr("{tool} {command} is not a known read-only command.", tool=tool, command=command))
+        raise RefusedError(
+            tr("{tool} {command} is not a known read-only command.", tool=tool, command=command)
+        )
     known = {**tables.OPTIONS["ctl-command"], **tables.OPTIONS["ctl"]}
     for argument in arguments:
         if argument.startswith("-") and not (write and _NUMBER.fullmatch(argument)):
-            raise Refused(
+            raise RefusedError(
                 tr(
                     "Options go before the command: {tool} {argument} {command} ...",
                     tool=tool,
@@ -378,11 +380,11 @@ def _check_command(tool: str, command: str, arguments: Sequence[str], write: boo
             )
     if command in _TABLE_COMMANDS:
         if not arguments or re.fullmatch(tables.NAME, arguments[0]) is None:
-            raise Refused(
+            raise RefusedError(
                 tr("{tool} {command} needs the name of a table.", unlock=False, tool=tool, command=command)
             )
         if command == "get" and any(a.startswith("@") for a in arguments):
-            raise Refused(tr("A name with @ is a row that another command creates."))
+            raise RefusedError(tr("A name with @ is a row that another command creates."))
 
 
 READING_OPERATIONS = frozenset({"select", "comment"})
@@ -395,7 +397,7 @@ def check_ovsdb_client(tool: str, words: Sequence[str], write: bool) -> Parsed:
     options, rest = options_anywhere(words, tables.OPTIONS["ovsdb-client"])
     command = _command(tool, rest, tables.COMMANDS["ovsdb-client"], write)
     if command in tables.COMMANDS["ovsdb-client-never"]:
-        raise Refused(
+        raise RefusedError(
             tr("{tool} {command} does not end, or holds a lock.", unlock=False, tool=tool, command=command)
         )
     arguments = rest[1:]
@@ -404,7 +406,7 @@ def check_ovsdb_client(tool: str, words: Sequence[str], write: bool) -> Parsed:
         arguments = arguments[1:]
     if command == "query":
         if len(arguments) != 1:
-            raise Refused(tr("ovsdb-client query takes one transaction.", unlock=False))
+            raise RefusedError(tr("ovsdb-client query takes one transaction.", unlock=False))
         check_transaction(arguments[0])
     elif not write:
         for name in arguments:
@@ -418,10 +420,14 @@ def check_ovsdb_tool(tool: str, words: Sequence[str], write: bool) -> Parsed:
     command = _command(tool, rest, tables.COMMANDS["ovsdb-tool"], write)
     arguments = rest[1:]
     if not arguments:
-        raise Refused(tr("{tool} {command} needs a database file.", unlock=False, tool=tool, command=command))
+        raise RefusedError(
+            tr("{tool} {command} needs a database file.", unlock=False, tool=tool, command=command)
+        )
     if command == "query":
         if len(arguments) != 2:
-            raise Refused(tr("ovsdb-tool query takes a database file and one transaction.", unlock=False))
+            raise RefusedError(
+                tr("ovsdb-tool query takes a database file and one transaction.", unlock=False)
+            )
         check_transaction(arguments[1])
         arguments = arguments[:1]
     if not write:
@@ -435,20 +441,20 @@ def check_transaction(text: str) -> None:
     try:
         transaction = json.loads(text)
     except (ValueError, RecursionError):
-        raise Refused(tr("The transaction is not JSON.", unlock=False)) from None
+        raise RefusedError(tr("The transaction is not JSON.", unlock=False)) from None
     if not isinstance(transaction, list) or not transaction or not isinstance(transaction[0], str):
-        raise Refused(tr("A transaction is a list that begins with the database's name.", unlock=False))
+        raise RefusedError(tr("A transaction is a list that begins with the database's name.", unlock=False))
     for operation in transaction[1:]:
         kind = operation.get("op") if isinstance(operation, dict) else None
         if not isinstance(kind, str) or kind not in READING_OPERATIONS:
-            raise Refused(tr("The operation {kind!r} is not read-only.", unlock=False, kind=kind))
+            raise RefusedError(tr("The operation {kind!r} is not read-only.", unlock=False, kind=kind))
 
 
 def check_ovn_trace(tool: str, words: Sequence[str], write: bool) -> Parsed:
     """Check ovn-trace: ``[DATAPATH] MICROFLOW`` and output options, the same in every mode."""
     _, rest = _same_in_every_mode(tool, words, tables.OPTIONS["ovn-trace"])
     if len(rest) not in (1, 2):
-        raise Refused(tr("ovn-trace takes a datapath and a microflow.", unlock=False))
+        raise RefusedError(tr("ovn-trace takes a datapath and a microflow.", unlock=False))
     return tuple(words), ("trace",)
 
 
@@ -467,8 +473,8 @@ def _same_in_every_mode(
     try:
         options, rest = options_anywhere(words, table)
         operands(rest, tool)
-    except Refused as refused:
-        raise Refused(refused.reason, unlock=False) from None
+    except RefusedError as refused:
+        raise RefusedError(refused.reason, unlock=False) from None
     return options, rest
 
 
@@ -476,7 +482,9 @@ def _command(tool: str, rest: Sequence[str], allowed: frozenset[str], write: boo
     """Return the command in ``rest``. Raises Refused when it is not in ``allowed``, unless ``write``."""
     command = _name(tool, rest)
     if not write and command not in allowed:
-        raise Refused(tr("{tool} {command} is not a known read-only command.", tool=tool, command=command))
+        raise RefusedError(
+            tr("{tool} {command} is not a known read-only command.", tool=tool, command=command)
+        )
     return command
 
 
@@ -485,7 +493,7 @@ def check_ofctl(tool: str, words: Sequence[str], write: bool) -> Parsed:
     table = tables.OPTIONS["ovs-ofctl-write"] if write else tables.OPTIONS["ovs-ofctl"]
     options, rest = options_anywhere(words, table)
     if _name(tool, rest) in tables.COMMANDS["ovs-ofctl-never"]:
-        raise Refused(
+        raise RefusedError(
             tr(
                 "{tool} {command} never ends, or puts load on the switch: ko-tui does not start it.",
                 unlock=False,
@@ -495,7 +503,7 @@ def check_ofctl(tool: str, words: Sequence[str], write: bool) -> Parsed:
         )
     command = _command(tool, rest, tables.COMMANDS["ovs-ofctl"], write)
     if len(rest) < 2:
-        raise Refused(tr("{tool} {command} needs a bridge.", unlock=False, tool=tool, command=command))
+        raise RefusedError(tr("{tool} {command} needs a bridge.", unlock=False, tool=tool, command=command))
     operand(rest[1], tables.BRIDGE, tr("the name of a bridge"))
     return _limited(words, dict(options), command, harmless="" if write else "--read-only")
 
@@ -517,18 +525,18 @@ def check_appctl(tool: str, words: Sequence[str], write: bool) -> Parsed:
     command = _name(tool, rest)
     targets = [str(value) for name, value in options if name in ("-t", "--target")]
     if len(targets) > 1:
-        raise Refused(tr("More than one target is given.", unlock=False))
+        raise RefusedError(tr("More than one target is given.", unlock=False))
     if not targets and tool == "ovn-appctl":
-        raise Refused(tr("ovn-appctl needs a target: -t ovn-controller, for example.", unlock=False))
+        raise RefusedError(tr("ovn-appctl needs a target: -t ovn-controller, for example.", unlock=False))
     daemon = daemon_of(targets[0] if targets else "ovs-vswitchd")
     arguments = rest[1:]
     if not write:
         if command not in tables.APPCTL[daemon]:
-            raise Refused(
+            raise RefusedError(
                 tr("{command} is not a known read-only command of {daemon}.", command=command, daemon=daemon)
             )
         if command in tables.COMMANDS["appctl-bare"] and arguments:
-            raise Refused(tr("{command} with an argument changes the setting.", command=command))
+            raise RefusedError(tr("{command} with an argument changes the setting.", command=command))
         _, others = options_anywhere(arguments, tables.APPCTL_FLAGS.get(command, {}))
         operands(others, command)
         if command == "ofproto/trace":
@@ -546,25 +554,25 @@ def daemon_of(target: str) -> str:
     for daemon, pattern in tables.DAEMONS.items():
         if re.fullmatch(pattern, name) and (path or name == daemon):
             return daemon
-    raise Refused(tr("Unknown target: {target!r}.", unlock=False, target=target))
+    raise RefusedError(tr("Unknown target: {target!r}.", unlock=False, target=target))
 
 
 def _check_ofproto_trace(arguments: Sequence[str]) -> None:
     """Raise Refused unless it is ``BRIDGE FLOW`` or a datapath flow: a packet in hex teaches the switch addresses."""
     if len(arguments) not in (1, 2):
-        raise Refused(
+        raise RefusedError(
             tr("ofproto/trace only takes a bridge and a flow here; a packet would have side effects.")
         )
     if len(arguments) == 2:
         operand(arguments[0], tables.BRIDGE, tr("the name of a bridge"), unlock=True)
     if re.fullmatch(r"[0-9A-Fa-f\s]+", arguments[-1]):
-        raise Refused(tr("ofproto/trace with a packet has side effects."))
+        raise RefusedError(tr("ofproto/trace with a packet has side effects."))
 
 
 def _name(tool: str, rest: Sequence[str]) -> str:
     """Return the command in ``rest``, whichever it is."""
     if not rest or COMMAND.fullmatch(rest[0]) is None:
-        raise Refused(
+        raise RefusedError(
             tr("{rest!r} is not a command of {tool}.", rest=rest[0], tool=tool)
             if rest
             else tr("{tool} needs a command.", tool=tool),

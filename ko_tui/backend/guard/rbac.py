@@ -9,7 +9,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Mapping
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any, Literal
 
@@ -18,18 +17,8 @@ from msgspec import Struct
 from ko_tui.backend.guard import tables
 from ko_tui.backend.guard.tables import FIXED, PINGER, PINGER_OPTIONS
 from ko_tui.backend.source import (
-    CRDS,
-    DAEMONSETS,
-    DEPLOYMENTS,
     KUBE_OVN_KINDS,
-    NODES,
-    PODS,
-    SERVICES,
-    SUBNETS,
-    Resource,
-    Source,
 )
-from ko_tui.errors import KoError
 from ko_tui.util.files import fill_manifests
 
 Profile = Literal["read-only", "capture", "operator"]
@@ -39,7 +28,7 @@ Object = dict[str, Any]
 OTHER_KINDS = ("router-lb-rules", "bgp-confs", "evpn-confs", "dnsnameresolvers")
 
 
-def objects(profile: Profile, *, namespace: str = "kube-system", group: str = "") -> list[Object]:
+def rbac_objects(profile: Profile, *, namespace: str = "kube-system", group: str = "") -> list[Object]:
     """Return roles, bindings to ``group`` (default ``ko-tui:<profile>``) and, except for the operator, the
     ValidatingAdmissionPolicy on ``pods/exec`` with its binding (Kubernetes 1.30+)."""
     group = group or f"ko-tui:{profile}"
@@ -74,7 +63,7 @@ def cel_string(text: str) -> str:
     return f"'{escaped}'"
 
 
-def document(profile: Profile, *, namespace: str = "kube-system", group: str = "") -> str:
+def rbac_yaml(profile: Profile, *, namespace: str = "kube-system", group: str = "") -> str:
     """Return the objects as one YAML stream for ``kubectl apply -f -``."""
     import yaml
 
@@ -83,73 +72,8 @@ def document(profile: Profile, *, namespace: str = "kube-system", group: str = "
         "# Note: exec into the openvswitch or cni-server container is as good as root on its node. Without the\n"
         "# admission policy, ko-tui's read-only mode guards against mistakes, not against the user.\n"
     )
-    resources = objects(profile, namespace=namespace, group=group)
+    resources = rbac_objects(profile, namespace=namespace, group=group)
     return head + "---\n".join(yaml.safe_dump(o, sort_keys=False, width=100_000) for o in resources)
-
-
-# -- The permissions of the current user, as the API server reports them --
-
-
-class Permission(Struct, frozen=True):
-    """One permission. ``feature`` is what needs it; ``needed`` is False when only writing actions use it."""
-
-    feature: str
-    verb: str
-    resource: Resource
-    subresource: str = ""
-    in_namespace: bool = False
-    needed: bool = True
-
-    def __str__(self) -> str:
-        name = self.resource.plural + (f"/{self.subresource}" if self.subresource else "")
-        return f"{self.verb} {name}" + (f".{self.resource.group}" if self.resource.group else "")
-
-
-PERMISSIONS: tuple[Permission, ...] = (
-    Permission("pods", "list", PODS),
-    Permission("pods", "watch", PODS),
-    Permission("nodes", "list", NODES),
-    Permission("services", "list", SERVICES),
-    Permission("subnets", "list", SUBNETS),
-    Permission("kinds", "list", CRDS),
-    Permission("workloads", "list", DAEMONSETS, in_namespace=True),
-    Permission("commands in pods", "get", PODS, "exec", in_namespace=True),
-    Permission("commands in pods", "create", PODS, "exec", in_namespace=True),
-    Permission("logs", "get", PODS, "log", in_namespace=True),
-    Permission("reload", "delete", PODS, in_namespace=True, needed=False),
-    Permission("reload", "patch", DAEMONSETS, in_namespace=True, needed=False),
-    Permission("perf and diagnose", "create", PODS, in_namespace=True, needed=False),
-    Permission("perf and diagnose", "create", SERVICES, in_namespace=True, needed=False),
-    Permission("perf and diagnose", "delete", SERVICES, in_namespace=True, needed=False),
-    Permission("perf and diagnose", "create", DAEMONSETS, in_namespace=True, needed=False),
-    Permission("perf and diagnose", "delete", DAEMONSETS, in_namespace=True, needed=False),
-    Permission("restore", "patch", DEPLOYMENTS, "scale", in_namespace=True, needed=False),
-)
-
-
-class Answer(Struct, frozen=True):
-    """Whether a permission is granted. ``allowed`` is None when that is unknown; ``problem`` is then the reason."""
-
-    permission: Permission
-    allowed: bool | None
-    problem: str = ""
-
-
-def preflight(source: Source, namespace: str) -> list[Answer]:
-    """Return the answer for each of PERMISSIONS, requested concurrently. An error becomes the answer's ``problem``."""
-
-    def ask(permission: Permission) -> Answer:
-        where = namespace if permission.in_namespace else ""
-        try:
-            allowed = source.may(
-                permission.verb, permission.resource, namespace=where, subresource=permission.subresource
-            )
-        except KoError as error:
-            return Answer(permission, None, f"{error.title}: {error.what}")
-        return Answer(permission, allowed)
-
-    with ThreadPoolExecutor(8, thread_name_prefix="preflight") as pool:
-        return list(pool.map(ask, PERMISSIONS))
 
 
 # -- The allow lists as regular expressions over a whole argv --

@@ -11,7 +11,7 @@ from typing import Any
 from msgspec import Struct, field
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.copied_source import CopiedSource
 from ko_tui.backend.history.database_log import NoHistory, Past, both_pasts, moment, present, services
 from ko_tui.backend.reach.comparison import NetworkComparison, comparable_endpoints, compare
@@ -66,15 +66,15 @@ class Fate(Struct, frozen=True):
     past: Past
 
 
-def session_of(cluster: Connection, databases: dict[str, Database], taken_at: str = "") -> Session:
+def session_of(cluster: Cluster, databases: dict[str, Database], taken_at: str = "") -> Session:
     """Return a session on other OVN databases, with the Kubernetes objects of now."""
     source: Any = CopiedSource(cluster.source, databases, {}, taken_at)
     session = Session(source, cluster.options)
-    session.answers.get("inventory", cluster.inventory)
+    session.cache.get("inventory", cluster.inventory)
     return session
 
 
-def session_at(cluster: Connection, at: str, **options: Any) -> Session:
+def session_at(cluster: Cluster, at: str, **options: Any) -> Session:
     """Return a session on the OVN databases of an earlier time, or after a change; see ``moment`` and ``past``."""
     pasts = both_pasts(cluster, **options)
     now = present(cluster)
@@ -103,7 +103,7 @@ def session_at(cluster: Connection, at: str, **options: Any) -> Session:
     session = session_of(cluster, databases, datetime.fromtimestamp(time, UTC).isoformat())
     session.is_past = True
     for name, known in zip(databases, pasts, strict=True):
-        session.answers.get(("history", name), partial(replace, known))
+        session.cache.get(("history", name), partial(replace, known))
     return session
 
 
@@ -120,7 +120,7 @@ def _computed(north: History, south: History, count: int) -> int:
     return max(south.count_until(min([*later, time + LAG])), next(written, first))
 
 
-def fate(cluster: Connection, request: TraceRequest, **options: Any) -> Fate:
+def fate(cluster: Cluster, request: TraceRequest, **options: Any) -> Fate:
     """Return since when a connection works or not, and what it was before. Raises as ``past`` and ``Session.plan`` do.
 
     Only after transactions that can concern the packet it is traced again: those that write a flow which it may meet,
@@ -169,7 +169,7 @@ def fate(cluster: Connection, request: TraceRequest, **options: Any) -> Fate:
 
 
 def _causes(
-    cluster: Connection, recent: History, time: float, hints: frozenset[str], ends: set[str]
+    cluster: Cluster, recent: History, time: float, hints: frozenset[str], ends: set[str]
 ) -> Sequence[ObjectChange]:
     """Return the northbound change behind a southbound one: the nearest of both ends, or of what the flows are of."""
     known = find_changes(recent, services(cluster), everything=True, together=0.0).listed
@@ -182,7 +182,7 @@ def _causes(
     return sorted(related, key=lambda each: abs(time - each.time))[:1]
 
 
-def effect(cluster: Connection, change: ObjectChange, **options: Any) -> NetworkComparison | None:
+def effect(cluster: Cluster, change: ObjectChange, **options: Any) -> NetworkComparison | None:
     """Return which connections a change broke and which it allowed; None where the logs lack the flows of then."""
     north, south = (past.history for past in both_pasts(cluster, **options))
     begin = north.count_to(change.first - 1)
@@ -243,7 +243,7 @@ class _Traced(Struct):
 
 
 def _traced(
-    cluster: Connection, plan: TracePlan, simulator: Simulator, database: Database, north: Database
+    cluster: Cluster, plan: TracePlan, simulator: Simulator, database: Database, north: Database
 ) -> _Traced:
     """Trace a packet, and its reply, on one state of the databases."""
     session = session_of(cluster, {"sb": database, "nb": north})

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.pods import Database
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.databases import DatabaseName
 from ko_tui.ovn.ovsdb.history import History
 
-COMPARED: Mapping[Database, tuple[str, ...]] = {
+COMPARED: Mapping[DatabaseName, tuple[str, ...]] = {
     "nb": ("Logical_Switch", "Logical_Switch_Port", "ACL"),
     "sb": ("Datapath_Binding", "Port_Binding"),
 }
@@ -16,12 +16,12 @@ MOST_ROWS = 5_000
 """A table with more rows is not compared: listing it would keep the leader busy."""
 
 
-def differing_rows(cluster: Connection, database: Database, history: History) -> set[str]:
+def differing_rows(cluster: Cluster, database: DatabaseName, history: History) -> set[str]:
     """Return the UUIDs that only the end of a history or only the database has. Raises KoError."""
     return {uuid for logged, actual in _uuids(cluster, database, history) for uuid in logged ^ actual}
 
 
-def is_far_from_saved(cluster: Connection, database: Database, history: History) -> bool:
+def is_far_from_saved(cluster: Cluster, database: DatabaseName, history: History) -> bool:
     """Return whether most rows of a saved database differ from the end of its history. Raises KoError.
 
     A few may differ: a snapshot does not read both at the same moment.
@@ -31,7 +31,7 @@ def is_far_from_saved(cluster: Connection, database: Database, history: History)
     return differing > sum(len(logged & actual) for logged, actual in tables)
 
 
-def _uuids(cluster: Connection, database: Database, history: History) -> Iterator[tuple[set[str], set[str]]]:
+def _uuids(cluster: Cluster, database: DatabaseName, history: History) -> Iterator[tuple[set[str], set[str]]]:
     """Yield for each compared table its UUIDs at the end of the history, and those in the database."""
     end = history.begin.after((each.data for each in history.transactions), only=COMPARED[database])
     for table in COMPARED[database]:

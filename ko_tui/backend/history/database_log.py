@@ -20,13 +20,15 @@ from typing import Any
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import Connection, check
-from ko_tui.backend.cluster.pods import CENTRAL, SCHEMA, Database, ref
-from ko_tui.backend.cluster.policies import KINDS
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName
+from ko_tui.backend.cluster.kinds import KINDS
+from ko_tui.backend.cluster.pods import CENTRAL, tool_container
 from ko_tui.backend.cluster.southbound import AHEAD_MB, AHEAD_SECONDS, BACKUP_SECONDS
+from ko_tui.backend.cluster.tool_errors import require_success
 from ko_tui.backend.history.consistency import differing_rows, is_far_from_saved
 from ko_tui.backend.operations.members import ask_members
-from ko_tui.backend.source import SERVICES, Cancel, Forbidden, NotInSnapshot, PodRef
+from ko_tui.backend.source import SERVICES, Cancel, ForbiddenError, NotInSnapshotError, PodRef
 from ko_tui.errors import ClusterError, KoError, UsageError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.changes import ChangeSet, ObjectChange, find_changes, find_learned_macs, find_moves
@@ -72,7 +74,7 @@ class Past(Struct, frozen=True):
     unverified: bool = False  # its end could not be compared with the database
 
 
-def present(cluster: Connection) -> float:
+def present(cluster: Cluster) -> float:
     """Return the time in the cluster, as time.time() has it; of a saved one when it was saved."""
     if cluster.info.taken_at:
         return datetime.fromisoformat(cluster.info.taken_at).timestamp()
@@ -96,7 +98,7 @@ def moment(text: str, now: float) -> float:
 
 
 def changes_since(
-    cluster: Connection, since: str = "", about: str = "", *, everything: bool = False, **options: Any
+    cluster: Cluster, since: str = "", about: str = "", *, everything: bool = False, **options: Any
 ) -> tuple[ChangeSet, Past]:
     """Return what changed, all of it or after a time: what concerns the pod ``about``, or whose name contains that.
 
@@ -132,7 +134,7 @@ def in_namespace(listed: list[ObjectChange], namespace: str) -> list[ObjectChang
     return [change for change in listed if not namespace or change.object.namespace in ("", namespace)]
 
 
-def _add_writers(cluster: Connection, listed: list[ObjectChange]) -> None:
+def _add_writers(cluster: Cluster, listed: list[ObjectChange]) -> None:
     """Name the writer of each object's latest change. That takes a request for each object."""
     latest = {(c.object.kind, c.object.path): c for c in reversed(listed) if not c.commands}
     for change, writer in zip(
@@ -141,7 +143,7 @@ def _add_writers(cluster: Connection, listed: list[ObjectChange]) -> None:
         change.writer = writer
 
 
-def _writer(cluster: Connection, change: ObjectChange) -> str:
+def _writer(cluster: Cluster, change: ObjectChange) -> str:
     """Return the program that wrote an object just before OVN's databases changed; "" when it is not known."""
     if change.object.kind not in KINDS:
         return ""
@@ -158,7 +160,7 @@ def _writer(cluster: Connection, change: ObjectChange) -> str:
     return manager if abs(change.time - time) < DELAY else ""
 
 
-def services(cluster: Connection) -> dict[str, ObjectRef]:
+def services(cluster: Cluster) -> dict[str, ObjectRef]:
     """Return the Services by their addresses; none where they cannot be listed."""
     try:
         services = cluster.source.list(SERVICES).items
@@ -171,11 +173,11 @@ def services(cluster: Connection) -> dict[str, ObjectRef]:
     }
 
 
-def file_of(database: Database) -> str:
+def file_of(database: DatabaseName) -> str:
     return f"/etc/ovn/ovn{database}_db.db"
 
 
-def past(cluster: Connection, database: Database, **options: Any) -> Past:
+def past(cluster: Cluster, database: DatabaseName, **options: Any) -> Past:
     """Return the history of a database, read at most a minute ago. Raises DatabaseFileError, and as ``fetch_log``."""
 
     def read() -> Past:
@@ -187,7 +189,7 @@ def past(cluster: Connection, database: Database, **options: Any) -> Past:
             return Past(history)
         try:
             pod, packed = fetch_log(cluster, database, **options)
-        except NotInSnapshot:
+        except NotInSnapshotError:
             raise NoHistory(
                 tr("{name} has no history.", name=cluster.info.label),
                 tr("ko-tui snapshot save keeps it in new snapshots."),
@@ -205,7 +207,7 @@ def past(cluster: Connection, database: Database, **options: Any) -> Past:
     def ask() -> Past:
         known = read()
         root = f"{database.upper()}_Global"
-        for saved in sorted(cluster.earlier, key=present, reverse=True):
+        for saved in sorted(cluster.earlier_snapshots, key=present, reverse=True):
             older = past(saved, database, limit=inf).history
             roots = {uuid for each in (older, known.history) for uuid in each.at(1).table(root)}
             if len(roots) > 1 or present(saved) > present(cluster):
@@ -217,10 +219,10 @@ def past(cluster: Connection, database: Database, **options: Any) -> Past:
         return known
 
     age = MAX_AGE if cluster.live else inf
-    return cluster.answers.get(("history", database), ask, max_age=age).value
+    return cluster.cache.get(("history", database), ask, max_age=age).value
 
 
-def _verified(cluster: Connection, database: Database, known: Past) -> Past:
+def _verified(cluster: Cluster, database: DatabaseName, known: Past) -> Past:
     """Return a history whose end is the database of now, or mark it ``unverified``. Raises NoHistory if they differ."""
     try:
         differs = _differs(cluster, database, known)
@@ -238,7 +240,7 @@ def _verified(cluster: Connection, database: Database, known: Past) -> Past:
     return replace(known, unverified=differs is None)
 
 
-def _differs(cluster: Connection, database: Database, known: Past) -> bool | None:
+def _differs(cluster: Cluster, database: DatabaseName, known: Past) -> bool | None:
     """Return whether the end of a history differs from the database; None when that is unknown. Raises KoError."""
     if not cluster.live:
         return is_far_from_saved(cluster, database, known.history)
@@ -246,12 +248,12 @@ def _differs(cluster: Connection, database: Database, known: Past) -> bool | Non
     if not differing:
         return False
     # The database was read after the file: rows that were written meanwhile are no difference.
-    pod = next((ref(pod) for pod in cluster.app_pods(CENTRAL) if pod.name == known.pod), None)
+    pod = next((tool_container(pod) for pod in cluster.app_pods(CENTRAL) if pod.name == known.pod), None)
     new = _appended(cluster, pod, database, gzip.decompress(known.packed)) if pod else None
     return None if new is None else any(uuid.encode() not in new for uuid in differing)
 
 
-def both_pasts(cluster: Connection, **options: Any) -> tuple[Past, Past]:
+def both_pasts(cluster: Cluster, **options: Any) -> tuple[Past, Past]:
     """Return the histories of the northbound and of the southbound database, read at the same time.
 
     The times of both are by the northbound clock.
@@ -278,7 +280,7 @@ def _skew(north: History, south: History) -> float:
     return least - JUMP / 10 if third - least < JUMP and not -JUMP < least < DELAY else 0.0
 
 
-def flow_since(cluster: Connection, uuid: str) -> tuple[float, bool]:
+def flow_since(cluster: Cluster, uuid: str) -> tuple[float, bool]:
     """Return since when a logical flow exists, by the first digits of its UUID, and whether it is older than that.
 
     0.0 when that is not known. In a cluster the leader's file is searched, unless it is large.
@@ -301,23 +303,24 @@ def flow_since(cluster: Connection, uuid: str) -> tuple[float, bool]:
 
 
 def fetch_log(
-    cluster: Connection, database: Database, *, limit: float = 0, cancel: Cancel | None = None
+    cluster: Cluster, database: DatabaseName, *, limit: float = 0, cancel: Cancel | None = None
 ) -> tuple[str, bytes]:
     """Return the name of a member's pod, and the file of its database, compressed.
 
-    Of the file that was read before only what is new is read. Above ASK_MB ``cluster.agree`` is asked; above a
+    Of the file that was read before only what is new is read. Above ASK_MB ``cluster.confirm_large_read`` is asked;
+    above a
     ``limit`` in MB nothing is read. Raises ClusterError kinds and LargeLog.
     """
     pod = _longest(cluster, database)
-    before = cluster.answers.peek(("history", database))
-    size = int(check(cluster.run(pod, ("stat", "-c", "%s", file_of(database)))).stdout)
+    before = cluster.cache.peek(("history", database))
+    size = int(require_success(cluster.run(pod, ("stat", "-c", "%s", file_of(database)))).stdout)
     kept = gzip.decompress(before.value.packed) if before and before.value.pod == pod.name else b""
     # else the whole is less to send
     if before and len(kept) > OVERLAP and len(kept) <= size < len(kept) * 1.2:
         new = _appended(cluster, pod, database, kept, cancel)
         if new is not None:
             return pod.name, before.value.packed + gzip.compress(new, 1)
-    if size > (limit or ASK_MB) * 1e6 and (limit or not cluster.agree(size, pod.name)):
+    if size > (limit or ASK_MB) * 1e6 and (limit or not cluster.confirm_large_read(size, pod.name)):
         raise LargeLog(
             tr(
                 "The log of {schema} on {pod} has {size:.0f} MB.",
@@ -331,23 +334,23 @@ def fetch_log(
     argv = ("nice", "gzip", "-c", file_of(database))
     run = cluster.run(pod, argv, timeout=BACKUP_SECONDS, cancel=cancel, on_stdout=packed.extend)
     if run.exit_code != 2 or not packed:  # a warning: the file grew meanwhile
-        check(run)
+        require_success(run)
     return pod.name, bytes(packed)
 
 
 def _appended(
-    cluster: Connection, pod: PodRef, database: Database, kept: bytes, cancel: Cancel | None = None
+    cluster: Cluster, pod: PodRef, database: DatabaseName, kept: bytes, cancel: Cancel | None = None
 ) -> bytes | None:
     """Return what a member's file has behind ``kept``; None when it was compacted or may not be read in part."""
     overlap = kept[-OVERLAP:]
     new = bytearray()
     tail = ("tail", "-c", f"+{len(kept) - len(overlap) + 1}", file_of(database))
-    with suppress(Forbidden):  # by an older admission policy
-        check(cluster.run(pod, tail, cancel=cancel, on_stdout=new.extend))
+    with suppress(ForbiddenError):  # by an older admission policy
+        require_success(cluster.run(pod, tail, cancel=cancel, on_stdout=new.extend))
     return bytes(new[len(overlap) :]) if new.startswith(overlap) else None
 
 
-def _longest(cluster: Connection, database: Database) -> PodRef:
+def _longest(cluster: Cluster, database: DatabaseName) -> PodRef:
     """Return the member whose log reaches back farthest, a follower if it will do.
 
     By the numbers in the log, not by clocks: all members of a cluster give an entry the same one.
@@ -364,4 +367,4 @@ def _longest(cluster: Connection, database: Database) -> PodRef:
         )
     current = max(member.status.log_next for member in own) - BEHIND
     best = min(own, key=lambda m: (m.status.log_next < current, m.status.log_first, m.status.is_leader))
-    return next(ref(pod) for pod in cluster.app_pods(CENTRAL) if pod.name == best.pod)
+    return next(tool_container(pod) for pod in cluster.app_pods(CENTRAL) if pod.name == best.pod)

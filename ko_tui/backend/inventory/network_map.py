@@ -13,19 +13,22 @@ from typing import Any
 
 from msgspec import Struct, field
 
-from ko_tui.backend.cluster.all_nodes import ask_all
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.endpoints import DEFAULT_VPC, Endpoint, networks
-from ko_tui.backend.cluster.policies import KINDS
-from ko_tui.backend.cluster.port_bindings import node_names, port_bindings
+from ko_tui.backend.cluster.addresses import parse_networks
+from ko_tui.backend.cluster.all_nodes import map_parallel
+from ko_tui.backend.cluster.chassis import node_names
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.kinds import KINDS
+from ko_tui.backend.cluster.port_bindings import port_bindings
 from ko_tui.backend.flows.logical import datapaths
 from ko_tui.backend.inventory.whois import FIELDS, own_address
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.source import Cancel, NotFound, NotInSnapshot
+from ko_tui.backend.source import Cancel, NotFoundError, NotInSnapshotError
 from ko_tui.backend.status.collect import bfd_down
 from ko_tui.backend.status.custom_resources import missing_rows, read_objects
 from ko_tui.backend.status.findings import finding
 from ko_tui.backend.status.model import Health
+from ko_tui.backend.views import DEFAULT_VPC
 from ko_tui.errors import KoError
 from ko_tui.i18n import join, plural, tr
 from ko_tui.ovn.explain.model import ObjectRef
@@ -79,7 +82,7 @@ class Entry(Struct):
         return found
 
 
-def network_map(cluster: Connection, *, cancel: Cancel | None = None) -> list[Entry]:
+def network_map(cluster: Cluster, *, cancel: Cancel | None = None) -> list[Entry]:
     """Return the VPCs, then the physical networks. Raises ClusterError kinds."""
     return _Map(cluster, cancel).entries()
 
@@ -87,10 +90,12 @@ def network_map(cluster: Connection, *, cancel: Cancel | None = None) -> list[En
 class _Map:
     """What is read for the map, and the entries made from it."""
 
-    def __init__(self, cluster: Connection, cancel: Cancel | None) -> None:
+    def __init__(self, cluster: Cluster, cancel: Cancel | None) -> None:
         self._cluster = cluster
         self._objects: dict[str, Sequence[KubeObject]] = {}
-        for kind, answer in ask_all(_READ, lambda kind: self._list(kind, cancel), parallel=4, cancel=cancel):
+        for kind, answer in map_parallel(
+            _READ, lambda kind: self._list(kind, cancel), parallel=4, cancel=cancel
+        ):
             if isinstance(answer, KoError):
                 raise answer
             self._objects[kind] = answer
@@ -100,7 +105,7 @@ class _Map:
                 self._senders[end.switch].append(end)
         self._nodes = {end.name: end.ready for end in cluster.inventory().endpoints if end.kind == "node"}
         health = Health(0.0)
-        with suppress(NotInSnapshot):
+        with suppress(NotInSnapshotError):
             read_objects(cluster, health, cancel)
         with suppress(KoError):
             health.faults += missing_rows(cluster, cancel)
@@ -128,7 +133,7 @@ class _Map:
     def _list(self, kind: str, cancel: Cancel | None) -> Sequence[KubeObject]:
         try:
             return self._cluster.source.list(KINDS[kind], cancel=cancel).items
-        except (NotFound, NotInSnapshot):
+        except (NotFoundError, NotInSnapshotError):
             return ()
 
     def _named(self, kind: str) -> dict[str, KubeObject]:
@@ -348,7 +353,7 @@ def _note_overlaps(subnets: Sequence[tuple[str, Entry]], vpcs: Mapping[str, Entr
     ranges = sorted(
         (int(net.network_address), int(net.broadcast_address), net.version, index)
         for index, (_, entry) in enumerate(subnets)
-        for net in networks(entry.address)
+        for net in parse_networks(entry.address)
     )
     overlaps: dict[int, set[int]] = defaultdict(set)
     for position, (_, last, version, index) in enumerate(ranges):

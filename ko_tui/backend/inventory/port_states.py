@@ -17,11 +17,11 @@ from operator import is_
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.background import background_work
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.database_size import is_large
 from ko_tui.backend.cluster.endpoints import NODE_PORT, Endpoint
 from ko_tui.backend.cluster.port_bindings import MAX_AGE, PortBindings, port_bindings
-from ko_tui.backend.cluster.unasked import unasked
 from ko_tui.backend.finding import PASSED, RANK, Finding, Report, Severity, make_finding
 from ko_tui.backend.reach.reachability import Reach, Reachability, place_of, senders
 from ko_tui.backend.source import PODS, Cancel
@@ -159,9 +159,7 @@ def _faults(known: Known) -> Iterator[tuple[tuple[str, str], Finding]]:
             yield (key.partition(".")[0], name), make_finding(f"network.{key}")
 
 
-def read_ports(
-    cluster: Connection, known: Known, cancel: Cancel | None = None
-) -> Iterator[dict[str, Finding]]:
+def read_ports(cluster: Cluster, known: Known, cancel: Cancel | None = None) -> Iterator[dict[str, Finding]]:
     """Read where the ports are bound, then what endpoints without a network lack; yield the states that have changed.
 
     Where the southbound database is followed, only its size is read. On a large cluster no missing step is looked
@@ -188,8 +186,8 @@ def read_ports(
         yield port_states(ends, known)
 
 
-@unasked()
-def _read_bindings(cluster: Connection, known: Known, ends: Sequence[Endpoint], *, large: bool) -> None:
+@background_work()
+def _read_bindings(cluster: Cluster, known: Known, ends: Sequence[Endpoint], *, large: bool) -> None:
     contents = simulator(cluster).value.southbound.database if is_followed(cluster) else None
     table = contents.table("Port_Binding") if contents is not None else None
     if table is not None and table is known.table:
@@ -201,10 +199,10 @@ def _read_bindings(cluster: Connection, known: Known, ends: Sequence[Endpoint], 
     known.table = table
 
 
-def _steps(cluster: Connection, ends: Iterable[Endpoint]) -> Iterator[tuple[str, Finding]]:
+def _steps(cluster: Cluster, ends: Iterable[Endpoint]) -> Iterator[tuple[str, Finding]]:
     """Yield the first missing step to the network of each endpoint that has lacked one for a while."""
 
-    @unasked()
+    @background_work()
     def ask(end: Endpoint) -> Finding | None:
         pod = cluster.source.get(PODS, end.namespace, end.name)
         if end.node and cluster.live and scheduled_seconds(cluster, pod) < STARTING:
@@ -218,18 +216,18 @@ def _steps(cluster: Connection, ends: Iterable[Endpoint]) -> Iterator[tuple[str,
         return
     for end in ends:
         with suppress(KoError):
-            if step := cluster.answers.get(("step", end), partial(ask, end), max_age=STEP_AGE).value:
+            if step := cluster.cache.get(("step", end), partial(ask, end), max_age=STEP_AGE).value:
                 yield end.key, step
 
 
 def read_findings(
-    cluster: Connection, known: Known, cancel: Cancel | None = None
+    cluster: Cluster, known: Known, cancel: Cancel | None = None
 ) -> Iterator[dict[str, Finding]]:
     """Read the findings of Status, which an earlier time does not have; yield the states."""
     if not cluster.is_past:
         with suppress(KoError):
             ask = partial(collect, cluster, cancel=cancel)
-            answer = cluster.answers.get("health", ask, max_age=HEALTH_AGE)
+            answer = cluster.cache.get("health", ask, max_age=HEALTH_AGE)
             known.health = answer.value
             known.read_at["findings"] = answer.taken_at
     known.complete = True
@@ -237,7 +235,7 @@ def read_findings(
 
 
 def read_connections(
-    cluster: Connection, known: Known, cancel: Cancel | None = None
+    cluster: Cluster, known: Known, cancel: Cancel | None = None
 ) -> Iterator[dict[str, Finding]]:
     """Trace who resolves names, then whom policies keep from others, if something has changed; yield the states.
 
@@ -257,17 +255,15 @@ def read_connections(
         yield port_states(known.ends, known)
 
 
-def _is_due(cluster: Connection, known: Known) -> bool:
+def _is_due(cluster: Cluster, known: Known) -> bool:
     count = len(known.bindings.ports) if known.bindings is not None else 0
     if not 0 < count <= MOST_PORTS or time.monotonic() < known.pause_until:
         return False
     return at_hand(cluster) or not is_large(cluster)
 
 
-def _read_connections(
-    cluster: Connection, known: Known, cancel: Cancel | None
-) -> Iterator[dict[str, Finding]]:
-    with unasked():
+def _read_connections(cluster: Cluster, known: Known, cancel: Cancel | None) -> Iterator[dict[str, Finding]]:
+    with background_work():
         flows = simulator(cluster, cancel=cancel)
     contents = flows.value.southbound.database
     basis = (known.ends, *map(contents.table, ("Logical_Flow", "Port_Group", "Address_Set")))
@@ -277,11 +273,11 @@ def _read_connections(
         return
     started = time.thread_time()
     tracer = Reachability(cluster, cancel=cancel, reasons=False)
-    with unasked():
+    with background_work():
         known.dns = _check_dns(tracer, known.ends)
     keep_dns_check(cluster, known.dns, flows.taken_at)
     yield port_states(known.ends, known)
-    with unasked():
+    with background_work():
         known.blocked = dict(_blocked(cluster, tracer, known.ends))
     known.basis = basis
     known.read_at["connections"] = flows.taken_at
@@ -290,11 +286,11 @@ def _read_connections(
     yield port_states(known.ends, known)
 
 
-def trace_dns(cluster: Connection, cancel: Cancel | None = None) -> None:
+def trace_dns(cluster: Cluster, cancel: Cancel | None = None) -> None:
     """Trace who resolves names on a saved cluster, for :func:`last_dns_check`. Raises KoError kinds."""
     ends = cluster.inventory(cancel=cancel).endpoints
     if last_dns_check(cluster) is None and len(ends) <= MOST_PORTS:
-        with unasked():
+        with background_work():
             keep_dns_check(
                 cluster, _check_dns(Reachability(cluster, cancel=cancel, reasons=False), ends), now()
             )
@@ -325,7 +321,7 @@ def _dns_failure(dns: str, result: Reach) -> Finding:
 
 
 def _blocked(
-    cluster: Connection, tracer: Reachability, ends: Sequence[Endpoint]
+    cluster: Cluster, tracer: Reachability, ends: Sequence[Endpoint]
 ) -> Iterator[tuple[str, Finding]]:
     """Yield the endpoints that a policy keeps from others, by a port that they serve or it allows, else by ping.
 
@@ -355,7 +351,7 @@ def _blocked(
             yield from ((end.key, check) for end in group)
 
 
-def read_states(cluster: Connection, cancel: Cancel | None = None) -> dict[str, Finding]:
+def read_states(cluster: Cluster, cancel: Cancel | None = None) -> dict[str, Finding]:
     """Return the state of each endpoint, judged by all that can be read."""
     known = Known()
     states = dict[str, Finding]()
@@ -364,7 +360,7 @@ def read_states(cluster: Connection, cancel: Cancel | None = None) -> dict[str, 
     return states
 
 
-def explain_network(cluster: Connection, end: Endpoint, cancel: Cancel | None = None) -> Report:
+def explain_network(cluster: Cluster, end: Endpoint, cancel: Cancel | None = None) -> Report:
     """Return the steps to the network of a pod; where all are done, also its problem. Raises UsageError.
 
     The problem only of a saved cluster: to judge a live one takes seconds.
@@ -383,7 +379,7 @@ def explain_network(cluster: Connection, end: Endpoint, cancel: Cancel | None = 
         if state is not None and state.severity not in PASSED:
             report.title = tr("{pod} has a network. Problem: {cause}", pod=end.key, cause=state.title)
             report.checks.append(state)
-    aimed = cluster.options.aimed_within
+    aimed = cluster.options.add_cluster_flags_in
     report.checks = [replace(one, next_step=aimed(one.next_step)) for one in report.checks]
     return report
 

@@ -14,13 +14,17 @@ from typing import Any, NamedTuple
 
 from msgspec import Struct
 
-from ko_tui.backend.cluster.all_nodes import ask_all
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.endpoints import DEFAULT_VPC, Endpoint, addresses, by_address, networks, within
-from ko_tui.backend.cluster.policies import KINDS, WIDE, RelatedObject, applies, listed, refusals_of_subnet
+from ko_tui.backend.cluster.addresses import in_networks, parse_networks, split_addresses
+from ko_tui.backend.cluster.all_nodes import map_parallel
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.endpoints import Endpoint, by_address
+from ko_tui.backend.cluster.kinds import CLUSTER_POLICY_KINDS, KINDS, list_optional
+from ko_tui.backend.cluster.policies import describe_subnet_rules, policy_applies
+from ko_tui.backend.cluster.related_objects import RelatedObject
 from ko_tui.backend.diagnosis.cause import policy_words
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.source import PODS, Cancel, NotFound, NotInSnapshot
+from ko_tui.backend.source import PODS, Cancel, NotFoundError, NotInSnapshotError
+from ko_tui.backend.views import DEFAULT_VPC
 from ko_tui.catalog import text_for
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import tr
@@ -53,7 +57,7 @@ FIELDS = {
     "IptablesDnatRule": Fields("dnat", "v4ip v6ip", "internalIP internalIp"),
     "IP": Fields("reserved", "ipAddress macAddress"),
 }
-POLICIES = (*dict(WIDE), "NetworkPolicy", "SecurityGroup")
+POLICIES = (*dict(CLUSTER_POLICY_KINDS), "NetworkPolicy", "SecurityGroup")
 _NAT = frozenset({"floating_ip", "snat", "dnat"})
 _IN_INVENTORY = frozenset({"Pod", "Node", "Service", "VirtualMachine", "IP"})  # there is an IP for each NIC
 
@@ -90,7 +94,7 @@ class Owner(Struct, frozen=True):
         """Return whether an address is its own, or is translated to or from its own."""
         if address == self.mac or address in self.addresses:
             return True
-        return self.role in _NAT and not MAC.fullmatch(address) and within(address, self.inner)
+        return self.role in _NAT and not MAC.fullmatch(address) and in_networks(address, self.inner)
 
     def to_json(self) -> dict[str, object]:
         """Return all fields, empty ones too."""
@@ -127,26 +131,26 @@ def _haystack(owner: Owner) -> str:
     return " ".join((owner.title, owner.thing.kind, owner.name, *owner.addresses, owner.inner)).lower()
 
 
-def read_index(cluster: Connection, *, cancel: Cancel | None = None) -> Index:
+def read_index(cluster: Cluster, *, cancel: Cancel | None = None) -> Index:
     """Return the index, at most MAX_AGE seconds old. Raises ClusterError kinds when the pods cannot be listed."""
-    return cluster.answers.get("owners", lambda: _read(cluster, cancel), max_age=MAX_AGE).value
+    return cluster.cache.get("owners", lambda: _read(cluster, cancel), max_age=MAX_AGE).value
 
 
-def _read(cluster: Connection, cancel: Cancel | None) -> Index:
+def _read(cluster: Cluster, cancel: Cancel | None) -> Index:
     inventory = cluster.inventory(cancel=cancel)
     problems = list(inventory.problems)
     ends = by_address(inventory.endpoints)
     owners = [owner for end in inventory.endpoints for owner in _of_endpoint(end)]
     read = lambda kind: cluster.source.list(KINDS[kind], cancel=cancel).items  # noqa: E731
     answers = dict(
-        ask_all([kind for kind in KINDS if kind not in _IN_INVENTORY], read, parallel=4, cancel=cancel)
+        map_parallel([kind for kind in KINDS if kind not in _IN_INVENTORY], read, parallel=4, cancel=cancel)
     )
     for kind in filter(answers.__contains__, KINDS):
         answer = answers[kind]
         if not isinstance(answer, KoError):
             make = _of_policy if kind in POLICIES else _of_object
             owners += (make(kind, thing, ends) for thing in answer)
-        elif not isinstance(answer, (NotFound, NotInSnapshot)):
+        elif not isinstance(answer, (NotFoundError, NotInSnapshotError)):
             problems.append(f"{kind}: {answer.what}")
     try:
         owners += _router_ports(cluster)
@@ -167,7 +171,7 @@ def _of_endpoint(end: Endpoint) -> Iterator[Owner]:
         key=end.key,
     )
     if end.kind == "node":
-        join = tuple(ip for ip in end.ips if within(ip, end.cidr))
+        join = tuple(ip for ip in end.ips if in_networks(ip, end.cidr))
         yield make("node", addresses=tuple(ip for ip in end.ips if ip not in join), vpc="")
         yield make("join", addresses=join, mac=end.mac, subnet=end.switch)
     elif end.phase in ("Succeeded", "Failed"):  # its addresses were released
@@ -215,7 +219,7 @@ def own_address(kind: str, thing: KubeObject) -> str:
     return next(iter(thing.values(FIELDS[kind].own)), "")
 
 
-def _router_ports(cluster: Connection) -> Iterator[Owner]:
+def _router_ports(cluster: Cluster) -> Iterator[Owner]:
     routers = cluster.rows("nb", "Logical_Router", ("name", "ports")).value
     router_of = {port: str(router["name"]) for router in routers for port in many(router["ports"])}
     for row in cluster.rows("nb", "Logical_Router_Port", ("_uuid", "name", "mac", "networks")).value:
@@ -227,14 +231,16 @@ def _router_ports(cluster: Connection) -> Iterator[Owner]:
 # -- The policies of a pod, and the pods of a policy --
 
 
-def policies_of(cluster: Connection, endpoint: Endpoint) -> list[RelatedObject]:
+def policies_of(cluster: Cluster, endpoint: Endpoint) -> list[RelatedObject]:
     """Return the policies of every kind that apply to a pod, with their rules. Raises ClusterError kinds."""
     pod = cluster.source.get(PODS, endpoint.namespace, endpoint.name)
     found = [
         RelatedObject(kind, policy.key, "; ".join(policy_words(kind, policy.spec, policy.namespace)[1]))
         for kind in POLICIES
-        for policy in listed(cluster, KINDS[kind], endpoint.namespace if KINDS[kind].namespaced else None)
-        if applies(cluster, kind, policy, pod)
+        for policy in list_optional(
+            cluster, KINDS[kind], endpoint.namespace if KINDS[kind].namespaced else None
+        )
+        if policy_applies(cluster, kind, policy, pod)
     ]
     missing = {*endpoint.security_groups} - {one.name for one in found if one.kind == "SecurityGroup"}
     found += (
@@ -243,16 +249,16 @@ def policies_of(cluster: Connection, endpoint: Endpoint) -> list[RelatedObject]:
         )
         for name in missing
     )
-    if endpoint.switch and (words := refusals_of_subnet(cluster, endpoint.switch)):
+    if endpoint.switch and (words := describe_subnet_rules(cluster, endpoint.switch)):
         found.append(RelatedObject("Subnet", endpoint.switch, words))
     return found
 
 
-def selected_pods(cluster: Connection, thing: ObjectRef) -> list[str]:
+def selected_pods(cluster: Cluster, thing: ObjectRef) -> list[str]:
     """Return the pods to which a policy or security group applies. Raises ClusterError kinds."""
     policy = cluster.source.get(KINDS[thing.kind], thing.namespace, thing.name)
     pods = cluster.source.list(PODS, namespace=policy.namespace or None).items
-    return sorted(pod.key for pod in pods if applies(cluster, thing.kind, policy, pod))
+    return sorted(pod.key for pod in pods if policy_applies(cluster, thing.kind, policy, pod))
 
 
 # -- One address --
@@ -306,7 +312,7 @@ class Whose(Struct, frozen=True):
         }
 
 
-def whose(cluster: Connection, text: str, *, cancel: Cancel | None = None) -> Whose:
+def whose(cluster: Cluster, text: str, *, cancel: Cancel | None = None) -> Whose:
     """Return who has an address, or the objects of a name. Raises ClusterError kinds: the pods cannot be listed."""
     index = read_index(cluster, cancel=cancel)
     text = text.strip()
@@ -320,13 +326,13 @@ def whose(cluster: Connection, text: str, *, cancel: Cancel | None = None) -> Wh
     if owners or not address:
         return Whose(address or text, owners, problems=index.problems)
     # There are as many of these as NICs: asked for only where no NIC has the address.
-    with suppress(NotFound, NotInSnapshot):
+    with suppress(NotFoundError, NotInSnapshotError):
         kept = (_of_object("IP", one, {}) for one in cluster.source.list(KINDS["IP"], cancel=cancel).items)
         owners = [one for one in kept if one.has(address)]
     if owners or MAC.fullmatch(address):
         return Whose(address, owners, problems=index.problems)
     subnets = cluster.source.list(KINDS["Subnet"], cancel=cancel).items
-    inside = [one for one in subnets if within(address, str(one.spec.get("cidrBlock") or ""))]
+    inside = [one for one in subnets if in_networks(address, str(one.spec.get("cidrBlock") or ""))]
     places = [
         Place(_state(one, address), one.name, str(one.spec.get("vpc") or DEFAULT_VPC)) for one in inside
     ]
@@ -336,7 +342,7 @@ def whose(cluster: Connection, text: str, *, cancel: Cancel | None = None) -> Wh
 def _state(subnet: KubeObject, address: str) -> str:
     """Return whether a subnet gives an address to a pod. ``excludeIps`` has addresses, and ranges as ``A..B``."""
     number = ipaddress.ip_address(address)
-    edges = (str(one[at]) for one in networks(str(subnet.spec.get("cidrBlock"))) for at in (0, -1))
+    edges = (str(one[at]) for one in parse_networks(str(subnet.spec.get("cidrBlock"))) for at in (0, -1))
     for text in (*edges, *(subnet.spec.get("excludeIps") or ())):
         first, _, last = str(text).partition("..")
         with suppress(ValueError):
@@ -347,7 +353,7 @@ def _state(subnet: KubeObject, address: str) -> str:
     return "free"
 
 
-def _exits(cluster: Connection, address: str) -> Iterator[Exit]:
+def _exits(cluster: Cluster, address: str) -> Iterator[Exit]:
     """Yield for each VPC the route with the longest prefix; the default one sends packets to the node of a pod."""
     columns = ("_uuid", "ip_prefix", "nexthop", "policy")
     routes = {row["_uuid"]: row for row in cluster.rows("nb", "Logical_Router_Static_Route", columns).value}
@@ -357,10 +363,10 @@ def _exits(cluster: Connection, address: str) -> Iterator[Exit]:
             (network.prefixlen, str(row["ip_prefix"]), str(row["nexthop"]))
             for row in own
             if "src-ip" not in many(row["policy"])
-            for network in networks(str(row["ip_prefix"]))
-            if within(address, str(network))
+            for network in parse_networks(str(row["ip_prefix"]))
+            if in_networks(address, str(network))
         ]
         _, prefix, hop = max(fitting, default=(0, "", ""))
         nodes = (end for end in cluster.inventory().endpoints if end.kind == "node")
-        by_node = bool(hop) and any(hop in addresses(end.gateway) for end in nodes)
+        by_node = bool(hop) and any(hop in split_addresses(end.gateway) for end in nodes)
         yield Exit(str(router["name"]), prefix, hop, by_node)

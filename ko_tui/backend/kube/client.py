@@ -15,14 +15,14 @@ from urllib.parse import quote
 
 from msgspec import Struct
 
-from ko_tui.backend.kube.kubeconfig import Impersonation, Section, Target, load
+from ko_tui.backend.kube.kubeconfig import ConfigEntry, ContextConfig, Impersonation, load_kubeconfig
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import (
     Cancel,
-    ExecCancelled,
+    ExecCancelledError,
     ExecOptions,
     ExecResult,
-    ExecTimeout,
+    ExecTimeoutError,
     JsonObject,
     Listing,
     ListOptions,
@@ -35,8 +35,8 @@ from ko_tui.i18n import tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.kube.exec import ExecTiming
-    from ko_tui.backend.kube.http import Rest
-    from ko_tui.backend.kube.lists import Pace
+    from ko_tui.backend.kube.http import ApiClient
+    from ko_tui.backend.kube.lists import Backoff
 
 
 MAY_AGE_S = 60.0
@@ -62,10 +62,10 @@ def open_live(
 
     ``environment`` stands for ``os.environ``.
     """
-    target = load(kubeconfig, environment).target(context, impersonate)
+    target = load_kubeconfig(kubeconfig, environment).target(context, impersonate)
 
-    def user_now() -> Section:
-        return load(kubeconfig, environment).target(target.context).user
+    def user_now() -> ConfigEntry:
+        return load_kubeconfig(kubeconfig, environment).target(target.context).user
 
     return LiveSource(target, environment=environment, user_now=user_now)
 
@@ -76,20 +76,20 @@ class LiveSource(Struct, eq=False, dict=True):
     Lists and watches of pods hold the parts of ``spec`` and ``status`` that ko-tui reads; ``get`` gives all.
     """
 
-    _target: Target
+    _target: ContextConfig
     environment: Mapping[str, str] | None = None
     timing: ExecTiming | None = None
-    pace: Pace | None = None
-    user_now: Callable[[], Section] | None = None
+    pace: Backoff | None = None
+    user_now: Callable[[], ConfigEntry] | None = None
 
     def __post_init__(self) -> None:
-        from ko_tui.backend.kube.cancel import Gate
+        from ko_tui.backend.kube.limiter import ConcurrencyLimiter
 
         self._lock = threading.Lock()
-        self._rest_or_none: Rest | None = None
+        self._rest_or_none: ApiClient | None = None
         self._closed = False
-        self._short = Gate(SHORT_EXECS, SHORT_PER_POD)
-        self._long = Gate(LONG_EXECS, LONG_PER_POD)
+        self._short = ConcurrencyLimiter(SHORT_EXECS, SHORT_PER_POD)
+        self._long = ConcurrencyLimiter(LONG_EXECS, LONG_PER_POD)
         self._silent: dict[str, tuple[float, str]] = {}  # pod -> when and why it last began no command
         self._may: dict[tuple[str, ...], tuple[float, bool]] = {}
         target = self._target
@@ -132,9 +132,9 @@ class LiveSource(Struct, eq=False, dict=True):
     def watch(
         self, resource: Resource, *, resource_version: str = "", cancel: Cancel | None = None
     ) -> Iterator[WatchEvent]:
-        from ko_tui.backend.kube.lists import Pace, watch
+        from ko_tui.backend.kube.lists import Backoff, watch
 
-        return watch(self._rest, resource, resource_version, cancel, self.pace or Pace())
+        return watch(self._rest, resource, resource_version, cancel, self.pace or Backoff())
 
     def exec(self, pod: PodRef, argv: Sequence[str], **options: Unpack[ExecOptions]) -> ExecResult:
         """See the interface. ``timeout`` starts when the command gets its place among those under way.
@@ -149,14 +149,14 @@ class LiveSource(Struct, eq=False, dict=True):
         since = time.monotonic()
         with self._rest.abort(request.cancel) as abort, gate.use(key, abort) as entered:
             if not entered:
-                raise ExecCancelled(tr("It was cancelled before it began."))
+                raise ExecCancelledError(tr("It was cancelled before it began."))
             silent = self._silent.get(key)
             if silent is not None and silent[0] >= since:
                 # Who has waited for a place behind one that was never begun need not find out again.
                 raise not_begun(silent[1])
             try:
                 return run(self._rest, request, abort, self.timing or ExecTiming())
-            except ExecTimeout as error:
+            except ExecTimeoutError as error:
                 if not error.begun:
                     self._silent[key] = (time.monotonic(), error.what)
                 raise
@@ -232,14 +232,14 @@ class LiveSource(Struct, eq=False, dict=True):
             rest.close()
 
     @property
-    def _rest(self) -> Rest:
+    def _rest(self) -> ApiClient:
         with self._lock:
             if self._rest_or_none is None:
                 from ko_tui.backend.kube.credentials import credentials_for
-                from ko_tui.backend.kube.http import Rest
+                from ko_tui.backend.kube.http import ApiClient
 
                 credentials = credentials_for(self._target, self.user_now)
-                self._rest_or_none = Rest(self._target, credentials, environment=self.environment)
+                self._rest_or_none = ApiClient(self._target, credentials, environment=self.environment)
                 if self._closed:
                     self._rest_or_none.close()
             return self._rest_or_none

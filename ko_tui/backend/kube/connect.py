@@ -26,8 +26,8 @@ from msgspec import Struct
 
 from ko_tui.backend.kube.cancel import Abort
 from ko_tui.backend.kube.credentials import Identity
-from ko_tui.backend.kube.kubeconfig import KubeconfigError, Target
-from ko_tui.backend.source import ApiUnavailable, NotAuthorised
+from ko_tui.backend.kube.kubeconfig import ContextConfig, KubeconfigError
+from ko_tui.backend.source import ApiUnavailableError, UnauthorizedError
 from ko_tui.catalog import has_text, text_for
 from ko_tui.errors import keep_secret, reason_of
 from ko_tui.i18n import tr
@@ -106,10 +106,10 @@ class Proxy(Struct, frozen=True):
 
     @classmethod
     def parse(cls, url: str) -> Proxy:
-        """Return the proxy at ``url``. Raises ApiUnavailable for an unsupported scheme."""
+        """Return the proxy at ``url``. Raises ApiUnavailableError for an unsupported scheme."""
         parts = split_url(url, "proxy", "http")
         if parts.scheme not in PORTS:
-            raise ApiUnavailable(
+            raise ApiUnavailableError(
                 tr(
                     "The proxy {scheme}://{hostname} is of a kind that ko-tui cannot use.",
                     scheme=parts.scheme,
@@ -334,10 +334,10 @@ def _exactly(sock: socket.socket, count: int) -> bytes:
 # -- TLS to the API server --
 
 
-def tls_context(target: Target, identity: Identity) -> ssl.SSLContext:
+def tls_context(target: ContextConfig, identity: Identity) -> ssl.SSLContext:
     """Return a client context with the cluster's certificate authority and the identity's certificate.
 
-    Raises KubeconfigError for an authority that cannot be used, NotAuthorised for a certificate without a
+    Raises KubeconfigError for an authority that cannot be used, UnauthorizedError for a certificate without a
     fitting key.
     """
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
@@ -362,7 +362,7 @@ def tls_context(target: Target, identity: Identity) -> ssl.SSLContext:
         try:
             _load_certificate(context, identity)
         except (ssl.SSLError, OSError, ValueError) as error:
-            raise NotAuthorised(
+            raise UnauthorizedError(
                 tr(
                     "The client certificate of user {user_name!r} cannot be used: {error}.",
                     user_name=target.user_name,

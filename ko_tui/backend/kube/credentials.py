@@ -23,8 +23,8 @@ from typing import IO, Any
 
 from msgspec import Struct, field
 
-from ko_tui.backend.kube.kubeconfig import KubeconfigError, Section, Target, texts
-from ko_tui.backend.source import NotAuthorised
+from ko_tui.backend.kube.kubeconfig import ConfigEntry, ContextConfig, KubeconfigError, texts
+from ko_tui.backend.source import UnauthorizedError
 from ko_tui.errors import keep_secret, reason_of
 from ko_tui.i18n import tr
 
@@ -47,10 +47,10 @@ class Identity(Struct, frozen=True):
 
 
 def bearer(token: str) -> str:
-    """Return the Authorization header for a token. Raises NotAuthorised for one that no header can hold."""
+    """Return the Authorization header for a token. Raises UnauthorizedError for one that no header can hold."""
     token = token.strip()
     if not all(33 <= ord(c) < 127 for c in token):
-        raise NotAuthorised(
+        raise UnauthorizedError(
             tr("The token contains blanks, control characters or characters outside ASCII."),
             tr("Check where the token comes from."),
         )
@@ -66,7 +66,7 @@ class Credentials(Struct, eq=False, kw_only=True):
     _until: float = math.inf
 
     def identity(self) -> Identity:
-        """Return the current identity. Raises NotAuthorised when there is none."""
+        """Return the current identity. Raises UnauthorizedError when there is none."""
         with self._lock:
             if self._identity is None or self.clock() >= self._until:
                 self._identity, self._until = self._obtain()
@@ -81,7 +81,7 @@ class Credentials(Struct, eq=False, kw_only=True):
             return self._identity != refused
 
     def _obtain(self) -> tuple[Identity, float]:
-        """Return a new identity, and until when it can be used. Raises NotAuthorised."""
+        """Return a new identity, and until when it can be used. Raises UnauthorizedError."""
         raise NotImplementedError
 
 
@@ -92,8 +92,8 @@ class StaticCredentials(Credentials, eq=False):
     another token into the same kubeconfig.
     """
 
-    _user: Section
-    _user_now: Callable[[], Section] | None = None
+    _user: ConfigEntry
+    _user_now: Callable[[], ConfigEntry] | None = None
 
     def renew(self, refused: Identity) -> bool:
         """Read the user and its files again: they may have been rotated."""
@@ -110,7 +110,7 @@ class StaticCredentials(Credentials, eq=False):
             try:
                 token = path.read_text(encoding="utf-8")
             except (OSError, UnicodeDecodeError) as error:
-                raise NotAuthorised(
+                raise UnauthorizedError(
                     tr("The token file {path} cannot be read: {error}.", path=path, error=reason_of(error))
                 ) from None
         authorization = bearer(token)
@@ -125,7 +125,7 @@ class StaticCredentials(Credentials, eq=False):
 class ProviderCredentials(Credentials, eq=False):
     """``auth-provider`` (oidc and its kind, deprecated): left to the official client, which knows how to renew."""
 
-    _target: Target
+    _target: ContextConfig
 
     def _obtain(self) -> tuple[Identity, float]:
         target = self._target
@@ -143,7 +143,7 @@ class ProviderCredentials(Credentials, eq=False):
             loader: Any = KubeConfigLoader(document, config_base_path=str(target.user.base))  # type: ignore[no-untyped-call]
             loader.load_and_set(Configuration())
         except Exception as error:  # the client raises whatever its provider's library raises
-            raise NotAuthorised(
+            raise UnauthorizedError(
                 tr(
                     "The auth-provider of user {user_name!r} failed: {error}.",
                     user_name=target.user_name,
@@ -153,7 +153,7 @@ class ProviderCredentials(Credentials, eq=False):
         token = str(getattr(loader, "token", "") or "").removeprefix("Bearer ")
         if not token:
             name = user["auth-provider"].get("name")
-            raise NotAuthorised(
+            raise UnauthorizedError(
                 tr(
                     "The auth-provider {name!r} of user {user_name!r} returned no token.",
                     name=name,
@@ -173,7 +173,7 @@ def _trusting(provider: Mapping[str, Any]) -> dict[str, Any]:
     return {**provider, "config": config}
 
 
-def credentials_for(target: Target, user_now: Callable[[], Section] | None = None) -> Credentials:
+def credentials_for(target: ContextConfig, user_now: Callable[[], ConfigEntry] | None = None) -> Credentials:
     """Return the credentials of a target's user, in kubectl's order of precedence; ``user_now`` reads them again."""
     user = target.user
     provider = user.values.get("auth-provider")
@@ -208,7 +208,7 @@ def _read_some(stream: IO[bytes], on_excess: Callable[[], None]) -> bytes:
 class PluginCredentials(Credentials, eq=False):
     """Credentials from a plugin, kept until ten seconds before they expire; one run at a time."""
 
-    _target: Target
+    _target: ContextConfig
     timeout: float = TIMEOUT_S
 
     def renew(self, refused: Identity) -> bool:
@@ -365,10 +365,10 @@ class PluginCredentials(Credentials, eq=False):
                 raise self._failure(tr("printed an invalid expiry: {stamp!r}.", stamp=stamp)) from None
         return Identity(bearer(token), certificate, key), until
 
-    def _failure(self, what: str, next_step: str = "") -> NotAuthorised:
+    def _failure(self, what: str, next_step: str = "") -> UnauthorizedError:
         spec = self._target.user.values.get("exec")
         name = Path(str(spec.get("command") or "?")).name if isinstance(spec, dict) else "?"
-        return NotAuthorised(
+        return UnauthorizedError(
             tr(
                 "The credential plugin {name} of user {user_name!r} {problem}",
                 name=name,

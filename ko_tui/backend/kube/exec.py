@@ -55,13 +55,13 @@ KUBELET = tr(
 def exit_code(document: bytes) -> int:
     """Return the exit code in the status of a command.
 
-    Raises CouldNotStart, NoSuchContainer or ExecFailed when the program never ran.
+    Raises ProgramStartError, ContainerNotFoundError or ExecError when the program never ran.
     """
     try:
         status = msgspec.json.decode(document, type=http.StatusBody)
     except http.UNREADABLE:
         shown = document[:200].decode("utf-8", "replace")
-        raise source.ExecFailed(
+        raise source.ExecError(
             tr("The status of the command cannot be read: {shown!r}.", shown=shown)
         ) from None
     if status.status == "Success":
@@ -74,30 +74,34 @@ def exit_code(document: bytes) -> int:
     raise not_run(status.message or status.reason or tr("no reason was given"))
 
 
-def not_run(message: str) -> source.ExecFailed:
+def not_run(message: str) -> source.ExecError:
     """Return the typed error for a message of the container runtime."""
     if NO_CONTAINER.search(message):
-        return source.NoSuchContainer(message, tr("The pod may have been replaced: refresh and try again."))
+        return source.ContainerNotFoundError(
+            message, tr("The pod may have been replaced: refresh and try again.")
+        )
     if CANNOT_START.search(message):
-        return source.CouldNotStart(message, tr("The image of this container may not have the program."))
-    return source.ExecFailed(message)
+        return source.ProgramStartError(message, tr("The image of this container may not have the program."))
+    return source.ExecError(message)
 
 
 def handshake_refused(status: int, body: bytes, what: str) -> KoError:
     """Return the typed error for an HTTP error status in place of the handshake."""
     error = http.refusal(status, body, what)
     message = http.status_of(body).message
-    if isinstance(error, source.NotFound):
-        return source.NoSuchContainer(
+    if isinstance(error, source.NotFoundError):
+        return source.ContainerNotFoundError(
             error.what, tr("The pod may have been replaced: refresh and try again.")
         )
-    if isinstance(error, http.BadRequest) or (status == 500 and message):
+    if isinstance(error, http.BadRequestError) or (status == 500 and message):
         failed = not_run(error.what if status != 500 else message)
-        if isinstance(failed, (source.NoSuchContainer, source.CouldNotStart)) or status != 500:
+        if isinstance(failed, (source.ContainerNotFoundError, source.ProgramStartError)) or status != 500:
             return failed
-    if isinstance(error, source.ApiUnavailable):
+    if isinstance(error, source.ApiUnavailableError):
         # The API server's words when it cannot connect to a kubelet, or to the proxy before it.
-        return source.PodUnreached(error.what, KUBELET if "dialing backend" in message else error.next_step)
+        return source.PodUnreachableError(
+            error.what, KUBELET if "dialing backend" in message else error.next_step
+        )
     return error
 
 
@@ -150,8 +154,8 @@ def exec_path(request: Request) -> str:
 
 
 def open_stream(
-    rest: http.Rest, request: Request, abort: Abort, timing: ExecTiming, deadline: float
-) -> tuple[http.Wire, str]:
+    rest: http.ApiClient, request: Request, abort: Abort, timing: ExecTiming, deadline: float
+) -> tuple[http.HttpConnection, str]:
     """Return the connection after the handshake, and the protocol agreed on. Renews the credentials once on 401."""
     for last in (False, True):
         identity = rest.credentials.identity()
@@ -170,7 +174,7 @@ def open_stream(
 
 
 def _handshake(
-    rest: http.Rest, identity: Identity, request: Request, abort: Abort, seconds: float
+    rest: http.ApiClient, identity: Identity, request: Request, abort: Abort, seconds: float
 ) -> http.Response:
     """Return the response to the request for a WebSocket (RFC 6455, section 4.1)."""
     seconds = max(0.05, seconds)
@@ -188,7 +192,7 @@ def _handshake(
         return rest.request(wire, identity, "GET", exec_path(request), headers)
     except OSError as error:
         if abort.triggered:
-            raise source.ExecCancelled(tr("It was cancelled before it began.")) from None
+            raise source.ExecCancelledError(tr("It was cancelled before it began.")) from None
         if isinstance(error.__cause__ or error, TimeoutError):
             what = tr(
                 "The API server did not begin the command in {pod} within {seconds:.2g} s.",
@@ -196,8 +200,8 @@ def _handshake(
                 seconds=seconds,
             )
             raise not_begun(what) from None
-        if isinstance(error, http.BadResponse):
-            raise source.ApiUnavailable(
+        if isinstance(error, http.BadResponseError):
+            raise source.ApiUnavailableError(
                 tr(
                     "The API server aborted the handshake of an exec in {pod}: {error}.",
                     pod=request.pod,
@@ -208,10 +212,10 @@ def _handshake(
         raise rest.failure(error, abort) from None
 
 
-def not_begun(what: str) -> source.ExecTimeout:
+def not_begun(what: str) -> source.ExecTimeoutError:
     """Return the error for a command that never began."""
     next_step = tr("The kubelet of its node may not respond: kubectl get nodes, kubectl describe node NODE.")
-    return source.ExecTimeout(what, next_step, begun=False)
+    return source.ExecTimeoutError(what, next_step, begun=False)
 
 
 # -- WebSocket frames (RFC 6455, section 5), with the channels of the Kubernetes exec protocol --
@@ -321,7 +325,7 @@ STATUS_LIMIT = 1024 * 1024
 CANCELLED = tr("Cancelled. The output is incomplete.")
 
 
-def run(rest: http.Rest, request: Request, abort: Abort, timing: ExecTiming) -> source.ExecResult:
+def run(rest: http.ApiClient, request: Request, abort: Abort, timing: ExecTiming) -> source.ExecResult:
     """Run one command to its end. Raises the errors of :mod:`ko_tui.backend.source`, with its output so far."""
     started = time.monotonic()
     deadline = started + request.timeout
@@ -342,7 +346,7 @@ def run(rest: http.Rest, request: Request, abort: Abort, timing: ExecTiming) -> 
 class Stream(Struct, eq=False, dict=True):
     """An exec stream after its handshake: reads and writes until the exit status arrives or the time is over."""
 
-    _wire: http.Wire
+    _wire: http.HttpConnection
     _protocol: str
     _request: Request
     _abort: Abort
@@ -375,7 +379,7 @@ class Stream(Struct, eq=False, dict=True):
                 self._loop(selector)
             self.ended_at = self.ended_at or time.monotonic()
             return self._result()
-        except source.ExecFailed as failed:
+        except source.ExecError as failed:
             failed.stdout, failed.stderr = b"".join(self.stdout), b"".join(self.stderr)
             raise
         finally:
@@ -402,7 +406,7 @@ class Stream(Struct, eq=False, dict=True):
             wake = min(ends, self._next_ping, self._silent_at())
             ready = {key.fileobj: e for key, e in selector.select(0 if more else max(0.0, wake - now))}
             if self._abort.triggered:
-                raise source.ExecCancelled(CANCELLED, begun=True)
+                raise source.ExecCancelledError(CANCELLED, begun=True)
             event = ready.get(self._sock, 0)
             if event & selectors.EVENT_WRITE:
                 want_write = False
@@ -410,24 +414,24 @@ class Stream(Struct, eq=False, dict=True):
 
     def _check_time(self, now: float) -> None:
         if self._abort.triggered:
-            raise source.ExecCancelled(CANCELLED, begun=True)
+            raise source.ExecCancelledError(CANCELLED, begun=True)
         if now >= self._deadline and not self.ended_at:
             hint = ""
             if self._protocol != V5 and self._request.stdin:
                 hint = tr(
                     "This API server (before Kubernetes 1.30) cannot signal the end of input to a command."
                 )
-            raise source.ExecTimeout(
+            raise source.ExecTimeoutError(
                 tr(
                     "{argv} in {pod} did not end within {timeout:g} s.",
-                    argv=source.program(self._request.argv),
+                    argv=source.program_name(self._request.argv),
                     pod=self._request.pod,
                     timeout=self._request.timeout,
                 ),
                 hint or tr("Try a narrower question, or a longer time limit."),
             )
         if now >= self._silent_at():
-            raise source.ExecInterrupted(
+            raise source.ExecInterruptedError(
                 tr(
                     "No data from {pod} for {silence:g} s, and no reply to a WebSocket ping.",
                     pod=self._request.pod,
@@ -532,10 +536,10 @@ class Stream(Struct, eq=False, dict=True):
         elif data:
             callback(data)
         if over:
-            raise source.ExecOutputLimit(
+            raise source.ExecOutputLimitError(
                 tr(
                     "{argv} in {pod} printed more than {max_output:,} bytes.",
-                    argv=source.program(self._request.argv),
+                    argv=source.program_name(self._request.argv),
                     pod=self._request.pod,
                     max_output=self._request.max_output,
                 ),
@@ -548,14 +552,14 @@ class Stream(Struct, eq=False, dict=True):
         if self._status:
             return exit_code(bytes(self._status))
         if self._abort.triggered:
-            raise source.ExecCancelled(CANCELLED, begun=True)
-        where = tr("{argv} in {pod}", argv=source.program(self._request.argv), pod=self._request.pod)
+            raise source.ExecCancelledError(CANCELLED, begun=True)
+        where = tr("{argv} in {pod}", argv=source.program_name(self._request.argv), pod=self._request.pod)
         if self._lost:
-            raise source.ExecInterrupted(
+            raise source.ExecInterruptedError(
                 tr("The stream of {where} was cut: {lost}.", where=where, lost=self._lost),
                 tr("The output is incomplete; run it again."),
             )
-        raise source.ExecInterrupted(
+        raise source.ExecInterruptedError(
             tr("The stream of {where} was closed without the command's exit status.", where=where),
             tr("The output may be cut short; run it again."),
             title=tr("The command's outcome is unknown"),

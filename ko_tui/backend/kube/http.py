@@ -23,7 +23,7 @@ import h11
 import msgspec
 
 from ko_tui import __version__
-from ko_tui.backend.kube.cancel import Abort, Silence
+from ko_tui.backend.kube.cancel import Abort
 from ko_tui.backend.kube.connect import (
     PORTS,
     Dialler,
@@ -34,8 +34,16 @@ from ko_tui.backend.kube.connect import (
     tls_context,
 )
 from ko_tui.backend.kube.credentials import Credentials, Identity
-from ko_tui.backend.kube.kubeconfig import KubeconfigError, Target
-from ko_tui.backend.source import ApiUnavailable, Cancel, Forbidden, Interrupted, NotAuthorised, NotFound
+from ko_tui.backend.kube.kubeconfig import ContextConfig, KubeconfigError
+from ko_tui.backend.kube.stall import StallDetector
+from ko_tui.backend.source import (
+    ApiUnavailableError,
+    Cancel,
+    ForbiddenError,
+    NotFoundError,
+    RequestCancelledError,
+    UnauthorizedError,
+)
 from ko_tui.catalog import text_for
 from ko_tui.errors import ClusterError, KoError, hidden
 from ko_tui.i18n import N_, encode_phrase, tr
@@ -56,7 +64,7 @@ MONTHS = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", 
 HEAD_LIMIT = 64 * 1024
 
 
-class Wire:
+class HttpConnection:
     """A connection to the server, and what the protocol allows on it next."""
 
     def __init__(self, sock: socket.socket) -> None:
@@ -66,7 +74,10 @@ class Wire:
         self.used_at = 0.0
 
     def next_event(self) -> object:
-        """Return the next event of h11: a part of the response. Raises BadResponse when it is invalid or ends early."""
+        """Return the next event of h11: a part of the response.
+
+        Raises BadResponseError when it is invalid or ends early.
+        """
         in_body = self.http.their_state is h11.SEND_BODY
         try:
             while (event := self.http.next_event()) is h11.NEED_DATA:
@@ -76,7 +87,7 @@ class Wire:
         except h11.RemoteProtocolError:
             ended = "kubernetes.response_cut" if in_body else "kubernetes.no_response"
             closed = self.http.trailing_data[1]
-            raise BadResponse(text_for(ended if closed else "kubernetes.not_http")) from None
+            raise BadResponseError(text_for(ended if closed else "kubernetes.not_http")) from None
         return event
 
     @property
@@ -96,7 +107,7 @@ class Wire:
 class Response:
     """A response with its body unread. The names of ``headers`` are in title case."""
 
-    def __init__(self, wire: Wire, keep: Callable[[Wire], None]) -> None:
+    def __init__(self, wire: HttpConnection, keep: Callable[[HttpConnection], None]) -> None:
         self.wire = wire
         self._keep = keep
         head = wire.next_event()
@@ -109,7 +120,7 @@ class Response:
         }
 
     def stream(self) -> Iterator[bytes]:
-        """Yield the body as it arrives, still compressed. Raises BadResponse when it ends early."""
+        """Yield the body as it arrives, still compressed. Raises BadResponseError when it ends early."""
         while isinstance(event := self.wire.next_event(), h11.Data):
             yield event.data
         self._keep(self.wire)
@@ -118,11 +129,11 @@ class Response:
         self.wire.sock.close()
 
 
-class Rest:
+class ApiClient:
     """Requests to one API server as one user."""
 
     def __init__(
-        self, target: Target, credentials: Credentials, *, environment: Mapping[str, str] | None = None
+        self, target: ContextConfig, credentials: Credentials, *, environment: Mapping[str, str] | None = None
     ) -> None:
         parts = split_url(target.server, "server", "https")
         if parts.scheme not in ("http", "https"):
@@ -147,12 +158,12 @@ class Rest:
         env = os.environ if environment is None else environment
         url = f"{self.scheme}://{f'[{self.host}]' if ':' in self.host else self.host}:{self.port}"
         self.dialler = Dialler(self.host, self.port, proxy_for(url, target.proxy_url, env))
-        self.silence = Silence(tr("The API server {url}", url=url))
+        self.silence = StallDetector(tr("The API server {url}", url=url))
         self.live: weakref.WeakSet[Abort] = weakref.WeakSet()
         self.closed = False
         self.clock_ahead = 0.0  # seconds, of the server's clock before ours
         self._lock = threading.Lock()
-        self._idle: list[Wire] = []
+        self._idle: list[HttpConnection] = []
         self._context: ssl.SSLContext | None = None
         self._certificate: tuple[bytes, bytes] | None = None
         self._session: ssl.SSLSession | None = (
@@ -229,7 +240,7 @@ class Rest:
         return received
 
     def body(self, response: Response, what: str) -> bytes:
-        """Return the whole body. Raises ApiUnavailable when it exceeds BODY_LIMIT.
+        """Return the whole body. Raises ApiUnavailableError when it exceeds BODY_LIMIT.
 
         Each piece that arrives counts as a sign of life: a long response over a slow line is not silence.
         """
@@ -285,7 +296,7 @@ class Rest:
     ) -> Response:
         for last in (method != "GET", True):
             if abort.triggered:
-                raise Interrupted(tr("The API server had not responded yet."))
+                raise RequestCancelledError(tr("The API server had not responded yet."))
             try:
                 with self.silence.waiting():
                     wire = self.connect(identity, self.connect_timeout, abort, repeats=not last)
@@ -296,15 +307,18 @@ class Rest:
                     return response
             except OSError as error:
                 # A kept connection that the server has closed meanwhile: reading again does no harm.
-                closed = isinstance(error, ConnectionError) and not isinstance(error, NotConnected)
+                closed = isinstance(error, ConnectionError) and not isinstance(error, NotConnectedError)
                 if last or abort.triggered or not (closed or cut_off(error)):
                     raise self.failure(error, abort) from None
         raise AssertionError("unreachable")
 
-    def connect(self, identity: Identity, seconds: float, abort: Abort, *, repeats: bool = False) -> Wire:
+    def connect(
+        self, identity: Identity, seconds: float, abort: Abort, *, repeats: bool = False
+    ) -> HttpConnection:
         """Return a connection to the server, one that is kept if there is any.
 
-        ``repeats`` is for a request that is sent again when that turns out closed. Raises NotConnected, and OSError
+        ``repeats`` is for a request that is sent again when that turns out closed. Raises NotConnectedError, and
+        OSError
         when the server does not complete the TLS handshake.
         """
         context = self.context(identity)
@@ -320,7 +334,7 @@ class Rest:
         try:
             sock = self.dialler.dial(seconds, abort)
         except OSError as error:
-            raise NotConnected(str(error)) from error
+            raise NotConnectedError(str(error)) from error
         abort.attach(sock)
         if context is not None:
             name = self.target.tls_server_name or self.host
@@ -333,11 +347,11 @@ class Rest:
             except OSError:
                 secure.close()
                 raise
-        return Wire(sock)
+        return HttpConnection(sock)
 
     def request(
         self,
-        wire: Wire,
+        wire: HttpConnection,
         identity: Identity,
         method: str,
         path: str,
@@ -357,7 +371,7 @@ class Rest:
             wire.sock.close()
             raise
 
-    def _keep(self, wire: Wire) -> None:
+    def _keep(self, wire: HttpConnection) -> None:
         if isinstance(wire.sock, ssl.SSLSocket) and wire.sock.context is self._context:
             self._session = wire.sock.session
         if self.closed or len(self._idle) >= KEPT or wire.http.their_state is not h11.DONE:
@@ -371,9 +385,9 @@ class Rest:
     def failure(self, error: Exception, abort: Abort) -> KoError:
         """Return the typed error for a network failure."""
         if abort.triggered:
-            return Interrupted(tr("The API server had not responded yet."))
+            return RequestCancelledError(tr("The API server had not responded yet."))
         failed = unreachable(error, f"{self.scheme}://{self.host}:{self.port}", self.dialler.proxy)
-        if not isinstance(error, (NotConnected, TimeoutError)):
+        if not isinstance(error, (NotConnectedError, TimeoutError)):
             # Some servers hang up on an expired certificate.
             failed.next_step = self._expired_certificate() or failed.next_step
         return failed
@@ -400,22 +414,22 @@ class Rest:
 def content(response: Response) -> Iterator[bytes]:
     """Yield the body in pieces, decompressed.
 
-    Raises BadResponse when a compressed body ends early: gzip would return what came as if it were whole.
+    Raises BadResponseError when a compressed body ends early: gzip would return what came as if it were whole.
     """
     encoding = response.headers.get("Content-Encoding", "identity").lower()
     if encoding == "identity":
         yield from response.stream()
         return
     if encoding not in ("gzip", "x-gzip"):
-        raise BadResponse(tr("unsupported Content-Encoding {encoding}", encoding=encoding))
+        raise BadResponseError(tr("unsupported Content-Encoding {encoding}", encoding=encoding))
     inflate = zlib.decompressobj(wbits=16 + zlib.MAX_WBITS)
     try:
         for piece in response.stream():
             yield inflate.decompress(piece)
     except zlib.error as error:
-        raise BadResponse(tr("damaged gzip stream: {error}", error=error)) from None
+        raise BadResponseError(tr("damaged gzip stream: {error}", error=error)) from None
     if not inflate.eof:
-        raise BadResponse(tr("the response ended in the middle of its gzip stream"))
+        raise BadResponseError(tr("the response ended in the middle of its gzip stream"))
 
 
 def _clock_difference(date: str) -> float:
@@ -440,11 +454,11 @@ UNREADABLE = (msgspec.DecodeError, UnicodeDecodeError, RecursionError)
 """What decoding JSON from outside may raise; RecursionError when it is nested too deeply."""
 
 
-class NotConnected(ConnectionError):
+class NotConnectedError(ConnectionError):
     """No connection to the server could be opened; its ``__cause__`` says why."""
 
 
-class BadResponse(ConnectionError):
+class BadResponseError(ConnectionError):
     """What the server sent is not HTTP, or ends early."""
 
 
@@ -458,26 +472,29 @@ class StatusBody(msgspec.Struct, frozen=True):
     details: dict[str, Any] | None = None
 
 
-class Gone(ClusterError):
+class GoneError(ClusterError):
     """410: the resourceVersion or the ``continue`` token is too old."""
 
     title = N_("The server no longer has that history")
 
 
-class Conflict(ClusterError):
+class ConflictError(ClusterError):
     """409: the object exists already, or was changed by somebody else."""
 
     title = N_("The object has changed meanwhile")
 
 
-class BadRequest(ClusterError):
+class BadRequestError(ClusterError):
     """400 or 422: the server does not accept the request as it is."""
 
     title = N_("The API server does not accept this request")
 
 
 def decoded(decoder: msgspec.json.Decoder[T], content: bytes, what: str) -> T:
-    """Return ``content`` as the decoder's type; ``null`` counts as absent. Raises ApiUnavailable if it does not fit."""
+    """Return ``content`` as the decoder's type; ``null`` counts as absent.
+
+    Raises ApiUnavailableError if it does not fit.
+    """
     try:
         try:
             return decoder.decode(content)
@@ -488,17 +505,17 @@ def decoded(decoder: msgspec.json.Decoder[T], content: bytes, what: str) -> T:
         raise unreadable(what, str(error)) from None
 
 
-def unreadable(what: str, reason: str) -> ApiUnavailable:
+def unreadable(what: str, reason: str) -> ApiUnavailableError:
     """Return the error for a successful response whose body is not what the API server sends."""
-    return ApiUnavailable(
+    return ApiUnavailableError(
         tr("The response to {problem} cannot be parsed: {why}.", problem=what, why=reason),
         tr("Is this the API server itself, or a login page in front of it?"),
     )
 
 
-def too_large(what: str, limit: int) -> ApiUnavailable:
+def too_large(what: str, limit: int) -> ApiUnavailableError:
     """Return the error for a response of more than ``limit`` bytes."""
-    return ApiUnavailable(
+    return ApiUnavailableError(
         tr("The response to {problem} is larger than {limit} MiB.", problem=what, limit=limit >> 20),
         tr("ko-tui reads no more of it."),
         title=tr("The response is too large"),
@@ -543,7 +560,7 @@ def refusal(status: int, body: bytes, what: str) -> KoError:
     """Return the typed error for an HTTP error status; its ``what`` has the server's own message."""
     detail = status_of(body)
     if page := _page(detail.message):
-        return ApiUnavailable(
+        return ApiUnavailableError(
             tr("A proxy in front of the API server returned {status}: {page}.", status=status, page=page),
             tr("See the load balancer or proxy there, and whether the API servers behind it are up.")
             if status >= 500
@@ -554,13 +571,13 @@ def refusal(status: int, body: bytes, what: str) -> KoError:
         "HTTP status {status} for {problem}", status=status, problem=what
     )
     if status == 401:
-        return NotAuthorised(
+        return UnauthorizedError(
             tr("{message} ({problem}).", message=message, problem=what),
             tr("Log in again, or check the user of this context in the kubeconfig."),
         )
     if status in (403, 422) and _ADMISSION.search(message):
         if too_costly := _COST.search(message):
-            return Forbidden(
+            return ForbiddenError(
                 tr(
                     "The command is too long for the admission policy {policy}: its cost limit is exceeded.",
                     policy=too_costly[1],
@@ -568,7 +585,7 @@ def refusal(status: int, body: bytes, what: str) -> KoError:
                 tr("Shorten the command, for example with fewer rows or columns at once."),
                 title=tr("Denied by an admission policy"),
             )
-        return Forbidden(
+        return ForbiddenError(
             message,
             tr(
                 "If an older ko-tui made the policy, renew it: ko-tui rbac --read-only | kubectl apply "
@@ -579,11 +596,11 @@ def refusal(status: int, body: bytes, what: str) -> KoError:
             title=tr("Denied by an admission policy"),
         )
     if status == 403:
-        return Forbidden(message, tr("ko-tui rbac prints the permissions that ko-tui needs."))
+        return ForbiddenError(message, tr("ko-tui rbac prints the permissions that ko-tui needs."))
     if status in (404, 409, 410):
-        return {404: NotFound, 409: Conflict, 410: Gone}[status](message)
+        return {404: NotFoundError, 409: ConflictError, 410: GoneError}[status](message)
     if status == 429 or status >= 500:
-        return ApiUnavailable(
+        return ApiUnavailableError(
             tr("The API server returned {status}: {message}.", status=status, message=message)
             if detail.message
             else tr(
@@ -596,7 +613,7 @@ def refusal(status: int, body: bytes, what: str) -> KoError:
             ),
             title=tr("The API server cannot serve this now"),
         )
-    return BadRequest(message)
+    return BadRequestError(message)
 
 
 def unreachable(error: Exception, server: str, proxy: Proxy | None) -> KoError:
@@ -609,12 +626,12 @@ def unreachable(error: Exception, server: str, proxy: Proxy | None) -> KoError:
         )
     if isinstance(error, ssl.SSLError) and not cut_off(error):
         return _untrusted(error, server)
-    if isinstance(error, NotConnected) and not isinstance(error.__cause__, TimeoutError):
+    if isinstance(error, NotConnectedError) and not isinstance(error.__cause__, TimeoutError):
         what = tr("{server}: {cause}.", server=server, cause=_plain(error.__cause__ or error))
-    elif isinstance(error, NotConnected):
+    elif isinstance(error, NotConnectedError):
         what = tr("{server} did not respond in time.", server=server)
     elif isinstance(error, TimeoutError):
-        return ApiUnavailable(
+        return ApiUnavailableError(
             tr("{server} accepts connections, but did not respond in time.", server=server),
             tr(
                 "See kube-apiserver and etcd on the control plane nodes, and the load balancer or VPN on "
@@ -626,7 +643,7 @@ def unreachable(error: Exception, server: str, proxy: Proxy | None) -> KoError:
         what = tr("{server} closed the connection during the TLS handshake.", server=server)
     else:
         what = tr("The connection to {server} failed: {error}.", server=server, error=_plain(error))
-    return ApiUnavailable(what, step)
+    return ApiUnavailableError(what, step)
 
 
 def _untrusted(error: Exception, server: str) -> KoError:
@@ -639,7 +656,7 @@ def _untrusted(error: Exception, server: str) -> KoError:
             "control plane nodes: kubeadm certs check-expiration lists them.",
             now=now,
         )
-    return ApiUnavailable(
+    return ApiUnavailableError(
         tr("The TLS connection to {server} failed: {why}.", server=server, why=reason),
         step,
         title=tr("The API server's certificate is not accepted"),

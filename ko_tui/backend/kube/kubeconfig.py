@@ -39,7 +39,7 @@ class Impersonation(Struct, frozen=True):
     extra: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
 
 
-class Section(Struct, frozen=True):
+class ConfigEntry(Struct, frozen=True):
     """The values of one named entry, and the directory that its relative paths start from."""
 
     values: Mapping[str, Any]
@@ -77,7 +77,7 @@ class Section(Struct, frozen=True):
             ) from None
 
 
-class Target(Struct, frozen=True):
+class ContextConfig(Struct, frozen=True):
     """What a connection needs: the server, its certificate authority, and the user."""
 
     context: str
@@ -85,8 +85,8 @@ class Target(Struct, frozen=True):
     user_name: str
     server: str
     namespace: str
-    cluster: Section
-    user: Section
+    cluster: ConfigEntry
+    user: ConfigEntry
     impersonate: Impersonation | None = None
 
     @property
@@ -109,9 +109,9 @@ class Target(Struct, frozen=True):
 class Kubeconfig(Struct, frozen=True):
     """The merged configuration."""
 
-    contexts: Mapping[str, Section]
-    clusters: Mapping[str, Section]
-    users: Mapping[str, Section]
+    contexts: Mapping[str, ConfigEntry]
+    clusters: Mapping[str, ConfigEntry]
+    users: Mapping[str, ConfigEntry]
     current: str
     # Files that KUBECONFIG names and that do not exist: kubectl passes over them too.
     missing: tuple[Path, ...] = ()
@@ -125,7 +125,7 @@ class Kubeconfig(Struct, frozen=True):
             more=more,
         )
 
-    def target(self, context: str | None = None, impersonate: Impersonation | None = None) -> Target:
+    def target(self, context: str | None = None, impersonate: Impersonation | None = None) -> ContextConfig:
         """Return the server and user of ``context`` (default: the current one). Raises KubeconfigError."""
         name = context or self.current
         if not name:
@@ -145,8 +145,8 @@ class Kubeconfig(Struct, frozen=True):
                 ),
                 tr("See kubectl config view."),
             )
-        user = self.users.get(section.text("user"), Section({}, cluster.base))
-        return Target(
+        user = self.users.get(section.text("user"), ConfigEntry({}, cluster.base))
+        return ContextConfig(
             name,
             section.text("cluster"),
             section.text("user"),
@@ -158,13 +158,15 @@ class Kubeconfig(Struct, frozen=True):
         )
 
 
-def load(kubeconfig: str | None = None, environment: Mapping[str, str] | None = None) -> Kubeconfig:
+def load_kubeconfig(
+    kubeconfig: str | None = None, environment: Mapping[str, str] | None = None
+) -> Kubeconfig:
     """Read and merge the files that kubectl would. Raises KubeconfigError.
 
     Without any file, and inside a pod, the result describes the pod's service account.
     """
     env = os.environ if environment is None else environment
-    merged: dict[str, dict[str, Section]] = {"contexts": {}, "clusters": {}, "users": {}}
+    merged: dict[str, dict[str, ConfigEntry]] = {"contexts": {}, "clusters": {}, "users": {}}
     current = ""
     missing: list[Path] = []
     for path in _files(kubeconfig, env):
@@ -204,9 +206,9 @@ def in_cluster(env: Mapping[str, str], account: Path = SERVICE_ACCOUNT) -> Kubec
     context = {"cluster": IN_CLUSTER, "user": IN_CLUSTER, "namespace": namespace}
     cluster = {"server": f"https://{shown}:{port}", "certificate-authority": str(account / "ca.crt")}
     return Kubeconfig(
-        {IN_CLUSTER: Section(context, account)},
-        {IN_CLUSTER: Section(cluster, account)},
-        {IN_CLUSTER: Section({"tokenFile": str(account / "token")}, account)},
+        {IN_CLUSTER: ConfigEntry(context, account)},
+        {IN_CLUSTER: ConfigEntry(cluster, account)},
+        {IN_CLUSTER: ConfigEntry({"tokenFile": str(account / "token")}, account)},
         IN_CLUSTER,
     )
 
@@ -248,7 +250,7 @@ def _read(path: Path) -> dict[str, Any] | None:
     return content
 
 
-def _entries(content: Mapping[str, Any], kind: str, path: Path) -> list[tuple[str, Section]]:
+def _entries(content: Mapping[str, Any], kind: str, path: Path) -> list[tuple[str, ConfigEntry]]:
     entries = content.get(kind) or []
     if not isinstance(entries, list):
         raise KubeconfigError(tr("{path}: {kind} is not a list.", path=path, kind=kind))
@@ -261,7 +263,7 @@ def _entries(content: Mapping[str, Any], kind: str, path: Path) -> list[tuple[st
             raise KubeconfigError(
                 tr("{path}: {kind} {entry!r} is not a mapping.", path=path, kind=kind, entry=entry["name"])
             )
-        sections.append((str(entry["name"]), Section(values, path.absolute().parent)))
+        sections.append((str(entry["name"]), ConfigEntry(values, path.absolute().parent)))
     return sections
 
 
@@ -272,7 +274,7 @@ def texts(value: Any, key: str) -> tuple[str, ...]:
     return tuple(str(each) for each in value or ())
 
 
-def _impersonation(user: Section, options: Impersonation | None) -> Impersonation | None:
+def _impersonation(user: ConfigEntry, options: Impersonation | None) -> Impersonation | None:
     """Return whom to impersonate: each field from the command line, else from the kubeconfig, as in kubectl."""
     extra = user.values.get("as-user-extra") or {}
     if not isinstance(extra, dict):

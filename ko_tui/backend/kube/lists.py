@@ -118,7 +118,7 @@ _OBJECT = msgspec.json.Decoder(_Object)
 
 
 def read_object(content: bytes, what: str) -> KubeObject:
-    """Return the object in a response. Raises ApiUnavailable when the body is not a Kubernetes object."""
+    """Return the object in a response. Raises ApiUnavailableError when the body is not a Kubernetes object."""
     item = http.decoded(_OBJECT, content, what)
     if not item.kind:
         raise http.unreadable(what, tr("it is not a Kubernetes object"))
@@ -162,7 +162,7 @@ def collection(resource: source.Resource, namespace: str | None) -> str:
 
 
 def list_all(
-    rest: http.Rest,
+    rest: http.ApiClient,
     resource: source.Resource,
     *,
     namespace: str | None = None,
@@ -175,7 +175,7 @@ def list_all(
     """Return all pages of a list; see ListOptions.
 
     A ``continue`` token that expires under way (410) starts the list again, RESTARTS times at most. Raises
-    ApiUnavailable after that: part of a list is never returned as the whole.
+    ApiUnavailableError after that: part of a list is never returned as the whole.
     """
     pods = (resource.group, resource.plural) == ("", "pods")
     decoder: msgspec.json.Decoder[Any] = _POD_PAGES if pods else _PAGES
@@ -211,9 +211,9 @@ def list_all(
                     on_page(objects)
                 if not more:
                     return source.Listing(items, page.metadata.resource_version)
-        except http.Gone as gone:
+        except http.GoneError as gone:
             if restart == RESTARTS or not more:
-                raise source.ApiUnavailable(
+                raise source.ApiUnavailableError(
                     tr(
                         "The list of {plural} expired before all pages were read: {problem}.",
                         plural=resource.plural,
@@ -222,8 +222,8 @@ def list_all(
                     tr("Try again, over a faster connection if there is one."),
                     title=tr("Incomplete list"),
                 ) from None
-        except source.NotFound:
-            raise source.NotFound(
+        except source.NotFoundError:
+            raise source.NotFoundError(
                 tr(
                     "This cluster does not have {plural} of {group}/{version}.",
                     plural=resource.plural,
@@ -237,7 +237,7 @@ def list_all(
 # -- Watches --
 
 
-class Pace(Struct, frozen=True):
+class Backoff(Struct, frozen=True):
     """Seconds. A connection that held for ``healthy`` resets the back-off."""
 
     first: float = 0.8
@@ -259,16 +259,17 @@ _LINE = msgspec.json.Decoder(_Line)
 
 
 def watch(
-    rest: http.Rest,
+    rest: http.ApiClient,
     resource: source.Resource,
     resource_version: str,
     cancel: source.Cancel | None,
-    pace: Pace,
+    pace: Backoff,
 ) -> Iterator[source.WatchEvent]:
     """Yield events from ``resource_version`` on.
 
     RESYNC when the server no longer has that history; the watch then continues from the present. LOST and BACK around a
-    failed connection. Ends when cancelled. Raises Forbidden, NotFound and NotAuthorised, which a retry does not solve.
+    failed connection. Ends when cancelled. Raises Forbidden, NotFoundError and UnauthorizedError, which a retry does
+    not solve.
     """
     import random  # only watches need it
 
@@ -290,12 +291,12 @@ def watch(
                     yield event
                     if abort.triggered:
                         return
-            except http.Gone:
+            except http.GoneError:
                 version = ""
                 yield source.WatchEvent("RESYNC", None)
-            except (source.Forbidden, source.NotFound, source.NotAuthorised):
+            except (source.ForbiddenError, source.NotFoundError, source.UnauthorizedError):
                 raise
-            except source.Interrupted:
+            except source.RequestCancelledError:
                 return
             except KoError as failure:
                 error = failure  # the API server is away or busy: come back after a pause
@@ -311,7 +312,7 @@ def watch(
 
 
 def _connection(
-    rest: http.Rest, resource: source.Resource, version: str, abort: Abort, pace: Pace
+    rest: http.ApiClient, resource: source.Resource, version: str, abort: Abort, pace: Backoff
 ) -> Iterator[source.WatchEvent | None]:
     """Yield None when the server has accepted the watch, then the events of one connection until the server ends it."""
     import random
@@ -335,7 +336,7 @@ def _connection(
     except OSError as error:
         raise rest.failure(error, abort) from None
     except http.UNREADABLE as error:
-        raise source.ApiUnavailable(
+        raise source.ApiUnavailableError(
             tr("The {problem} returned an invalid event: {error}.", problem=what, error=error)
         ) from None
     finally:
@@ -348,7 +349,7 @@ def _lines(response: http.Response) -> Iterator[bytes]:
     held: list[bytes] = []
     for chunk in content(response):
         if sum(map(len, held)) > LINE_LIMIT:
-            raise http.BadResponse(tr("an event is larger than {limit} MiB", limit=LINE_LIMIT >> 20))
+            raise http.BadResponseError(tr("an event is larger than {limit} MiB", limit=LINE_LIMIT >> 20))
         *whole, rest = chunk.split(b"\n")
         for line in whole:
             if held:
@@ -369,7 +370,7 @@ def _event(line: bytes, decoder: msgspec.json.Decoder[KubeObject], what: str) ->
     if read.type == "BOOKMARK":
         return source.WatchEvent("BOOKMARK", None, _PAGES.decode(read.object).metadata.resource_version)
     if read.type not in ("ADDED", "MODIFIED", "DELETED"):
-        raise source.ApiUnavailable(
+        raise source.ApiUnavailableError(
             tr("The {problem} returned an event of unknown type {type!r}.", problem=what, type=read.type)
         )
     item = http.decoded(decoder, bytes(read.object), what)

@@ -13,10 +13,10 @@ from pathlib import Path
 
 from msgspec import Struct
 
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName
 from ko_tui.backend.cluster.heavy_reads import is_heavy
-from ko_tui.backend.cluster.pods import SCHEMA, Database
-from ko_tui.backend.cluster.runner import TO_A_FILE
+from ko_tui.backend.cluster.runner import MAX_FILE_OUTPUT
 from ko_tui.backend.cluster.southbound import SOCKETS
 from ko_tui.backend.source import Cancel
 from ko_tui.errors import ClusterError
@@ -46,14 +46,14 @@ class Backup(Struct, frozen=True):
     why: str
 
 
-def default_path(database: Database) -> Path:
+def default_path(database: DatabaseName) -> Path:
     """Return a name such as ``ovnnb_db.20261123-034108.backup`` in the present directory."""
     return Path(f"ovn{database}_db.{time.strftime('%Y%m%d-%H%M%S')}.backup")
 
 
 def backup(
-    cluster: Connection,
-    database: Database,
+    cluster: Cluster,
+    database: DatabaseName,
     path: Path,
     *,
     on_progress: Callable[[int], None] = lambda _: None,
@@ -85,7 +85,7 @@ def backup(
                 cancel=cancel,
                 on_stdout=take,
                 begin=begin,
-                max_output=TO_A_FILE,
+                max_output=MAX_FILE_OUTPUT,
             )
             if run.exit_code != 0:
                 stderr = run.stderr.strip().splitlines() or [tr("no message")]
@@ -97,7 +97,7 @@ def backup(
                     )
                 )
             # With one remote ovsdb-client does not look at the server's role: it may have lost the lead.
-            moved = leader.certain and not cluster.leads_still(database, leader)
+            moved = leader.certain and not cluster.is_still_leader(database, leader)
             if not moved or is_heavy(run):  # a heavy read may have caused the election
                 break
         out.flush()
@@ -114,14 +114,14 @@ def backup(
     return Backup(path, path.stat().st_size, digest, rows, str(leader.pod), leader.certain and not moved, why)
 
 
-def backup_argv(database: Database, *, leader_only: bool = True) -> tuple[str, ...]:
+def backup_argv(database: DatabaseName, *, leader_only: bool = True) -> tuple[str, ...]:
     """Return the command that streams a database as a standalone file; from a follower unless ``leader_only``."""
     options = () if leader_only else ("--no-leader-only",)
     limit = ("timeout", "-k", "2", str(int(SECONDS)))
     return (*limit, "ovsdb-client", *options, "backup", SOCKETS[database], SCHEMA[database])
 
 
-def _verify(part: Path, database: Database) -> dict[str, int]:
+def _verify(part: Path, database: DatabaseName) -> dict[str, int]:
     """Open it as a database, checksums and all, and count its rows."""
     opened = load(part)
     if opened.name != SCHEMA[database]:

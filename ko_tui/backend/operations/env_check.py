@@ -13,13 +13,13 @@ from contextlib import suppress
 from itertools import pairwise
 from typing import Any
 
-from ko_tui.backend.cluster.all_nodes import ask_all, run_within
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.pods import CNI, is_ready, node_of, ref
-from ko_tui.backend.cluster.routes import Link, read_links
+from ko_tui.backend.cluster.all_nodes import map_parallel, node_runner
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.pods import CNI, is_ready, node_of, tool_container
+from ko_tui.backend.cluster.routes import Link, parse_links
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.finding import Finding, OnFindings, OnText, Report, make_finding, quiet, unread
-from ko_tui.backend.source import NODES, Cancel, Forbidden, NotInSnapshot, PodRef
+from ko_tui.backend.source import NODES, Cancel, ForbiddenError, NotInSnapshotError, PodRef
 from ko_tui.errors import ClusterError, KoError, UsageError
 from ko_tui.i18n import N_, tr
 from ko_tui.util.regex import regex
@@ -33,7 +33,7 @@ _HARMLESS = regex(r"^(?:systemd|polkit|gnome|apparmor)", re.IGNORECASE)
 
 
 def env_check(
-    cluster: Connection, *, tuning: bool = False, on_checks: OnFindings = quiet, cancel: Cancel | None = None
+    cluster: Cluster, *, tuning: bool = False, on_checks: OnFindings = quiet, cancel: Cancel | None = None
 ) -> Report:
     """Check the environment of every node, or with ``tuning`` its performance settings, through its kube-ovn-cni pod.
 
@@ -56,19 +56,19 @@ def env_check(
 
     pods = {node_of(p): p for p in cluster.app_pods(CNI)}
     nodes: set[str] = set()
-    with suppress(Forbidden):
+    with suppress(ForbiddenError):
         nodes = {node.name for node in cluster.source.list(NODES).items}
     for node, pod in pods.items():
         if not is_ready(pod):
             silent(node, tr("{name} is not ready", name=pod.name))
     for node in sorted(nodes - pods.keys()):
         silent(node, tr("no kube-ovn-cni pod runs there"))
-    ready = [(node, ref(pod, CNI)) for node, pod in pods.items() if is_ready(pod)]
-    answers = ask_all(ready, lambda place: check(cluster, *place, cancel), cancel=cancel)
+    ready = [(node, tool_container(pod, CNI)) for node, pod in pods.items() if is_ready(pod)]
+    answers = map_parallel(ready, lambda place: check(cluster, *place, cancel), cancel=cancel)
     answered = 0
     saved = True
     for answered, ((node, _), answer) in enumerate(answers, 1):  # noqa: B007
-        if isinstance(answer, NotInSnapshot):
+        if isinstance(answer, NotInSnapshotError):
             saved = False
         elif isinstance(answer, KoError):
             silent(node, answer.what)
@@ -81,9 +81,9 @@ def env_check(
     return report
 
 
-def check_node(cluster: Connection, node: str, cni: PodRef, cancel: Cancel | None = None) -> list[Finding]:
+def check_node(cluster: Cluster, node: str, cni: PodRef, cancel: Cancel | None = None) -> list[Finding]:
     """Return the six groups of checks for one node. Raises the source's errors when its pod does not respond."""
-    run = run_within(cluster, node, cancel)
+    run = node_runner(cluster, node, cancel)
 
     def ask(*argv: str) -> CommandRun:
         return run(cni, argv)
@@ -185,11 +185,9 @@ class TooNew(ClusterError):
     exit_code = 2
 
 
-def check_settings(
-    cluster: Connection, node: str, cni: PodRef, cancel: Cancel | None = None
-) -> list[Finding]:
+def check_settings(cluster: Cluster, node: str, cni: PodRef, cancel: Cancel | None = None) -> list[Finding]:
     """Raises the typed errors of the source when the node cannot be asked."""
-    run_there = run_within(cluster, node, cancel)
+    run_there = node_runner(cluster, node, cancel)
 
     def ask(*argv: str) -> str:
         run = run_there(cni, argv)
@@ -206,7 +204,7 @@ def check_settings(
             ring(ask("ethtool", "-g", nic), nic, node),
             *offloads(ask("ethtool", "-k", nic), nic, node),
         ]
-    checks.append(mtu(mtu_facts(read_links(ask("ip", "link", "show")), nic), node))
+    checks.append(mtu(mtu_facts(parse_links(ask("ip", "link", "show")), nic), node))
     words = ("ovs-vsctl", "--timeout=10", "get", "Open_vSwitch", ".", "other_config")
     settings = run_there(cluster.ovs(node), words)
     checks.append(make_finding("ovs.other_config", about=node, value=settings.stdout.strip() or "{}"))
@@ -251,7 +249,7 @@ def mtu(facts: dict[str, Any], node: str) -> Finding:
     return make_finding("mtu.ovn0", case, about=node, node=node, **facts)
 
 
-def module_plan(cluster: Connection, action: str, system: str, arguments: tuple[str, ...] = ()) -> list[str]:
+def module_plan(cluster: Cluster, action: str, system: str, arguments: tuple[str, ...] = ()) -> list[str]:
     """Return the commands of an old tuning action as kubectl-ko ran them; those with Docker run on this machine.
 
     Raises TooNew on other releases and UsageError for an unknown system.
@@ -288,12 +286,12 @@ def module_plan(cluster: Connection, action: str, system: str, arguments: tuple[
         *(
             f"for file in {what}; do kubectl cp -n {shlex.quote(pod.namespace)} -c {pod.container} "
             f'"$file" {shlex.quote(pod.name)}:"$file"; done'
-            for pod in (ref(each, CNI) for each in cluster.app_pods(CNI))
+            for pod in (tool_container(each, CNI) for each in cluster.app_pods(CNI))
         ),
     ]
 
 
-def remove_module(cluster: Connection, action: str, *, on_text: OnText = quiet) -> list[str]:
+def remove_module(cluster: Cluster, action: str, *, on_text: OnText = quiet) -> list[str]:
     """Remove the module's files from every kube-ovn-cni pod and return what failed."""
     files: tuple[str, ...] = (FASTPATH,)
     failed: list[str] = []
@@ -301,7 +299,7 @@ def remove_module(cluster: Connection, action: str, *, on_text: OnText = quiet) 
         if not is_ready(pod):
             failed.append(tr("{name} is not ready", name=pod.name))
             continue
-        where = ref(pod, CNI)
+        where = tool_container(pod, CNI)
         if action == "remove-stt":
             listed = cluster.run(where, ("find", "/tmp", "-maxdepth", "1", "-name", "openvswitch-kmod*.rpm"))
             files = tuple(line for line in listed.stdout.split() if line.startswith("/tmp/openvswitch-kmod"))
@@ -319,7 +317,7 @@ def remove_module(cluster: Connection, action: str, *, on_text: OnText = quiet) 
     return failed
 
 
-def release(cluster: Connection) -> tuple[tuple[int, int], str]:
+def release(cluster: Cluster) -> tuple[tuple[int, int], str]:
     """Return Kube-OVN's release, and the image of kube-ovn-cni that tells it. Raises TooNew when the tag has none."""
     for pod in cluster.app_pods(CNI):
         for container in pod.spec.get("containers") or []:

@@ -19,12 +19,20 @@ from typing import IO, Literal
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.all_nodes import SilentNodes, ask_all
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.pods import CNI, CONTAINERS, CONTROLLER, OVS_LABELS, is_ready, node_of, ref
-from ko_tui.backend.cluster.runner import TO_A_FILE
+from ko_tui.backend.cluster.all_nodes import UnresponsiveNodes, map_parallel
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.pods import (
+    CNI,
+    CONTAINERS,
+    CONTROLLER,
+    OVS_LABELS,
+    is_ready,
+    node_of,
+    tool_container,
+)
+from ko_tui.backend.cluster.runner import MAX_FILE_OUTPUT
 from ko_tui.backend.finding import OnText, quiet
-from ko_tui.backend.source import Cancel, CouldNotStart, ExecCancelled, ExecTimeout, PodRef
+from ko_tui.backend.source import Cancel, ExecCancelledError, ExecTimeoutError, PodRef, ProgramStartError
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.logs import LogMessage, parse_messages
@@ -58,21 +66,21 @@ class Collected(Struct, frozen=True):
 
 
 def collect(
-    cluster: Connection, what: What, path: Path, *, on_text: OnText = quiet, cancel: Cancel | None = None
+    cluster: Cluster, what: What, path: Path, *, on_text: OnText = quiet, cancel: Cancel | None = None
 ) -> Collected:
     """Collect logs into ``path`` (.tar.gz), which appears only when it is complete.
 
     Nodes that do not respond are listed in the result. Raises UsageError when the file cannot be written, and
-    ExecCancelled.
+    ExecCancelledError.
     """
     parts = [*DIRECTORIES, "linux"] if what == "all" else [what]
-    cni = {node_of(p): ref(p, CNI) for p in cluster.app_pods(CNI) if is_ready(p)}
-    ovs = {node_of(p): ref(p) for p in cluster.app_pods(*OVS_LABELS) if is_ready(p)}
+    cni = {node_of(p): tool_container(p, CNI) for p in cluster.app_pods(CNI) if is_ready(p)}
+    ovs = {node_of(p): tool_container(p) for p in cluster.app_pods(*OVS_LABELS) if is_ready(p)}
     silent = {node_of(p) for p in (*cluster.app_pods(CNI), *cluster.app_pods(*OVS_LABELS)) if not is_ready(p)}
     nodes = sorted(set(cni) | set(ovs))
     # One part of all nodes after the other, so that a silent node is known before its second part.
     jobs = [(node, part) for part in parts for node in nodes]
-    known = SilentNodes()
+    known = UnresponsiveNodes()
     failed: list[str] = [tr("{node}: its pods are not ready", node=node) for node in sorted(silent)]
     stop = Cancel()  # a full disk ends the collecting as the person would
     if cancel is not None:
@@ -90,7 +98,7 @@ def collect(
 
     with (
         LogArchive(path) as archive,
-        contextlib.closing(ask_all(jobs, one, parallel=8, cancel=stop)) as answers,
+        contextlib.closing(map_parallel(jobs, one, parallel=8, cancel=stop)) as answers,
     ):
         for done, ((node, part), answer) in enumerate(answers, 1):
             if isinstance(answer, UsageError):  # what the disk did not take makes the archive worthless
@@ -103,7 +111,7 @@ def collect(
                 + (tr(": {problems}", problems=problems[0]) if problems else "")
             )
         if cancel is not None and cancel.cancelled:
-            raise ExecCancelled(tr("Stopped; no archive was written."))
+            raise ExecCancelledError(tr("Stopped; no archive was written."))
         if failed:
             archive.add("FAILED.txt", "\n".join(failed).encode() + b"\n")
         archive.finish()
@@ -111,7 +119,7 @@ def collect(
 
 
 def _directory(
-    cluster: Connection,
+    cluster: Cluster,
     pod: PodRef,
     node: str,
     part: str,
@@ -132,7 +140,7 @@ def _directory(
             timeout=FILE_SECONDS,
             cancel=cancel,
             on_stdout=take,
-            max_output=TO_A_FILE,
+            max_output=MAX_FILE_OUTPUT,
         )
         spool.seek(0)
         problems: list[str] = []
@@ -175,7 +183,7 @@ def _directory(
     return problems
 
 
-def _linux(cluster: Connection, pod: PodRef, node: str, archive: LogArchive, cancel: Cancel) -> list[str]:
+def _linux(cluster: Cluster, pod: PodRef, node: str, archive: LogArchive, cancel: Cancel) -> list[str]:
     problems: list[str] = []
     for name, commands in LINUX.items():
         output = io.StringIO()
@@ -185,14 +193,14 @@ def _linux(cluster: Connection, pod: PodRef, node: str, archive: LogArchive, can
             output.write(f"$ {' '.join(argv)}\n")
             try:
                 run = cluster.run(pod, argv, timeout=COMMAND_SECONDS, cancel=cancel)
-            except CouldNotStart:
+            except ProgramStartError:
                 output.write(tr("[{argv} is not in this image]\n", argv=argv[0]))
                 problems.append(
                     tr("{node}/linux/{name}: {argv} is not in this image", node=node, name=name, argv=argv[0])
                 )
                 break
             except KoError as error:
-                if isinstance(error, ExecTimeout) and not error.begun:
+                if isinstance(error, ExecTimeoutError) and not error.begun:
                     raise
                 output.write(f"[{error.title}: {error.what}]\n")
                 problems.append(f"{node}/linux/{name}: {error.what}")
@@ -297,9 +305,9 @@ class LogLine(Struct, frozen=True):
         return found and replace(found, first=self.time[:19], last=self.time[:19])
 
 
-def daemon_pods(cluster: Connection, place: str) -> dict[str, PodRef]:
+def daemon_pods(cluster: Cluster, place: str) -> dict[str, PodRef]:
     """Return the containers whose logs tell of a node, or of a finding: those of the pods that its text names, else of
-    the components, else of the node, else of kube-ovn-controller. Raises NoSuchPart."""
+    the components, else of the node, else of kube-ovn-controller. Raises ComponentNotFoundError."""
     names = _NAME.findall(place)
     pods = cluster.app_pods(*CONTAINERS) if len(names) > 1 else ()
     nodes = {node_of(pod) for pod in pods}
@@ -309,11 +317,11 @@ def daemon_pods(cluster: Connection, place: str) -> dict[str, PodRef]:
     if not named and node:
         return {"ovn-controller": cluster.ovs(node), "kube-ovn-cni": cluster.cni(node)}
     named = named or [pod for pod in pods if pod.labels["app"] == CONTROLLER]
-    return {pod.name: ref(pod) for pod in named[:MOST_PODS]}
+    return {pod.name: tool_container(pod) for pod in named[:MOST_PODS]}
 
 
-def read_daemon_logs(cluster: Connection, place: str) -> dict[str, list[LogLine]]:
-    """Return the last lines of each daemon's log. Raises NoSuchPart and the source's errors."""
+def read_daemon_logs(cluster: Cluster, place: str) -> dict[str, list[LogLine]]:
+    """Return the last lines of each daemon's log. Raises ComponentNotFoundError and the source's errors."""
     logs = {}
     for daemon, pod in daemon_pods(cluster, place).items():
         printed = cluster.source.logs(pod, tail=TAIL, timestamps=True).decode("utf-8", "replace")

@@ -12,20 +12,18 @@ from typing import Any
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.all_nodes import ask_all
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.pods import (
-    CENTRAL,
-    SCHEMA,
-    Database,
-    is_ready,
-    node_of,
-    ref,
-    role_command,
-    why_down,
-)
+from ko_tui.backend.cluster.all_nodes import map_parallel
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName
+from ko_tui.backend.cluster.leader import role_command
+from ko_tui.backend.cluster.pods import CENTRAL, is_ready, node_of, tool_container, why_not_running
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.source import ENDPOINT_SLICES, Forbidden, NoSuchContainer, advice_for_inconclusive
+from ko_tui.backend.source import (
+    ENDPOINT_SLICES,
+    ContainerNotFoundError,
+    ForbiddenError,
+    advice_for_inconclusive,
+)
 from ko_tui.errors import ClusterError, KoError, UsageError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.output.cluster_status import NOT_RUNNING, RaftStatus, parse_status, quorum
@@ -91,28 +89,28 @@ class Member(Struct, frozen=True):
 class KickPlan(Struct, frozen=True):
     """What removing a member means: ``effect`` is said to the person before."""
 
-    database: Database
+    database: DatabaseName
     server_id: str
     nick: str
     address: str
     effect: str
 
 
-def ask_members(cluster: Connection, database: Database) -> list[Member]:
+def ask_members(cluster: Cluster, database: DatabaseName) -> list[Member]:
     """Return the state of every ovn-central pod, sorted by name; ``problem`` says why one did not respond.
 
     Each command gets its whole time limit, however fast the other members are.
     """
     pods = cluster.app_pods(CENTRAL, max_age=2.0)
     members = []
-    for pod, answer in ask_all(pods, lambda p: _ask(cluster, database, p)):
+    for pod, answer in map_parallel(pods, lambda p: _ask(cluster, database, p)):
         if isinstance(answer, KoError):
-            why = why_down(pod) if isinstance(answer, NoSuchContainer) else ""
+            why = why_not_running(pod) if isinstance(answer, ContainerNotFoundError) else ""
             answer = _member(
                 pod,
                 RaftStatus("silent", problem=why or answer.what),
                 problem=why or f"{answer.title}: {answer.what}",
-                forbidden=isinstance(answer, Forbidden),
+                forbidden=isinstance(answer, ForbiddenError),
                 unreached="" if why else advice_for_inconclusive(answer) or answer.next_step,
                 ended=bool(why),
             )
@@ -134,8 +132,8 @@ def _member(pod: KubeObject, status: RaftStatus, **more: Any) -> Member:
     return Member(pod.name, node_of(pod), is_ready(pod), status, **more)
 
 
-def _ask(cluster: Connection, database: Database, pod: KubeObject) -> Member:
-    where = ref(pod)
+def _ask(cluster: Cluster, database: DatabaseName, pod: KubeObject) -> Member:
+    where = tool_container(pod)
     answer = cluster.run(where, role_command(database), timeout=SECONDS)
     status = parse_status(answer.stdout, answer.stderr)
     if status.kind == "silent":  # it would not answer the next question either, and that takes as long
@@ -156,7 +154,7 @@ def _ask(cluster: Connection, database: Database, pod: KubeObject) -> Member:
     return _member(pod, status, storage=storage, problem=problem, said=words, slow=slow)
 
 
-def ctl(database: Database) -> str:
+def ctl(database: DatabaseName) -> str:
     return f"/var/run/ovn/ovn{database}_db.ctl"
 
 
@@ -167,7 +165,7 @@ def _listed(members: Sequence[Member]) -> list[tuple[str, str, Member | None]]:
     return [(nick, address, answering.get(nick)) for nick, address in addresses.items()]
 
 
-def servers(cluster: Connection, database: Database) -> list[tuple[str, str]]:
+def servers(cluster: Cluster, database: DatabaseName) -> list[tuple[str, str]]:
     """Return the ID and a description of every known server, those that do not respond first."""
     rows = []
     for nick, address, member in _listed(ask_members(cluster, database)):
@@ -183,7 +181,7 @@ def missing_servers(members: Sequence[Member]) -> dict[str, str]:
     return {nick: address for nick, address, member in _listed(members) if member is None}
 
 
-def leader_endpoints(cluster: Connection) -> dict[str, tuple[str, ...]]:
+def leader_endpoints(cluster: Cluster) -> dict[str, tuple[str, ...]]:
     """Return the ready addresses of each leader Service that has EndpointSlices. Raises the source's errors."""
     addresses: dict[str, set[str]] = {}
     for endpoint_slice in cluster.source.list(ENDPOINT_SLICES, namespace=cluster.namespace).items:
@@ -196,7 +194,7 @@ def leader_endpoints(cluster: Connection) -> dict[str, tuple[str, ...]]:
     return {service: tuple(sorted(addresses[service])) for service in LEADER_SERVICES if service in addresses}
 
 
-def plan_kick(cluster: Connection, database: Database, server: str) -> KickPlan:
+def plan_kick(cluster: Cluster, database: DatabaseName, server: str) -> KickPlan:
     """Check that removing ``server`` (an ID or its first digits) is safe. Raises KickRefused or UsageError.
 
     Refused: a server that nobody knows, the leader, and any removal after which the servers that are alive now
@@ -265,13 +263,13 @@ def plan_kick(cluster: Connection, database: Database, server: str) -> KickPlan:
     return KickPlan(database, ids.get(hit.nick, hit.nick), hit.nick, hit.address, effect)
 
 
-def kick(cluster: Connection, plan: KickPlan) -> list[Member]:
+def kick(cluster: Cluster, plan: KickPlan) -> list[Member]:
     """Remove the member through the leader, and give what all members say afterwards. Needs allow-write.
 
     A person may have thought about it for minutes: the check is made once more. Raises KickRefused.
     """
     plan_kick(cluster, plan.database, plan.server_id)
-    cluster.answers.forget(("leader", plan.database))
+    cluster.cache.forget(("leader", plan.database))
     leader = cluster.leader(plan.database)
     daemon = ("ovn-appctl", "-T", "20", "-t", ctl(plan.database))
     argv = (*daemon, "cluster/kick", SCHEMA[plan.database], plan.nick)

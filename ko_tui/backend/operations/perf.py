@@ -17,10 +17,11 @@ from typing import Any, Literal
 
 from msgspec import Struct, field, to_builtins
 
-from ko_tui.backend.cluster.all_nodes import ask_all
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.all_nodes import map_parallel
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.databases import DatabaseName
 from ko_tui.backend.cluster.long_running import long_command
-from ko_tui.backend.cluster.pods import CENTRAL, CNI, Database, is_ready, node_is_ready, ref
+from ko_tui.backend.cluster.pods import CENTRAL, CNI, is_ready, node_is_ready, tool_container
 from ko_tui.backend.finding import OnText
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.operations.members import ask_members
@@ -32,7 +33,7 @@ from ko_tui.backend.operations.temporary_objects import (
     pod_body,
     wait_for_pods,
 )
-from ko_tui.backend.source import NODES, PODS, SERVICES, Cancel, ExecCancelled, JsonObject, PodRef
+from ko_tui.backend.source import NODES, PODS, SERVICES, Cancel, ExecCancelledError, JsonObject, PodRef
 from ko_tui.errors import ClusterError, KoError, UsageError
 from ko_tui.i18n import N_, encode_phrase, tr
 from ko_tui.ovn.output.cluster_status import parse_northd
@@ -202,12 +203,12 @@ class Rate(Struct, frozen=True):
 
 
 class Measuring(Struct):
-    """Measures from one pod to another that ko-tui created; what fails is in the rows. Raises ExecCancelled only.
+    """Measures from one pod to another that ko-tui created; what fails is in the rows. Raises ExecCancelledError only.
 
     On the host network, multicast is sent from ``address``: a node may have several NICs.
     """
 
-    cluster: Connection
+    cluster: Cluster
     source: PodRef
     listener: PodRef
     target: str
@@ -243,7 +244,7 @@ class Measuring(Struct):
         command = ("timeout", "-k", "2", str(limit), *argv)
         try:
             done = self.cluster.run(pod, command, timeout=limit + 5, cancel=self.cancel, writes=True)
-        except ExecCancelled:
+        except ExecCancelledError:
             raise
         except KoError as error:
             self.problems.append(f"{argv[0]}: {error.title}: {error.what}")
@@ -306,7 +307,7 @@ class Measuring(Struct):
                     self.cancel.wait(LISTEN_ON)
             finally:
                 with suppress(KoError):
-                    self.cluster.run(self.listener, server.ender, timeout=GRACE, writes=True)
+                    self.cluster.run(self.listener, server.kill_argv, timeout=GRACE, writes=True)
         rate = read_multicast(heard.decode("utf-8", "replace"))
         if rate is None:
             error = listening.result().splitlines()[-1:]
@@ -466,7 +467,7 @@ class LeadersStay(ClusterError):
 
 
 def plan_perf(
-    cluster: Connection,
+    cluster: Cluster,
     *,
     image: str = "",
     client: str = "",
@@ -502,7 +503,7 @@ def plan_perf(
     )
 
 
-def _image(cluster: Connection) -> str:
+def _image(cluster: Cluster) -> str:
     """Return the test image in the registry that Kube-OVN came from: the cluster may not reach others."""
     for pod in cluster.app_pods(CNI):
         for container in pod.spec.get("containers") or []:
@@ -513,7 +514,7 @@ def _image(cluster: Connection) -> str:
 
 
 def run_perf(
-    cluster: Connection,
+    cluster: Cluster,
     plan: PerfPlan,
     *,
     on_text: OnText,
@@ -564,7 +565,7 @@ def _measure(
         hostname = cluster.source.get(NODES, "", node).labels.get("kubernetes.io/hostname") or node
         pods[word] = objects.create(PODS, perf_pod(objects, word, node=hostname, image=plan.image)).name
         if cancel.cancelled:
-            raise ExecCancelled(tr("It was cancelled."))
+            raise ExecCancelledError(tr("It was cancelled."))
     address = str(objects.create(SERVICES, perf_service(objects)).spec.get("clusterIP") or "")
     addresses = wait_for_pods(waiting, [*pods.values()])
     for part in plan.parts:
@@ -629,13 +630,13 @@ def perf_service(objects: TemporaryObjects) -> JsonObject:
     }
 
 
-def check_whole(cluster: Connection) -> None:
+def check_whole(cluster: Cluster) -> None:
     """Raises LeadersStay unless every member of ovn-central is well."""
     pods = cluster.app_pods(CENTRAL, max_age=0.0)
     if not pods:
         raise LeadersStay(tr("No ovn-central pod found in this cluster."))
     ill: list[str] = [tr("{name} is not ready", name=p.name) for p in pods if not is_ready(p)]
-    databases: tuple[Database, ...] = ("nb", "sb")
+    databases: tuple[DatabaseName, ...] = ("nb", "sb")
     for database in databases:
         for member in ask_members(cluster, database):
             status = member.status
@@ -668,9 +669,9 @@ def check_whole(cluster: Connection) -> None:
 
 
 def measure_recovery(
-    cluster: Connection, role: Role, *, on_text: OnText, cancel: Cancel, seconds: float = RECOVERY_SECONDS
+    cluster: Cluster, role: Role, *, on_text: OnText, cancel: Cancel, seconds: float = RECOVERY_SECONDS
 ) -> Recovery:
-    """Kill the leader and time what follows. Raises LeadersStay before, ExecCancelled while waiting."""
+    """Kill the leader and time what follows. Raises LeadersStay before, ExecCancelledError while waiting."""
     check_whole(cluster)
     found: list[KubeObject] = []
     uid = ""
@@ -688,7 +689,7 @@ def measure_recovery(
     on_text(tr("deleting {name}, which {roles}", name=old.name, roles=ROLES[role]))
     began = time.monotonic()
     cluster.source.delete(PODS, cluster.namespace, old.name)
-    cluster.answers.forget()
+    cluster.cache.forget()
 
     def complete() -> str:
         pods = cluster.app_pods(CENTRAL, max_age=0.0)
@@ -732,14 +733,14 @@ def _seconds_until(missing: Callable[[], str], waiting: Waiting, began: float = 
     return None
 
 
-def leading_pod(cluster: Connection, role: Role) -> KubeObject | None:
+def leading_pod(cluster: Cluster, role: Role) -> KubeObject | None:
     """Return the pod that leads; None when none reports it."""
     pods = [p for p in cluster.app_pods(CENTRAL, max_age=0.0) if is_ready(p)]
     if role == "northd":
-        for pod, run in ask_all(pods, lambda p: cluster.run(ref(p), NORTHD, timeout=8)):
+        for pod, run in map_parallel(pods, lambda p: cluster.run(tool_container(p), NORTHD, timeout=8)):
             if not isinstance(run, KoError) and parse_northd(run.stdout, run.stderr).state == "active":
                 return pod
         return None
-    cluster.answers.forget(("leader", role))
+    cluster.cache.forget(("leader", role))
     leader = cluster.leader(role)
     return next((p for p in pods if leader.certain and p.name == leader.pod.name), None)

@@ -22,8 +22,9 @@ from typing import Any, Literal, Unpack
 import msgspec
 from msgspec import Struct, field, structs
 
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.pods import CENTRAL, Database
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.databases import DatabaseName
+from ko_tui.backend.cluster.pods import CENTRAL
 from ko_tui.backend.cluster.runner import RunOptions
 from ko_tui.backend.finding import OnText, quiet
 from ko_tui.backend.objects import KubeObject
@@ -38,7 +39,7 @@ from ko_tui.backend.operations.temporary_objects import (
     start_problem,
     utc,
 )
-from ko_tui.backend.source import DAEMONSETS, DEPLOYMENTS, PODS, Cancel, JsonObject, NotFound, PodRef
+from ko_tui.backend.source import DAEMONSETS, DEPLOYMENTS, PODS, Cancel, JsonObject, NotFoundError, PodRef
 from ko_tui.errors import ClusterError, KoError, UsageError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.ovsdb.file import DatabaseFileError, loads, records
@@ -495,7 +496,7 @@ class Central:
 
     def __init__(
         self,
-        cluster: Connection,
+        cluster: Cluster,
         stamp: str,
         *,
         cancel: Cancel,
@@ -605,7 +606,7 @@ class Central:
         """Remove all of them, also those of a ko-tui that was killed."""
         self._pods.clear()
         for pod in self._helpers():
-            with contextlib.suppress(NotFound):
+            with contextlib.suppress(NotFoundError):
                 self.cluster.source.delete(PODS, self.cluster.namespace, pod.name)
 
     # -- ovn-central ------------------------------------------------------------------------------------------------
@@ -638,7 +639,7 @@ class Central:
         counts: dict[str, int] = {}
 
         def missing() -> str:
-            self.cluster.answers.forget()
+            self.cluster.cache.forget()
             for database in ("nb", "sb"):
                 if text := self._missing_members(database, members):
                     return text
@@ -659,7 +660,7 @@ class Central:
         self._wait(missing)
         return counts
 
-    def _missing_members(self, database: Database, members: int) -> str:
+    def _missing_members(self, database: DatabaseName, members: int) -> str:
         answers = ask_members(self.cluster, database)
         if not self.cluster.leader(database).certain:
             return tr("No server of the {database} database reports itself as leader", database=database)
@@ -673,7 +674,7 @@ class Central:
             )
         return ""
 
-    def _count_rows(self, database: Database, table: str) -> int:
+    def _count_rows(self, database: DatabaseName, table: str) -> int:
         return len(self.cluster.rows(database, table, ("_uuid",), max_age=0.0).value)
 
     def restart_ovs(self, mark: str) -> None:
@@ -681,7 +682,7 @@ class Central:
         for name in OVS:
             try:
                 self.cluster.source.get(DAEMONSETS, self.cluster.namespace, name)
-            except NotFound:
+            except NotFoundError:
                 continue
             self._waiting.restart(DAEMONSETS, name, mark)
 

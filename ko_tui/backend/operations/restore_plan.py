@@ -8,14 +8,14 @@ from pathlib import Path
 
 from msgspec import Struct
 
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.pods import CENTRAL, is_ready, node_of, ref
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.pods import CENTRAL, is_ready, node_of, tool_container
 from ko_tui.backend.finding import OnText
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.operations import restore
 from ko_tui.backend.operations.members import ask_members, silent_members
 from ko_tui.backend.operations.restore_journal import APP, Member, RestoreJournal, held, journal_path, load
-from ko_tui.backend.source import DAEMONSETS, DEPLOYMENTS, NODES, PODS, Cancel, NotFound
+from ko_tui.backend.source import DAEMONSETS, DEPLOYMENTS, NODES, PODS, Cancel, NotFoundError
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import tr
 from ko_tui.util.files import replace_file, writable
@@ -42,7 +42,7 @@ class RestorePlan(Struct, frozen=True):
         return self.journal
 
 
-def plan_restore(cluster: Connection, file: Path | None) -> RestorePlan:
+def plan_restore(cluster: Cluster, file: Path | None) -> RestorePlan:
     """Look, and decide; nothing in the cluster is changed. Raises UsageError when it cannot be done here, or when a
     restore is under way already."""
     if not cluster.live:
@@ -82,7 +82,7 @@ def plan_restore(cluster: Connection, file: Path | None) -> RestorePlan:
     return RestorePlan(journal, _effect(journal, what, notes), journal.context, content)
 
 
-def resume_plan(cluster: Connection, *, undo: bool = False) -> RestorePlan:
+def resume_plan(cluster: Cluster, *, undo: bool = False) -> RestorePlan:
     """Return the plan to continue or undo a stopped restore. Raises UsageError when there is none."""
     journal = load(journal_path(cluster.info))
     if journal is None or journal.ended:
@@ -109,7 +109,7 @@ def resume_plan(cluster: Connection, *, undo: bool = False) -> RestorePlan:
 
 
 def carry_out(
-    cluster: Connection,
+    cluster: Cluster,
     plan: RestorePlan,
     *,
     on_text: OnText,
@@ -167,7 +167,7 @@ def result_text(journal: RestoreJournal) -> str:
     return "\n".join(lines)
 
 
-def under_way(cluster: Connection) -> bool:
+def under_way(cluster: Cluster) -> bool:
     """Return whether a restore of this cluster was begun here and has not ended."""
     journal = load(journal_path(cluster.info))
     return journal is not None and not journal.ended
@@ -204,7 +204,7 @@ def _read_given(file: Path) -> tuple[bytes, restore.MemberFile]:
     return content, examined
 
 
-def _deployment(cluster: Connection) -> KubeObject:
+def _deployment(cluster: Cluster) -> KubeObject:
     if context := cluster.options.central_context:
         raise UsageError(
             tr("ovn-central runs in another cluster."),
@@ -212,7 +212,7 @@ def _deployment(cluster: Connection) -> KubeObject:
         )
     try:
         deployment = cluster.source.get(DEPLOYMENTS, cluster.namespace, CENTRAL)
-    except NotFound as error:
+    except NotFoundError as error:
         raise UsageError(
             tr(
                 "Deployment {central} not found in {namespace}.", central=CENTRAL, namespace=cluster.namespace
@@ -225,7 +225,7 @@ def _deployment(cluster: Connection) -> KubeObject:
     return deployment
 
 
-def _may(cluster: Connection) -> None:
+def _may(cluster: Cluster) -> None:
     """Ask first: a right that is missing half-way would leave ovn-central stopped."""
     needed = (
         ("patch", DEPLOYMENTS, "scale"),
@@ -250,7 +250,7 @@ def _may(cluster: Connection) -> None:
         )
 
 
-def _members(cluster: Connection, deployment: KubeObject) -> list[Member]:
+def _members(cluster: Cluster, deployment: KubeObject) -> list[Member]:
     """Return the nodes in the order of NODE_IPS: start-db.sh creates the new cluster on the first."""
     addresses: list[str] = []
     for container in deployment.spec["template"]["spec"].get("containers") or []:
@@ -287,12 +287,12 @@ def _same(address: str) -> str:
         return address
 
 
-def _choose(cluster: Connection, journal: RestoreJournal) -> str:
+def _choose(cluster: Cluster, journal: RestoreJournal) -> str:
     """Return which member will be restored, as far as running pods show their files.
 
     It is chosen once all have stopped.
     """
-    running = {node_of(p): ref(p) for p in cluster.app_pods(CENTRAL, max_age=0.0) if is_ready(p)}
+    running = {node_of(p): tool_container(p) for p in cluster.app_pods(CENTRAL, max_age=0.0) if is_ready(p)}
     files = restore.Central(cluster, "", cancel=Cancel(), seconds=60.0, pods=running)
     examined: list[restore.MemberFile] = []
     unseen = [m.node for m in journal.members if m.node not in running]
@@ -319,7 +319,7 @@ def _choose(cluster: Connection, journal: RestoreJournal) -> str:
     )
 
 
-def _notes(cluster: Connection, journal: RestoreJournal, replicas: int) -> list[str]:
+def _notes(cluster: Cluster, journal: RestoreJournal, replicas: int) -> list[str]:
     """Return warnings for the confirmation, such as a database that works or leftovers of an earlier restore."""
     notes: list[str] = []
     try:

@@ -9,8 +9,9 @@ from typing import Literal
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.pods import CENTRAL, SCHEMA, Database, NoSuchPart
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName
+from ko_tui.backend.cluster.pods import CENTRAL, ComponentNotFoundError
 from ko_tui.backend.finding import OnText, quiet
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import (
@@ -19,8 +20,8 @@ from ko_tui.backend.source import (
     PODS,
     STATEFULSETS,
     Cancel,
-    ExecCancelled,
-    NotFound,
+    ExecCancelledError,
+    NotFoundError,
     Resource,
 )
 from ko_tui.catalog import text_for
@@ -89,7 +90,7 @@ class Waiting(Struct, frozen=True):
     With ``patient``, errors count as something that is not there yet: the API server may be away for a while.
     """
 
-    cluster: Connection
+    cluster: Cluster
     seconds: float
     cancel: Cancel
     on_text: OnText = quiet
@@ -98,7 +99,7 @@ class Waiting(Struct, frozen=True):
     def until(self, missing: Callable[[], str], advice: str = "", *, poll: float = POLL_SECONDS) -> None:
         """Wait until ``missing``, which names what is not there yet, returns ""; ``on_text`` gets each new text.
 
-        Raises RolloutStuck with the last text and ``advice``, and ExecCancelled.
+        Raises RolloutStuck with the last text and ``advice``, and ExecCancelledError.
         """
         began = time.monotonic()
         last = ""
@@ -111,12 +112,12 @@ class Waiting(Struct, frozen=True):
                     tr("After {seconds:.0f} s: {text}.", seconds=self.seconds, text=text), advice
                 )
             if self.cancel.wait(poll):
-                raise ExecCancelled(tr("Stopped waiting. The change continues in the cluster."))
+                raise ExecCancelledError(tr("Stopped waiting. The change continues in the cluster."))
 
     def _missing(self, missing: Callable[[], str]) -> str:
         try:
             return missing()
-        except ExecCancelled:
+        except ExecCancelledError:
             raise
         except KoError as error:
             if not self.patient:
@@ -180,12 +181,12 @@ def selector_of(workload: KubeObject) -> str:
     return ",".join(f"{name}={value}" for name, value in labels.items())
 
 
-def find_workload(cluster: Connection, name: str) -> tuple[Resource, KubeObject] | None:
+def find_workload(cluster: Cluster, name: str) -> tuple[Resource, KubeObject] | None:
     """Return the Deployment, DaemonSet or StatefulSet of that name and its kind; None for none."""
     for resource in (DEPLOYMENTS, DAEMONSETS, STATEFULSETS):
         try:
             return resource, cluster.source.get(resource, cluster.namespace, name)
-        except NotFound:
+        except NotFoundError:
             continue
     return None
 
@@ -203,7 +204,7 @@ COMPONENTS: tuple[tuple[str, Literal["delete", "restart"]], ...] = (
     ("kube-ovn-monitor", "delete"),
 )
 SECONDS = 300.0
-DATABASES: tuple[Database, ...] = ("nb", "sb")
+DATABASES: tuple[DatabaseName, ...] = ("nb", "sb")
 
 
 class ReloadStep(Struct, frozen=True):
@@ -223,7 +224,7 @@ def plan_text() -> str:
 
 
 def reload(
-    cluster: Connection, *, on_text: OnText, cancel: Cancel, seconds: float = SECONDS
+    cluster: Cluster, *, on_text: OnText, cancel: Cancel, seconds: float = SECONDS
 ) -> list[ReloadStep]:
     """Restart everything; the steps tell what was done. Needs --allow-write."""
     waiting = Waiting(cluster, seconds, cancel, on_text)
@@ -256,7 +257,7 @@ def _one(waiting: Waiting, component: str, how: str) -> ReloadStep:
     else:
         state = waiting.restart(resource, component, utc_time(time.time()), down=down)
     waiting.on_text(str(state))
-    cluster.answers.forget()
+    cluster.cache.forget()
     if component == CENTRAL:
         waiting.on_text(tr("ovn-central: waiting for a leader of both databases"))
         _wait_for_leaders(waiting)
@@ -269,11 +270,11 @@ def _wait_for_leaders(waiting: Waiting) -> None:
 
     def missing() -> str:
         for database in DATABASES:
-            cluster.answers.forget(("leader", database), ("pods", (CENTRAL,)))
+            cluster.cache.forget(("leader", database), ("pods", (CENTRAL,)))
             try:
                 leader = cluster.leader(database)
                 why = "" if leader.certain else leader.why
-            except NoSuchPart as error:
+            except ComponentNotFoundError as error:
                 why = error.what
             if why:
                 return tr(

@@ -22,9 +22,11 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.all_nodes import ask_all
-from ko_tui.backend.cluster.connection import TOOL_SECONDS, Connection, check
+from ko_tui.backend.cluster.all_nodes import map_parallel
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.pods import OVS_LABELS, is_ready, node_of
+from ko_tui.backend.cluster.row_query import TOOL_SECONDS
+from ko_tui.backend.cluster.tool_errors import require_success
 from ko_tui.backend.finding import OnText, quiet
 from ko_tui.backend.guard.tables import OWN_FLOWS
 from ko_tui.backend.objects import KubeObject
@@ -34,11 +36,11 @@ from ko_tui.backend.source import (
     NODES,
     PODS,
     SERVICES,
-    ApiUnavailable,
+    ApiUnavailableError,
     Cancel,
-    Forbidden,
+    ForbiddenError,
     JsonObject,
-    NotFound,
+    NotFoundError,
     Resource,
 )
 from ko_tui.catalog import text_for
@@ -238,7 +240,7 @@ def wait_for_pods(waiting: Waiting, names: Sequence[str]) -> dict[str, str]:
     return ready
 
 
-def need_write(cluster: Connection, what: str) -> None:
+def need_write(cluster: Cluster, what: str) -> None:
     """Raise PolicyRefusal without --allow-write, and UsageError on a saved cluster."""
     if cluster.options.mode != "allow-write":
         raise PolicyRefusal(
@@ -257,7 +259,7 @@ class TemporaryObjects:
     """
 
     def __init__(
-        self, cluster: Connection, operation: str, *, seconds: float = 3600.0, on_text: OnText = quiet
+        self, cluster: Cluster, operation: str, *, seconds: float = 3600.0, on_text: OnText = quiet
     ) -> None:
         need_write(cluster, tr("{operation} makes objects in the cluster", operation=operation))
         self.cluster = cluster
@@ -311,12 +313,12 @@ class TemporaryObjects:
         self._on_text(tr("creating {name}", name=key))
         try:
             return self.cluster.source.create(resource, namespace, body)
-        except ApiUnavailable:
+        except ApiUnavailableError:
             self._doubtful.add(key)  # it may have been made all the same, or be made any moment
             raise
 
 
-def find_leftovers(cluster: Connection, *, unread: list[str] | None = None) -> list[RunJournal]:
+def find_leftovers(cluster: Cluster, *, unread: list[str] | None = None) -> list[RunJournal]:
     """Return what killed runs left in this cluster, found by local journals and by labels.
 
     A journal of which nothing is there any more is discarded. Raises the source's errors, except that a kind that
@@ -330,7 +332,7 @@ def find_leftovers(cluster: Connection, *, unread: list[str] | None = None) -> l
     for kind in KINDS:
         try:
             items = cluster.source.list(kind, namespace=namespace, label_selector=f"{MANAGED}={NAME}").items
-        except Forbidden:
+        except ForbiddenError:
             hidden.add(kind.plural)
             continue
         for item in items:
@@ -366,7 +368,7 @@ def find_leftovers(cluster: Connection, *, unread: list[str] | None = None) -> l
     return leftovers
 
 
-def _of_others(cluster: Connection, run: str, operation: str, who: str, until: str) -> RunJournal:
+def _of_others(cluster: Cluster, run: str, operation: str, who: str, until: str) -> RunJournal:
     """Return an empty journal for a run that has none here. ``until``: the time when it is over."""
     journal = RunJournal(run, operation, cluster.info.label, cluster.info.server, cluster.namespace, "")
     journal.owner = who or "somebody"
@@ -374,7 +376,7 @@ def _of_others(cluster: Connection, run: str, operation: str, who: str, until: s
     return journal
 
 
-def remove(cluster: Connection, leftovers: Sequence[RunJournal], *, on_text: OnText = quiet) -> list[str]:
+def remove(cluster: Cluster, leftovers: Sequence[RunJournal], *, on_text: OnText = quiet) -> list[str]:
     """Remove what killed runs left and return what could not be removed. Needs --allow-write."""
     need_write(cluster, tr("Removing objects changes the cluster"))
     left: list[str] = []
@@ -385,7 +387,7 @@ def remove(cluster: Connection, leftovers: Sequence[RunJournal], *, on_text: OnT
 
 
 def undo(
-    cluster: Connection, journal: RunJournal, *, doubtful: Collection[ObjectKey] = (), on_text: OnText = quiet
+    cluster: Cluster, journal: RunJournal, *, doubtful: Collection[ObjectKey] = (), on_text: OnText = quiet
 ) -> list[str]:
     """Restore the settings of a run, delete its objects, and wait until they are gone; then discard its journal.
 
@@ -403,7 +405,7 @@ def undo(
                 there = _delete(cluster, journal.run, key)
                 answered = time.monotonic()
             except KoError as error:
-                if not isinstance(error, ApiUnavailable) or time.monotonic() > answered + RETRY_SECONDS:
+                if not isinstance(error, ApiUnavailableError) or time.monotonic() > answered + RETRY_SECONDS:
                     left.append(f"{key}: {error.title}: {error.what}")
                     continue
                 if not away:
@@ -426,7 +428,7 @@ def undo(
     return left
 
 
-def _delete(cluster: Connection, run: str, key: ObjectKey) -> bool:
+def _delete(cluster: Cluster, run: str, key: ObjectKey) -> bool:
     """Ask for its deletion when it is there and ours; True while it, or a pod that it made, is there."""
     source = cluster.source
     try:
@@ -435,7 +437,7 @@ def _delete(cluster: Connection, run: str, key: ObjectKey) -> bool:
             return False
         if not existing.metadata.deletion_timestamp:
             source.delete(key.resource, key.namespace, key.name)
-    except NotFound:
+    except NotFoundError:
         if key.resource != DAEMONSETS:
             return False
         selector = f"{RUN_LABEL}={run}"
@@ -497,13 +499,13 @@ OWNER_ID, UNTIL_ID, OPTIONS_ID, TABLE_ID = (
 ABOVE_LAST = 1  # the priority of the flow: OVN's last one has 0
 
 
-def global_options(cluster: Connection) -> Mapping[str, str]:
+def global_options(cluster: Cluster) -> Mapping[str, str]:
     """Return the options of the northbound database, as they are now."""
     rows = cluster.rows("nb", "NB_Global", ("options",), max_age=0).value
     return dict(rows[0]["options"] or {}) if rows else {}
 
 
-def set_options(cluster: Connection, values: Mapping[str, str]) -> None:
+def set_options(cluster: Cluster, values: Mapping[str, str]) -> None:
     """Set options of NB_Global; those with the value "" are removed."""
     words = [f"options:{name}={value}" for name, value in values.items() if value]
     commands = ["--", "set", "NB_Global", ".", *words] if words else []
@@ -511,20 +513,20 @@ def set_options(cluster: Connection, values: Mapping[str, str]) -> None:
         commands += ["--", "remove", "NB_Global", ".", "options", name]
     argv = ("ovn-nbctl", f"--timeout={TOOL_SECONDS}", *commands)
     run, _ = cluster.run_on_leader("nb", lambda _: argv, timeout=TOOL_SECONDS + 5, writes=True)
-    check(run)
+    require_success(run)
 
 
-def collector_sets(cluster: Connection, node: str, *, condition: str) -> list[Row]:
+def collector_sets(cluster: Cluster, node: str, *, condition: str) -> list[Row]:
     """Return the collector sets of a node that meet a condition."""
     argv = (
         "ovs-vsctl", "--timeout=10", "--format=json", "--columns=_uuid,external_ids",
         "find", "Flow_Sample_Collector_Set", condition,
     )  # fmt: skip
-    return parse_table(check(cluster.run(cluster.ovs(node), argv, timeout=15)).stdout)
+    return parse_table(require_success(cluster.run(cluster.ovs(node), argv, timeout=15)).stdout)
 
 
 def _sampling_of_others(
-    cluster: Connection, known: Collection[str], unread: list[str] | None
+    cluster: Cluster, known: Collection[str], unread: list[str] | None
 ) -> Iterator[RunJournal]:
     """Yield the drop sampling that runs of other machines have turned on, from the collector sets of the nodes.
 
@@ -537,7 +539,7 @@ def _sampling_of_others(
     nodes = sorted({node_of(pod) for pod in cluster.app_pods(*OVS_LABELS)} - {""})
     found: dict[str, RunJournal] = {}
     ask = partial(collector_sets, cluster, condition=f'external_ids:{LABEL}!=""')
-    for node, rows in ask_all(nodes, ask):
+    for node, rows in map_parallel(nodes, ask):
         if isinstance(rows, KoError) and unread is not None:
             unread.append(tr("{node}: {problem}", node=node, problem=rows.what))
         for row in rows if not isinstance(rows, KoError) else ():
@@ -556,7 +558,7 @@ def _sampling_of_others(
     yield from found.values()
 
 
-def restore_settings(cluster: Connection, run: str, settings: Sequence[Setting]) -> list[str]:
+def restore_settings(cluster: Cluster, run: str, settings: Sequence[Setting]) -> list[str]:
     """Put settings back, except what somebody else has changed since; return what could not be, with the reason."""
     left = []
     northbound = [setting for setting in settings if not setting.node]
@@ -569,13 +571,13 @@ def restore_settings(cluster: Connection, run: str, settings: Sequence[Setting])
     except KoError as error:
         left.append(f"{northbound[0]}: {error.title}: {error.what}")
     nodes = [setting for setting in settings if setting.node]
-    for setting, answer in ask_all(nodes, lambda setting: _remove_collector(cluster, setting, run)):
+    for setting, answer in map_parallel(nodes, lambda setting: _remove_collector(cluster, setting, run)):
         if isinstance(answer, KoError):
             left.append(f"{setting}: {answer.title}: {answer.what}")
     return left
 
 
-def _remove_collector(cluster: Connection, setting: Setting, run: str) -> None:
+def _remove_collector(cluster: Cluster, setting: Setting, run: str) -> None:
     """Remove the collector set of a run, and its flow; the IPFIX row goes with it. A node that is gone has none."""
     node = setting.node
     try:
@@ -599,7 +601,7 @@ def _remove_collector(cluster: Connection, setting: Setting, run: str) -> None:
         flow = f"table={setting.value},priority={ABOVE_LAST}"
         commands.append(("ovs-ofctl", "--timeout=10", "--strict", "del-flows", BRIDGE, flow))
     for argv in commands:
-        check(cluster.run(cluster.ovs(node), argv, timeout=15, writes=True))
+        require_success(cluster.run(cluster.ovs(node), argv, timeout=15, writes=True))
 
 
 # -- Drop sampling of OVN: turned on for a while, then everything as it was before --
@@ -641,7 +643,7 @@ class SamplingPlan(Struct, frozen=True):
     effect = "\n".join(EFFECT)
 
 
-def plan_sampling(cluster: Connection, nodes: Sequence[str] = ()) -> SamplingPlan:
+def plan_sampling(cluster: Cluster, nodes: Sequence[str] = ()) -> SamplingPlan:
     """Return what to change for samples from ``nodes`` (all when empty).
 
     Raises UsageError for an unknown node or an old OVN, SamplingInUse, and the errors of the source.
@@ -681,9 +683,9 @@ def plan_sampling(cluster: Connection, nodes: Sequence[str] = ()) -> SamplingPla
     return SamplingPlan(chosen, number, changes)
 
 
-def _check_unused(cluster: Connection, nodes: Sequence[str], number: str) -> None:
+def _check_unused(cluster: Cluster, nodes: Sequence[str], number: str) -> None:
     """Raise SamplingInUse when a node has a collector set of that number: a second collector would get no templates."""
-    for node, answer in ask_all(nodes, partial(collector_sets, cluster, condition=f"id={number}")):
+    for node, answer in map_parallel(nodes, partial(collector_sets, cluster, condition=f"id={number}")):
         if isinstance(answer, KoError) or not answer:
             continue
         run = (answer[0]["external_ids"] or {}).get(LABEL)
@@ -705,21 +707,21 @@ def _check_unused(cluster: Connection, nodes: Sequence[str], number: str) -> Non
 def turn_on(run: TemporaryObjects, plan: SamplingPlan, ports: Mapping[str, int]) -> dict[str, str]:
     """Have the dropped packets of each node sent to a UDP port of its loopback; return node -> why that failed."""
     run.change(plan.options)
-    answers = dict(ask_all(ports, lambda node: _add_collector(run, plan, node, ports[node])))
+    answers = dict(map_parallel(ports, lambda node: _add_collector(run, plan, node, ports[node])))
     failed = {node: answer.what for node, answer in answers.items() if isinstance(answer, KoError)}
     if plan.options and len(failed) < len(ports):
         set_options(run.cluster, {setting.name: setting.value for setting in plan.options})
     return failed
 
 
-def _own_flows(cluster: Connection, node: str) -> list[OpenFlow]:
+def _own_flows(cluster: Cluster, node: str) -> list[OpenFlow]:
     """Return the flows that ovn-controller makes by itself."""
     argv = ("ovs-ofctl", "--timeout=10", "--no-stats", "dump-flows", BRIDGE, OWN_FLOWS)
-    lines = check(cluster.run(cluster.ovs(node), argv, timeout=15)).stdout.splitlines()
+    lines = require_success(cluster.run(cluster.ovs(node), argv, timeout=15)).stdout.splitlines()
     return [parse_line(line) for line in lines if "actions=" in line]
 
 
-def table_behind_tunnels(cluster: Connection, node: str) -> int:
+def table_behind_tunnels(cluster: Cluster, node: str) -> int:
     """Return the table where OVN drops what it has sent through a tunnel, and finds no receiver for here; 0 for none.
 
     Its number differs by release. Three tables end with a drop that ovn-controller adds by itself: where packets come
@@ -748,7 +750,7 @@ def _add_collector(run: TemporaryObjects, plan: SamplingPlan, node: str, port: i
     if table:
         flow = f"table={table},priority={ABOVE_LAST},actions=drop"
         argv: tuple[str, ...] = ("ovs-ofctl", "--timeout=10", "add-flow", BRIDGE, flow)
-        check(run.cluster.run(pod, argv, timeout=15, writes=True))
+        require_success(run.cluster.run(pod, argv, timeout=15, writes=True))
     argv = (
         "ovs-vsctl", "--no-wait", "--timeout=10",  # waiting would raise next_cfg
         "--", "--id=@bridge", "get", "Bridge", BRIDGE,
@@ -756,10 +758,10 @@ def _add_collector(run: TemporaryObjects, plan: SamplingPlan, node: str, port: i
         "--", "create", "Flow_Sample_Collector_Set", f"id={plan.number}", "bridge=@bridge", "ipfix=@ipfix",
         *(f'external_ids:{name}="{value}"' for name, value in notes.items()),
     )  # fmt: skip
-    check(run.cluster.run(pod, argv, timeout=15, writes=True))
+    require_success(run.cluster.run(pod, argv, timeout=15, writes=True))
 
 
-def wait_for_flows(cluster: Connection, nodes: Sequence[str], number: int, cancel: Cancel) -> list[str]:
+def wait_for_flows(cluster: Cluster, nodes: Sequence[str], number: int, cancel: Cancel) -> list[str]:
     """Wait until the flows of each node sample; return the nodes where they do not within READY_SECONDS.
 
     Cancelled, it returns none.
@@ -775,5 +777,5 @@ def wait_for_flows(cluster: Connection, nodes: Sequence[str], number: int, cance
             cancel.wait(POLL_SECONDS)
         return False
 
-    late = sorted(node for node, answer in ask_all(nodes, samples) if answer is not True)
+    late = sorted(node for node, answer in map_parallel(nodes, samples) if answer is not True)
     return [] if cancel.cancelled else late

@@ -8,9 +8,9 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.policies import KINDS
+from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.reach.connectivity import ConnectivityTest, destination_text, endpoint_addresses
 from ko_tui.backend.reach.reachability import Reach, Reachability
 from ko_tui.backend.reach.selection import ALL, Selection, grouped
@@ -41,7 +41,7 @@ class Baseline(Struct, frozen=True):
 
 
 def baseline(
-    cluster: Connection,
+    cluster: Cluster,
     *,
     cancel: Cancel | None = None,
     on_progress: Callable[[int, int], None] = lambda _done, _all: None,
@@ -80,7 +80,7 @@ def baseline(
     return Baseline(tuple(tests), reasons_of_tests, _endpoints(cluster, selection, cancel), left_out)
 
 
-def _endpoints(cluster: Connection, selection: Selection, cancel: Cancel | None) -> dict[str, Sequence[str]]:
+def _endpoints(cluster: Cluster, selection: Selection, cancel: Cancel | None) -> dict[str, Sequence[str]]:
     """Return the workloads behind each Service; without those that run on the network of their nodes."""
     behind = endpoint_addresses(cluster, cancel=cancel)
     found: dict[str, Sequence[str]] = {}
@@ -100,7 +100,7 @@ def _ports_of(service: Endpoint) -> Iterator[tuple[str, list[TraceRequest]]]:
         yield destination_text(request), [request]
 
 
-def _protected(cluster: Connection, selection: Selection) -> Iterator[tuple[str, list[TraceRequest]]]:
+def _protected(cluster: Cluster, selection: Selection) -> Iterator[tuple[str, list[TraceRequest]]]:
     """Yield the workloads that a NetworkPolicy or SecurityGroup protects, with each port of its rules, and a ping."""
     # with protocol and port of each rule
     protected: list[tuple[list[Endpoint], Iterable[tuple[object, object]]]] = []

@@ -10,7 +10,8 @@ from typing import Any, Literal
 from msgspec import Struct, field
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.endpoints import Endpoint, networks
+from ko_tui.backend.cluster.addresses import parse_networks
+from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.reach.changed_flows import (
     EndpointMasks,
     PortPartition,
@@ -184,7 +185,7 @@ def _outside(prefixes: Iterable[str], ends: Sequence[Endpoint]) -> Iterator[Endp
 
     An address stands for what no longer prefix contains. The network of Services is not outside.
     """
-    inside = {network for end in ends for network in networks(end.cidr)}
+    inside = {network for end in ends for network in parse_networks(end.cidr)}
     served = [ipaddress.ip_address(ip) for end in ends if end.kind == "service" for ip in end.ips]
     wanted = {ipaddress.ip_network(text, strict=False) for text in (*prefixes, *WORLD)}
     for prefix in sorted(wanted - inside, key=str):

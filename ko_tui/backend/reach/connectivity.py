@@ -15,14 +15,14 @@ from typing import Any
 from msgspec import Struct, field
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.background import background_work
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.policies import host_of
-from ko_tui.backend.cluster.unasked import unasked
+from ko_tui.backend.cluster.services import host_of
 from ko_tui.backend.diagnosis.cause import allowing_rule
 from ko_tui.backend.reach.reachability import Reach, Reachability
 from ko_tui.backend.reach.selection import Exactness, Selection
-from ko_tui.backend.source import Cancel, NotFound
+from ko_tui.backend.source import Cancel, NotFoundError
 from ko_tui.backend.trace.local import borrowed, judge_local, simulator
 from ko_tui.backend.trace.lookup import find_destination, service_ports
 from ko_tui.backend.trace.plan import plan_between
@@ -76,7 +76,7 @@ class ConnectivityResult(Struct, frozen=True):
 
 
 def check_connectivity(
-    cluster: Connection,
+    cluster: Cluster,
     tests: Sequence[ConnectivityTest],
     *,
     cancel: Cancel | None = None,
@@ -101,7 +101,7 @@ def check_connectivity(
 class _Checker:
     """Checks tests one after the other. What is known of a path counts for all of them."""
 
-    def __init__(self, cluster: Connection, cancel: Cancel | None) -> None:
+    def __init__(self, cluster: Cluster, cancel: Cancel | None) -> None:
         self._cluster = cluster
         self._cancel = cancel
         self._selection = Selection(cluster, cancel=cancel)
@@ -239,7 +239,7 @@ def _sources(selection: Selection, test: ConnectivityTest) -> list[tuple[Endpoin
 
 
 def _requests(selection: Selection, text: str) -> list[TraceRequest]:
-    """Return a request for each destination that a text selects. Raises UsageError and NotFound."""
+    """Return a request for each destination that a text selects. Raises UsageError and NotFoundError."""
     name, request = parse_destination(text)
     if is_address(name):
         return [request]
@@ -251,7 +251,7 @@ def _requests(selection: Selection, text: str) -> list[TraceRequest]:
 def _service_requests(selection: Selection, text: str, request: TraceRequest) -> list[TraceRequest]:
     """Return a request for the port of a Service, or for each when none is given; ``NAMESPACE/*`` is every Service.
 
-    Raises NotFound when it is no port of the Service: the nodes would still take the packets.
+    Raises NotFoundError when it is no port of the Service: the nodes would still take the packets.
     """
     services = selection.services(text)
     requests = []
@@ -265,7 +265,7 @@ def _service_requests(selection: Selection, text: str, request: TraceRequest) ->
                 served = TraceRequest("", service.key, port.protocol, port.number, family=request.family)
                 requests.append(served)
     if not requests:
-        raise NotFound(
+        raise NotFoundError(
             tr(
                 "{key} does not serve {port}.",
                 key=services[0].key,
@@ -276,7 +276,7 @@ def _service_requests(selection: Selection, text: str, request: TraceRequest) ->
     return requests
 
 
-def endpoint_addresses(cluster: Connection, *, cancel: Cancel | None = None) -> dict[str, set[str]]:
+def endpoint_addresses(cluster: Cluster, *, cancel: Cancel | None = None) -> dict[str, set[str]]:
     """Return address of a Service -> the addresses that OVN's load balancers send its connections to."""
     behind: dict[str, set[str]] = {}
     with borrowed(cluster, cancel=cancel) as ready:
@@ -296,8 +296,8 @@ class WatchedTests:
         self._seen: tuple[object, ...] = ()
         self._pause_until = 0.0  # time.monotonic()
 
-    @unasked()
-    def results(self, cluster: Connection, *, cancel: Cancel | None = None) -> list[ConnectivityResult]:
+    @background_work()
+    def results(self, cluster: Cluster, *, cancel: Cancel | None = None) -> list[ConnectivityResult]:
         """Return the results. Paths are simulated again only when the file, the flows or the pods have changed.
 
         On a cluster that changes all the time that takes a quarter of a processor at most. No ARP request is sent.

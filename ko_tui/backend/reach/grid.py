@@ -9,7 +9,7 @@ from typing import Literal
 
 from msgspec import Struct
 
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.reach.reachability import Reach, Reachability
 from ko_tui.backend.source import Cancel
@@ -81,7 +81,7 @@ def group_names(columns: Iterable[GridColumn], by: Grouping) -> list[str]:
 
 
 def grid_targets(
-    cluster: Connection,
+    cluster: Cluster,
     *,
     is_target: Callable[[Endpoint], bool] = lambda _end: True,
     cancel: Cancel | None = None,
@@ -100,7 +100,7 @@ def grid_targets(
 
 
 def reach_grid(
-    cluster: Connection,
+    cluster: Cluster,
     wanted: Sequence[GridTarget],
     *,
     is_source: Callable[[Endpoint], bool] = lambda _end: True,

@@ -6,10 +6,12 @@ from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence
 from types import MappingProxyType
 from typing import Any, NamedTuple
 
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.addresses import in_networks, parse_networks
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.copied_source import ChangedObjects, CopiedSource
-from ko_tui.backend.cluster.endpoints import Endpoint, Inventory, by_address, networks, within
-from ko_tui.backend.cluster.policies import KINDS
+from ko_tui.backend.cluster.endpoints import Endpoint, by_address
+from ko_tui.backend.cluster.inventory import Inventory
+from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.trace.local import use_simulator
 from ko_tui.backend.trace.lookup import listed
 from ko_tui.backend.trace.next_hop import choose_mac
@@ -59,16 +61,16 @@ class NetworkState:
 
     def __init__(
         self,
-        cluster: Connection,
+        cluster: Cluster,
         inventory: Inventory,
         databases: Mapping[str, Database],
         changed: ChangedObjects = MappingProxyType({}),
         base: NetworkState | None = None,
     ) -> None:
         source: Any = CopiedSource(cluster.source, databases, changed)
-        self.cluster = Connection(source, cluster.options)
+        self.cluster = Cluster(source, cluster.options)
         if not any(kind.plural in ("pods", "services") for kind, _ in changed):
-            self.cluster.answers.get("inventory", lambda: inventory)
+            self.cluster.cache.get("inventory", lambda: inventory)
         self.translations = set(_translations(self.cluster, databases["nb"]))
         self.simulator = Simulator(databases["sb"])
         use_simulator(self.cluster, self.simulator, databases["sb"])
@@ -122,8 +124,8 @@ class NetworkState:
 
     def external(self, end: Endpoint, family: int) -> str:
         """Return the address that its router gives an endpoint on a physical network, "" for none."""
-        rules = (r for r in self.translations if r[2:] == (end.vpc, "") and within(end.ip(family), r[1]))
-        return max(rules, key=lambda rule: networks(rule[1])[0].prefixlen, default=("",))[0]
+        rules = (r for r in self.translations if r[2:] == (end.vpc, "") and in_networks(end.ip(family), r[1]))
+        return max(rules, key=lambda rule: parse_networks(rule[1])[0].prefixlen, default=("",))[0]
 
     def _answered(
         self, source: Endpoint, destination: Endpoint, service: Traffic, request: Simulation
@@ -238,7 +240,7 @@ def _actions(sent: Simulation) -> str:
     return " ".join(step.flow.actions_text for step in sent.steps if step.flow is not None)
 
 
-def _translations(cluster: Connection, northbound: Database) -> Iterator[tuple[str, str, str, str]]:
+def _translations(cluster: Cluster, northbound: Database) -> Iterator[tuple[str, str, str, str]]:
     """Yield what routers and NAT gateways translate: external and internal address, router, and ports if any."""
     vpcs = {one.name: str(one.spec.get("vpc")) for one in listed(cluster, KINDS["VpcNatGateway"])}
     for rule in (one for kind in GATEWAY_RULES if vpcs for one in listed(cluster, KINDS[kind])):

@@ -12,14 +12,19 @@ from typing import Any
 from msgspec import Struct, field
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint, by_address
-from ko_tui.backend.cluster.node_state import ask_switches, interfaces_down, node_fault, silent_controllers
-from ko_tui.backend.cluster.pods import NoSuchPart
-from ko_tui.backend.cluster.policies import stale_endpoints
+from ko_tui.backend.cluster.node_state import (
+    interfaces_down,
+    node_fault,
+    prefetch_node_state,
+    unresponsive_controllers,
+)
+from ko_tui.backend.cluster.pods import ComponentNotFoundError
+from ko_tui.backend.cluster.services import stale_endpoints
 from ko_tui.backend.diagnosis.cause import Cause, Peer, cause, service_endpoints
 from ko_tui.backend.diagnosis.endpoints import LOST_REPLY, ended, on_lost_node, reason_key
-from ko_tui.backend.source import Cancel, ExecTimeout, PodUnreached
+from ko_tui.backend.source import Cancel, ExecTimeoutError, PodUnreachableError
 from ko_tui.backend.trace.local import borrowed, judge_local
 from ko_tui.backend.trace.lookup import NotTraceable, find_destination
 from ko_tui.backend.trace.model import TraceFailed, TracePlan, TraceResult
@@ -80,7 +85,7 @@ class Reach(Struct, frozen=True):
 
 
 def reach(
-    cluster: Connection,
+    cluster: Cluster,
     request: TraceRequest,
     *,
     is_source: Callable[[Endpoint], bool] = lambda _end: True,
@@ -91,7 +96,7 @@ def reach(
     return Reachability(cluster, cancel=cancel).to(request, is_source=is_source, on_progress=on_progress)
 
 
-def judge(cluster: Connection, request: TraceRequest, source: Endpoint) -> tuple[Reach, Cause]:
+def judge(cluster: Cluster, request: TraceRequest, source: Endpoint) -> tuple[Reach, Cause]:
     """Return whether one source reaches a destination, and what stops its packets. Raises as ``Reachability.to``."""
     request = replace(check_request(request), engine="local")
     destination = find_destination(cluster, request.destination, request.namespace)
@@ -115,7 +120,7 @@ class Reachability:
     Without ``reasons`` the results tell which policy stops packets, not which of its rules.
     """
 
-    def __init__(self, cluster: Connection, *, cancel: Cancel | None = None, reasons: bool = True) -> None:
+    def __init__(self, cluster: Cluster, *, cancel: Cancel | None = None, reasons: bool = True) -> None:
         self._reasons = reasons
         self._cluster = cluster
         self._cancel = cancel
@@ -142,7 +147,7 @@ class Reachability:
         if not sources:
             raise UsageError(tr("No source matches."), tr("Choose other sources, or omit them to use all."))
         nodes = {end.node for end in (*sources, destination)}
-        ask_switches(self._cluster, nodes)
+        prefetch_node_state(self._cluster, nodes)
         doubts = self._doubts(nodes)
         tracer = Tracer(self._cluster, request, destination, self._endpoints, self._cancel, self._reasons)
         results: list[Reach] = []
@@ -184,7 +189,7 @@ class Reachability:
     def _doubts(self, nodes: Iterable[str]) -> dict[str, str]:
         """Return the nodes that may not have the latest rules, each with a sentence on it."""
         each = self._cluster.pool.map if self._cluster.live else map
-        silent = each(lambda node: silent_controllers(self._cluster, (node,)), nodes)
+        silent = each(lambda node: unresponsive_controllers(self._cluster, (node,)), nodes)
         return {
             node: tr(
                 "ovn-controller on {node} does not respond or is not connected: the node may not have "
@@ -231,7 +236,7 @@ class Reachability:
             return self._likeness
 
 
-def place_of(cluster: Connection, end: Endpoint) -> Hashable:
+def place_of(cluster: Cluster, end: Endpoint) -> Hashable:
     """Return what an endpoint is and where, which alike ones share."""
     fault = node_fault(cluster, end.node)
     down = end.lsp in interfaces_down(cluster, end.node).values()
@@ -313,7 +318,7 @@ def reach_json(results: Sequence[Reach]) -> list[dict[str, object]]:
 
 
 class Tracer(Struct):
-    cluster: Connection
+    cluster: Cluster
     request: TraceRequest
     destination: Endpoint
     endpoints: Mapping[str, Endpoint]  # by key
@@ -388,7 +393,7 @@ class Tracer(Struct):
             plan = self._plan(source)
         except ProbeNotAllowed as error:
             return Reach(source, None, error.what, key=error.reason)
-        except (NoSuchPart, PodUnreached, ExecTimeout) as error:
+        except (ComponentNotFoundError, PodUnreachableError, ExecTimeoutError) as error:
             self.silent[place] = error.what
             return Reach(source, None, error.what)
         except (NoDestinationMac, NotTraceable, UsageError) as error:  # no such family, or another network
@@ -453,7 +458,7 @@ class Tracer(Struct):
 
         One is traced for those alike. The packet of ``first`` went to one of them.
         """
-        ask_switches(self.cluster, (end.node for end in map(self._behind, backends) if end))
+        prefetch_node_state(self.cluster, (end.node for end in map(self._behind, backends) if end))
         reasons: dict[str, str] = {}
         unknown: dict[str, str] = {}
         plan = first.plan
@@ -559,7 +564,7 @@ class Tracer(Struct):
         return found
 
     def _run_reply(
-        self, _: Connection, plan: TracePlan, *, cancel: Cancel | None, connections: Tracker | None
+        self, _: Cluster, plan: TracePlan, *, cancel: Cancel | None, connections: Tracker | None
     ) -> TraceResult:
         back = self._run(plan, connections)
         if not back.explained.arrives:

@@ -11,11 +11,12 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from enum import IntEnum
 from typing import Any, NamedTuple
 
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.endpoints import DEFAULT_VPC, Endpoint, by_address
-from ko_tui.backend.cluster.policies import selects
-from ko_tui.backend.objects import KubeObject, Metadata, label_test
-from ko_tui.backend.source import PODS, Cancel, NotFound, NotInSnapshot
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.endpoints import Endpoint, by_address
+from ko_tui.backend.cluster.label_selectors import parse_label_selector, selector_matches
+from ko_tui.backend.objects import KubeObject, Metadata
+from ko_tui.backend.source import PODS, Cancel, NotFoundError, NotInSnapshotError
+from ko_tui.backend.views import DEFAULT_VPC
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 from ko_tui.util.regex import regex
@@ -38,7 +39,7 @@ class Selected(NamedTuple):
 class Selection:
     """Selects among the endpoints of one inventory."""
 
-    def __init__(self, cluster: Connection, *, cancel: Cancel | None = None) -> None:
+    def __init__(self, cluster: Cluster, *, cancel: Cancel | None = None) -> None:
         self._cluster = cluster
         self._cancel = cancel
         self.endpoints = cluster.inventory(cancel=cancel).endpoints
@@ -63,7 +64,10 @@ class Selection:
         return f"{end.namespace}/{self.workload_of(end)}"
 
     def services(self, text: str) -> list[Endpoint]:
-        """Return the Service ``NAMESPACE/NAME``, or with ``NAMESPACE/*`` each that has an address. Raises NotFound."""
+        """Return the Service ``NAMESPACE/NAME``, or with ``NAMESPACE/*`` each that has an address.
+
+        Raises NotFoundError.
+        """
         namespace, _, name = text.rpartition("/")
         namespace = namespace or "default"
         services = {e.name: e for e in self.endpoints if e.kind == "service" and e.namespace == namespace}
@@ -76,10 +80,10 @@ class Selection:
                 else tr("Write svc/NAMESPACE/NAME; see kubectl get services -A.")
             )
             what = tr("Service {name!r} not found in namespace {namespace!r}.")
-            raise NotFound(what, step, name=name, namespace=namespace, near=f"svc/{namespace}/{near}")
+            raise NotFoundError(what, step, name=name, namespace=namespace, near=f"svc/{namespace}/{near}")
         if not chosen[0].ips:
             what = tr("{key} has no cluster IP: it is headless, or of type ExternalName.")
-            raise NotFound(what, tr("Name its pods instead."), key=chosen[0].key)
+            raise NotFoundError(what, tr("Name its pods instead."), key=chosen[0].key)
         return chosen
 
     def pods_at(self, addresses: Iterable[str]) -> dict[str, Endpoint]:
@@ -95,7 +99,9 @@ class Selection:
         among = self._by_namespace.get(namespace, ())
         pods = self._objects
         return [
-            end for end in among if (pod := pods.get((namespace, end.name))) and selects(selector, pod.labels)
+            end
+            for end in among
+            if (pod := pods.get((namespace, end.name))) and selector_matches(selector, pod.labels)
         ]
 
     @property
@@ -105,7 +111,7 @@ class Selection:
         def ask() -> dict[tuple[str, str], KubeObject]:
             try:
                 listed = self._cluster.source.list(PODS, cancel=self._cancel).items
-            except NotInSnapshot:
+            except NotInSnapshotError:
                 return {}
             found = {}
             for pod in listed:  # without status and spec: a thousand whole ones take megabytes
@@ -115,7 +121,7 @@ class Selection:
                 )
             return found
 
-        return self._cluster.answers.get("labels of pods", ask, max_age=60.0).value
+        return self._cluster.cache.get("labels of pods", ask, max_age=60.0).value
 
     def _select(self, text: str) -> Selected:
         if text == ALL:
@@ -138,7 +144,7 @@ class Selection:
         if namespace != ALL and namespace not in self._by_namespace:
             self._check_traceable(text)
             what = tr("Namespace {name!r} has no running pod.")
-            raise NotFound(what, _near(namespace, self._by_namespace), name=namespace)
+            raise NotFoundError(what, _near(namespace, self._by_namespace), name=namespace)
         among = self.pods if namespace == ALL else self._by_namespace[namespace]
         if name == ALL:
             return Selected(Exactness.ALL if namespace == ALL else Exactness.NAMESPACE, among)
@@ -149,11 +155,11 @@ class Selection:
     def _by_labels(self, selector: str, among: Sequence[Endpoint], text: str) -> Selected:
         objects = self._objects
         if not objects:
-            raise NotInSnapshot(
+            raise NotInSnapshotError(
                 tr("{text}: this file has no labels of pods.", text=text),
                 tr("Name the pods, or their namespace."),
             )
-        test = label_test(selector)
+        test = parse_label_selector(selector)
         chosen = [end for end in among if (pod := objects.get((end.namespace, end.name))) and test(pod)]
         what = tr("No running pod matches {text}.", text=text)
         return _some(Selected(Exactness.LABELS, chosen), what, tr("See kubectl get pods --show-labels."))
@@ -184,7 +190,7 @@ class Selection:
             )
         names = {each for end in among for each in (end.short_name, self.workload_of(end))}
         step = _near(name, names, f"{namespace}/")
-        raise NotFound(tr("No running pod or workload is called {text}."), step, text=text)
+        raise NotFoundError(tr("No running pod or workload is called {text}."), step, text=text)
 
     def _check_traceable(self, text: str) -> None:
         """Raise the reason when the pod of this name has no logical port of its own."""
@@ -196,7 +202,7 @@ class Selection:
                 tr("Write {node}.", node=f"{NODES}{end.node}"),
             )
         if end is not None and end.traceable:
-            raise NotFound(tr("{text}: {why}", text=text, why=end.traceable), tr("Name a running pod."))
+            raise NotFoundError(tr("{text}: {why}", text=text, why=end.traceable), tr("Name a running pod."))
 
 
 def grouped(ends: Iterable[Endpoint], key: Callable[[Endpoint], str]) -> list[tuple[str, list[Endpoint]]]:
@@ -218,7 +224,7 @@ def _near(name: str, known: Iterable[str], before: str = "") -> str:
 
 
 def _some(found: Selected, what: str, step: str) -> Selected:
-    """Return what was selected. Raises NotFound when there is none."""
+    """Return what was selected. Raises NotFoundError when there is none."""
     if not found.endpoints:
-        raise NotFound(what, step)
+        raise NotFoundError(what, step)
     return found

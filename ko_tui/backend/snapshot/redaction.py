@@ -23,10 +23,8 @@ import msgspec
 
 from ko_tui.backend.guard import tables as tools
 from ko_tui.backend.objects import KubeObject
+from ko_tui.backend.snapshot.archive import SavedRun
 from ko_tui.backend.snapshot.row_names import PrivateNames
-from ko_tui.backend.snapshot.source import (
-    SavedRun,
-)
 from ko_tui.catalog import read_texts
 from ko_tui.ovn.ovsdb.file import records
 from ko_tui.util.data_files import load_toml

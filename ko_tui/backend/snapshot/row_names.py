@@ -8,7 +8,7 @@ from typing import Any, Literal
 import msgspec
 from msgspec import Struct, field
 
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.errors import KoError
 from ko_tui.ovn.ovsdb.rows import many, value
 
@@ -76,7 +76,7 @@ def _object_names(pairs: Mapping[str, str]) -> Iterator[str]:
         yield from pairs.get(key, "").replace(",", "/").split("/")
 
 
-def live_names(cluster: Connection) -> PrivateNames:
+def live_names(cluster: Cluster) -> PrivateNames:
     """Return the names in OVN's databases, skipping tables that a release lacks. Raises ClusterError."""
     names = PrivateNames()
     for database, table, columns in COLUMNS:

@@ -22,30 +22,33 @@ from msgspec.structs import replace
 from msgspec.structs import replace as replace_struct
 
 from ko_tui import __version__
-from ko_tui.backend.cluster.all_nodes import SilentNodes
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.pods import OVS_LABELS, SCHEMA, Database, is_ready, node_of
-from ko_tui.backend.cluster.policies import LIST_INTERFACES, WIDE
+from ko_tui.backend.cluster.all_nodes import UnresponsiveNodes
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName
+from ko_tui.backend.cluster.kinds import CLUSTER_POLICY_KINDS
+from ko_tui.backend.cluster.pods import OVS_LABELS, is_ready, node_of
 from ko_tui.backend.cluster.southbound import back_up
-from ko_tui.backend.cluster.tools import prepare, run_tool
+from ko_tui.backend.cluster.switch_ports import LIST_INTERFACES
+from ko_tui.backend.cluster.tool_calls import prepare_call
+from ko_tui.backend.cluster.tools import run_tool
 from ko_tui.backend.flows.openflow import dump_flows
 from ko_tui.backend.history.database_log import fetch_log, file_of
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.operations.logs import read_daemon_logs
 from ko_tui.backend.operations.members import silent_members
-from ko_tui.backend.snapshot.redaction import Redactor
-from ko_tui.backend.snapshot.row_names import live_names
-from ko_tui.backend.snapshot.source import (
+from ko_tui.backend.snapshot.archive import (
     FORMAT,
     LOGS,
     NO_SUCH_KIND,
-    Failure,
-    Manifest,
+    ArchiveWriter,
     SavedObjects,
     SavedRun,
-    Writer,
-    writing,
+    SaveFailure,
+    SnapshotManifest,
+    write_archive,
 )
+from ko_tui.backend.snapshot.redaction import Redactor
+from ko_tui.backend.snapshot.row_names import live_names
 from ko_tui.backend.source import (
     EVENTS,
     KUBE_OVN_KINDS,
@@ -54,7 +57,7 @@ from ko_tui.backend.source import (
     PODS,
     Cancel,
     ExecResult,
-    NotFound,
+    NotFoundError,
     OnBytes,
     PodRef,
     Resource,
@@ -69,7 +72,11 @@ LARGEST = 256 << 20
 """A command's output beyond this is not saved."""
 PARALLEL = 6
 """Requests to the cluster at a time."""
-KINDS: tuple[Resource, ...] = (*KUBERNETES_KINDS, *(kind for _, kind in WIDE), *KUBE_OVN_KINDS.values())
+KINDS: tuple[Resource, ...] = (
+    *KUBERNETES_KINDS,
+    *(kind for _, kind in CLUSTER_POLICY_KINDS),
+    *KUBE_OVN_KINDS.values(),
+)
 LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 _TOOLS = (("nbctl", "show"), ("sbctl", "show"))
 _NODE_TOOLS: tuple[tuple[str, tuple[str, ...]], ...] = (
@@ -83,13 +90,13 @@ _NODE_TOOLS: tuple[tuple[str, tuple[str, ...]], ...] = (
 """Calls of the tools that people look at first; the words are those of ``ko-tui vsctl NODE ...``."""
 _Job = tuple[str, Callable[[], object]]  # what is saved, and how
 Progress = Callable[[str, int, int], None]  # what was done last, how many of how many
-DATABASES: tuple[Database, ...] = ("sb", "nb")
+DATABASES: tuple[DatabaseName, ...] = ("sb", "nb")
 _SECRET_KEYS = frozenset({"env", "envFrom", "args", "command", "userData", "userDataBase64"})
 
 
 def save_snapshot(
-    cluster: Connection, path: Path, *, redact: bool = False, on_progress: Progress | None = None
-) -> Manifest:
+    cluster: Cluster, path: Path, *, redact: bool = False, on_progress: Progress | None = None
+) -> SnapshotManifest:
     """Save what ``cluster`` can see to ``path``; gives the manifest, which says what could not be had.
 
     Raises UsageError on a saved cluster, SnapshotError when the file cannot be written, and the error of the pods'
@@ -107,9 +114,9 @@ def save_snapshot(
         except KoError as error:
             unread = error  # without the names of what is gone the logs are not saved
         redactor.learn(live_names(cluster))
-    with writing(path, redactor.rewrite if redactor else None) as writer:
+    with write_archive(path, redactor.rewrite if redactor else None) as writer:
         recording = RecordingSource(cluster.source, writer)
-        inner = Connection(cast(Any, recording), cluster.options)
+        inner = Cluster(cast(Any, recording), cluster.options)
         inner.runner = cluster.runner.over(cast(Any, recording))
         try:
             stop = Cancel()
@@ -118,7 +125,7 @@ def save_snapshot(
         finally:
             inner.pool.shutdown(wait=False, cancel_futures=True)
         info = cluster.info
-        manifest = Manifest(
+        manifest = SnapshotManifest(
             FORMAT,
             utc_time(began + cluster.source.clock_ahead),
             program=f"ko-tui {__version__}",
@@ -130,19 +137,21 @@ def save_snapshot(
         )
         if redactor:
             writer.runs = [redactor.run(saved) for saved in writer.runs]
-            writer.failed = [Failure(redactor.text(f.what), redactor.text(f.reason)) for f in writer.failed]
+            writer.failed = [
+                SaveFailure(redactor.text(f.what), redactor.text(f.reason)) for f in writer.failed
+            ]
             writer.objects = [replace_struct(o, reason=redactor.text(o.reason)) for o in writer.objects]
         return writer.finish(manifest)
 
 
-def _learn_logs(cluster: Connection, redactor: Redactor) -> None:
+def _learn_logs(cluster: Cluster, redactor: Redactor) -> None:
     """Teach a redactor the names in the logs of OVN's databases, also of what is gone. Raises as ``fetch_log`` does."""
     for database in ("nb", "sb"):  # the northbound one tells which parts of a name are objects
         packed = fetch_log(cluster, database, limit=inf)[1]
         redactor.learn_file(file_of(database), io.BytesIO(gzip.decompress(packed)))
 
 
-def _named(cluster: Connection) -> list[KubeObject]:
+def _named(cluster: Cluster) -> list[KubeObject]:
     """Return the objects whose names are to be replaced. Pods must be readable, other kinds are optional."""
     objects = list(cluster.source.list(PODS).items)
     for kind in KINDS:
@@ -154,7 +163,7 @@ def _named(cluster: Connection) -> list[KubeObject]:
     return objects
 
 
-def _run(jobs: Sequence[_Job], writer: Writer, stop: Cancel, on_progress: Progress | None) -> None:
+def _run(jobs: Sequence[_Job], writer: ArchiveWriter, stop: Cancel, on_progress: Progress | None) -> None:
     with ThreadPoolExecutor(PARALLEL, thread_name_prefix="ko-save") as pool:
         waiting = [(what, pool.submit(run)) for what, run in jobs]
         try:
@@ -162,7 +171,7 @@ def _run(jobs: Sequence[_Job], writer: Writer, stop: Cancel, on_progress: Progre
                 try:
                     future.result()
                 except KoError as error:
-                    writer.failed.append(Failure(what, f"{error.title}: {error.what}"))
+                    writer.failed.append(SaveFailure(what, f"{error.title}: {error.what}"))
                 if on_progress:
                     on_progress(what, done, len(waiting))
         except BaseException:
@@ -172,13 +181,13 @@ def _run(jobs: Sequence[_Job], writer: Writer, stop: Cancel, on_progress: Progre
 
 
 class _Saver(Struct):
-    cluster: Connection
-    inner: Connection
-    writer: Writer
+    cluster: Cluster
+    inner: Cluster
+    writer: ArchiveWriter
     cancel: Cancel
     with_logs: bool  # a log names pods that no longer exist, which redaction cannot know
     unread: KoError | None = None  # why the databases' logs are not saved
-    silent: SilentNodes = field(default_factory=SilentNodes)
+    silent: UnresponsiveNodes = field(default_factory=UnresponsiveNodes)
 
     def jobs(self) -> list[_Job]:
         """Return everything to save, databases first since they take longest."""
@@ -211,13 +220,15 @@ class _Saver(Struct):
         health = collect(self.inner, logs=self.with_logs, cancel=self.cancel)
         for database, members in health.members.items():
             if silent := silent_members(members):
-                self.writer.failed.append(Failure(f"status of {SCHEMA[database]}", silent))
+                self.writer.failed.append(SaveFailure(f"status of {SCHEMA[database]}", silent))
 
     def _of(self, node: str, what: str, run: Callable[[], object]) -> _Job:
         return what, lambda: self.silent.ask(node, run)
 
     def _tool_job(self, words: Sequence[str]) -> _Job:
-        return " ".join(words), lambda: run_tool(self.inner, prepare(words), timeout=60, cancel=self.cancel)
+        return " ".join(words), lambda: run_tool(
+            self.inner, prepare_call(words), timeout=60, cancel=self.cancel
+        )
 
     def _ask_version(self, program: str, node: str = "") -> None:
         pod = self.inner.ovs(node) if node else self.inner.leader("nb").pod
@@ -226,11 +237,11 @@ class _Saver(Struct):
     def _ask_interfaces(self, node: str) -> None:
         self.inner.run(self.inner.ovs(node), LIST_INTERFACES, cancel=self.cancel)
 
-    def _save_database(self, name: Database) -> None:
+    def _save_database(self, name: DatabaseName) -> None:
         with self.writer.member(f"db/{name}.db") as stream:
             back_up(self.cluster, name, stream, cancel=self.cancel)
 
-    def _save_log(self, name: Database) -> None:
+    def _save_log(self, name: DatabaseName) -> None:
         if self.unread is not None:
             raise self.unread
         fetch_log(self.inner, name, limit=inf, cancel=self.cancel)
@@ -241,7 +252,7 @@ class _Saver(Struct):
             # Of leases only Kube-OVN's own say something; the printed RBAC grants no more.
             where = self.cluster.namespace if kind is LEASES else None
             listing = self.cluster.source.list(kind, namespace=where, cancel=self.cancel)
-        except NotFound:
+        except NotFoundError:
             self.writer.objects.append(replace_struct(entry, reason=NO_SUCH_KIND))
             return
         except KoError as error:
@@ -275,7 +286,7 @@ def _pruned(value: Any) -> Any:
 class RecordingSource:
     """Everything as ``source`` does it; commands that end are written to ``writer``, each question once."""
 
-    def __init__(self, source: Source, writer: Writer) -> None:
+    def __init__(self, source: Source, writer: ArchiveWriter) -> None:
         self._source = source
         self._writer = writer
         self._seen: set[tuple[PodRef, tuple[str, ...]]] = set()

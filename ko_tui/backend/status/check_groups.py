@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from ko_tui.backend.cluster.all_nodes import ask_all
+from ko_tui.backend.cluster.all_nodes import map_parallel
 from ko_tui.backend.finding import Finding, OnFindings, unread
-from ko_tui.backend.source import Cancel, NotInSnapshot
+from ko_tui.backend.source import Cancel, NotInSnapshotError
 from ko_tui.errors import KoError
 
 CheckGroup = tuple[str, str, Callable[[], list[Finding]]]
@@ -22,9 +22,9 @@ def run_groups(
     """
     checks: dict[CheckGroup, list[Finding]] = {}
     missing: set[str] = set()
-    for group, answer in ask_all(groups, lambda group: group[2](), cancel=cancel):
+    for group, answer in map_parallel(groups, lambda group: group[2](), cancel=cancel):
         name, node, _ = group
-        if isinstance(answer, NotInSnapshot):
+        if isinstance(answer, NotInSnapshotError):
             missing.add(name)
             continue
         if isinstance(answer, KoError):

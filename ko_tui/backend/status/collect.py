@@ -13,15 +13,18 @@ from typing import TYPE_CHECKING, Any, cast
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.all_nodes import ask_all
-from ko_tui.backend.cluster.connection import Connection, RowQuery, check
+from ko_tui.backend.cluster.all_nodes import map_parallel
+from ko_tui.backend.cluster.background import background_work
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.database_size import max_flows
-from ko_tui.backend.cluster.node_state import interfaces_down, misplaced
-from ko_tui.backend.cluster.pods import CENTRAL, Database, is_ready, node_of, ref, why_down
-from ko_tui.backend.cluster.port_bindings import SwitchPort, switch_ports
-from ko_tui.backend.cluster.routes import read_links
+from ko_tui.backend.cluster.databases import DatabaseName
+from ko_tui.backend.cluster.node_state import interfaces_down, misplaced_tunnel_addresses
+from ko_tui.backend.cluster.pods import CENTRAL, is_ready, node_of, tool_container, why_not_running
+from ko_tui.backend.cluster.routes import parse_links
+from ko_tui.backend.cluster.row_query import RowQuery
 from ko_tui.backend.cluster.runner import CommandRun, kubectl_line
-from ko_tui.backend.cluster.unasked import unasked
+from ko_tui.backend.cluster.switch_ports import SwitchPort, switch_ports
+from ko_tui.backend.cluster.tool_errors import require_success
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.operations.env_check import mtu_facts
 from ko_tui.backend.operations.logs import TAIL, LogLine, read_daemon_logs
@@ -33,9 +36,9 @@ from ko_tui.backend.source import (
     NODES,
     PODS,
     Cancel,
-    Forbidden,
-    NoSuchContainer,
-    NotInSnapshot,
+    ContainerNotFoundError,
+    ForbiddenError,
+    NotInSnapshotError,
     PodRef,
     advice_for_inconclusive,
     is_inconclusive,
@@ -64,7 +67,7 @@ from ko_tui.util.escaping import utc_time
 from ko_tui.util.regex import regex
 
 if TYPE_CHECKING:
-    from ko_tui.backend.cluster.connection import Answer
+    from ko_tui.backend.cluster.cache import Cached
 
 
 SECONDS = 8.0
@@ -91,9 +94,9 @@ TUNNEL_DEVICE = "ovn.kubernetes.io/tunnel_interface"  # annotation of a node
 LEADER_LABELS = ("ovn-nb-leader", "ovn-sb-leader", "ovn-northd-leader")
 
 
-@unasked()
+@background_work()
 def collect(
-    cluster: Connection,
+    cluster: Cluster,
     *,
     deep: bool = True,
     nodes: Collection[str] = (),
@@ -110,7 +113,7 @@ def collect(
     """
     health = Health(time.time(), cluster.namespace)
     recorder = CommandRecorder(cluster)
-    cluster = cast("Connection", recorder)
+    cluster = cast("Cluster", recorder)
     central = cluster.app_pods(CENTRAL, max_age=2.0)
     health.central_namespace = next((pod.namespace for pod in central), cluster.namespace)
     for label in LEADER_LABELS:
@@ -147,7 +150,7 @@ def collect(
         ]
         if deep and logs:
             jobs.append(("logs", lambda: health.faults.extend(repeated_messages(cluster, nodes, cancel))))
-    for (name, _), answer in ask_all(jobs, lambda job: job[1](), cancel=cancel):
+    for (name, _), answer in map_parallel(jobs, lambda job: job[1](), cancel=cancel):
         if isinstance(answer, KoError):
             health.unread[name] = answer.what
     health.chassis = [
@@ -168,37 +171,37 @@ def collect(
     if nodes:
         health.keep(nodes, subnet)
     else:
-        history = cluster.answers.get("health-history", History, max_age=math.inf).value
+        history = cluster.cache.get("health-history", History, max_age=math.inf).value
         health.timeline = remember(cluster, health) if cluster.live else None
     history.note(health)
-    aimed = cluster.options.aimed_within
+    aimed = cluster.options.add_cluster_flags_in
     health.findings = [replace(f, next_step=aimed(f.next_step)) for f in find(health, history)]
     history.note_findings(len(health.findings))
     health.series = history.all_series()
     return health
 
 
-def read_members(cluster: Connection, health: Health, database: Database) -> None:
+def read_members(cluster: Cluster, health: Health, database: DatabaseName) -> None:
     """Add a database's members. Raises Forbidden when this user may ask none: that says nothing of how they are."""
     answers = ask_members(cluster, database)
     if answers and all(m.forbidden for m in answers):
         if len(answers) == 1:
-            raise Forbidden(answers[0].problem)
-        raise Forbidden(
+            raise ForbiddenError(answers[0].problem)
+        raise ForbiddenError(
             tr("{problem} (and {count} more)", problem=answers[0].problem, count=len(answers) - 1)
         )
     health.members[database] = answers
 
 
-def northd(cluster: Connection, central: Sequence[KubeObject]) -> list[NorthdHealth]:
+def northd(cluster: Cluster, central: Sequence[KubeObject]) -> list[NorthdHealth]:
     def ask(pod: KubeObject) -> NorthdHealth:
         argv = ("ovn-appctl", "-T", "5", "-t", "ovn-northd", "status")
-        run = cluster.run(ref(pod), argv, timeout=SECONDS)
+        run = cluster.run(tool_container(pod), argv, timeout=SECONDS)
         status = parse_northd(run.stdout, run.stderr)
         return NorthdHealth(pod.name, node_of(pod), status.state, status.problem)
 
-    answers = list(ask_all(central, ask))
-    refused = [answer for _, answer in answers if isinstance(answer, Forbidden)]
+    answers = list(map_parallel(central, ask))
+    refused = [answer for _, answer in answers if isinstance(answer, ForbiddenError)]
     if refused and len(refused) == len(answers):
         raise refused[0]
     states = []
@@ -212,7 +215,7 @@ def northd(cluster: Connection, central: Sequence[KubeObject]) -> list[NorthdHea
 
 def _problem(error: KoError, pod: KubeObject) -> str:
     """Return an error in the words of :func:`ask_members`, so that one cause is recognised as one."""
-    if isinstance(error, NoSuchContainer) and (why := why_down(pod)):
+    if isinstance(error, ContainerNotFoundError) and (why := why_not_running(pod)):
         return why
     return f"{error.title}: {error.what}" if is_inconclusive(error) else error.what
 
@@ -224,7 +227,7 @@ def _unasked(node: str, error: KoError, known: ChassisHealth | None = None) -> C
 
 
 def chassis(
-    cluster: Connection, nodes: Collection[str] = (), *, deep: bool, cancel: Cancel | None = None
+    cluster: Cluster, nodes: Collection[str] = (), *, deep: bool, cancel: Cancel | None = None
 ) -> list[ChassisHealth]:
     """Return every Kubernetes node, or ``nodes``, with its chassis row, and its own answer when ``deep``."""
     names = list(nodes) or [n.name for n in _nodes(cluster)]
@@ -238,7 +241,7 @@ def chassis(
         kind, name = question
         return _rows(cluster, name) if kind == "table" else _ask_node(cluster, name)
 
-    for (_, name), answer in ask_all(questions, ask, cancel=cancel):
+    for (_, name), answer in map_parallel(questions, ask, cancel=cancel):
         if isinstance(answer, list):
             tables[name] = answer
         elif isinstance(answer, ChassisHealth):
@@ -275,7 +278,7 @@ def chassis(
 class CommandRecorder:
     """Stands for ``cluster``; each command's line is in ``lines``, also when it failed: that one more than others."""
 
-    def __init__(self, cluster: Connection) -> None:
+    def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
         self.lines: set[str] = set()
 
@@ -289,11 +292,11 @@ class CommandRecorder:
 
     def run_on_leader(self, *arguments: Any, **options: Any) -> Any:
         """See Connection.run_on_leader, whose commands run here."""
-        return Connection.run_on_leader(cast(Connection, self), *arguments, **options)
+        return Cluster.run_on_leader(cast(Cluster, self), *arguments, **options)
 
     def rows(
-        self, database: Database, table: str, columns: Sequence[str] = (), **options: Any
-    ) -> Answer[list[Row]]:
+        self, database: DatabaseName, table: str, columns: Sequence[str] = (), **options: Any
+    ) -> Cached[list[Row]]:
         """See Connection.rows. They are the leader's; who leads is known when they have been had."""
         answer = self._cluster.rows(database, table, columns, **options)
         if self._cluster.live:
@@ -320,7 +323,7 @@ class CommandRecorder:
         ]
 
 
-def restore(cluster: Connection) -> RestoreHealth | None:
+def restore(cluster: Cluster) -> RestoreHealth | None:
     """Return an unfinished restore, from this machine's journals or its pods in the cluster; None for none."""
     path = journal_path(cluster.info)
     journal = load(path) if cluster.live else None
@@ -347,7 +350,7 @@ def restore(cluster: Connection) -> RestoreHealth | None:
     return None
 
 
-def _rows(cluster: Connection, table: str) -> list[Row]:
+def _rows(cluster: Cluster, table: str) -> list[Row]:
     return cluster.rows("sb", table, _COLUMNS[table], max_age=3.0).value
 
 
@@ -365,11 +368,12 @@ def _by_host(rows: Sequence[Row]) -> dict[str, Row]:
 
 
 def read_interfaces(
-    cluster: Connection, health: Health, nodes: Collection[str] = (), cancel: Cancel | None = None
+    cluster: Cluster, health: Health, nodes: Collection[str] = (), cancel: Cancel | None = None
 ) -> dict[str, KoError]:
     """Add the tunnels that all nodes, or ``nodes``, lack to another, and what is wrong with their other interfaces.
 
-    Returns the nodes that did not answer. In a cluster of more than NODES_ASKED none is read. Raises NotInSnapshot.
+    Returns the nodes that did not answer. In a cluster of more than NODES_ASKED none is read. Raises
+    NotInSnapshotError.
     """
     names = [n.name for n in _nodes(cluster)]
     by_host = _by_host(_rows(cluster, "Chassis"))
@@ -396,13 +400,13 @@ def read_interfaces(
         return listed.ports, down.result(), faults
 
     def ask(node: str) -> tuple[Sequence[SwitchPort], Mapping[str, str], list[Fault]]:
-        return cluster.answers.get(("interfaces", node), lambda: look(node), max_age=TUNNELS_AGE).value
+        return cluster.cache.get(("interfaces", node), lambda: look(node), max_age=TUNNELS_AGE).value
 
     silent: dict[str, KoError] = {}
     claims: dict[str, list[str]] = {}  # port -> nodes
     down: dict[str, str] = {}  # port -> interface
-    for node, found in ask_all([n for n in nodes or names if n in chassis], ask, cancel=cancel):
-        if isinstance(found, NotInSnapshot):
+    for node, found in map_parallel([n for n in nodes or names if n in chassis], ask, cancel=cancel):
+        if isinstance(found, NotInSnapshotError):
             raise found
         if isinstance(found, KoError):
             silent[node] = found
@@ -447,20 +451,20 @@ def _tunnels(ports: Iterable[SwitchPort]) -> dict[str, str]:
 
 
 def _own_addresses(
-    cluster: Connection, node: str, settings: str, annotations: Mapping[str, str]
+    cluster: Cluster, node: str, settings: str, annotations: Mapping[str, str]
 ) -> Iterator[Fault]:
     """Yield the addresses of a node's tunnels, by the ``settings`` of ovn-controller, and in the join subnet that none
     of its devices has; and a device whose MTU is too small for tunnels."""
     encap = dict(_ENCAP.findall(settings))
     run = cluster.run(cluster.ovs(node), ("ip", "addr", "show"), timeout=SECONDS)
-    links = read_links(check(run).stdout)
+    links = parse_links(require_success(run).stdout)
     nics = {address: link.name for link in links for address in link.addresses}
     joined = annotations.get("ovn.kubernetes.io/ip_address", "").split(",")
     if missing := [one for one in joined if one and one not in nics]:
         yield Fault("node.address", node, ", ".join(missing))
     ends = list(filter(None, encap.get("ip", "").split(",")))
     device = annotations.get(TUNNEL_DEVICE, "")
-    if wrong := misplaced(ends, nics, device):
+    if wrong := misplaced_tunnel_addresses(ends, nics, device):
         right = next((one for one in nics if nics[one] == device), tr("none"))
         seen: str = ", ".join(wrong)
         if device:
@@ -472,27 +476,29 @@ def _own_addresses(
             yield Fault("mtu.ovn0", node, text_for("checks.mtu.ovn0.evidence", **sizes), facts=sizes)
 
 
-def node_messages(cluster: Connection, node: str) -> list[LogMessage]:
+def node_messages(cluster: Cluster, node: str) -> list[LogMessage]:
     """Return the kinds of messages that a node logged within LOG_SECONDS, the weightiest first. Raises KoError."""
 
     def read() -> list[LogMessage]:
         tail = ""
         since = utc_time(present(cluster) - LOG_SECONDS)
-        with suppress(NotInSnapshot, PolicyRefusal):  # first: its time limit ends the wait for a silent node
+        with suppress(
+            NotInSnapshotError, PolicyRefusal
+        ):  # first: its time limit ends the wait for a silent node
             tail = cluster.run(cluster.ovs(node), _SWITCH_LOG, timeout=SECONDS).stdout
         lines = [LogLine(text, "ovs-vswitchd", text) for text in tail.splitlines()]
         lines += [line for log in read_daemon_logs(cluster, node).values() for line in log]
         return group_messages(filter(None, (line.message() for line in lines if line.time >= since)))
 
-    return cluster.answers.get(("messages", node), read, max_age=TUNNELS_AGE).value
+    return cluster.cache.get(("messages", node), read, max_age=TUNNELS_AGE).value
 
 
-def repeated_messages(cluster: Connection, nodes: Collection[str], cancel: Cancel | None) -> Iterator[Fault]:
+def repeated_messages(cluster: Cluster, nodes: Collection[str], cancel: Cancel | None) -> Iterator[Fault]:
     """Yield the critical messages that nodes logged repeatedly; unreadable logs are skipped."""
     names = nodes or [n.name for n in _nodes(cluster)]
     lately = utc_time(present(cluster) - 600)
     asked = names if len(names) <= NODES_ASKED else ()
-    for node, found in ask_all(asked, lambda node: node_messages(cluster, node), cancel=cancel):
+    for node, found in map_parallel(asked, lambda node: node_messages(cluster, node), cancel=cancel):
         for one in () if isinstance(found, KoError) else found:
             if one.key and one.weight == "bad" and one.count >= REPEATED:
                 (means, step) = one.words()
@@ -506,7 +512,7 @@ def repeated_messages(cluster: Connection, nodes: Collection[str], cancel: Cance
                 yield Fault(key, node, seen, one.key, {"node": node, "means": means, "step": step})
 
 
-def bfd_down(cluster: Connection) -> Iterator[Fault]:
+def bfd_down(cluster: Cluster) -> Iterator[Fault]:
     """Yield the next hops whose BFD session is down, so that OVN does not use routes to them, or that no route uses."""
     rows = cluster.rows("sb", "BFD", ("logical_port", "dst_ip", "status"), max_age=TUNNELS_AGE).value
     keys = {"down": "bfd.down", "admin_down": "bfd.unused"}
@@ -516,12 +522,12 @@ def bfd_down(cluster: Connection) -> Iterator[Fault]:
         )
 
 
-def _nodes(cluster: Connection) -> Sequence[KubeObject]:
+def _nodes(cluster: Cluster) -> Sequence[KubeObject]:
     """Listed once for a look."""
-    return cluster.answers.get("nodes", lambda: cluster.source.list(NODES).items, max_age=2.0).value
+    return cluster.cache.get("nodes", lambda: cluster.source.list(NODES).items, max_age=2.0).value
 
 
-def node_conditions(cluster: Connection, health: Health) -> None:
+def node_conditions(cluster: Cluster, health: Health) -> None:
     """Add the nodes that are not ready, with the reason, and those with DiskPressure, MemoryPressure or PIDPressure."""
     for node in _nodes(cluster):
         if not node.annotations.get("ovn.kubernetes.io/port_name"):
@@ -536,7 +542,7 @@ def node_conditions(cluster: Connection, health: Health) -> None:
                 health.not_ready[node.name] = why.rstrip(".")
 
 
-def stray_chassis(cluster: Connection) -> Iterator[Fault]:
+def stray_chassis(cluster: Cluster) -> Iterator[Fault]:
     """Yield the host names of chassis that match no Kubernetes node or occur twice."""
     nodes = {n.name for n in _nodes(cluster)}
     counts = Counter(str(row["hostname"]) for row in _rows(cluster, "Chassis") if not _remote(row))
@@ -546,7 +552,7 @@ def stray_chassis(cluster: Connection) -> Iterator[Fault]:
             yield Fault("chassis.stray", host, seen, facts={"about": ""})
 
 
-def waiting(cluster: Connection) -> list[WaitingPod]:
+def waiting(cluster: Cluster) -> list[WaitingPod]:
     """Return scheduled pods without an address: kube-ovn-controller has not handled them yet."""
     pods = []
     for pod in cluster.source.list(PODS, field_selector="status.phase=Pending").items:
@@ -560,7 +566,7 @@ def waiting(cluster: Connection) -> list[WaitingPod]:
     return pods
 
 
-def last_event(cluster: Connection, pod: str) -> str:
+def last_event(cluster: Cluster, pod: str) -> str:
     """Return what kube-ovn-controller last reported about a pod's network; "" for nothing."""
     namespace, _, name = pod.partition("/")
     try:
@@ -573,7 +579,7 @@ def last_event(cluster: Connection, pod: str) -> str:
     return max(told, key=lambda e: e.metadata.creation_timestamp).message if told else ""
 
 
-def _ask_node(cluster: Connection, node: str) -> ChassisHealth:
+def _ask_node(cluster: Cluster, node: str) -> ChassisHealth:
     ovs = cluster.ovs(node)
     status = ("ovn-appctl", "-T", "5", "-t", "ovn-controller", "connection-status")
     controller = cluster.run(ovs, status, timeout=SECONDS)
@@ -589,11 +595,11 @@ def _ask_node(cluster: Connection, node: str) -> ChassisHealth:
     return ChassisHealth(node, True, controller=connection, flows=count, problem=problem, pod=ovs.name)
 
 
-def _count_bindings(cluster: Connection, health: Health) -> None:
+def _count_bindings(cluster: Cluster, health: Health) -> None:
     health.mac_bindings = len(cluster.rows("sb", "MAC_Binding", ("_uuid",), max_age=60.0).value)
 
 
-def _count_flows(cluster: Connection, health: Health) -> None:
+def _count_flows(cluster: Cluster, health: Health) -> None:
     """Estimate the flows of a live cluster: counting them blocks the southbound leader of a large one for seconds."""
     if cluster.live:
         health.logical_flows = max_flows(cluster)

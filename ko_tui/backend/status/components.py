@@ -13,12 +13,12 @@ from typing import TYPE_CHECKING
 import msgspec
 from msgspec import Struct
 
-from ko_tui.backend.cluster.all_nodes import ask_all
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.pods import CENTRAL, OVS_LABELS, node_of, restarts, why_down
+from ko_tui.backend.cluster.all_nodes import map_parallel
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.pods import CENTRAL, OVS_LABELS, node_of, restarts, why_not_running
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.operations.rollout import rollout_of
-from ko_tui.backend.source import DAEMONSETS, DEPLOYMENTS, LEASES, Cancel, NotFound, Resource
+from ko_tui.backend.source import DAEMONSETS, DEPLOYMENTS, LEASES, Cancel, NotFoundError, Resource
 from ko_tui.backend.status.findings_databases import is_led, leads
 from ko_tui.backend.status.model import ComponentHealth, Health, Lag, Leader, LeaseHealth, Timeline
 from ko_tui.i18n import tr
@@ -26,7 +26,7 @@ from ko_tui.util.clock import now
 from ko_tui.util.files import locked, replace_file, state_path
 
 if TYPE_CHECKING:
-    from ko_tui.backend.cluster.connection import Connection
+    from ko_tui.backend.cluster.connection import Cluster
 
 
 COMPONENTS = (
@@ -45,22 +45,22 @@ RENEWED_S = 10.0  # within the first a holder renews, or does not
 PAUSE_S = 0.5
 
 
-def components(cluster: Connection) -> list[ComponentHealth]:
+def components(cluster: Cluster) -> list[ComponentHealth]:
     """Return Kube-OVN's workloads in order, without those that this cluster need not have. Raises KoError kinds."""
     by_name: dict[str, ComponentHealth] = {}
-    for (_, name, _), answer in ask_all(COMPONENTS, lambda each: _component(cluster, *each)):
+    for (_, name, _), answer in map_parallel(COMPONENTS, lambda each: _component(cluster, *each)):
         if isinstance(answer, ComponentHealth):
             by_name[name] = answer
-        elif not isinstance(answer, NotFound):
+        elif not isinstance(answer, NotFoundError):
             raise answer
     exists = any(component.kind for component in by_name.values())  # else Kube-OVN is in another namespace
     return [by_name[name] for _, name, _ in COMPONENTS if name in by_name and exists]
 
 
-def _component(cluster: Connection, resource: Resource, name: str, app: str) -> ComponentHealth:
+def _component(cluster: Cluster, resource: Resource, name: str, app: str) -> ComponentHealth:
     try:
         workload = cluster.source.get(resource, cluster.namespace, name)
-    except NotFound:
+    except NotFoundError:
         if name not in NEEDED or cluster.app_pods(*(OVS_LABELS if app == "ovs" else (app,))):
             raise
         return ComponentHealth(name, "", 1, 0, 0, 0)
@@ -79,19 +79,19 @@ def _component(cluster: Connection, resource: Resource, name: str, app: str) -> 
             (
                 (p.name, tr("{why}, on {node}", why=why, node=node_of(p)))
                 for p in pods
-                if (why := why_down(p))
+                if (why := why_not_running(p))
             ),
             None,
         ),
     )
 
 
-def leases(cluster: Connection, cancel: Cancel | None = None) -> list[LeaseHealth]:
+def leases(cluster: Cluster, cancel: Cancel | None = None) -> list[LeaseHealth]:
     """Return the leader election of kube-ovn-controller, if it has one."""
     name = "kube-ovn-controller"
     try:
         spec = cluster.source.get(LEASES, cluster.namespace, name).spec
-    except NotFound:
+    except NotFoundError:
         return []
     renewed = str(spec.get("renewTime") or "")
     behind = 0.0
@@ -102,29 +102,29 @@ def leases(cluster: Connection, cancel: Cancel | None = None) -> list[LeaseHealt
     return [LeaseHealth(name, holder, age, int(spec.get("leaseDurationSeconds") or 15), behind)]
 
 
-def _goes_on(cluster: Connection, name: str, renewed: str, cancel: Cancel | None) -> bool:
+def _goes_on(cluster: Cluster, name: str, renewed: str, cancel: Cancel | None) -> bool:
     """Return whether the lease is renewed while we wait. An unchanged one is not waited for twice."""
     pause = cancel or Cancel()
-    seen = cluster.answers.get(("lease", name, renewed), time.monotonic, max_age=math.inf).value
+    seen = cluster.cache.get(("lease", name, renewed), time.monotonic, max_age=math.inf).value
     while time.monotonic() - seen < RENEWED_S and not pause.wait(PAUSE_S):
         if str(cluster.source.get(LEASES, cluster.namespace, name).spec.get("renewTime") or "") != renewed:
             return True
     return False
 
 
-def present(cluster: Connection) -> float:
+def present(cluster: Cluster) -> float:
     """Return the time by the API server's clock, in time.time() seconds; of a saved cluster when it was saved."""
     if cluster.live or not cluster.info.taken_at:
         return now() + cluster.source.clock_ahead
     return datetime.datetime.fromisoformat(cluster.info.taken_at).timestamp()
 
 
-def seconds_since(cluster: Connection, text: str) -> float:
+def seconds_since(cluster: Cluster, text: str) -> float:
     """Return the age of an RFC 3339 time in seconds."""
     return max(0.0, present(cluster) - datetime.datetime.fromisoformat(text).timestamp())
 
 
-def scheduled_seconds(cluster: Connection, pod: KubeObject) -> float:
+def scheduled_seconds(cluster: Cluster, pod: KubeObject) -> float:
     """Return for how long a pod has been on its node, in seconds; 0 when unknown."""
     conditions = pod.status.get("conditions") or []
     since = next((c.get("lastTransitionTime") for c in conditions if c.get("type") == "PodScheduled"), None)
@@ -217,10 +217,10 @@ Timelines = dict[str, Timeline]
 _FILE = msgspec.json.Decoder(Timelines)
 
 
-def remember(cluster: Connection, health: Health) -> Timeline:
+def remember(cluster: Cluster, health: Health) -> Timeline:
     """Add a status query to the history of its cluster, and return that history."""
     name = hashlib.sha256(f"{cluster.info.label}\n{cluster.info.server}".encode()).hexdigest()[:16]
-    own: Timelines = cluster.answers.get("timelines", dict, max_age=float("inf")).value
+    own: Timelines = cluster.cache.get("timelines", dict, max_age=float("inf")).value
     path = state_path() / NAME
     try:
         with locked(path, wait=True) as free:

@@ -8,9 +8,10 @@ from typing import Any, NamedTuple
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.all_nodes import ask_all
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.endpoints import DEFAULT_VPC, PRIMARY, has_port, is_routed, networks, within
+from ko_tui.backend.cluster.addresses import in_networks, parse_networks
+from ko_tui.backend.cluster.all_nodes import map_parallel
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.endpoints import has_port, is_routed
 from ko_tui.backend.cluster.pods import node_is_ready
 from ko_tui.backend.cluster.static_routes import unused_routes
 from ko_tui.backend.finding import Finding, make_finding
@@ -20,12 +21,13 @@ from ko_tui.backend.source import (
     NETWORK_POLICIES,
     NODES,
     Cancel,
-    Forbidden,
-    NotFound,
-    NotInSnapshot,
+    ForbiddenError,
+    NotFoundError,
+    NotInSnapshotError,
 )
 from ko_tui.backend.status.components import seconds_since
 from ko_tui.backend.status.model import Fault, Health, UnreadyObject, listed
+from ko_tui.backend.views import DEFAULT_PROVIDER, DEFAULT_VPC
 from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
@@ -78,16 +80,16 @@ class _Listed(NamedTuple):
     full: tuple[Fault, ...] = ()
 
 
-def read_objects(cluster: Connection, health: Health, cancel: Cancel | None = None) -> None:
+def read_objects(cluster: Cluster, health: Health, cancel: Cancel | None = None) -> None:
     """Add the objects that are not ready, and the full subnets.
 
-    Raises Forbidden or NotInSnapshot when one kind cannot be listed.
+    Raises Forbidden or NotInSnapshotError when one kind cannot be listed.
     """
     listed: dict[str, _Listed] = {}
     refused: KoError | None = None
 
     def ask(kind: str) -> _Listed:
-        return cluster.answers.get(
+        return cluster.cache.get(
             (tr("status of"), kind), lambda: _list(cluster, kind, cancel), max_age=AGE
         ).value
 
@@ -97,10 +99,10 @@ def read_objects(cluster: Connection, health: Health, cancel: Cancel | None = No
         wanted = [
             kind for kind in kinds if kind not in rules or listed.get(KINDS[kind].target, _Listed()).names
         ]
-        for kind, answer in ask_all(wanted, ask, parallel=PARALLEL, cancel=cancel):
+        for kind, answer in map_parallel(wanted, ask, parallel=PARALLEL, cancel=cancel):
             if isinstance(answer, _Listed):
                 listed[kind] = answer
-            elif isinstance(answer, (Forbidden, NotInSnapshot)):
+            elif isinstance(answer, (ForbiddenError, NotInSnapshotError)):
                 refused = answer
             else:
                 raise answer
@@ -112,11 +114,11 @@ def read_objects(cluster: Connection, health: Health, cancel: Cancel | None = No
         raise refused
 
 
-def _list(cluster: Connection, kind: str, cancel: Cancel | None) -> _Listed:
+def _list(cluster: Cluster, kind: str, cancel: Cancel | None) -> _Listed:
     resource = KUBE_OVN_KINDS[kind]
     try:
         items = cluster.source.list(resource, cancel=cancel).items
-    except NotFound:  # an older release: it need not be asked again at once
+    except NotFoundError:  # an older release: it need not be asked again at once
         return _Listed()
     unready = (unready_object(cluster, kind, item) for item in items if not item.metadata.deletion_timestamp)
     return _Listed(
@@ -126,7 +128,7 @@ def _list(cluster: Connection, kind: str, cancel: Cancel | None) -> _Listed:
     )
 
 
-def unready_object(cluster: Connection, kind: str, item: KubeObject) -> UnreadyObject | None:
+def unready_object(cluster: Cluster, kind: str, item: KubeObject) -> UnreadyObject | None:
     """Return an object with why it is not ready; None when it is, or is new."""
     failed: Mapping[str, Any] = next((c for c in _conditions(item) if c.get("status") == "False"), {})
     reason = ": ".join(str(failed[part]) for part in ("node", "reason", "message") if failed.get(part))
@@ -206,12 +208,12 @@ _WRITTEN = {
 }
 
 
-def missing_rows(cluster: Connection, cancel: Cancel | None = None) -> list[Fault]:
+def missing_rows(cluster: Cluster, cancel: Cancel | None = None) -> list[Fault]:
     """Return the objects that lack a row in the northbound database. Raises KoError kinds."""
-    return cluster.answers.get("missing rows", lambda: list(_missing(cluster, cancel)), max_age=AGE).value
+    return cluster.cache.get("missing rows", lambda: list(_missing(cluster, cancel)), max_age=AGE).value
 
 
-def _missing(cluster: Connection, cancel: Cancel | None) -> Iterator[Fault]:
+def _missing(cluster: Cluster, cancel: Cancel | None) -> Iterator[Fault]:
     rows: set[tuple[str, str]] = set()
     for table in ("Logical_Switch", "Logical_Router_Port"):
         rows |= {(table, str(row["name"])) for row in cluster.rows("nb", table, ("name",)).value}
@@ -226,7 +228,9 @@ def _missing(cluster: Connection, cancel: Cancel | None) -> Iterator[Fault]:
     words = [
         [{*" ".join(many(row[one])).split()} for one in ("port_security", "addresses")] for row in secured
     ]
-    vips = {word for allowed, own in words for word in allowed - own if "/" not in word and networks(word)}
+    vips = {
+        word for allowed, own in words for word in allowed - own if "/" not in word and parse_networks(word)
+    }
     for row in cluster.rows("sb", "Address_Set", ("addresses",)).value if vips else ():
         vips -= {*many(row["addresses"])}
     for row in cluster.rows("nb", "Logical_Router", ("name", "policies", "static_routes")).value:
@@ -249,10 +253,10 @@ def _missing(cluster: Connection, cancel: Cancel | None) -> Iterator[Fault]:
     def ask(kind: str) -> Sequence[KubeObject]:
         try:
             return cluster.source.list(_WRITTEN[kind], cancel=cancel).items
-        except NotFound:  # an older release
+        except NotFoundError:  # an older release
             return ()
 
-    for kind, items in ask_all(_WRITTEN, ask, parallel=PARALLEL, cancel=cancel):
+    for kind, items in map_parallel(_WRITTEN, ask, parallel=PARALLEL, cancel=cancel):
         if isinstance(items, KoError):
             raise items
         for item in items:
@@ -267,7 +271,9 @@ def _missing(cluster: Connection, cancel: Cancel | None) -> Iterator[Fault]:
             by_nodes = item.spec.get("gatewayType") == "distributed" and not item.spec.get("vlan")
             if by_nodes and (item.spec.get("vpc") or DEFAULT_VPC) == DEFAULT_VPC:
                 cidr = str(item.spec.get("cidrBlock"))
-                yield from (Fault("subnet.vip", item.name, vip) for vip in sorted(vips) if within(vip, cidr))
+                yield from (
+                    Fault("subnet.vip", item.name, vip) for vip in sorted(vips) if in_networks(vip, cidr)
+                )
             for subnet in item.status.get("subnets") or () if kind == "Vlan" else ():
                 tag = tags.get(f"localnet.{subnet}")
                 wanted = int(item.spec.get("id") or 0)
@@ -294,7 +300,7 @@ def _rows_of(kind: str, item: KubeObject) -> Iterator[tuple[str, str]]:
         inside = item.status.get("v4Ip") or item.status.get("v4IpCidr")
         if inside and item.status.get("v4Eip") and item.status.get("ready"):  # else that is told
             yield "NAT", f"{item.status['v4Eip']} {inside}"
-    elif has_port(str(item.spec.get("provider") or PRIMARY)):
+    elif has_port(str(item.spec.get("provider") or DEFAULT_PROVIDER)):
         yield "Logical_Switch", item.name
         if is_routed(item.spec):
             vpc = item.spec.get("vpc") or DEFAULT_VPC

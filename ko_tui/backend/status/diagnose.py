@@ -17,10 +17,11 @@ from typing import Literal
 
 from msgspec import Struct
 
-from ko_tui.backend.cluster.all_nodes import SilentNodes, ask_all, run_within
-from ko_tui.backend.cluster.connection import Connection, check
-from ko_tui.backend.cluster.pods import is_ready, node_of, ref
-from ko_tui.backend.cluster.policies import LIST_INTERFACES
+from ko_tui.backend.cluster.all_nodes import UnresponsiveNodes, map_parallel, node_runner
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.pods import is_ready, node_of, tool_container
+from ko_tui.backend.cluster.switch_ports import LIST_INTERFACES
+from ko_tui.backend.cluster.tool_errors import require_success
 from ko_tui.backend.finding import Finding, OnFindings, OnText, Report, Severity, make_finding, quiet, unread
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.operations.rollout import RolloutStuck, Waiting, rollout_of
@@ -35,10 +36,10 @@ from ko_tui.backend.source import (
     SERVICES,
     SUBNETS,
     Cancel,
-    CouldNotStart,
-    Forbidden,
+    ForbiddenError,
     JsonObject,
-    NotFound,
+    NotFoundError,
+    ProgramStartError,
     Resource,
 )
 from ko_tui.backend.status.check_groups import CheckGroup, run_groups
@@ -60,7 +61,7 @@ _ERROR_LINE = regex(r"^E\d{4} ")  # klog: severity, then month and day
 
 
 def diagnose(
-    cluster: Connection,
+    cluster: Cluster,
     scope: Scope = "all",
     target: str = "",
     *,
@@ -76,7 +77,7 @@ def diagnose(
     """
     report = Report(_TITLES.get(scope, tr("Diagnosis")) + (f" {target}" if target else ""))
     not_saved: list[str] = []
-    silent = SilentNodes()
+    silent = UnresponsiveNodes()
 
     def take(checks: Sequence[Finding]) -> None:
         report.checks += checks
@@ -127,7 +128,7 @@ def diagnose(
     return report
 
 
-def find_nodes(cluster: Connection, scope: Scope, target: str) -> list[str]:
+def find_nodes(cluster: Cluster, scope: Scope, target: str) -> list[str]:
     """Return the names of all nodes, or that of the target. Raises UsageError."""
     names = [n.name for n in cluster.source.list(NODES).items]
     if scope != "node":
@@ -140,11 +141,11 @@ def find_nodes(cluster: Connection, scope: Scope, target: str) -> list[str]:
     return [target]
 
 
-def kinds(cluster: Connection) -> list[Finding]:
+def kinds(cluster: Cluster) -> list[Finding]:
     """Check that the API server has Kube-OVN's kinds."""
     try:
         known = {crd.name for crd in cluster.source.list(CRDS).items}
-    except Forbidden as error:
+    except ForbiddenError as error:
         why = tr("listing kinds is not allowed")
         return [make_finding("kinds.missing", "skipped", why=why, advice=error.next_step)]
     missing = [r.plural for r in KUBE_OVN_KINDS.values() if f"{r.plural}.{r.group}" not in known]
@@ -155,7 +156,7 @@ def kinds(cluster: Connection) -> list[Finding]:
     ]
 
 
-def accounts(cluster: Connection) -> list[Finding]:
+def accounts(cluster: Cluster) -> list[Finding]:
     """Check Kube-OVN's service account and roles, and the Services that its pods use."""
     checks = []
     for resource, namespace, name in (
@@ -169,16 +170,16 @@ def accounts(cluster: Connection) -> list[Finding]:
         why = ""
         try:
             cluster.source.get(resource, namespace, name)
-        except NotFound:
+        except NotFoundError:
             case = name
-        except Forbidden as error:
+        except ForbiddenError as error:
             case = "skipped"
             why = error.what
         checks.append(make_finding("account.missing", case, plural=resource.plural, name=name, why=why))
     return checks
 
 
-def services(cluster: Connection) -> list[Finding]:
+def services(cluster: Cluster) -> list[Finding]:
     """Check CoreDNS and kube-proxy; WITHOUT_KUBE_PROXY=true skips the second, as in kubectl ko."""
     skip = os.environ.get("WITHOUT_KUBE_PROXY") == "true"
     return [
@@ -189,13 +190,13 @@ def services(cluster: Connection) -> list[Finding]:
     ]
 
 
-def _workload(cluster: Connection, name: str, resources: Sequence[Resource]) -> Finding:
+def _workload(cluster: Cluster, name: str, resources: Sequence[Resource]) -> Finding:
     for resource in resources:
         try:
             state = rollout_of(cluster.source.get(resource, NAMESPACE, name), resource)
-        except NotFound:
+        except NotFoundError:
             continue
-        except Forbidden as error:
+        except ForbiddenError as error:
             return make_finding("workload.available", "skipped", name=name, why=error.what)
         return make_finding(
             "workload.available",
@@ -208,7 +209,7 @@ def _workload(cluster: Connection, name: str, resources: Sequence[Resource]) -> 
     return make_finding(f"absent.{name}")
 
 
-def northbound(cluster: Connection) -> list[Finding]:
+def northbound(cluster: Cluster) -> list[Finding]:
     """Check the router and the switch that Kube-OVN makes first."""
     columns = ("name", "policies", "static_routes")
     routers = cluster.rows("nb", "Logical_Router", columns, where=("name=ovn-cluster",)).value
@@ -231,10 +232,10 @@ def northbound(cluster: Connection) -> list[Finding]:
     return [*checks, make_finding("northbound.rows", sets=sets, acls=acls)]
 
 
-def controller_log(cluster: Connection) -> list[Finding]:
+def controller_log(cluster: Cluster) -> list[Finding]:
     checks = []
     for pod in filter(is_ready, cluster.app_pods("kube-ovn-controller")):
-        text = cluster.source.logs(ref(pod), tail=200).decode("utf-8", "replace")
+        text = cluster.source.logs(tool_container(pod), tail=200).decode("utf-8", "replace")
         errors = [line for line in text.splitlines() if _ERROR_LINE.match(line)]
         last = errors[-1] if errors else ""
         case = "" if errors else "ok"
@@ -242,11 +243,11 @@ def controller_log(cluster: Connection) -> list[Finding]:
     return checks
 
 
-def find_subnet(cluster: Connection, name: str) -> KubeObject:
+def find_subnet(cluster: Cluster, name: str) -> KubeObject:
     """Raises UsageError."""
     try:
         return cluster.source.get(SUBNETS, "", name)
-    except NotFound as error:
+    except NotFoundError as error:
         raise UsageError(
             tr("Subnet {name!r} not found.", name=name), tr("See kubectl get subnets.")
         ) from error
@@ -259,17 +260,17 @@ def subnet(item: KubeObject) -> Finding:
     return make_finding("subnet.addresses", about=item.name, name=item.name, cidr=cidr, vpc=vpc, free=free)
 
 
-def check_node(cluster: Connection, node: str, *, cancel: Cancel | None = None) -> list[Finding]:
-    """Raises NoSuchPart or an exec error when the node's pod cannot be asked."""
-    listed = run_within(cluster, node, cancel)(cluster.ovs(node), LIST_INTERFACES)
-    checks = _interfaces(cluster, node, parse_table(check(listed).stdout))
+def check_node(cluster: Cluster, node: str, *, cancel: Cancel | None = None) -> list[Finding]:
+    """Raises ComponentNotFoundError or an exec error when the node's pod cannot be asked."""
+    listed = node_runner(cluster, node, cancel)(cluster.ovs(node), LIST_INTERFACES)
+    checks = _interfaces(cluster, node, parse_table(require_success(listed).stdout))
     with contextlib.suppress(KoError):
         for one in [one for one in node_messages(cluster, node) if one.weight != "info"][:1]:
             checks.append(make_finding("log.errors", about=node, lines=one.count, line=one.words()[0]))
     return checks
 
 
-def _interfaces(cluster: Connection, node: str, rows: Sequence[Row]) -> list[Finding]:
+def _interfaces(cluster: Cluster, node: str, rows: Sequence[Row]) -> list[Finding]:
     """Check interfaces with an error: those of pods that run on the node, and what deleted pods left behind."""
     working = {_pod_of(row) for row in rows if not row["error"]}
     broken = [row for row in rows if row["error"]]
@@ -346,7 +347,7 @@ class ProbePlan(Struct, frozen=True):
         return "\n".join(lines)
 
 
-def plan_probe(cluster: Connection, scope: Scope, argument: str = "") -> ProbePlan:
+def plan_probe(cluster: Cluster, scope: Scope, argument: str = "") -> ProbePlan:
     """Check what can be checked before. Raises UsageError when there is no such node, subnet or pinger."""
     if scope == "node":
         find_nodes(cluster, scope, argument)
@@ -363,7 +364,7 @@ def plan_probe(cluster: Connection, scope: Scope, argument: str = "") -> ProbePl
             )
     try:
         pinger = cluster.source.get(DAEMONSETS, cluster.namespace, PINGER)
-    except NotFound as error:
+    except NotFoundError as error:
         raise UsageError(
             tr(
                 "DaemonSet {pinger} not found in {namespace}; it is needed to send probes.",
@@ -386,7 +387,7 @@ def plan_probe(cluster: Connection, scope: Scope, argument: str = "") -> ProbePl
 
 
 def diagnose_creating(
-    cluster: Connection,
+    cluster: Cluster,
     plan: ProbePlan,
     *,
     on_checks: OnFindings = quiet,
@@ -434,7 +435,7 @@ def diagnose_creating(
 
 
 def _make(
-    cluster: Connection,
+    cluster: Cluster,
     plan: ProbePlan,
     objects: TemporaryObjects,
     checks: list[Finding],
@@ -474,7 +475,7 @@ def _make(
             targets += [f"tcp-{address}-{TCP}", f"udp-{address}-{UDP}"]
 
 
-def _node_addresses(cluster: Connection) -> Sequence[tuple[str, str]]:
+def _node_addresses(cluster: Cluster) -> Sequence[tuple[str, str]]:
     return [
         (node.name, str(address.get("address")))
         for node in cluster.source.list(NODES).items
@@ -512,17 +513,17 @@ _GOOD = regex(r"success|loss count 0|^resolve dns|(is|are) up$")
 
 
 def run_pingers(
-    cluster: Connection,
+    cluster: Cluster,
     take: Callable[[Sequence[Finding]], None],
     *,
     node: str = "",
     target_ip_ports: str = "",
     probes: bool = True,
     cancel: Cancel | None = None,
-    silent: SilentNodes | None = None,
+    silent: UnresponsiveNodes | None = None,
 ) -> None:
     """Run the pinger on every node (or one) and ``take`` what it says. ``silent`` are not asked."""
-    known = silent or SilentNodes()
+    known = silent or UnresponsiveNodes()
     if not probes or cluster.options.mode == "strict":
         take([make_finding("pinger.run", "skipped")])
         return
@@ -540,12 +541,13 @@ def run_pingers(
 
     def one(pod: KubeObject) -> list[Finding]:
         run = known.ask(
-            node_of(pod), lambda: cluster.run(ref(pod), limited, timeout=PINGER_SECONDS + 10, cancel=cancel)
+            node_of(pod),
+            lambda: cluster.run(tool_container(pod), limited, timeout=PINGER_SECONDS + 10, cancel=cancel),
         )
         return read_pinger(run.stdout + run.stderr, run.exit_code, node_of(pod))
 
-    for pod, answer in ask_all(ready, one, cancel=cancel):
-        if isinstance(answer, CouldNotStart):
+    for pod, answer in map_parallel(ready, one, cancel=cancel):
+        if isinstance(answer, ProgramStartError):
             answer = [make_finding("pinger.run", "no_program", about=node_of(pod))]
         elif isinstance(answer, KoError):
             answer = [unread(tr("Pinger"), answer.what, about=node_of(pod))]

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 
-from ko_tui.backend.cluster.pods import CENTRAL, CONTROLLER, NO_OVS, SCHEMA
+from ko_tui.backend.cluster.databases import SCHEMA
+from ko_tui.backend.cluster.pods import CENTRAL, CONTROLLER, NO_OVS
 from ko_tui.backend.finding import RANK, Finding, Severity, make_finding
 from ko_tui.backend.status import findings_databases as databases
 from ko_tui.backend.status.components import History

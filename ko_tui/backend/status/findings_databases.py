@@ -6,7 +6,8 @@ from collections.abc import Iterator, Sequence
 
 from msgspec import Struct
 
-from ko_tui.backend.cluster.pods import CENTRAL, SCHEMA, Database
+from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName
+from ko_tui.backend.cluster.pods import CENTRAL
 from ko_tui.backend.finding import Finding, make_finding
 from ko_tui.backend.operations.members import Member
 from ko_tui.backend.status.model import Health
@@ -17,7 +18,7 @@ from ko_tui.util.regex import regex
 CUT_OFF = (tr("failed"), tr("disconnected from the cluster (election timeout)"))
 """``Status:`` of a server that can do nothing with the rest of its cluster, whatever its role."""
 LOG_LAG_MANY = 1_000  # raft entries
-RAFT_PORT: dict[Database, int] = {"nb": 6643, "sb": 6644}  # between the members, as Kube-OVN sets them up
+RAFT_PORT: dict[DatabaseName, int] = {"nb": 6643, "sb": 6644}  # between the members, as Kube-OVN sets them up
 _PLACE = regex(r': cannot connect to "[^"]*"')  # it differs between the databases, and says no more
 
 
@@ -162,7 +163,7 @@ def _endpoints(health: Health, services: list[str], addresses: int, evidence: st
 
 def _no_leader(health: Health) -> Iterator[Finding]:
     """Find databases without a leader; both in one finding when they lost it for the same reason."""
-    lost: dict[tuple[int, int], list[Database]] = {}
+    lost: dict[tuple[int, int], list[DatabaseName]] = {}
     for database, members in health.members.items():
         clustered = [m for m in members if m.status.kind == "clustered"]
         if clustered and not is_led(health, database):
@@ -236,7 +237,7 @@ def leads(member: Member) -> bool:
     return member.status.is_leader and member.status.status not in CUT_OFF
 
 
-def is_led(health: Health, database: Database) -> bool:
+def is_led(health: Health, database: DatabaseName) -> bool:
     """Return whether a database accepts writes; True when that is not known."""
     members = health.members.get(database, [])
     return not members or is_unknown(members) or _seems_led(members)
@@ -273,7 +274,7 @@ def _follows_another(members: Sequence[Member]) -> bool:
 class _Missed(Struct, frozen=True):
     """A server that the leader of ``database`` misses, and the pods that may be its own: those that are silent."""
 
-    database: Database
+    database: DatabaseName
     server: RaftServer
     others: int  # that are missed too
     waiting: tuple[Member, ...]
@@ -338,7 +339,7 @@ def _reserve(missed: list[_Missed]) -> str:
     return tr("Reduced redundancy; no impact yet.")
 
 
-def _names(databases: Sequence[Database]) -> str:
+def _names(databases: Sequence[DatabaseName]) -> str:
     return " and ".join(dict.fromkeys(SCHEMA[database] for database in databases))
 
 
@@ -384,7 +385,7 @@ def _silent(health: Health) -> Iterator[Finding]:
     )
 
 
-def _leadership(database: Database, clustered: list[Member]) -> Iterator[Finding]:
+def _leadership(database: DatabaseName, clustered: list[Member]) -> Iterator[Finding]:
     name = SCHEMA[database]
     leaders = [m for m in clustered if m.status.is_leader]
     clusters = {m.status.cluster_id for m in clustered if m.status.cluster_id}
@@ -413,7 +414,7 @@ def _leadership(database: Database, clustered: list[Member]) -> Iterator[Finding
         yield make_finding("raft.disagreement", name=name, members=members)
 
 
-def _membership(database: Database, clustered: list[Member], members: list[Member]) -> Iterator[Finding]:
+def _membership(database: DatabaseName, clustered: list[Member], members: list[Member]) -> Iterator[Finding]:
     name = SCHEMA[database]
     leader = next((m for m in clustered if m.status.is_leader), None)
     if leader is not None:
@@ -444,7 +445,7 @@ def _membership(database: Database, clustered: list[Member], members: list[Membe
 
 def _cut_off(health: Health) -> Iterator[Finding]:
     """Find members that lost their cluster while others have a leader; one finding a pod."""
-    lost: dict[tuple[str, str], list[Database]] = {}
+    lost: dict[tuple[str, str], list[DatabaseName]] = {}
     for database, members in health.members.items():
         if any(map(leads, members)):  # else that nobody leads says it
             for member in members:
@@ -457,7 +458,7 @@ def _cut_off(health: Health) -> Iterator[Finding]:
         )
 
 
-def _storage(database: Database, members: list[Member]) -> Iterator[Finding]:
+def _storage(database: DatabaseName, members: list[Member]) -> Iterator[Finding]:
     replaceable = "replaceable" if any(m.storage == "ok" for m in members) else ""
     lost = "lost" if all(m.ended or m.storage for m in members) else ""
     for member in members:

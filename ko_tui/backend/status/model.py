@@ -9,7 +9,7 @@ import msgspec
 from msgspec import Struct, field
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.pods import Database
+from ko_tui.backend.cluster.databases import DatabaseName
 from ko_tui.backend.finding import RANK, Finding, Severity
 from ko_tui.backend.operations.members import Member, silent_members
 from ko_tui.i18n import encode_phrase, join, tr
@@ -176,7 +176,7 @@ class Timeline(msgspec.Struct, frozen=True):
     """The history of one cluster, oldest first. ``began`` is its first query within the last day."""
 
     began: float
-    leaders: Mapping[Database, Sequence[Leader]] = {}
+    leaders: Mapping[DatabaseName, Sequence[Leader]] = {}
     lags: Sequence[Lag] = ()
 
     def to_json(self) -> dict[str, Any]:
@@ -198,7 +198,7 @@ class Health(Struct):
     taken_at: float
     namespace: str = "kube-system"  # Kube-OVN's own
     central_namespace: str = ""  # another one only when ovn-central runs in another cluster
-    members: dict[Database, list[Member]] = field(default_factory=dict)
+    members: dict[DatabaseName, list[Member]] = field(default_factory=dict)
     labels: dict[str, list[tuple[str, bool]]] = field(default_factory=dict)  # label -> (pod, ready)
     northd: list[NorthdHealth] = field(default_factory=list)
     components: list[ComponentHealth] = field(default_factory=list)

@@ -6,8 +6,8 @@ from collections.abc import Sequence
 
 from msgspec import Struct
 
-from ko_tui.backend.cluster.cache import Answer
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.cache import Cached
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.southbound import AHEAD_MB
 from ko_tui.backend.history.database_log import changes_since, present
 from ko_tui.backend.source import Cancel
@@ -25,7 +25,7 @@ class Overview(Struct, frozen=True):
 
     time: float
     health: Health | None
-    dns: Answer[DnsCheck] | None = None
+    dns: Cached[DnsCheck] | None = None
 
 
 class RecentChanges(Struct, frozen=True):
@@ -35,17 +35,17 @@ class RecentChanges(Struct, frozen=True):
     covered: Sequence[Period] = ()
 
 
-def read_overview(cluster: Connection, cancel: Cancel | None = None) -> Overview:
+def read_overview(cluster: Cluster, cancel: Cancel | None = None) -> Overview:
     """Return the state of a cluster, by the reads of ``status`` alone. Raises when the cluster is unreachable."""
     health = None if cluster.is_past else collect(cluster, cancel=cancel)
     return Overview(present(cluster), health, last_dns_check(cluster))
 
 
-def read_changes(cluster: Connection, cancel: Cancel | None = None) -> RecentChanges:
+def read_changes(cluster: Cluster, cancel: Cancel | None = None) -> RecentChanges:
     """Return the changes up to the time of the cluster. Raises KoError kinds, also for a large log."""
     changes, past = changes_since(cluster, limit=AHEAD_MB, cancel=cancel)
     end = present(cluster)
-    if cluster.live and (log := cluster.answers.peek(("history", "nb"))) is not None:
+    if cluster.live and (log := cluster.cache.peek(("history", "nb"))) is not None:
         end -= log.age
     edges = [past.history.since, *(edge for gap in past.history.gaps for edge in gap), end]
     covered = list(zip(edges[::2], edges[1::2], strict=True))

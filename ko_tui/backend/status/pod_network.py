@@ -12,11 +12,20 @@ from contextlib import suppress
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.endpoints import PRIMARY, Endpoint, addresses, logical_port
-from ko_tui.backend.cluster.pods import CNI, SwitchNotReady, is_ready, node_is_ready, node_of, ref, why_down
-from ko_tui.backend.cluster.policies import interface_of
-from ko_tui.backend.cluster.port_bindings import node_names
+from ko_tui.backend.cluster.addresses import split_addresses
+from ko_tui.backend.cluster.chassis import node_names
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.endpoints import Endpoint, logical_port
+from ko_tui.backend.cluster.pods import (
+    CNI,
+    OvsNotReadyError,
+    is_ready,
+    node_is_ready,
+    node_of,
+    tool_container,
+    why_not_running,
+)
+from ko_tui.backend.cluster.switch_ports import interface_of
 from ko_tui.backend.finding import Finding, Report, Severity, make_finding
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import KUBE_OVN_KINDS, NAMESPACES, NODES, PODS, SUBNETS
@@ -25,6 +34,7 @@ from ko_tui.backend.status.custom_resources import custom_resources, full_subnet
 from ko_tui.backend.status.findings import faults
 from ko_tui.backend.status.model import Health
 from ko_tui.backend.status.ports import ENDED, disabled_ports
+from ko_tui.backend.views import DEFAULT_PROVIDER
 from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
@@ -37,7 +47,7 @@ LINES = 2000  # of each log that are searched for the pod
 _ERROR = regex(r"[EF]\d{4} ")  # klog: severity, then month and day
 
 
-def pod_network(cluster: Connection, nic: Endpoint, *others: Endpoint) -> Report:
+def pod_network(cluster: Cluster, nic: Endpoint, *others: Endpoint) -> Report:
     """Return the steps to a pod's network that are done, and the first that is not, with the last line about the pod in
     the log of the component that takes it. ``others`` are more NICs of the pod. Raises ClusterError kinds.
     """
@@ -79,11 +89,11 @@ def _unreadable_step(pod: KubeObject, error: KoError) -> Finding:
 
     A running pod keeps its network while the databases, or the container of Open vSwitch, cannot be read.
     """
-    is_cause = isinstance(error, SwitchNotReady) and not pod.status.get("podIP")
+    is_cause = isinstance(error, OvsNotReadyError) and not pod.status.get("podIP")
     return make_finding("pod.part", "" if is_cause else "unknown", why=error.what, advice=error.next_step)
 
 
-def _scheduled(cluster: Connection, pod: KubeObject, nic: Endpoint) -> Iterator[Finding]:
+def _scheduled(cluster: Cluster, pod: KubeObject, nic: Endpoint) -> Iterator[Finding]:
     place = cluster.source.get(NODES, "", nic.node) if nic.node else pod
     told = {str(one.get("type")): str(one.get("message", "")) for one in place.status.get("conditions") or ()}
     why = told.get("Ready" if nic.node else "PodScheduled", "")
@@ -91,7 +101,7 @@ def _scheduled(cluster: Connection, pod: KubeObject, nic: Endpoint) -> Iterator[
     yield make_finding("pod.node", case, name=nic.name, namespace=nic.namespace, node=nic.node, why=why)
 
 
-def _allocated(cluster: Connection, pod: KubeObject, nic: Endpoint) -> Iterator[Finding]:
+def _allocated(cluster: Cluster, pod: KubeObject, nic: Endpoint) -> Iterator[Finding]:
     """Yield the steps of kube-ovn-controller."""
     prefix = f"{nic.provider}.kubernetes.io/"
     namespace = cluster.source.get(NAMESPACES, "", nic.namespace)
@@ -99,7 +109,8 @@ def _allocated(cluster: Connection, pod: KubeObject, nic: Endpoint) -> Iterator[
     subnets = [
         one
         for one in cluster.source.list(SUBNETS).items
-        if one.name in names.split(",") or (not names and one.spec.get("provider") == nic.provider != PRIMARY)
+        if one.name in names.split(",")
+        or (not names and one.spec.get("provider") == nic.provider != DEFAULT_PROVIDER)
     ]
     names = names or ", ".join(one.name for one in subnets)
     case = "ok" if subnets else "missing" if names else ""
@@ -119,7 +130,7 @@ def _allocated(cluster: Connection, pod: KubeObject, nic: Endpoint) -> Iterator[
         )
 
 
-def _free_address(cluster: Connection, subnets: list[KubeObject], nic: Endpoint) -> Iterator[Finding]:
+def _free_address(cluster: Cluster, subnets: list[KubeObject], nic: Endpoint) -> Iterator[Finding]:
     """Yield why a pod cannot have an address of these subnets, or the one that its annotation asks for."""
     unready = filter(None, (unready_object(cluster, "Subnet", one) for one in subnets))
     full = list(filter(None, map(full_subnet, subnets)))
@@ -128,13 +139,13 @@ def _free_address(cluster: Connection, subnets: list[KubeObject], nic: Endpoint)
     yield from (*custom_resources(health), *faults(health))
     names = [one.name for one in subnets]
     for one in cluster.source.list(IPS).items if nic.ips else ():
-        taken = {*nic.ips} & {*addresses(str(one.spec.get("ipAddress")))}
+        taken = {*nic.ips} & {*split_addresses(str(one.spec.get("ipAddress")))}
         if taken and one.spec.get("subnet") in names and one.name != nic.lsp:
             owner = f"{one.spec.get('namespace')}/{one.spec.get('podName')}"
             yield make_finding("pod.address", name=taken.pop(), owner=owner, ip=one.name)
 
 
-def _connected(cluster: Connection, pod: KubeObject, nic: Endpoint) -> Iterator[Finding]:
+def _connected(cluster: Cluster, pod: KubeObject, nic: Endpoint) -> Iterator[Finding]:
     """Yield the steps of kube-ovn-cni, and of ovn-controller on the same node."""
     rows = sorted(interface_of(cluster, nic), key=lambda row: bool(row["error"]))
     row = rows[0] if rows else {"name": "", "error": ""}
@@ -153,12 +164,12 @@ def _connected(cluster: Connection, pod: KubeObject, nic: Endpoint) -> Iterator[
     yield make_finding("pod.binding", case, **facts)
 
 
-def _started(_cluster: Connection, pod: KubeObject, nic: Endpoint) -> Iterator[Finding]:
+def _started(_cluster: Cluster, pod: KubeObject, nic: Endpoint) -> Iterator[Finding]:
     address = pod.status.get("podIP")
     yield make_finding("pod.started", "ok" if address else "", node=nic.node, address=address)
 
 
-def _released(cluster: Connection, nic: Endpoint) -> str:
+def _released(cluster: Cluster, nic: Endpoint) -> str:
     """Return when ovn-controller released the port of a NIC for good, by its log; "" when unknown."""
     log = b""
     with suppress(KoError):
@@ -168,18 +179,18 @@ def _released(cluster: Connection, nic: Endpoint) -> str:
     return f"{day} {time}" if last == "Releasing" else ""
 
 
-def _logged(cluster: Connection, component: str, pod: KubeObject) -> Iterator[Finding]:
+def _logged(cluster: Cluster, component: str, pod: KubeObject) -> Iterator[Finding]:
     """Yield that a component does not run, and the last line about a pod in its logs, an error rather than others."""
     pods = [one for one in cluster.app_pods(component) if component != CNI or node_of(one) == node_of(pod)]
     if not any(map(is_ready, pods)):
-        why = next(filter(None, map(why_down, pods)), "")
+        why = next(filter(None, map(why_not_running, pods)), "")
         yield make_finding("pod.component", name=component, why=why, namespace=cluster.namespace)
     names = "|".join(map(re.escape, (pod.key, f"{pod.name}.{pod.namespace}")))
     about = re.compile(rf"(?<![\w-])({names})(?![\w-])")
     lines = list[tuple[str, str, str]]()
     for one in pods:
         with suppress(KoError):
-            log = cluster.source.logs(ref(one, component), tail=LINES, timestamps=True).decode(
+            log = cluster.source.logs(tool_container(one, component), tail=LINES, timestamps=True).decode(
                 "utf-8", "replace"
             )
             lines += [line.partition(" ") for line in log.splitlines() if about.search(line)]

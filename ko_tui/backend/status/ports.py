@@ -5,16 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING
 
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.endpoints import Endpoint, names_of, within
-from ko_tui.backend.cluster.policies import current_endpoints, host_of, stale_endpoints
-from ko_tui.backend.cluster.port_bindings import (
-    PortBinding,
-    PortBindings,
-    networks_of,
-    node_names,
-    port_bindings,
-)
+from ko_tui.backend.cluster.addresses import in_networks
+from ko_tui.backend.cluster.chassis import bridge_mappings, node_names
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.port_bindings import PortBinding, PortBindings, port_bindings
+from ko_tui.backend.cluster.services import current_endpoints, host_of, stale_endpoints
+from ko_tui.backend.cluster.trace_names import trace_names
 from ko_tui.backend.source import PODS, SERVICES, VMIS, Cancel
 from ko_tui.backend.status.components import scheduled_seconds, seconds_since
 from ko_tui.backend.status.model import Fault, Health
@@ -32,7 +29,7 @@ ENDED = frozenset({"Terminating", "Succeeded", "Failed"})  # phases of pods whos
 GATEWAYS = frozenset({"chassisredirect", "l3gateway"})
 
 
-def read_ports(cluster: Connection, health: Health, subnet: str = "", cancel: Cancel | None = None) -> None:
+def read_ports(cluster: Cluster, health: Health, subnet: str = "", cancel: Cancel | None = None) -> None:
     """Add the unbound ports and the shared addresses, of a ``subnet`` or of all. Pods are listed only when there are
     some."""
     bindings = port_bindings(cluster, max_age=AGE)
@@ -45,7 +42,7 @@ def read_ports(cluster: Connection, health: Health, subnet: str = "", cancel: Ca
     endpoints = cluster.inventory(cancel=cancel).endpoints
     ends = {end.lsp: end for end in endpoints if end.lsp and subnet in ("", end.switch)}
     health.faults += _unbound(cluster, unbound, ends)
-    names = names_of(endpoints)
+    names = trace_names(endpoints)
     for address, groups in sorted(shared.items()):
         for ports in groups:
             if not subnet or ends.keys() & set(ports):
@@ -55,7 +52,7 @@ def read_ports(cluster: Connection, health: Health, subnet: str = "", cancel: Ca
     health.faults += filter(None, migrated)
 
 
-def disabled_ports(cluster: Connection) -> list[Fault]:
+def disabled_ports(cluster: Cluster) -> list[Fault]:
     """Return the ports of switches and routers that were disabled by hand (ovn-nb(5))."""
     return [
         Fault("port.disabled", str(row["name"]), "enabled=false", facts={"command": f"{kind}-set-enabled"})
@@ -64,16 +61,16 @@ def disabled_ports(cluster: Connection) -> list[Fault]:
     ]
 
 
-def _unmapped(cluster: Connection, bindings: PortBindings) -> Iterator[Fault]:
+def _unmapped(cluster: Cluster, bindings: PortBindings) -> Iterator[Fault]:
     """Yield the nodes that have ports on a physical network and no bridge to it (ovn-controller(8))."""
     names = node_names(cluster)
     for chassis, needed in bindings.networks_needed().items():
-        connected = networks_of(cluster, names.get(chassis, ""))
+        connected = bridge_mappings(cluster, names.get(chassis, ""))
         if connected is not None and (missing := needed - set(connected)):
             yield Fault("chassis.mapping", names[chassis], ", ".join(sorted(missing)))
 
 
-def _migrated(cluster: Connection, port: PortBinding, names: ObjectNames) -> Fault | None:
+def _migrated(cluster: Cluster, port: PortBinding, names: ObjectNames) -> Fault | None:
     """Return a port that was left on two nodes; None while its VM is migrated, and when that is not known."""
     owner = names.port(port.name)
     if owner is None or owner.kind != "VirtualMachine":
@@ -90,7 +87,7 @@ def _migrated(cluster: Connection, port: PortBinding, names: ObjectNames) -> Fau
     return Fault("port.migrated", f"{owner.namespace}/{owner.name}", ", ".join(port.hosts), facts=facts)
 
 
-def _unbound(cluster: Connection, ports: list[PortBinding], ends: dict[str, Endpoint]) -> Iterator[Fault]:
+def _unbound(cluster: Cluster, ports: list[PortBinding], ends: dict[str, Endpoint]) -> Iterator[Fault]:
     """Yield the ports that should be on a node: gateways, nodes, and pods that run or start for too long.
 
     The port of a stopped VM, or one that its pod left behind, is on no node for good.
@@ -110,14 +107,14 @@ def _unbound(cluster: Connection, ports: list[PortBinding], ends: dict[str, Endp
                 pending = {pod.key: scheduled_seconds(cluster, pod) for pod in listed}
             if not end.node or pending.get(f"{end.namespace}/{end.name}", 0.0) <= STARTING:
                 continue
-        requested = port.kept_for(end.node)
+        requested = port.other_requested_hosts(end.node)
         facts = {"port": port.name, "node": end.node, "requested": requested}
         seen = tr("{node}; requested-chassis is {requested}", **facts) if requested else end.node
         yield Fault("port.unbound", end.key, seen, "requested" if requested else "", facts)
 
 
 def interface_faults(
-    cluster: Connection,
+    cluster: Cluster,
     claims: Mapping[str, Sequence[str]],
     down: Mapping[str, str],
     cancel: Cancel | None = None,
@@ -156,7 +153,7 @@ def _name(port: str, names: ObjectNames) -> str:
 # -- Services whose connections OVN still sends to endpoints that Kubernetes has removed --
 
 
-def read_services(cluster: Connection, health: Health, cancel: Cancel | None = None) -> None:
+def read_services(cluster: Cluster, health: Health, cancel: Cancel | None = None) -> None:
     """Add the Services with stale endpoints, or none. Services are listed only where load balancers have such."""
 
     def ask() -> list[Fault]:
@@ -166,10 +163,10 @@ def read_services(cluster: Connection, health: Health, cancel: Cancel | None = N
             return found
         return _stale(cluster, port_bindings(cluster, max_age=SETTLING), 0.0)
 
-    health.faults += cluster.answers.get("stale services", ask, max_age=AGE / 2).value
+    health.faults += cluster.cache.get("stale services", ask, max_age=AGE / 2).value
 
 
-def _stale(cluster: Connection, bindings: PortBindings, max_age: float) -> list[Fault]:
+def _stale(cluster: Cluster, bindings: PortBindings, max_age: float) -> list[Fault]:
     rows = cluster.rows("nb", "Load_Balancer", ("name", "vips"), max_age=max_age).value
     suspects = _without_port(rows, bindings)
     if not suspects:
@@ -195,6 +192,6 @@ def _without_port(rows: Iterable[Row], bindings: PortBindings) -> dict[str, list
     for row in rows:
         for vip, ends in (row["vips"] or {}).items():
             for end in str(ends).split(","):
-                if not end or (host_of(end) not in known and within(host_of(end), subnets)):
+                if not end or (host_of(end) not in known and in_networks(host_of(end), subnets)):
                     found.setdefault(host_of(str(vip)), []).append(end)
     return found

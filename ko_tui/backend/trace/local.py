@@ -14,10 +14,12 @@ from typing import Any
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import Answer, Connection
-from ko_tui.backend.cluster.pods import role_command
+from ko_tui.backend.cluster.cache import Cached
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.leader import role_command
 from ko_tui.backend.cluster.port_bindings import PortBindings
-from ko_tui.backend.cluster.southbound import Follower, fetch_from_leader, fetch_southbound
+from ko_tui.backend.cluster.southbound import fetch_from_leader, fetch_southbound
+from ko_tui.backend.cluster.southbound_monitor import SouthboundMonitor
 from ko_tui.backend.diagnosis.bindings import read_bindings, stop_outside_of_flows
 from ko_tui.backend.diagnosis.endpoints import is_translated, judge_ends
 from ko_tui.backend.flows.logical import NorthboundRows
@@ -62,8 +64,8 @@ class _Loaded(Struct, frozen=True):
 
 
 def simulator(
-    cluster: Connection, *, cancel: Cancel | None = None, max_age: float = MAX_AGE
-) -> Answer[Simulator]:
+    cluster: Cluster, *, cancel: Cancel | None = None, max_age: float = MAX_AGE
+) -> Cached[Simulator]:
     """Return the simulator of a cluster, with the age of its contents.
 
     A connection that stays follows the database: changes are applied to what was fetched once. Otherwise contents
@@ -71,7 +73,7 @@ def simulator(
     """
 
     def load() -> _Loaded:
-        cached = cluster.answers.peek(_KEY)
+        cached = cluster.cache.peek(_KEY)
         loaded: _Loaded | None = cached.value if cached is not None else None
         if loaded is not None and (updated := _updated(cluster, loaded)) is not None:
             return updated
@@ -87,18 +89,18 @@ def simulator(
         return _Loaded(Simulator(database), database, "" if doubt else position, doubt)
 
     age = float("inf") if not cluster.live else 0.0 if is_followed(cluster) else max_age
-    loaded = cluster.answers.get(_KEY, load, max_age=age)
-    return Answer(loaded.value.simulator, loaded.taken_at)
+    loaded = cluster.cache.get(_KEY, load, max_age=age)
+    return Cached(loaded.value.simulator, loaded.taken_at)
 
 
-def use_simulator(cluster: Connection, ready: Simulator, database: Database) -> None:
+def use_simulator(cluster: Cluster, ready: Simulator, database: Database) -> None:
     """Trace on these contents from now on."""
-    cluster.answers.get(_KEY, lambda: _Loaded(ready, database))
+    cluster.cache.get(_KEY, lambda: _Loaded(ready, database))
 
 
-def at_hand(cluster: Connection) -> bool:
+def at_hand(cluster: Cluster) -> bool:
     """Return whether the southbound contents are here already, so that a trace costs the cluster nothing."""
-    cached = cluster.answers.peek(_KEY)
+    cached = cluster.cache.peek(_KEY)
     if cached is None and cluster.read_ahead:
         return cluster.read_ahead.result() is not None
     return not cluster.live or (cached is not None and (is_followed(cluster) or cached.age < MAX_AGE))
@@ -106,7 +108,7 @@ def at_hand(cluster: Connection) -> bool:
 
 @contextmanager
 def borrowed(
-    cluster: Connection, *, cancel: Cancel | None = None, max_age: float = MAX_AGE
+    cluster: Cluster, *, cancel: Cancel | None = None, max_age: float = MAX_AGE
 ) -> Iterator[Simulator]:
     """Lend the cluster's simulator to one thread; others wait for it."""
     ready = simulator(cluster, cancel=cancel, max_age=max_age)
@@ -114,22 +116,22 @@ def borrowed(
         yield ready.value
 
 
-def is_followed(cluster: Connection) -> bool:
+def is_followed(cluster: Cluster) -> bool:
     """Return whether the simulator's contents are kept current by what the cluster sends."""
     return cluster.southbound_follower is not None and cluster.southbound_follower.follows
 
 
-def _follow(cluster: Connection) -> None:
+def _follow(cluster: Cluster) -> None:
     """Begin to follow the southbound database, if this connection may and stays open."""
     if not cluster.options.stays or cluster.options.mode == "strict":
         return
     if cluster.southbound_follower is not None:
         cluster.southbound_follower.stop()
-    follower = Follower(cluster)
+    follower = SouthboundMonitor(cluster)
     cluster.southbound_follower = follower if follower.start(FOLLOW_START_SECONDS) else None
 
 
-def _updated(cluster: Connection, loaded: _Loaded) -> _Loaded | None:
+def _updated(cluster: Cluster, loaded: _Loaded) -> _Loaded | None:
     """Return the contents with all changes since; None when some may be missing."""
     follower = cluster.southbound_follower
     changes = follower.take() if follower is not None and not loaded.doubt else None
@@ -143,7 +145,7 @@ def _updated(cluster: Connection, loaded: _Loaded) -> _Loaded | None:
         return _Loaded(loaded.simulator.updated(database, rows), database)
 
 
-def log_position(cluster: Connection) -> str:
+def log_position(cluster: Cluster) -> str:
     """Return how far the southbound Raft log goes (ovsdb-server(1), ``cluster/status``); "" when unknown.
 
     It is read before contents are fetched, so that what is written meanwhile counts as newer. A standalone database
@@ -160,7 +162,7 @@ def log_position(cluster: Connection) -> str:
 
 
 def run_local(
-    cluster: Connection,
+    cluster: Cluster,
     plan: TracePlan,
     *,
     cancel: Cancel | None = None,
@@ -209,7 +211,7 @@ def run_local(
 
 
 def judge_local(
-    cluster: Connection, plan: TracePlan, *, cancel: Cancel | None = None, connections: Tracker | None = None
+    cluster: Cluster, plan: TracePlan, *, cancel: Cancel | None = None, connections: Tracker | None = None
 ) -> TraceResult:
     """Simulate a plan once, as the network treats the packet, for its verdict: without text, notes and explanations.
 
@@ -243,9 +245,9 @@ def judge_local(
     return TraceResult(plan, explained, (), 0, "local", connections=made.tracker, steps=(made.steps,))
 
 
-def copy_notes(cluster: Connection) -> list[str]:
+def copy_notes(cluster: Cluster) -> list[str]:
     """Return how old the copy is on which a packet of a live cluster was traced, and why it may be out of date."""
-    cached = cluster.answers.peek(_KEY)
+    cached = cluster.cache.peek(_KEY)
     if cached is None or not cluster.live:
         return []
     copy = tr("Traced by ko-tui on a live copy of the SB database.")
@@ -265,7 +267,7 @@ def _packet(plan: TracePlan, connections: Tracker | None = None) -> tuple[None, 
 
 
 def explain(
-    cluster: Connection,
+    cluster: Cluster,
     plan: TracePlan,
     trace: Trace,
     bindings: PortBindings,
@@ -277,14 +279,14 @@ def explain(
     stop_outside_of_flows(cluster, trace, plan, bindings)
     names = known_names(cluster, plan.source, plan.destination)
     backend = "" if corrected else plan.lb_dst
-    explained = explain_trace(trace, names=names, backend=backend, words=cluster.explains)
+    explained = explain_trace(trace, names=names, backend=backend, words=cluster.explains_stages)
     explained.notes = [*plan.warnings, *notes, *explained.notes]
     judge_ends(cluster, plan, explained, bindings)
     return explained
 
 
 def simulated_alike(
-    cluster: Connection,
+    cluster: Cluster,
     plan: TracePlan,
     real: Callable[[], str],
     bindings: PortBindings,
@@ -330,9 +332,7 @@ def correction_notes(simulation: Simulation) -> list[str]:
     ]
 
 
-def compare_with_local(
-    cluster: Connection, result: TraceResult, *, cancel: Cancel | None = None
-) -> TraceResult:
+def compare_with_local(cluster: Cluster, result: TraceResult, *, cancel: Cancel | None = None) -> TraceResult:
     """Return the result with the differences to a simulated trace on current contents."""
     plan = result.plan
     real = result.explained.trace
@@ -449,7 +449,7 @@ class Replay(Struct, frozen=True):
 
 @contextmanager
 def replayed(
-    cluster: Connection, result: TraceResult, *, cancel: Cancel | None = None, max_age: float = FRESH
+    cluster: Cluster, result: TraceResult, *, cancel: Cancel | None = None, max_age: float = FRESH
 ) -> Iterator[Replay]:
     """Simulate the packet of a trace on the cluster's flows, with the random choices that ``ovn-trace`` made."""
     explained = result.explained

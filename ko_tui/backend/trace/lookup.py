@@ -10,17 +10,12 @@ from typing import Any, NamedTuple
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.endpoints import (
-    Endpoint,
-    names_of,
-    node_endpoint,
-    pod_endpoints,
-    service_endpoint,
-)
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.endpoints import Endpoint, node_endpoint, pod_endpoints, service_endpoint
 from ko_tui.backend.cluster.port_bindings import port_bindings
+from ko_tui.backend.cluster.trace_names import trace_names
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.source import NODES, PODS, SERVICES, NotFound, NotInSnapshot, Resource
+from ko_tui.backend.source import NODES, PODS, SERVICES, NotFoundError, NotInSnapshotError, Resource
 from ko_tui.backend.trace.request import is_address
 from ko_tui.errors import ClusterError, KoError, UsageError
 from ko_tui.i18n import N_, tr
@@ -63,7 +58,7 @@ def service_ports(service: Endpoint) -> list[ServicePort]:
     return [ServicePort(int(number), Protocol(kind.lower()), *rest) for number, kind, *rest in found]
 
 
-def allowed_ports(cluster: Connection) -> AllowedPorts:
+def allowed_ports(cluster: Cluster) -> AllowedPorts:
     """Return the ports that policies allow to each logical port, at most a minute old. Empty if they cannot be read."""
 
     def ask() -> dict[str, list[tuple[Protocol, int]]]:
@@ -84,7 +79,7 @@ def allowed_ports(cluster: Connection) -> AllowedPorts:
         return found
 
     with suppress(KoError):
-        return cluster.answers.get("allowed ports", ask, max_age=60.0).value
+        return cluster.cache.get("allowed ports", ask, max_age=60.0).value
     return {}
 
 
@@ -100,9 +95,9 @@ def check_port(printed: str) -> None:
         raise missing_port(port[1])
 
 
-def pods_of(cluster: Connection, namespace: str) -> list[Endpoint]:
+def pods_of(cluster: Cluster, namespace: str) -> list[Endpoint]:
     """Return the NICs of the pods in a namespace, or in all for ""."""
-    pods = cluster.answers.get(
+    pods = cluster.cache.get(
         ("pods of", namespace), lambda: listed(cluster, PODS, namespace=namespace or None)
     )
     return [end for pod in pods.value for end in pod_endpoints(pod) if end.lsp]
@@ -116,33 +111,33 @@ def missing_port(port: str) -> NotTraceable:
     )
 
 
-def known_names(cluster: Connection, source: Endpoint, destination: Endpoint) -> ObjectNames:
+def known_names(cluster: Cluster, source: Endpoint, destination: Endpoint) -> ObjectNames:
     """Return the names of ports and addresses for explanations: of the inventory if it is cached, and of both ends."""
-    inventory = cluster.answers.peek("inventory")
+    inventory = cluster.cache.peek("inventory")
     if inventory is None:
-        return names_of((source, destination), vpc=source.vpc)
+        return trace_names((source, destination), vpc=source.vpc)
     endpoints = inventory.value.endpoints
     # Made once for an inventory: reachability traces thousands of packets.
-    names: ObjectNames = cluster.answers.get(
-        ("names", source.vpc), lambda: names_of(endpoints, vpc=source.vpc), max_age=inventory.age
+    names: ObjectNames = cluster.cache.get(
+        ("names", source.vpc), lambda: trace_names(endpoints, vpc=source.vpc), max_age=inventory.age
     ).value
     ends = [end for end in (source, destination) if end.kind != "address"]
     if all(end.lsp in names.ports if end.lsp else names.addresses.keys() & {*end.ips} for end in ends):
         return names
-    return names_of([*endpoints, source, destination], vpc=source.vpc)
+    return trace_names([*endpoints, source, destination], vpc=source.vpc)
 
 
-def known_port(cluster: Connection, port: str) -> Endpoint | None:
+def known_port(cluster: Cluster, port: str) -> Endpoint | None:
     """Return the endpoint of a logical port, of the inventory if it is cached."""
-    inventory = cluster.answers.peek("inventory")
+    inventory = cluster.cache.peek("inventory")
     if inventory is None:
         return None
     by_port = lambda: {end.lsp: end for end in inventory.value.endpoints if end.lsp}  # noqa: E731
-    known: Mapping[str, Endpoint] = cluster.answers.get("by port", by_port, max_age=inventory.age).value
+    known: Mapping[str, Endpoint] = cluster.cache.get("by port", by_port, max_age=inventory.age).value
     return known.get(port)
 
 
-def endpoint_of_port(cluster: Connection, port: str) -> Endpoint | None:
+def endpoint_of_port(cluster: Cluster, port: str) -> Endpoint | None:
     """Return the pod or VM of a logical port; None of another port, and of one whose pod cannot be read."""
     known = known_port(cluster, port)
     owner = port_object(port)
@@ -152,8 +147,8 @@ def endpoint_of_port(cluster: Connection, port: str) -> Endpoint | None:
     return known
 
 
-def find_source(cluster: Connection, text: str, namespace: str) -> Endpoint:
-    """Return a pod, an attachment NIC, a VM or a node by its key. Raises UsageError, NotFound or NotTraceable."""
+def find_source(cluster: Cluster, text: str, namespace: str) -> Endpoint:
+    """Return a pod, an attachment NIC, a VM or a node by its key. Raises UsageError, NotFoundError or NotTraceable."""
     if is_address(text):
         return owner_of_address(cluster, text.strip("[]")) or find_endpoint(cluster, text, namespace)
     if text.startswith(("svc/", "service/")):
@@ -175,7 +170,7 @@ def find_source(cluster: Connection, text: str, namespace: str) -> Endpoint:
     return endpoint
 
 
-def find_endpoint(cluster: Connection, text: str, namespace: str) -> Endpoint:
+def find_endpoint(cluster: Cluster, text: str, namespace: str) -> Endpoint:
     """Return any endpoint by its key; an address gives an endpoint of kind ``address``. Raises as find_source does."""
     text = text.strip()
     if not text:
@@ -190,11 +185,11 @@ def find_endpoint(cluster: Connection, text: str, namespace: str) -> Endpoint:
             return _service(cluster, text[len(prefix) :], namespace)
     try:
         return _pod(cluster, text.removeprefix("pod/"), namespace)
-    except NotInSnapshot:
+    except NotInSnapshotError:
         return _bound_endpoint(cluster, text.removeprefix("pod/"), namespace)
 
 
-def find_destination(cluster: Connection, text: str, namespace: str) -> Endpoint:
+def find_destination(cluster: Cluster, text: str, namespace: str) -> Endpoint:
     """Return an endpoint as find_endpoint does; an address gives the running pod or the Service that has it."""
     found = find_endpoint(cluster, text, namespace)
     if found.kind != "address":
@@ -207,38 +202,40 @@ def find_destination(cluster: Connection, text: str, namespace: str) -> Endpoint
     return replace(service, ips=found.ips)
 
 
-def _bound_endpoint(cluster: Connection, text: str, namespace: str) -> Endpoint:
+def _bound_endpoint(cluster: Cluster, text: str, namespace: str) -> Endpoint:
     """Return the endpoint of a port in a southbound database without Kubernetes objects, also by the port's name."""
     keys = (text, f"{namespace}/{text}")
     endpoints = [e for e in cluster.inventory().endpoints if e.key in keys or e.lsp == text]
     if not endpoints:
-        raise NotFound(
+        raise NotFoundError(
             tr("No port of this database belongs to {text!r}.", text=text),
             tr("Write NAMESPACE/POD, node//NAME or the name of the logical port."),
         )
     return endpoints[0]
 
 
-def _node(cluster: Connection, name: str) -> Endpoint:
+def _node(cluster: Cluster, name: str) -> Endpoint:
     try:
         return node_endpoint(cluster.source.get(NODES, "", name))
-    except NotInSnapshot:
+    except NotInSnapshotError:
         return _bound_endpoint(cluster, f"node//{name}", "")
-    except NotFound as error:
-        raise NotFound(tr("Node {name!r} not found.", name=name), tr("See kubectl get nodes.")) from error
+    except NotFoundError as error:
+        raise NotFoundError(
+            tr("Node {name!r} not found.", name=name), tr("See kubectl get nodes.")
+        ) from error
 
 
-def _service(cluster: Connection, text: str, namespace: str) -> Endpoint:
+def _service(cluster: Cluster, text: str, namespace: str) -> Endpoint:
     given, _, name = text.rpartition("/")
     named: dict[str, Any] = {"name": name, "namespace": given or namespace}
     try:
         service = service_endpoint(cluster.source.get(SERVICES, **named))
-    except NotInSnapshot as error:
-        raise NotInSnapshot(
+    except NotInSnapshotError as error:
+        raise NotInSnapshotError(
             error.what, tr("Give the Service's address and port instead of its name.")
         ) from None
-    except NotFound as error:
-        raise NotFound(
+    except NotFoundError as error:
+        raise NotFoundError(
             tr("Service {name!r} not found in namespace {namespace!r}.", **named),
             tr("Write svc/NAMESPACE/NAME; see kubectl get services -A."),
         ) from error
@@ -250,20 +247,20 @@ def _service(cluster: Connection, text: str, namespace: str) -> Endpoint:
     return service
 
 
-def _pod(cluster: Connection, text: str, namespace: str) -> Endpoint:
+def _pod(cluster: Cluster, text: str, namespace: str) -> Endpoint:
     text, _, provider = text.partition("@")
     given, _, name = text.rpartition("/")
     namespace = given or namespace
     try:
         nics = list(pod_endpoints(cluster.source.get(PODS, namespace, name)))
-    except NotFound as error:
+    except NotFoundError as error:
         found = _pod_of_vm(cluster, namespace, name) or _pod_of_owner(cluster, namespace, name)
         if found is None:
             like_address = _LIKE_ADDRESS.fullmatch(f"{text}@{provider}" if provider else text)
             what = tr("Pod {name!r} not found in namespace {namespace!r}.{address}")
             address = tr(" It is not an IP address either.") if like_address else ""
             what = tr(what, name=name, namespace=namespace, address=address)
-            raise NotFound(what, _suggestion(cluster, namespace, name)) from error
+            raise NotFoundError(what, _suggestion(cluster, namespace, name)) from error
         nics = found
     if provider:
         chosen = [n for n in nics if n.provider == provider or n.provider.split(".")[0] == provider]
@@ -288,7 +285,7 @@ def _main_nic(nics: Sequence[Endpoint]) -> Endpoint:
     return first if first.lsp or first.host_network else next((nic for nic in nics if nic.lsp), first)
 
 
-def _pod_of_owner(cluster: Connection, namespace: str, name: str) -> list[Endpoint] | None:
+def _pod_of_owner(cluster: Cluster, namespace: str, name: str) -> list[Endpoint] | None:
     """Return the NICs of the one pod that a Deployment or other owner of this name has; None without one.
 
     Raises UsageError when there are several.
@@ -311,7 +308,7 @@ def _pod_of_owner(cluster: Connection, namespace: str, name: str) -> list[Endpoi
     return running or None
 
 
-def _suggestion(cluster: Connection, namespace: str, name: str) -> str:
+def _suggestion(cluster: Cluster, namespace: str, name: str) -> str:
     """Return what to write instead of a name that is no pod's."""
     of_service = tr("There is a Service of that name: write {written}.")
     with suppress(KoError):
@@ -338,22 +335,22 @@ def _suggestion(cluster: Connection, namespace: str, name: str) -> str:
     return tr("Write NAMESPACE/POD; a node is node//NAME, a Service svc/NAMESPACE/NAME.")
 
 
-def _pod_of_vm(cluster: Connection, namespace: str, name: str) -> list[Endpoint] | None:
+def _pod_of_vm(cluster: Cluster, namespace: str, name: str) -> list[Endpoint] | None:
     """Return the NICs of a KubeVirt VM, those of its virt-launcher pod that runs, or else starts; None without one."""
     pods = listed(cluster, PODS, namespace=namespace, label_selector=f"vm.kubevirt.io/name={name}")
     those = (pod for phase in ("Running", "Pending") for pod in pods if pod.status.get("phase") == phase)
     return next((list(pod_endpoints(pod)) for pod in those), None)
 
 
-def receiver(cluster: Connection, destination: Endpoint, address: str) -> Endpoint:
+def receiver(cluster: Cluster, destination: Endpoint, address: str) -> Endpoint:
     """Return the pod to which a packet for ``address`` goes: of a Service the endpoint. At most 10 s old."""
     if destination.lsp or not address:
         return destination
     ask = partial(owner_of_address, cluster, address)
-    return cluster.answers.get(("owner", address), ask, max_age=10.0).value or destination
+    return cluster.cache.get(("owner", address), ask, max_age=10.0).value or destination
 
 
-def owner_of_address(cluster: Connection, address: str) -> Endpoint | None:
+def owner_of_address(cluster: Cluster, address: str) -> Endpoint | None:
     """Return the running pod that has ``address``; None when there is none.
 
     The field selector ``status.podIP`` finds pods by their first address only, which is an IPv4 address as a rule.
@@ -367,7 +364,7 @@ def owner_of_address(cluster: Connection, address: str) -> Endpoint | None:
     return next((end for end in ends if address in end.ips and not end.traceable), None)
 
 
-def listed(cluster: Connection, resource: Resource, **selectors: Any) -> Sequence[KubeObject]:
+def listed(cluster: Cluster, resource: Resource, **selectors: Any) -> Sequence[KubeObject]:
     """Return the objects of a kind; none when they cannot be listed."""
     with suppress(KoError):
         return cluster.source.list(resource, **selectors).items

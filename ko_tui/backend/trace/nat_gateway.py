@@ -12,13 +12,14 @@ from functools import partial
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import Connection, check
-from ko_tui.backend.cluster.pods import ref
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.pods import tool_container
 from ko_tui.backend.cluster.routes import route_to
 from ko_tui.backend.cluster.runner import CommandRun
+from ko_tui.backend.cluster.tool_errors import require_success
 from ko_tui.backend.diagnosis.bindings import read_bindings
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.source import PODS, Cancel, CouldNotStart, kube_ovn
+from ko_tui.backend.source import PODS, Cancel, ProgramStartError, kube_ovn
 from ko_tui.backend.trace.lookup import listed
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.request import TraceRequest
@@ -37,7 +38,7 @@ FROM_VPC = 0x1  # the mark of a packet that came in from the VPC
 MAX_AGE = 10.0  # seconds for which the rules are used again
 
 
-def gateway_behind(cluster: Connection, port: str) -> tuple[str, KubeObject] | None:
+def gateway_behind(cluster: Cluster, port: str) -> tuple[str, KubeObject] | None:
     """Return kind and pod when a logical port belongs to a gateway of a VPC."""
 
     def ask() -> tuple[str, KubeObject] | None:
@@ -49,15 +50,15 @@ def gateway_behind(cluster: Connection, port: str) -> tuple[str, KubeObject] | N
         kind = next((GATEWAYS[label] for label in pod.labels if label in GATEWAYS), "")
         return (kind, pod) if kind else None
 
-    return cluster.answers.get(("gateway", port), ask, max_age=MAX_AGE).value
+    return cluster.cache.get(("gateway", port), ask, max_age=MAX_AGE).value
 
 
-def _run(cluster: Connection, pod: KubeObject, cancel: Cancel | None, *argv: str) -> CommandRun:
-    return cluster.run(ref(pod), argv, timeout=15, cancel=cancel)
+def _run(cluster: Cluster, pod: KubeObject, cancel: Cancel | None, *argv: str) -> CommandRun:
+    return cluster.run(tool_container(pod), argv, timeout=15, cancel=cancel)
 
 
 def rules_of(
-    cluster: Connection, pod: KubeObject, family: int = 4, cancel: Cancel | None = None
+    cluster: Cluster, pod: KubeObject, family: int = 4, cancel: Cancel | None = None
 ) -> list[NatRule]:
     """Return the NAT rules in a gateway's pod; of a saved cluster, those that its objects ask for.
 
@@ -76,22 +77,22 @@ def rules_of(
             if read:
                 break
         else:
-            check(run)
+            require_success(run)
         return [*(shared.result() if shared else ()), *read]  # nftables is asked first
 
-    return cluster.answers.get(("nat rules", pod.key, family), ask, max_age=MAX_AGE).value
+    return cluster.cache.get(("nat rules", pod.key, family), ask, max_age=MAX_AGE).value
 
 
-def _shared_rules(cluster: Connection, pod: KubeObject, cancel: Cancel | None) -> list[NatRule]:
+def _shared_rules(cluster: Cluster, pod: KubeObject, cancel: Cancel | None) -> list[NatRule]:
     """Return the DNAT rules with several backends; none where the gateway has no nft, or no such rule."""
     try:
         run = _run(cluster, pod, cancel, "nft", "-j", "list", "table", "ip", "kube-ovn")
-    except CouldNotStart:
+    except ProgramStartError:
         return []
-    return [] if "No such file or directory" in run.stderr else read_shared_rules(check(run).stdout)
+    return [] if "No such file or directory" in run.stderr else read_shared_rules(require_success(run).stdout)
 
 
-def _rules_of_objects(cluster: Connection, pod: KubeObject) -> list[NatRule]:
+def _rules_of_objects(cluster: Cluster, pod: KubeObject) -> list[NatRule]:
     """Return the rules that the ready objects of a VpcNatGateway stand for; a VpcEgressGateway masquerades."""
     gateway = pod.labels.get("app", "").removeprefix("vpc-nat-gw-")
     rules = []
@@ -136,7 +137,7 @@ class Passed(Struct, frozen=True):
     back: tuple[TraceRequest, ...] = ()
 
 
-def _pass(cluster: Connection, pod: KubeObject, flow: Flow, cancel: Cancel | None) -> Passed:
+def _pass(cluster: Cluster, pod: KubeObject, flow: Flow, cancel: Cancel | None) -> Passed:
     """Return what a gateway does with a packet from its VPC. Raises ClusterError kinds."""
     family = 6 if ":" in flow.destination else 4
     cluster.pool.submit(interface_to, cluster, pod, flow.destination, cancel)  # while the rules are read
@@ -151,7 +152,7 @@ def _pass(cluster: Connection, pod: KubeObject, flow: Flow, cancel: Cancel | Non
     return Passed(pod, flow, True, inward, outward, interface, forwards.result())
 
 
-def treats_alike(cluster: Connection, passed: Passed, source: str) -> bool:
+def treats_alike(cluster: Cluster, passed: Passed, source: str) -> bool:
     """Return whether the same packet from another address passes the gateway, or is lost there, in the same way."""
     if not passed.is_known:
         return True
@@ -163,7 +164,7 @@ def treats_alike(cluster: Connection, passed: Passed, source: str) -> bool:
     return ends[0] == ends[1]
 
 
-def pass_gateway(cluster: Connection, result: TraceResult, *, cancel: Cancel | None = None) -> Passed | None:
+def pass_gateway(cluster: Cluster, result: TraceResult, *, cancel: Cancel | None = None) -> Passed | None:
     """Go on through the gateway pod where a trace ended; return None when it ended elsewhere.
 
     The headline then tells how the packet leaves the cluster, or that no answer comes back.
@@ -239,7 +240,7 @@ def pass_gateway(cluster: Connection, result: TraceResult, *, cancel: Cancel | N
     return way
 
 
-def _why_lost(cluster: Connection, kind: str, way: Passed) -> tuple[str, str] | None:
+def _why_lost(cluster: Cluster, kind: str, way: Passed) -> tuple[str, str] | None:
     """Return why a packet or its answer is lost at a gateway, and what to do; None when it passes."""
     flow = way.flow
     gateway = way.pod.key
@@ -301,24 +302,22 @@ def _why_lost(cluster: Connection, kind: str, way: Passed) -> tuple[str, str] | 
     return why, _missing_rule(cluster, source)
 
 
-def interface_to(
-    cluster: Connection, pod: KubeObject, target: str, cancel: Cancel | None = None
-) -> str | None:
+def interface_to(cluster: Cluster, pod: KubeObject, target: str, cancel: Cancel | None = None) -> str | None:
     """Return the interface by which a gateway sends packets to an address.
 
     None without a route, "lo" for the gateway itself, "" when that is unknown.
     """
 
     def ask() -> str | None:
-        route = route_to(cluster, ref(pod), target, cancel=cancel)
+        route = route_to(cluster, tool_container(pod), target, cancel=cancel)
         return route.interface if route.hop else None
 
     if not cluster.live:
         return ""
-    return cluster.answers.get(("route", pod.key, target), ask, max_age=MAX_AGE).value
+    return cluster.cache.get(("route", pod.key, target), ask, max_age=MAX_AGE).value
 
 
-def _forwards(cluster: Connection, pod: KubeObject, family: int, cancel: Cancel | None) -> bool:
+def _forwards(cluster: Cluster, pod: KubeObject, family: int, cancel: Cancel | None) -> bool:
     """Return whether the kernel forwards packets in a gateway's pod.
 
     Of a saved cluster, what Kube-OVN sets: a VpcNatGateway forwards IPv4 only.
@@ -326,14 +325,17 @@ def _forwards(cluster: Connection, pod: KubeObject, family: int, cancel: Cancel 
 
     def ask() -> bool:
         setting = "ipv4/ip_forward" if family == 4 else "ipv6/conf/all/forwarding"
-        return check(_run(cluster, pod, cancel, "cat", f"/proc/sys/net/{setting}")).stdout.strip() != "0"
+        return (
+            require_success(_run(cluster, pod, cancel, "cat", f"/proc/sys/net/{setting}")).stdout.strip()
+            != "0"
+        )
 
     if not cluster.live:
         return family == 4 or "ovn.kubernetes.io/vpc-nat-gw" not in pod.labels
-    return cluster.answers.get(("forwards", pod.key, family), ask, max_age=MAX_AGE).value
+    return cluster.cache.get(("forwards", pod.key, family), ask, max_age=MAX_AGE).value
 
 
-def object_of_dnat(cluster: Connection, flow: Flow) -> tuple[str, str] | None:
+def object_of_dnat(cluster: Cluster, flow: Flow) -> tuple[str, str] | None:
     """Return kind and name of the object that asks for a DNAT rule for a packet; None when there is none."""
     eips = listed(cluster, kube_ovn("iptables-eips"))
     names = {eip.name for eip in eips if flow.destination in eip.values("ip v4ip")}
@@ -349,10 +351,10 @@ def object_of_dnat(cluster: Connection, flow: Flow) -> tuple[str, str] | None:
     return None
 
 
-def _missing_rule(cluster: Connection, source: str) -> str:
+def _missing_rule(cluster: Cluster, source: str) -> str:
     """Return what to do about a missing SNAT rule: an object that has one already is repaired."""
     ask = partial(listed, cluster, kube_ovn("iptables-snat-rules"))
-    for item in cluster.answers.get("snat objects", ask, max_age=MAX_AGE).value:
+    for item in cluster.cache.get("snat objects", ask, max_age=MAX_AGE).value:
         cidr = str(item.spec.get("internalCIDR") or "")
         if cidr and ipaddress.ip_address(source) in ipaddress.ip_network(cidr, strict=False):
             return tr(

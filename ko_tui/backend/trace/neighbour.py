@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.diagnosis.bindings import nodes_passed, read_bindings
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.local import at_hand, run_local
@@ -22,7 +22,7 @@ from ko_tui.ovn.output.trace_model import Outcome, Verdict
 from ko_tui.ovn.simulate.options import ASSUMED_MAC
 
 
-def add_path_after_reply(cluster: Connection, result: TraceResult, *, cancel: Cancel | None = None) -> None:
+def add_path_after_reply(cluster: Cluster, result: TraceResult, *, cancel: Cancel | None = None) -> None:
     """Set ``resumed`` of a trace that waits for a next hop outside of OVN, and name the assumption in its headline.
 
     The verdict stays unknown, since the next hop may not reply. Nothing is added unless the southbound contents are
@@ -42,9 +42,7 @@ def add_path_after_reply(cluster: Connection, result: TraceResult, *, cancel: Ca
         explained.headline = _headline(next_hop(waiting, explained.stages), resumed, end)
 
 
-def _trace_with_reply(
-    cluster: Connection, result: TraceResult, cancel: Cancel | None
-) -> ExplainedTrace | None:
+def _trace_with_reply(cluster: Cluster, result: TraceResult, cancel: Cancel | None) -> ExplainedTrace | None:
     plan = replace(result.plan, next_hop_replies=True)
     try:
         resumed = run_local(cluster, plan, cancel=cancel, real=lambda: result.explained.trace.text).explained

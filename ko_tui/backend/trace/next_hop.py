@@ -13,13 +13,15 @@ from typing import Any
 
 from msgspec import Struct
 
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.endpoints import Endpoint, is_routed, networks, within
-from ko_tui.backend.cluster.port_bindings import current_bindings, port_bindings, switch_ports
+from ko_tui.backend.cluster.addresses import in_networks, parse_networks
+from ko_tui.backend.cluster.background import is_background_work
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.endpoints import Endpoint, is_routed
+from ko_tui.backend.cluster.port_bindings import current_bindings, port_bindings
 from ko_tui.backend.cluster.runner import CommandRun
-from ko_tui.backend.cluster.unasked import is_unasked
+from ko_tui.backend.cluster.switch_ports import switch_ports
 from ko_tui.backend.diagnosis.bindings import cut_off, read_bindings
-from ko_tui.backend.source import SUBNETS, NotInSnapshot
+from ko_tui.backend.source import SUBNETS, NotInSnapshotError
 from ko_tui.backend.trace.lookup import owner_of_address
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.catalog import text_for
@@ -59,7 +61,7 @@ class ChosenMac(Struct, frozen=True):
 
 
 def choose_mac(
-    cluster: Connection, request: TraceRequest, source: Endpoint, destination: Endpoint, address: str
+    cluster: Cluster, request: TraceRequest, source: Endpoint, destination: Endpoint, address: str
 ) -> ChosenMac:
     """Return the destination MAC for a packet from ``source`` to ``address``. Raises NoDestinationMac."""
     if request.dst_mac:
@@ -73,17 +75,17 @@ def choose_mac(
         why = "tracing.multicast_group_own_mac"
         return _chosen(multicast_mac(address), why, address=address)
     # The last address of an IPv4 subnet, which no host has (RFC 919, RFC 3021).
-    subnets = (net for net in networks(source.cidr) if net.version == 4 and net.prefixlen < 31)
+    subnets = (net for net in parse_networks(source.cidr) if net.version == 4 and net.prefixlen < 31)
     if address in ("255.255.255.255", *(str(net.broadcast_address) for net in subnets)):
         why = "tracing.broadcast_address_all_of_subnet"
         return _chosen(BROADCAST, why, address=address)
     if mac := link_local_mac(address):
         return _chosen(mac, "tracing.link_local_address_made", address=address)
     same_switch = bool(destination.mac) and destination.switch == source.switch
-    if same_switch and (not source.cidr or within(address, source.cidr)):
+    if same_switch and (not source.cidr or in_networks(address, source.cidr)):
         why = "tracing.on_same_switch_own"
         return _chosen(destination.mac, why, key=destination.key, switch=source.switch)
-    if not within(address, source.cidr) or address in source.gateway.split(","):
+    if not in_networks(address, source.cidr) or address in source.gateway.split(","):
         return _gateway(cluster, source, address)
     return _neighbour(cluster, source, address)
 
@@ -92,7 +94,7 @@ def _chosen(mac: str, why: str, /, *commands: CommandRun, **values: object) -> C
     return ChosenMac(mac.lower(), text_for(why, **values), commands)
 
 
-def _neighbour(cluster: Connection, source: Endpoint, address: str) -> ChosenMac:
+def _neighbour(cluster: Cluster, source: Endpoint, address: str) -> ChosenMac:
     """Return the MAC of an address in the sender's subnet."""
     bindings = read_bindings(cluster)
     owner = owner_of_address(cluster, address)
@@ -129,7 +131,7 @@ def _neighbour(cluster: Connection, source: Endpoint, address: str) -> ChosenMac
     )
 
 
-def _gateway(cluster: Connection, source: Endpoint, address: str) -> ChosenMac:
+def _gateway(cluster: Cluster, source: Endpoint, address: str) -> ChosenMac:
     """Return the MAC of the gateway by which a packet leaves the sender's subnet."""
     spec = _spec(cluster, source) if source.kind != "node" else {}
     # A VLAN with a physical gateway (Subnet spec of kubeovn.io/v1).
@@ -163,7 +165,7 @@ def _own_gateway(source: Endpoint, address: str) -> str:
     return next((one for one in source.gateway.split(",") if one and (":" in one) == (":" in address)), "")
 
 
-def check_gateway(cluster: Connection, source: Endpoint, address: str) -> None:
+def check_gateway(cluster: Cluster, source: Endpoint, address: str) -> None:
     """Raise WrongGateway when no port has the gateway by which a pod sends to ``address``.
 
     That is so after a change of the subnet's gateway: a pod keeps the one that it started with.
@@ -191,7 +193,7 @@ def check_gateway(cluster: Connection, source: Endpoint, address: str) -> None:
         )
 
 
-def _spec(cluster: Connection, source: Endpoint) -> Mapping[str, Any]:
+def _spec(cluster: Cluster, source: Endpoint) -> Mapping[str, Any]:
     """Return the spec of the sender's Subnet; where it cannot be read, the VLAN alone."""
     try:
         return cluster.source.get(SUBNETS, "", source.switch).spec
@@ -199,19 +201,19 @@ def _spec(cluster: Connection, source: Endpoint) -> Mapping[str, Any]:
         return {"vlan": source.vlan if source.vlan != "0" else ""}
 
 
-def _learned_mac(cluster: Connection, address: str) -> str:
+def _learned_mac(cluster: Cluster, address: str) -> str:
     """Return the MAC that OVN has learned for an address, or "". Raises ClusterError if the table cannot be read."""
     try:
         rows = cluster.rows("sb", "MAC_Binding", ("ip", "mac"), where=(f'ip="{address}"',)).value
-    except NotInSnapshot:
+    except NotInSnapshotError:
         return ""
     return str(rows[0]["mac"]) if rows else ""
 
 
-def _probe(cluster: Connection, source: Endpoint, address: str) -> ChosenMac:
+def _probe(cluster: Cluster, source: Endpoint, address: str) -> ChosenMac:
     """Find a MAC by ARP or neighbour discovery from the sender's own network namespace, as it would itself."""
     bindings = read_bindings(cluster)
-    if fault := cut_off(cluster, source, source.node, bindings.way_out(source.lsp), bindings):
+    if fault := cut_off(cluster, source, source.node, bindings.localnet_of(source.lsp), bindings):
         raise NoDestinationMac(fault.text(), fault.next_step())
     if not cluster.live or cluster.options.mode == "strict":
         raise ProbeNotAllowed(
@@ -224,7 +226,7 @@ def _probe(cluster: Connection, source: Endpoint, address: str) -> ChosenMac:
                 address=address,
             ),
         )
-    if is_unasked():
+    if is_background_work():
         raise ProbeNotAllowed(
             tr(
                 "{address} is on a physical network and OVN has not learned its MAC address.", address=address

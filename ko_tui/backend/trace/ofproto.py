@@ -14,18 +14,13 @@ from contextlib import suppress
 from msgspec import Struct, field
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import Connection, check
-from ko_tui.backend.cluster.port_bindings import (
-    BRIDGE,
-    SwitchPort,
-    SwitchPorts,
-    node_of_tunnel,
-    port_bindings,
-    switch_ports,
-    tunnel_address,
-)
-from ko_tui.backend.cluster.routes import inside, route_to
+from ko_tui.backend.cluster.chassis import node_of_tunnel, tunnel_address
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.port_bindings import port_bindings
+from ko_tui.backend.cluster.routes import in_netns, route_to
 from ko_tui.backend.cluster.runner import CommandRun
+from ko_tui.backend.cluster.switch_ports import BRIDGE, SwitchPort, SwitchPorts, switch_ports
+from ko_tui.backend.cluster.tool_errors import require_success
 from ko_tui.backend.diagnosis.endpoints import conclude
 from ko_tui.backend.flows.openflow import flows_by_cookie
 from ko_tui.backend.source import Cancel
@@ -67,7 +62,7 @@ class NoTraceInTime(NoDatapathTrace):
 
 
 def trace_datapath(
-    cluster: Connection, result: TraceResult, *, cancel: Cancel | None = None, seconds: int = SECONDS
+    cluster: Cluster, result: TraceResult, *, cancel: Cancel | None = None, seconds: int = SECONDS
 ) -> DatapathTrace:
     """Trace the same packet through the OpenFlow of the nodes, and compare it with the logical trace.
 
@@ -82,7 +77,7 @@ def trace_datapath(
 
 
 class _Tracer:
-    def __init__(self, cluster: Connection, result: TraceResult, cancel: Cancel | None, seconds: int) -> None:
+    def __init__(self, cluster: Cluster, result: TraceResult, cancel: Cancel | None, seconds: int) -> None:
         self.cluster = cluster
         self.result = result
         self.cancel = cancel
@@ -128,7 +123,7 @@ class _Tracer:
         facts = {"end": plan.source.key, "target": plan.packet.ip_dst, "mac": plan.source.mac}
         with suppress(KoError):
             cni = self.cluster.cni(plan.source.node)
-            found = self.cluster.run(cni, inside(port.netns, *links), timeout=15).stdout
+            found = self.cluster.run(cni, in_netns(port.netns, *links), timeout=15).stdout
             if found and plan.source.mac not in found:
                 return Diagnosis("pod_mac", facts, Verdict.DROPPED)
             if not route_to(self.cluster, cni, plan.packet.ip_dst, netns=port.netns).hop:
@@ -729,7 +724,7 @@ class LiveCounts(Struct):
 
 
 def live_counts(
-    cluster: Connection,
+    cluster: Cluster,
     trace: DatapathTrace,
     before: LiveCounts | None = None,
     *,
@@ -743,7 +738,9 @@ def live_counts(
     runs = []
     for node in nodes:
         argv = ("ovs-ofctl", "--timeout=60", "--no-names", "dump-flows", "br-int")
-        runs.append(check(cluster.run(cluster.ovs(node), argv, timeout=DUMP_SECONDS, cancel=cancel)))
+        runs.append(
+            require_success(cluster.run(cluster.ovs(node), argv, timeout=DUMP_SECONDS, cancel=cancel))
+        )
     counts = LiveCounts(now(), nodes=nodes, runs=tuple(runs))
     if before is not None:
         counts.seconds = counts.taken_at - before.taken_at

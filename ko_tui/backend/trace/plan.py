@@ -10,13 +10,14 @@ from typing import NamedTuple
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.addresses import in_networks
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.database_size import max_flows
-from ko_tui.backend.cluster.endpoints import Endpoint, node_endpoint, pod_endpoints, service_endpoint, within
-from ko_tui.backend.cluster.node_state import ask_switches, silent_controllers
+from ko_tui.backend.cluster.endpoints import Endpoint, node_endpoint, pod_endpoints, service_endpoint
+from ko_tui.backend.cluster.node_state import prefetch_node_state, unresponsive_controllers
 from ko_tui.backend.cluster.pods import node_is_ready
-from ko_tui.backend.cluster.policies import nodes_behind
 from ko_tui.backend.cluster.port_bindings import PortBindings, port_bindings
+from ko_tui.backend.cluster.services import backend_nodes
 from ko_tui.backend.diagnosis.endpoints import decided_by_ends
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import ENDPOINT_SLICES, NODES, PODS, SERVICES, kube_ovn
@@ -73,7 +74,7 @@ def dhcp_client(
     return port, str(ipaddress.IPv6Address(link_local(mac)))
 
 
-def make_plan(cluster: Connection, request: TraceRequest) -> TracePlan:
+def make_plan(cluster: Cluster, request: TraceRequest) -> TracePlan:
     """Return the plan for a request. Raises UsageError and ClusterError kinds; both ends are looked up in parallel."""
     request = check_request(request)
     if cluster.live:
@@ -85,19 +86,19 @@ def make_plan(cluster: Connection, request: TraceRequest) -> TracePlan:
     return plan_between(cluster, request, source, destination.result())
 
 
-def ask_nodes(cluster: Connection, source: Endpoint, destination: Endpoint) -> None:
+def ask_nodes(cluster: Cluster, source: Endpoint, destination: Endpoint) -> None:
     """Ask the nodes of both ends at once, and those of all endpoints of a Service where these will be traced."""
     nodes = {source.node, destination.node} - {""}
     for node in nodes:
-        cluster.pool.submit(silent_controllers, cluster, (node,))
+        cluster.pool.submit(unresponsive_controllers, cluster, (node,))
     if (ahead := cluster.read_ahead) and destination.kind == "service":
         cluster.pool.submit(lambda: ahead.result() and pods_of(cluster, destination.namespace))  # to simulate
-        nodes |= nodes_behind(cluster, destination)
-    ask_switches(cluster, nodes)
+        nodes |= backend_nodes(cluster, destination)
+    prefetch_node_state(cluster, nodes)
 
 
 def plan_between(
-    cluster: Connection, request: TraceRequest, source: Endpoint, destination: Endpoint
+    cluster: Cluster, request: TraceRequest, source: Endpoint, destination: Endpoint
 ) -> TracePlan:
     """Return the plan for a checked request between known endpoints. Raises as ``make_plan`` does."""
     if not destination.ips:
@@ -118,7 +119,7 @@ class _Planner:
     """Chooses the fields of a packet between known endpoints, and notes the reason for each."""
 
     def __init__(
-        self, cluster: Connection, request: TraceRequest, source: Endpoint, destination: Endpoint
+        self, cluster: Cluster, request: TraceRequest, source: Endpoint, destination: Endpoint
     ) -> None:
         self.cluster = cluster
         self.request = request
@@ -240,7 +241,7 @@ class _Planner:
         dst_ip = destination.ip(family)
         if source.kind == "node" and not request.src_ip and request.protocol is Protocol.ARP_REQUEST:
             # A node asks with its address in the join subnet.
-            src_ip = next((ip for ip in source.ips if within(ip, source.cidr)), src_ip)
+            src_ip = next((ip for ip in source.ips if in_networks(ip, source.cidr)), src_ip)
         for name, endpoint, ip in (("source", source, src_ip), ("destination", destination, dst_ip)):
             if not ip:
                 raise UsageError(
@@ -344,7 +345,7 @@ class Proposal(NamedTuple):
     why: str  # a sentence
 
 
-def propose_engine(cluster: Connection, threshold: int) -> Proposal:
+def propose_engine(cluster: Cluster, threshold: int) -> Proposal:
     """Return the engine that suits the size of the cluster: ovn-trace reads the whole southbound database each time.
 
     ``threshold`` in logical flows, 0 for ovn-trace always. Never raises.
@@ -388,7 +389,7 @@ class Entrance(Struct, frozen=True):
 class _Outside(Struct, frozen=True):
     """Looks for the way by which packets from an address outside enter on their way to a destination."""
 
-    cluster: Connection
+    cluster: Cluster
     request: TraceRequest
     source: Endpoint
     destination: Endpoint
@@ -424,7 +425,7 @@ class _Outside(Struct, frozen=True):
     def _by_physical_network(self, ports: PortBindings, wanted: set[str]) -> Iterator[Entrance]:
         """Yield the ways to ports of underlay subnets."""
         for port in ports.ports.values():
-            if (way_in := ports.way_out(port.name)) and port.mac and not port.peer:
+            if (way_in := ports.localnet_of(port.name)) and port.mac and not port.peer:
                 inside = replace(self.source, lsp=way_in, mac=STRANGER)
                 for address in wanted & set(port.addresses):
                     why = tr("{port} is on the physical network.", port=port.name)
@@ -437,7 +438,7 @@ class _Outside(Struct, frozen=True):
         for router in self._rows("Logical_Router", "name", "ports", "nat", "load_balancer").values():
             gates = []  # the port to the physical network, and the router's MAC address there
             for row in (router_ports[key] for key in map(str, many(router["ports"])) if key in router_ports):
-                if way_in := ports.way_out(str(row["name"])):
+                if way_in := ports.localnet_of(str(row["name"])):
                     gates.append((replace(self.source, lsp=way_in, mac=STRANGER), str(row["mac"])))
             for row in (nats[key] for key in map(str, many(router["nat"])) if gates and key in nats):
                 external = str(row["external_ip"])
@@ -571,7 +572,7 @@ class _Outside(Struct, frozen=True):
             )
 
 
-def _ready_endpoints(cluster: Connection, service: KubeObject, port: str) -> Iterator[tuple[str, int, str]]:
+def _ready_endpoints(cluster: Cluster, service: KubeObject, port: str) -> Iterator[tuple[str, int, str]]:
     """Yield address, port and node of each ready endpoint of a Service's port."""
     of_service = f"kubernetes.io/service-name={service.name}"
     slices = cluster.source.list(ENDPOINT_SLICES, namespace=service.namespace, label_selector=of_service)

@@ -21,7 +21,7 @@ from ko_tui.ovn.simulate import Options
 from ko_tui.ovn.simulate.simulator import in_network
 
 if TYPE_CHECKING:
-    from ko_tui.backend.cluster.connection import Connection
+    from ko_tui.backend.cluster.connection import Cluster
     from ko_tui.ovn.simulate.packet_state import Tracker
 
 
@@ -36,7 +36,7 @@ def can_adapt(plan: TracePlan, request: TraceRequest) -> bool:
     return is_ip and all(getattr(before, name) == getattr(request, name) for name in same)
 
 
-def adapt_plan(cluster: Connection, plan: TracePlan, request: TraceRequest) -> TracePlan:
+def adapt_plan(cluster: Cluster, plan: TracePlan, request: TraceRequest) -> TracePlan:
     """Return the plan for a request that :func:`can_adapt` accepts. Raises UsageError."""
     with_mac = replace(request, dst_mac=plan.packet.eth_dst)
     adapted = plan_between(cluster, with_mac, plan.source, plan.destination)
@@ -45,12 +45,12 @@ def adapt_plan(cluster: Connection, plan: TracePlan, request: TraceRequest) -> T
     return replace(adapted, request=request, reasons=reasons, commands=plan.commands)
 
 
-def trace_by_flows(cluster: Connection, plan: TracePlan) -> TraceResult | None:
+def trace_by_flows(cluster: Cluster, plan: TracePlan) -> TraceResult | None:
     """Return what the flows alone do with a packet; None unless a current copy of them is loaded.
 
     Raises as ``run_local`` does.
     """
-    loaded = cluster.answers.peek("simulator")
+    loaded = cluster.cache.peek("simulator")
     if loaded is None or loaded.value.doubt or not at_hand(cluster):
         return None
 
@@ -62,7 +62,7 @@ def trace_by_flows(cluster: Connection, plan: TracePlan) -> TraceResult | None:
     return result
 
 
-def _simulate(cluster: Connection, plan: TracePlan, connections: Tracker | None) -> TraceResult:
+def _simulate(cluster: Cluster, plan: TracePlan, connections: Tracker | None) -> TraceResult:
     """Simulate a plan without asking nodes or Kubernetes what else may stop the packet."""
     options = Options(plan.packet.ct, plan.lb_dst, plan.request.select_id)
     if connections is not None:
@@ -77,7 +77,7 @@ def _simulate(cluster: Connection, plan: TracePlan, connections: Tracker | None)
             simulation.text.strip(), tr("The datapath or the port is not in these southbound contents.")
         )
     trace = simulation.trace()
-    bindings = cluster.answers.peek("port-bindings")
+    bindings = cluster.cache.peek("port-bindings")
     if bindings is not None and plan.source.node != plan.destination.node:
         stop_at_unbound_ports(trace, plan.packet.inport, bindings.value)
     explained = explain_trace(trace, names=known_names(cluster, plan.source, plan.destination))

@@ -11,13 +11,15 @@ from functools import partial
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import Connection, refused_by_follower
+from ko_tui.backend.cluster.chassis import node_names
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.node_state import silent_controllers
-from ko_tui.backend.cluster.pods import Leader
-from ko_tui.backend.cluster.port_bindings import current_bindings, node_names, port_bindings
+from ko_tui.backend.cluster.leader import DatabaseLeader
+from ko_tui.backend.cluster.node_state import unresponsive_controllers
+from ko_tui.backend.cluster.port_bindings import current_bindings, port_bindings
 from ko_tui.backend.cluster.runner import CommandRun
-from ko_tui.backend.cluster.static_routes import passed_over
+from ko_tui.backend.cluster.static_routes import ignored_routes
+from ko_tui.backend.cluster.tool_errors import refused_by_follower
 from ko_tui.backend.diagnosis.bindings import finished, nodes_passed, read_bindings
 from ko_tui.backend.diagnosis.cause import Cause, cause, next_steps, service_endpoints
 from ko_tui.backend.diagnosis.endpoints import conclude, judge_affinity
@@ -74,7 +76,7 @@ _OTHER_DATAPATH = "microflow does not specify ingress port"
 
 
 def run_trace(
-    cluster: Connection, plan: TracePlan, *, cancel: Cancel | None = None, connections: Tracker | None = None
+    cluster: Cluster, plan: TracePlan, *, cancel: Cancel | None = None, connections: Tracker | None = None
 ) -> TraceResult:
     """Run a plan and explain the trace, with notes and next steps. A reply meets the ``connections`` of its request.
 
@@ -110,7 +112,7 @@ def run_trace(
                 "the latest rules yet.",
                 node=node,
             )
-            for node in silent_controllers(cluster, nodes)
+            for node in unresponsive_controllers(cluster, nodes)
         )
     ]
     end = explained.end
@@ -130,7 +132,7 @@ def run_trace(
     explained.cause_object = found.thing if found.text else None
     asks = not cluster.live or not explained.arrives or plan.destination.kind == "address"  # it takes queries
     with suppress(KoError):
-        unused = passed_over(cluster, explained.stages, src=plan.packet.ip_src, dst=plan.packet.ip_dst)
+        unused = ignored_routes(cluster, explained.stages, src=plan.packet.ip_src, dst=plan.packet.ip_dst)
         explained.notes[:0] = (one for one in unused if one != found.text) if asks else ()
     explained.decided_since, explained.decided_earlier = age.result() if age else (0.0, False)
     steps = [step] if end is not None and (step := end.next_step()) else []
@@ -149,13 +151,13 @@ def run_trace(
     elif found.thing is not None and explained.verdict is Verdict.DROPPED and not plan.request.ct:
         words = (shlex.quote(word) for word in shlex.split(plan.request.line()) if word != "->")
         steps.append(text_for("next.fix", words=join(" ", words)))
-    explained.next_steps = [*map(cluster.options.aimed_within, steps)]
+    explained.next_steps = [*map(cluster.options.add_cluster_flags_in, steps)]
     passed = pass_gateway(cluster, result, cancel=cancel)
     return _sent_back(cluster, result, passed.back[0], cancel) if passed and passed.back else result
 
 
 def _sent_back(
-    cluster: Connection, result: TraceResult, request: TraceRequest, cancel: Cancel | None
+    cluster: Cluster, result: TraceResult, request: TraceRequest, cancel: Cancel | None
 ) -> TraceResult:
     """Return the result with the trace of the packet that a NAT gateway sends back into its VPC."""
     explained = result.explained
@@ -174,7 +176,7 @@ def _sent_back(
     return replace(result, continued=Continuation(rest.explained.headline, rest))
 
 
-def _masquerades(cluster: Connection, subnet: str) -> bool | None:
+def _masquerades(cluster: Cluster, subnet: str) -> bool | None:
     """Return ``natOutgoing`` of a Subnet (kubeovn.io/v1); None when it cannot be read."""
     with suppress(KoError):
         return cluster.source.get(SUBNETS, "", subnet).spec.get("natOutgoing") is True
@@ -182,7 +184,7 @@ def _masquerades(cluster: Connection, subnet: str) -> bool | None:
 
 
 def _run(
-    cluster: Connection, plan: TracePlan, cancel: Cancel | None, connections: Tracker | None = None
+    cluster: Cluster, plan: TracePlan, cancel: Cancel | None, connections: Tracker | None = None
 ) -> TraceResult:
     started = time.monotonic()
     if not cluster.live or plan.request.engine == "local" or connections is not None:
@@ -202,7 +204,7 @@ def _run(
         detailed, run, leader, plan = flight.result()
         if made is None and cluster.read_ahead is not None and cluster.read_ahead.result() is not None:
             cluster.read_ahead = None  # what was read is out of date, or not the leader's
-            cluster.answers.forget()
+            cluster.cache.forget()
         cut_off = refused_by_follower(run) and not leader.certain
     if cut_off:
         result = run_local(cluster, plan, cancel=cancel)
@@ -241,11 +243,11 @@ def _run(
 
 
 def _run_ovn_trace(
-    cluster: Connection, plan: TracePlan, cancel: Cancel | None
-) -> tuple[str, CommandRun, Leader, TracePlan]:
+    cluster: Cluster, plan: TracePlan, cancel: Cancel | None
+) -> tuple[str, CommandRun, DatabaseLeader, TracePlan]:
     """Return the detailed trace, the run, where it was, and the plan that it had."""
 
-    def argv_for(leader: Leader) -> tuple[str, ...]:
+    def argv_for(leader: DatabaseLeader) -> tuple[str, ...]:
         tool, *words = plan.ovn_trace
         words = words if leader.certain else ["--no-leader-only", *words]
         return ("timeout", "-k", "2", str(TRACE_SECONDS), tool, *words)
@@ -429,9 +431,7 @@ REPLY_STATE = ("est,rpl",) * 4
 TCP_SYN_ACK = 18
 
 
-def reply_request(
-    cluster: Connection, result: TraceResult, known: Mapping[str, Endpoint] = {}
-) -> TraceRequest:
+def reply_request(cluster: Cluster, result: TraceResult, known: Mapping[str, Endpoint] = {}) -> TraceRequest:
     """Return the request for the reply; ``known`` are endpoints by key.
 
     Raises UsageError when the packet was not delivered to a known endpoint.
@@ -500,7 +500,7 @@ def _responder_port(plan: TracePlan, delivered_to: str) -> int:
 
 
 def plan_reply(
-    cluster: Connection, request: TraceRequest, sender: Endpoint, known: Mapping[str, Endpoint]
+    cluster: Cluster, request: TraceRequest, sender: Endpoint, known: Mapping[str, Endpoint]
 ) -> TracePlan:
     """Return the plan of a reply to ``sender``; the responder is looked up if it is not ``known``."""
     responder = known.get(request.source) or find_source(cluster, request.source, request.namespace)
@@ -510,7 +510,7 @@ def plan_reply(
 
 
 def trace_way_back(
-    cluster: Connection,
+    cluster: Cluster,
     result: TraceResult,
     *,
     cancel: Cancel | None = None,
@@ -546,7 +546,7 @@ def trace_way_back(
     if not why and result.explained.next_steps and plan.source.kind in ("pod", "vm"):
         ovs = "" if result.datapath is not None else tr("check the OpenFlow path (--ovs), ")
         step = text_for("next.answered", pod=plan.source.key, ovs=ovs)
-        result.explained.next_steps[-1] = cluster.options.aimed_within(step)
+        result.explained.next_steps[-1] = cluster.options.add_cluster_flags_in(step)
     return WayBack(back, why)
 
 
@@ -588,7 +588,7 @@ def why_lost(back: TraceResult, result: TraceResult) -> str:
 
 
 def continue_trace(
-    cluster: Connection, other: Connection, result: TraceResult, *, cancel: Cancel | None = None
+    cluster: Cluster, other: Cluster, result: TraceResult, *, cancel: Cancel | None = None
 ) -> TraceResult:
     """Return the result with the trace in the ``other`` cluster, if the packet leaves for another zone.
 
@@ -631,8 +631,8 @@ def _placed(result: TraceResult, cluster: str) -> TraceResult:
 
 
 def trace_reply(
-    cluster: Connection,
-    other: Connection,
+    cluster: Cluster,
+    other: Cluster,
     result: TraceResult,
     *,
     views: tuple[View, ...] = (),
@@ -651,7 +651,7 @@ def trace_reply(
 
 
 def way_back_between(
-    cluster: Connection, other: Connection, result: TraceResult, *, cancel: Cancel | None = None
+    cluster: Cluster, other: Cluster, result: TraceResult, *, cancel: Cancel | None = None
 ) -> WayBack | None:
     """Trace the reply from the ``other`` cluster; return None where it cannot be judged (see ``may_be_judged``)."""
     if not may_be_judged(replace(result.parts[-1], plan=result.plan, connections=None)):
@@ -663,7 +663,7 @@ def way_back_between(
     return WayBack(back, why_lost(back, result))
 
 
-def _plan_there(other: Connection, result: TraceResult, end: Outcome) -> TracePlan:
+def _plan_there(other: Cluster, result: TraceResult, end: Outcome) -> TracePlan:
     """Return the plan for the packet as it left, from the port where it enters the other cluster.
 
     Raises ClusterError when that is not the cluster where it goes, or when a field of the packet is unknown.
@@ -717,7 +717,7 @@ def _plan_there(other: Connection, result: TraceResult, end: Outcome) -> TracePl
     )
 
 
-def _check_port(other: Connection, end: Outcome) -> None:
+def _check_port(other: Cluster, end: Outcome) -> None:
     """Raise ClusterError unless the port by which the packet leaves belongs to the ``other`` cluster."""
     port = port_bindings(other).ports.get(end.port)
     zone = remote_zone(end)

@@ -7,9 +7,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.policies import host_of, pods_behind
+from ko_tui.backend.cluster.services import backend_pods, host_of
 from ko_tui.backend.diagnosis.cause import service_endpoints
 from ko_tui.backend.diagnosis.endpoints import on_lost_node
 from ko_tui.backend.reach.reachability import Tracer
@@ -31,7 +31,7 @@ MOST = 5
 """Endpoints that are traced in the cluster; on contents that are here already, all are."""
 
 
-def with_endpoints(cluster: Connection, result: TraceResult, *, cancel: Cancel | None = None) -> TraceResult:
+def with_endpoints(cluster: Cluster, result: TraceResult, *, cancel: Cancel | None = None) -> TraceResult:
     """Return a trace to a Service with the verdict on each of its endpoints, replies included.
 
     The trace shows an endpoint that does not respond, if there is one, and the sender itself only if no other
@@ -56,7 +56,7 @@ def with_endpoints(cluster: Connection, result: TraceResult, *, cancel: Cancel |
 
 
 def with_endpoint(
-    cluster: Connection, result: TraceResult, endpoint: str, *, cancel: Cancel | None = None
+    cluster: Cluster, result: TraceResult, endpoint: str, *, cancel: Cancel | None = None
 ) -> TraceResult:
     """Return a trace to a Service with the path to another of its endpoints, and the same verdict on the Service.
 
@@ -85,7 +85,7 @@ def _check_chosen(plan: TracePlan, endpoints: Sequence[str]) -> None:
 
 
 def _judge_endpoints(
-    cluster: Connection, result: TraceResult, endpoints: Sequence[str], cancel: Cancel | None
+    cluster: Cluster, result: TraceResult, endpoints: Sequence[str], cancel: Cancel | None
 ) -> dict[str, str]:
     """Return endpoint -> why it does not respond, "" when it does; empty where tracing them costs too much."""
     if at_hand(cluster):
@@ -94,10 +94,10 @@ def _judge_endpoints(
 
 
 def _choices(
-    cluster: Connection, plan: TracePlan, endpoints: Sequence[str], reasons: Mapping[str, str]
+    cluster: Cluster, plan: TracePlan, endpoints: Sequence[str], reasons: Mapping[str, str]
 ) -> tuple[ServiceEndpoint, ...]:
     """Return the endpoints in the order in which they are offered: failing ones first, the sender last."""
-    pods = pods_behind(cluster, plan.destination)
+    pods = backend_pods(cluster, plan.destination)
     choices = (
         ServiceEndpoint(
             address=endpoint,
@@ -129,7 +129,7 @@ def _better_endpoint(result: TraceResult, choices: Sequence[ServiceEndpoint], *,
     return first.address if is_poor and result.is_cheap else ""
 
 
-def _summarize(cluster: Connection, result: TraceResult, service: str, count: int) -> None:
+def _summarize(cluster: Cluster, result: TraceResult, service: str, count: int) -> None:
     """Replace the verdict on one endpoint with that on all ``count`` endpoints of the Service."""
     explained = result.explained
     reasons = result.explained.endpoints
@@ -145,7 +145,7 @@ def _summarize(cluster: Connection, result: TraceResult, service: str, count: in
     explained.headline = text_for(f"endpoints.{'traced' if len(reasons) < count else key}", **facts)
 
 
-def _add_failures(cluster: Connection, result: TraceResult) -> None:
+def _add_failures(cluster: Cluster, result: TraceResult) -> None:
     """Name the endpoints that do not respond as the cause, those with the same reason together."""
     explained = result.explained
     hosts: dict[str, list[str]] = {}
@@ -166,9 +166,9 @@ def _add_failures(cluster: Connection, result: TraceResult) -> None:
     explained.verdict = Verdict.PARTLY
 
 
-def _named(cluster: Connection, plan: TracePlan, endpoints: Sequence[str]) -> str:
+def _named(cluster: Cluster, plan: TracePlan, endpoints: Sequence[str]) -> str:
     """Return the first of a Service's endpoints with their pods, also of those that it has lost."""
-    pods = pods_behind(cluster, plan.destination)
+    pods = backend_pods(cluster, plan.destination)
     names = list[str]()
     for host in map(host_of, endpoints[:NAMED]):
         owner = None if host in pods else owner_of_address(cluster, host)
@@ -178,7 +178,7 @@ def _named(cluster: Connection, plan: TracePlan, endpoints: Sequence[str]) -> st
     return text_for("join.list").join(names)
 
 
-def _to(cluster: Connection, request: TraceRequest, endpoint: str, cancel: Cancel | None) -> TraceResult:
+def _to(cluster: Cluster, request: TraceRequest, endpoint: str, cancel: Cancel | None) -> TraceResult:
     """Trace a request to one endpoint; the plan keeps the request as it was."""
     plan = make_plan(cluster, replace(request, backend=endpoint))
     result = run_trace(cluster, replace(plan, through_balancer=True), cancel=cancel)
@@ -190,7 +190,7 @@ def _to(cluster: Connection, request: TraceRequest, endpoint: str, cancel: Cance
 
 
 def _simulated(
-    cluster: Connection, result: TraceResult, endpoints: Sequence[str], cancel: Cancel | None
+    cluster: Cluster, result: TraceResult, endpoints: Sequence[str], cancel: Cancel | None
 ) -> dict[str, str]:
     """Return what _traced does, of all endpoints, by simulation."""
     plan = result.plan
@@ -212,7 +212,7 @@ def _simulated(
 
 
 def _traced(
-    cluster: Connection, result: TraceResult, endpoints: Sequence[str], cancel: Cancel | None
+    cluster: Cluster, result: TraceResult, endpoints: Sequence[str], cancel: Cancel | None
 ) -> dict[str, str]:
     """Return endpoint -> why it does not respond, "" when it does; one that cannot be judged is left out."""
 

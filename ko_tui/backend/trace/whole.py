@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.model import TracePlan, TraceResult
 from ko_tui.backend.trace.neighbour import add_path_after_reply
@@ -12,8 +12,8 @@ from ko_tui.ovn.simulate.packet_state import Tracker
 
 
 def trace_whole_path(
-    cluster: Connection,
-    other: Connection | None,
+    cluster: Cluster,
+    other: Cluster | None,
     plan: TracePlan,
     *,
     cancel: Cancel | None = None,

@@ -11,7 +11,8 @@ from typing import Any
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.policies import KINDS, LAST_APPLIED, PORT_SETTINGS, as_yaml, content_of
+from ko_tui.backend.cluster.kinds import KINDS, LAST_APPLIED, PORT_SETTINGS
+from ko_tui.backend.cluster.manifests import as_yaml, manifest_of
 from ko_tui.backend.diagnosis.cause import Cause
 from ko_tui.backend.objects import KubeObject
 from ko_tui.util.data_files import load_toml
@@ -92,7 +93,7 @@ class Edit(Struct, frozen=True):
         if self.kind == "Pod":
             settings = {key: value for key, value in thing.annotations.items() if key.endswith(PORT_SETTINGS)}
             thing = KubeObject(replace(thing.metadata, annotations=settings))
-        return content_of(self.kind, thing, to_apply=True)
+        return manifest_of(self.kind, thing, to_apply=True)
 
 
 def merge_patch(old: Mapping[str, Any], new: Mapping[str, Any]) -> dict[str, Any]:

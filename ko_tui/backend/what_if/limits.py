@@ -11,9 +11,10 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.policies import KINDS, content_of
-from ko_tui.backend.source import NAMESPACES, ApiUnavailable, NotFound, NotInSnapshot
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.kinds import KINDS
+from ko_tui.backend.cluster.manifests import manifest_of
+from ko_tui.backend.source import NAMESPACES, ApiUnavailableError, NotFoundError, NotInSnapshotError
 from ko_tui.backend.what_if.manifests import ObjectManifest, UnsupportedChangeError
 from ko_tui.catalog import text_for
 from ko_tui.errors import ClusterError, UsageError
@@ -46,7 +47,7 @@ def _refused(by: str, manifest: ObjectManifest, problem: str) -> ObjectRefusedEr
     return error
 
 
-def check_limits(cluster: Connection, manifests: Sequence[ObjectManifest], release: tuple[int, int]) -> None:
+def check_limits(cluster: Cluster, manifests: Sequence[ObjectManifest], release: tuple[int, int]) -> None:
     """Raise Refused when the API server or this release of Kube-OVN would refuse one of the objects of a file."""
 
     def known(kind: str) -> Mapping[str, Item] | None:
@@ -54,7 +55,7 @@ def check_limits(cluster: Connection, manifests: Sequence[ObjectManifest], relea
         resource = NAMESPACES if kind == "Namespace" else KINDS[kind]
         try:
             present = {each.name: each.spec for each in cluster.source.list(resource).items}
-        except (NotFound, NotInSnapshot):
+        except (NotFoundError, NotInSnapshotError):
             return None
         return present | {each.name: each.spec for each in manifests if each.kind == kind}
 
@@ -86,7 +87,7 @@ def check_fields(manifest: ObjectManifest) -> None:
                 )
 
 
-def check_by_server(cluster: Connection, manifests: Sequence[ObjectManifest]) -> list[str]:
+def check_by_server(cluster: Cluster, manifests: Sequence[ObjectManifest]) -> list[str]:
     """Let the API server check the objects that the user may write, without saving them; return a note on the others.
 
     Raises Refused.
@@ -96,12 +97,12 @@ def check_by_server(cluster: Connection, manifests: Sequence[ObjectManifest]) ->
         resource = KINDS[manifest.kind]
         thing = f"{manifest.kind} {manifest.key}"
         place = manifest.namespace
-        body = content_of(manifest.kind, manifest.as_object(), to_apply=True)
+        body = manifest_of(manifest.kind, manifest.as_object(), to_apply=True)
         try:
             may = cluster.options.mode != "strict" and cluster.source.may("patch", resource, namespace=place)
             if may:
                 cluster.source.check(resource, place, manifest.name, body)
-        except ApiUnavailable:
+        except ApiUnavailableError:
             may = False
         except ClusterError as error:
             raise _refused("api", manifest, error.what) from None

@@ -14,12 +14,14 @@ from zlib import crc32
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.endpoints import DEFAULT_VPC, Endpoint, within
-from ko_tui.backend.cluster.policies import KINDS, LAST_APPLIED
+from ko_tui.backend.cluster.addresses import in_networks
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.kinds import KINDS, LAST_APPLIED
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.source import SUBNETS, NotFound, Resource
+from ko_tui.backend.source import SUBNETS, NotFoundError, Resource
 from ko_tui.backend.trace.lookup import listed
+from ko_tui.backend.views import DEFAULT_VPC
 from ko_tui.backend.what_if.manifests import ObjectManifest, UnsupportedChangeError, cannot_apply
 from ko_tui.backend.what_if.northbound import (
     DENY_ALL,
@@ -49,7 +51,7 @@ _SIDES: tuple[tuple[str, AclDirection, str, str, str], ...] = (
 )
 
 
-def missing(cluster: Connection, kind: str, *keys: str) -> list[str]:
+def missing(cluster: Cluster, kind: str, *keys: str) -> list[str]:
     """Return a note on each of these objects that does not exist; none where they cannot be listed."""
     present = set(keys)
     with suppress(KoError):
@@ -57,7 +59,7 @@ def missing(cluster: Connection, kind: str, *keys: str) -> list[str]:
     return [tr("{kind} {name} does not exist.", kind=kind, name=key) for key in keys if key not in present]
 
 
-def put_security_group(_: Connection, group: ObjectManifest, to: NorthboundTransaction) -> None:
+def put_security_group(_: Cluster, group: ObjectManifest, to: NorthboundTransaction) -> None:
     """Write a SecurityGroup, new or changed. Raises Unsupported."""
     name = _group(group.name)
     tiers = (2, 3) if to.release >= TWO_TIERS else (2,)
@@ -191,12 +193,12 @@ def _put_deny_all(to: NorthboundTransaction, *, added: str = "", removed: str = 
 
 
 def merged(
-    cluster: Connection, manifest: ObjectManifest, kind: Resource, fields: Sequence[str]
+    cluster: Cluster, manifest: ObjectManifest, kind: Resource, fields: Sequence[str]
 ) -> ObjectManifest:
     """Return an object as ``kubectl apply`` would leave it. Raises Unsupported when another field would change."""
     try:
         old = cluster.source.get(kind, manifest.namespace, manifest.name)
-    except NotFound:
+    except NotFoundError:
         if fields:
             raise UnsupportedChangeError(
                 tr("{kind} {name} does not exist yet.", kind=manifest.kind, name=manifest.key),
@@ -230,7 +232,7 @@ PRIVATE = 1000
 GATEWAY = 29000
 
 
-def put_subnet(cluster: Connection, subnet: ObjectManifest, to: NorthboundTransaction) -> None:
+def put_subnet(cluster: Cluster, subnet: ObjectManifest, to: NorthboundTransaction) -> None:
     """Write the ACLs of a Subnet, and the policies that lead to its gateway nodes. Raises Unsupported."""
     spec = subnet.spec
     cidrs = [cidr for cidr in str(spec.get("cidrBlock") or "").split(",") if cidr]
@@ -257,7 +259,7 @@ def put_subnet(cluster: Connection, subnet: ObjectManifest, to: NorthboundTransa
         _put_gateway(cluster, subnet, cidrs, to)
 
 
-def gateway_nodes(cluster: Connection, spec: Mapping[str, Any]) -> list[Endpoint]:
+def gateway_nodes(cluster: Cluster, spec: Mapping[str, Any]) -> list[Endpoint]:
     """Return the ready nodes that the ``gatewayNode`` of a Subnet names, in its order."""
     ready = {end.name: end for end in cluster.inventory().endpoints if end.kind == "node" and end.ready}
     names = (part.partition(":")[0].strip() for part in str(spec.get("gatewayNode")).split(","))
@@ -265,7 +267,7 @@ def gateway_nodes(cluster: Connection, spec: Mapping[str, Any]) -> list[Endpoint
 
 
 def _put_gateway(
-    cluster: Connection, subnet: ObjectManifest, cidrs: Sequence[str], to: NorthboundTransaction
+    cluster: Cluster, subnet: ObjectManifest, cidrs: Sequence[str], to: NorthboundTransaction
 ) -> None:
     """Write the policies of a centralized gateway in the default VPC. Raises Unsupported for any other."""
     spec = subnet.spec
@@ -282,7 +284,9 @@ def _put_gateway(
     ids = {**VENDOR, "subnet": subnet.name}
     made = []
     for cidr in cidrs:
-        hops = [ip for node in nodes for ip in node.ips if _ip(ip) == _ip(cidr) and within(ip, node.cidr)]
+        hops = [
+            ip for node in nodes for ip in node.ips if _ip(ip) == _ip(cidr) and in_networks(ip, node.cidr)
+        ]
         row = {
             "priority": GATEWAY,
             "match": f"{_ip(cidr)}.src == {cidr}",
@@ -315,7 +319,7 @@ def _private(cidrs: Iterable[str], join: Iterable[str], allowed: Iterable[str]) 
                 yield AclSpec("to-lport", SUBNET, f"({out}) || ({back})")
 
 
-def put_vpc(cluster: Connection, vpc: ObjectManifest, to: NorthboundTransaction) -> None:
+def put_vpc(cluster: Cluster, vpc: ObjectManifest, to: NorthboundTransaction) -> None:
     """Write the ``staticRoutes``, ``policyRoutes`` and ``vpcPeerings`` of a Vpc. Raises Unsupported."""
     for number, policy in enumerate(vpc.spec.get("policyRoutes") or []):
         to.check_match(f"spec.policyRoutes[{number}]", policy["match"])
@@ -324,7 +328,7 @@ def put_vpc(cluster: Connection, vpc: ObjectManifest, to: NorthboundTransaction)
     owned = {ip for end in cluster.inventory().endpoints if end.vpc == vpc.name for ip in end.ips}
     for route in vpc.spec.get("staticRoutes") or []:
         known = route in (vpc.old.spec.get("staticRoutes") or ()) or (hop := route["nextHopIP"]) in owned
-        if not known and not any(within(hop, each["localConnectIP"]) for each in peerings):
+        if not known and not any(in_networks(hop, each["localConnectIP"]) for each in peerings):
             to.notes.append(
                 tr(
                     "No port has the next hop {hop}. Its packets are lost unless a device replies to ARP or "
@@ -397,7 +401,7 @@ NAT_RULES = ("OvnFip", "OvnSnatRule", "OvnDnatRule")
 GATEWAY_RULES = ("IptablesFIPRule", "IptablesSnatRule", "IptablesDnatRule")  # of a VpcNatGateway
 
 
-def with_eip(cluster: Connection, rule: ObjectManifest) -> ObjectManifest:
+def with_eip(cluster: Cluster, rule: ObjectManifest) -> ObjectManifest:
     """Return a rule of a VpcNatGateway with the status that its IptablesEIP gives it."""
     eips = (one for one in listed(cluster, KINDS["IptablesEIP"]) if one.name == rule.spec.get("eip"))
     eip = next(eips, KubeObject())
@@ -409,7 +413,7 @@ def with_eip(cluster: Connection, rule: ObjectManifest) -> ObjectManifest:
     return replace(rule, status=status)
 
 
-def _note_translated(cluster: Connection, rule: ObjectManifest, to: NorthboundTransaction) -> None:
+def _note_translated(cluster: Cluster, rule: ObjectManifest, to: NorthboundTransaction) -> None:
     """Note which pods a rule of a VpcNatGateway is for, and that its EIP is not ready."""
     gateways = (one for one in listed(cluster, KINDS["VpcNatGateway"]) if one.name == rule.status["natGwDp"])
     vpc = next(gateways, KubeObject()).spec.get("vpc")
@@ -417,7 +421,7 @@ def _note_translated(cluster: Connection, rule: ObjectManifest, to: NorthboundTr
     ends = [
         end
         for end in cluster.inventory().endpoints
-        if end.vpc == vpc and end.lsp and within(end.ip(4), inside)
+        if end.vpc == vpc and end.lsp and in_networks(end.ip(4), inside)
     ]
     note_selected(rule, ends, inside, to)
     if not rule.status["ready"]:
@@ -430,7 +434,7 @@ def _note_translated(cluster: Connection, rule: ObjectManifest, to: NorthboundTr
         )
 
 
-def put_nat_rule(cluster: Connection, rule: ObjectManifest, to: NorthboundTransaction) -> None:
+def put_nat_rule(cluster: Cluster, rule: ObjectManifest, to: NorthboundTransaction) -> None:
     """Write an OvnFip, OvnSnatRule or OvnDnatRule; the others have no row. Raises Unsupported for one in use."""
     spec = rule.spec
     get = cluster.source.get

@@ -8,8 +8,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple
 
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.endpoints import Endpoint, by_address, networks
+from ko_tui.backend.cluster.addresses import parse_networks
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.endpoints import Endpoint, by_address
 from ko_tui.backend.diagnosis.cause import Cause
 from ko_tui.backend.reach.network_state import NetworkState
 from ko_tui.backend.what_if.edits import Edit
@@ -88,7 +89,7 @@ def _matching_acls(
     """Yield the ACLs that match the packet at the port where it was dropped."""
     endpoint = _filtered_endpoint(state, cause, source, destination)
     port = state.simulator.southbound.ports.get(endpoint.lsp)
-    if port is None or not networks(cause.target):
+    if port is None or not parse_networks(cause.target):
         return
     direction, port_field = _SIDES[cause.direction]
     packet = state_of(_packet(cause, endpoint)) | {port_field: port.tunnel_key}
@@ -126,7 +127,7 @@ def _packet(cause: Cause, endpoint: Endpoint) -> Packet:
 
 
 def _attached_acls(
-    cluster: Connection, endpoint: Endpoint, scope: Scope
+    cluster: Cluster, endpoint: Endpoint, scope: Scope
 ) -> Iterator[tuple[ObjectRef, str, bool]]:
     """Yield each ACL of an endpoint's switch: its owner, its UUID, and whether it is the security groups' default."""
     for switch in cluster.rows("nb", "Logical_Switch", ("name", "acls")).value:

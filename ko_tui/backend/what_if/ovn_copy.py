@@ -18,10 +18,12 @@ from contextlib import suppress
 from pathlib import Path
 from typing import IO, Any, Unpack
 
-from ko_tui.backend.cluster.connection import Connection, check
-from ko_tui.backend.cluster.pods import CENTRAL, SCHEMA, Database
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName
+from ko_tui.backend.cluster.pods import CENTRAL
 from ko_tui.backend.cluster.runner import CommandRun, RunOptions
 from ko_tui.backend.cluster.southbound import MAX_BYTES, back_up
+from ko_tui.backend.cluster.tool_errors import require_success
 from ko_tui.backend.finding import OnText, quiet
 from ko_tui.backend.operations.rollout import Waiting
 from ko_tui.backend.operations.temporary_objects import CONTAINER, TemporaryObjects, pod_body, wait_for_pods
@@ -32,7 +34,7 @@ from ko_tui.i18n import N_, tr
 from ko_tui.ovn.ovsdb.file import Database as Contents
 from ko_tui.ovn.ovsdb.file import loads, read_log
 
-DATABASES: tuple[Database, ...] = ("nb", "sb")
+DATABASES: tuple[DatabaseName, ...] = ("nb", "sb")
 SCHEMAS = Path("/usr/share/ovn")
 PROGRAMS = ("ovsdb-server", "ovn-northd", "ovn-nbctl")
 NORTHD_SECONDS = 120
@@ -84,7 +86,7 @@ class CopyFailedError(KoError):
 class OvnCopy:
     """Use it with ``with``; everything ends and is removed at its end."""
 
-    def __init__(self, cluster: Connection, *, cancel: Cancel | None = None) -> None:
+    def __init__(self, cluster: Cluster, *, cancel: Cancel | None = None) -> None:
         self._cluster = cluster
         self._cancel = cancel
         self._directory = Path()
@@ -113,7 +115,7 @@ class OvnCopy:
         """Return what the northbound (``nb``) and the southbound (``sb``) database hold now."""
         return {name: self.database(name) for name in DATABASES}
 
-    def database(self, name: Database) -> Contents:
+    def database(self, name: DatabaseName) -> Contents:
         """Return a database of the copy; it shares with the one read before what did not change."""
         with (self._directory / f"{name}.db").open("rb") as stream:
             empty, entries = read_log(stream, name)
@@ -244,7 +246,7 @@ class OvnCopy:
 
 
 def copy_database(
-    cluster: Connection, name: Database, target: IO[bytes], *, cancel: Cancel | None = None
+    cluster: Cluster, name: DatabaseName, target: IO[bytes], *, cancel: Cancel | None = None
 ) -> None:
     """Write a database of a live or saved cluster as a standalone file. Raises ClusterError kinds, and CopyFailed for
     the file of a cluster member: its server would listen on the address in it, and connect to the others."""
@@ -294,7 +296,7 @@ class PodCopy(OvnCopy):
     Needs --allow-write; a person has agreed.
     """
 
-    def __init__(self, cluster: Connection, *, image: str = "", on_text: OnText = quiet) -> None:
+    def __init__(self, cluster: Cluster, *, image: str = "", on_text: OnText = quiet) -> None:
         super().__init__(cluster)
         self._objects = TemporaryObjects(cluster, "what-if", seconds=LIFE_SECONDS, on_text=on_text)
         self._image = image or ovn_image(cluster)
@@ -313,14 +315,16 @@ class PodCopy(OvnCopy):
         self._objects.create(PODS, pod_body(name, self._image, command, LIFE_SECONDS))
         wait_for_pods(Waiting(self._cluster, READY_SECONDS, self._cancel or Cancel()), [name])
         self._pod = PodRef(self._cluster.namespace, name, CONTAINER)
-        check(self._run("mkdir", "-m", "700", self._place))
+        require_success(self._run("mkdir", "-m", "700", self._place))
         for database in DATABASES:
             content = io.BytesIO()
             copy_database(self._cluster, database, content, cancel=self._cancel)
             size = f"count={content.tell()}"
             how = ("bs=64K", size, "iflag=count_bytes,fullblock", "status=none")
-            check(self._run("dd", f"of={self._place}/{database}.db", *how, stdin=content.getvalue()))
-        check(self._run("sh", "-c", _START, self._place))
+            require_success(
+                self._run("dd", f"of={self._place}/{database}.db", *how, stdin=content.getvalue())
+            )
+        require_success(self._run("sh", "-c", _START, self._place))
 
     def _end(self) -> None:
         if self._pod is not None:
@@ -347,20 +351,20 @@ class PodCopy(OvnCopy):
         # The size is given because before Kubernetes 1.30 the end of the input cannot be told.
         script = 'exec ovsdb-client transact unix:"$0"/db.sock "$(head -c "$1")"'
         results: list[Any] = json.loads(
-            check(self._run("sh", "-c", script, self._place, str(len(text)), stdin=text)).stdout
+            require_success(self._run("sh", "-c", script, self._place, str(len(text)), stdin=text)).stdout
         )
         return results
 
-    def database(self, name: Database) -> Contents:
+    def database(self, name: DatabaseName) -> Contents:
         """Return what a database of the copy holds now."""
         received = bytearray()
         where = f"unix:{self._place}/db.sock"
         words = ("ovsdb-client", "-t", "120", "backup", where, SCHEMA[name])
-        check(self._run(*words, on_stdout=received.extend, max_output=MAX_BYTES))
+        require_success(self._run(*words, on_stdout=received.extend, max_output=MAX_BYTES))
         return loads(bytes(received), tr("the copy of {database}", database=SCHEMA[name]))
 
 
-def ovn_image(cluster: Connection) -> str:
+def ovn_image(cluster: Cluster) -> str:
     """Return the image of ovn-central, which has ovn-northd. Raises CopyFailed when no such pod is there."""
     for pod in cluster.app_pods(CENTRAL):
         for container in pod.spec.get("containers") or []:

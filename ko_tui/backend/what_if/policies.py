@@ -8,10 +8,9 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint, pod_endpoints
-from ko_tui.backend.cluster.label_selectors import selector_words
-from ko_tui.backend.cluster.policies import selects
+from ko_tui.backend.cluster.label_selectors import format_selector, selector_matches
 from ko_tui.backend.source import NAMESPACES, NODES, PODS, SUBNETS
 from ko_tui.backend.what_if.manifests import ObjectManifest, UnsupportedChangeError, cannot_apply
 from ko_tui.backend.what_if.northbound import (
@@ -52,11 +51,11 @@ FAMILIES = (("IPv4", "ip4", "0.0.0.0/0"), ("IPv6", "ip6", "::/0"))
 class Workloads:
     """The pods and namespaces of a cluster, selected by their labels."""
 
-    def __init__(self, cluster: Connection, notes: list[str] | None = None) -> None:
+    def __init__(self, cluster: Cluster, notes: list[str] | None = None) -> None:
         self._cluster = cluster
         self._notes = [] if notes is None else notes  # on peers and names of ports that no pod has
         ask = lambda: [cluster.source.list(each).items for each in (PODS, NAMESPACES)]  # noqa: E731
-        self._pods, self._namespaces = cluster.answers.get("workloads", ask, max_age=10).value
+        self._pods, self._namespaces = cluster.cache.get("workloads", ask, max_age=10).value
 
     def pods(
         self, selector: Mapping[str, Any] | None, namespaces: Mapping[str, Any] | None, own: str = ""
@@ -65,9 +64,13 @@ class Workloads:
         names = (
             {own}
             if namespaces is None
-            else {n.name for n in self._namespaces if selects(namespaces, n.labels)}
+            else {n.name for n in self._namespaces if selector_matches(namespaces, n.labels)}
         )
-        pods = (pod for pod in self._pods if pod.namespace in names and selects(selector or {}, pod.labels))
+        pods = (
+            pod
+            for pod in self._pods
+            if pod.namespace in names and selector_matches(selector or {}, pod.labels)
+        )
         known = {end.key: (end, *end.attached) for end in self._cluster.inventory().endpoints}
         return [
             end for pod in pods for end in known.get(pod.key) or pod_endpoints(pod) if end.lsp and end.ips
@@ -76,7 +79,7 @@ class Workloads:
     def peers(self, selector: Any, namespaces: Any, own: str = "") -> list[Endpoint]:
         """Return as ``pods`` does, and note when there are none."""
         found = self.pods(selector, namespaces, own)
-        if not found and (labels := "; ".join(filter(None, map(selector_words, (selector, namespaces))))):
+        if not found and (labels := "; ".join(filter(None, map(format_selector, (selector, namespaces))))):
             self._notes.append(tr("A peer selects no pod ({labels}).", labels=labels))
         return found
 
@@ -105,7 +108,7 @@ class Workloads:
         return [
             str(address["address"])
             for node in self._cluster.source.list(NODES).items
-            if selects(selector, node.labels)
+            if selector_matches(selector, node.labels)
             for address in node.status.get("addresses") or []
             if address.get("type") == "InternalIP"
         ]
@@ -114,7 +117,7 @@ class Workloads:
 # -- NetworkPolicy --
 
 
-def put_network_policy(cluster: Connection, policy: ObjectManifest, to: NorthboundTransaction) -> None:
+def put_network_policy(cluster: Cluster, policy: ObjectManifest, to: NorthboundTransaction) -> None:
     """Write a NetworkPolicy, new or changed. Raises Unsupported."""
     if FOR_NETWORKS in policy.annotations and to.release >= (1, 16):
         raise cannot_apply(f"NetworkPolicy {policy.key}: metadata.annotations.{FOR_NETWORKS}")
@@ -181,7 +184,7 @@ def note_selected(
     policy: ObjectManifest, ends: Sequence[Endpoint], selector: Any, to: NorthboundTransaction
 ) -> None:
     """Note whom an object applies to, by a label selector or by addresses."""
-    labels = selector if isinstance(selector, str) else selector_words(selector)
+    labels = selector if isinstance(selector, str) else format_selector(selector)
     facts = {"thing": f"{policy.kind} {policy.key}", "count": len(ends), "labels": labels}
     names = [end.key for end in ends[:NAMED]] + ["..."] * (len(ends) > NAMED)
     none = "what_if.selects_none" if facts["labels"] else "what_if.no_pods"
@@ -223,7 +226,7 @@ def _is_lax(policy: ObjectManifest, to: NorthboundTransaction) -> bool:
 
 
 def _gateway_acls(
-    cluster: Connection,
+    cluster: Cluster,
     ends: Sequence[Endpoint],
     families: Sequence[tuple[str, str, str]],
     release: tuple[int, int],
@@ -302,7 +305,7 @@ def _port_matches(ports: Sequence[Mapping[str, Any]], workloads: Workloads, name
 # -- Policies of the whole cluster: AdminNetworkPolicy, BaselineAdminNetworkPolicy and ClusterNetworkPolicy --
 
 
-def put_admin_policy(cluster: Connection, policy: ObjectManifest, to: NorthboundTransaction) -> None:
+def put_admin_policy(cluster: Cluster, policy: ObjectManifest, to: NorthboundTransaction) -> None:
     """Write a policy of the whole cluster, new or changed. Raises Unsupported."""
     if to.release < TIERED:
         raise UnsupportedChangeError(tr("{kind} needs Kube-OVN 1.13 or later.", kind=policy.kind))
@@ -345,7 +348,7 @@ def put_admin_policy(cluster: Connection, policy: ObjectManifest, to: Northbound
     note_selected(policy, ends, selector, to)
 
 
-def _is_ignored(cluster: Connection) -> bool:
+def _is_ignored(cluster: Cluster) -> bool:
     """Return whether kube-ovn-controller runs without --enable-anp. A snapshot does not have its arguments."""
     containers = [
         c for pod in cluster.app_pods("kube-ovn-controller") for c in pod.spec.get("containers") or []

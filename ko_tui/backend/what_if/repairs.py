@@ -11,9 +11,13 @@ from typing import Any
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.endpoints import DEFAULT_VPC, Endpoint, networks, within
-from ko_tui.backend.cluster.policies import KINDS, WIDE, backends, content_of, selects
+from ko_tui.backend.cluster.addresses import in_networks, parse_networks
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.kinds import CLUSTER_POLICY_KINDS, KINDS
+from ko_tui.backend.cluster.label_selectors import selector_matches
+from ko_tui.backend.cluster.manifests import manifest_of
+from ko_tui.backend.cluster.services import slice_addresses
 from ko_tui.backend.diagnosis.cause import NAMESPACE_NAME, SIDES, Cause, Peer, Spec, is_peer, is_port
 from ko_tui.backend.inventory.whois import whose
 from ko_tui.backend.objects import KubeObject, Metadata
@@ -33,6 +37,7 @@ from ko_tui.backend.trace.lookup import find_destination, find_source, listed, o
 from ko_tui.backend.trace.plan import make_plan
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.backend.trace.whole import trace_whole_path
+from ko_tui.backend.views import DEFAULT_VPC
 from ko_tui.backend.what_if.edits import LABELS, Edit, owner_of
 from ko_tui.backend.what_if.limits import ObjectRefusedError
 from ko_tui.backend.what_if.manifests import ObjectManifest, UnsupportedChangeError
@@ -91,7 +96,7 @@ class Repair(Struct, frozen=True):
 
 
 def find_repairs(
-    cluster: Connection, copy: OvnCopy, request: TraceRequest, on_progress: OnProgress
+    cluster: Cluster, copy: OvnCopy, request: TraceRequest, on_progress: OnProgress
 ) -> tuple[Reach, list[Repair]]:
     """Return whether a connection works, and if not the repairs, those with the fewest side effects first,
     and last those that break a connection.
@@ -162,7 +167,7 @@ def _pinned(edits: Iterable[Edit], ends: Sequence[Endpoint]) -> list[str]:
     ]
 
 
-def _next_steps(cluster: Connection, request: TraceRequest) -> Sequence[str]:
+def _next_steps(cluster: Cluster, request: TraceRequest) -> Sequence[str]:
     """Return what a trace of the packet advises, without the step that leads here."""
     try:
         steps = trace_whole_path(cluster, None, make_plan(cluster, request)).whole.next_steps
@@ -201,7 +206,7 @@ def repairs_json(found: Reach, repairs: Sequence[Repair]) -> dict[str, Any]:
 def _repair_json(repair: Repair) -> dict[str, Any]:
     edits = repair.edits
     return {
-        "objects": [content_of(edit.kind, edit.changed, to_apply=True) for edit in edits if edit.creates],
+        "objects": [manifest_of(edit.kind, edit.changed, to_apply=True) for edit in edits if edit.creates],
         "patches": [edit.patch_json() for edit in edits if not (edit.creates or edit.remove)],
         "commands": [["nbctl", *edit.remove] for edit in edits if edit.remove],
         "exact": repair.exact,
@@ -214,7 +219,7 @@ def _repair_json(repair: Repair) -> dict[str, Any]:
 
 
 def _others(
-    cluster: Connection, result: NetworkComparison, source: Endpoint, wanted: Endpoint, request: TraceRequest
+    cluster: Cluster, result: NetworkComparison, source: Endpoint, wanted: Endpoint, request: TraceRequest
 ) -> dict[tuple[str, str], bool]:
     """Return the pairs that change beside the wanted connection, and whether they gain. With other ports it counts."""
     behind = endpoint_addresses(cluster) if wanted.kind == "service" else {}
@@ -364,7 +369,7 @@ def _way_in(case: Case) -> Iterator[Sequence[Edit]]:
     if end.lsp and unused:
         yield [_new("OvnFip", end.lsp, ovnEip=min(unused), ipName=end.lsp)]
     for subnet in _external(case, end.vpc).values() if end.lsp and not unused else ():
-        net = networks(subnet.spec["cidrBlock"])[0]
+        net = parse_networks(subnet.spec["cidrBlock"])[0]
         highest = (str(net[-number]) for number in range(2, min(net.num_addresses, 256)))
         for free in islice((ip for ip in highest if whose(case.state.cluster, ip).state == "free"), 1):
             spec = {"externalSubnet": subnet.name, "type": "nat", f"v{net.version}Ip": free}
@@ -381,21 +386,25 @@ def _peering(case: Case) -> Iterator[Sequence[Edit]]:
     """Yield the VPCs of both ends with a peering, and each with a route to the other end; none where they overlap."""
     ends = (case.source, case.destination)
     vpcs = case.all("Vpc")
-    overlap = any(one.overlaps(other) for one in networks(ends[0].cidr) for other in networks(ends[1].cidr))
+    overlap = any(
+        one.overlaps(other) for one in parse_networks(ends[0].cidr) for other in parse_networks(ends[1].cidr)
+    )
     if overlap or len(vpcs.keys() & {end.vpc for end in ends if end.ip(4)}) < 2:
         return
     sides = [(here.vpc, there.vpc) for here, there in (ends, ends[::-1])]
     peerings = ((name, each) for name in vpcs for each in vpcs[name].spec.get("vpcPeerings") or ())
     known = {(name, each["remoteVpc"]): each["localConnectIP"].split(",")[0] for name, each in peerings}
     free = next(f"169.254.{n}.0/30" for n in range(256) if f"169.254.{n}." not in str(known))
-    link = networks(known.get(sides[0]) or known.get(sides[1]) or free)[0]
+    link = parse_networks(known.get(sides[0]) or known.get(sides[1]) or free)[0]
     unused = (ip for host in link.hosts() if (ip := f"{host}/{link.prefixlen}") not in known.values())
     own = {side[0]: known.get(side) or next(unused) for side in sides}
     edits = []
     for (here, there), end in zip(sides, ends[::-1], strict=True):
         route = _route(end.ip(4), own[there])
         routes = vpcs[here].spec.get("staticRoutes") or ()
-        routed = any(r["nextHopIP"] == route["nextHopIP"] and within(end.ip(4), r["cidr"]) for r in routes)
+        routed = any(
+            r["nextHopIP"] == route["nextHopIP"] and in_networks(end.ip(4), r["cidr"]) for r in routes
+        )
         items = {} if routed else {"staticRoutes": route}
         if (here, there) not in known:
             items["vpcPeerings"] = {"remoteVpc": there, "localConnectIP": own[here]}
@@ -405,7 +414,7 @@ def _peering(case: Case) -> Iterator[Sequence[Edit]]:
     yield [edit for edit in edits if edit.changed.spec != edit.thing.spec]
 
 
-def _removal(cluster: Connection, thing: ObjectRef) -> Iterator[Edit]:
+def _removal(cluster: Cluster, thing: ObjectRef) -> Iterator[Edit]:
     """Yield the removal of a northbound row that was made by hand: those of Kube-OVN say whose they are."""
     rows = cluster.rows("nb", thing.kind, ("external_ids",), record=thing.uuid).value
     table, column = _HOLDERS[thing.kind]
@@ -417,7 +426,7 @@ def _removal(cluster: Connection, thing: ObjectRef) -> Iterator[Edit]:
             yield Edit(thing.kind, row, row, ("remove", table, str(holder["name"]), column, thing.uuid))
 
 
-def _labels(cluster: Connection, policy: KubeObject, cause: Cause) -> Iterator[Edit]:
+def _labels(cluster: Cluster, policy: KubeObject, cause: Cause) -> Iterator[Edit]:
     """Yield the pod at the other end with the labels that a rule for its packet asks for."""
     peer = cause.peer
     side = SIDES[cause.direction]
@@ -434,7 +443,7 @@ def _labels(cluster: Connection, policy: KubeObject, cause: Cause) -> Iterator[E
 # -- Fields of the spec of the object that refuses the packet, with other values --
 
 
-def _network_policy(cluster: Connection, policy: KubeObject, cause: Cause) -> Iterator[Spec]:
+def _network_policy(cluster: Cluster, policy: KubeObject, cause: Cause) -> Iterator[Spec]:
     """Yield the spec with the peer, or with the port, in a rule that has the other; then with a rule of its own."""
     peer = cause.peer
     way = cause.direction
@@ -455,7 +464,7 @@ def _network_policy(cluster: Connection, policy: KubeObject, cause: Cause) -> It
     yield {way: [*rules, {side: [own]} | ({"ports": [port]} if port else {})]}
 
 
-def _peer(cluster: Connection, peer: Peer, namespace: str) -> Spec:
+def _peer(cluster: Cluster, peer: Peer, namespace: str) -> Spec:
     """Return the peer of a NetworkPolicy that selects the workload of a pod; of anything else the address."""
     if peer.labels is None:
         return {"ipBlock": {"cidr": _network(peer.address)}}
@@ -492,7 +501,7 @@ def _workload_labels(labels: Mapping[str, str], pods: Sequence[Mapping[str, str]
     return names if names and same else shared
 
 
-def _admin_policy(cluster: Connection, policy: KubeObject, cause: Cause) -> Iterator[Spec]:
+def _admin_policy(cluster: Cluster, policy: KubeObject, cause: Cause) -> Iterator[Spec]:
     """Yield the spec with a first rule that leaves the packet to NetworkPolicies, or that allows it."""
     peer = cause.peer
     way = cause.direction
@@ -505,7 +514,7 @@ def _admin_policy(cluster: Connection, policy: KubeObject, cause: Cause) -> Iter
         yield {way: [{"action": action, **rule}, *(policy.spec.get(way) or [])]}
 
 
-def _security_group(_: Connection, group: KubeObject, cause: Cause) -> Iterator[Spec]:
+def _security_group(_: Cluster, group: KubeObject, cause: Cause) -> Iterator[Spec]:
     """Yield the spec with a rule for the address, after those that there are, then before them."""
     peer = cause.peer
     side = f"{cause.direction}Rules"
@@ -525,13 +534,13 @@ def _security_group(_: Connection, group: KubeObject, cause: Cause) -> Iterator[
         yield {side: [*rules, rule | ports]}
 
 
-def _subnet(_: Connection, subnet: KubeObject, cause: Cause) -> Iterator[Spec]:
+def _subnet(_: Cluster, subnet: KubeObject, cause: Cause) -> Iterator[Spec]:
     """Yield the spec of a private subnet that lets the other end in, or that of one whose ACLs allow the packet."""
     spec = subnet.spec
     peer = cause.peer
     match = _match(cause.peer, cause.direction, cause.target)
     if spec.get("private"):
-        inside = within(peer.address, str(spec.get("cidrBlock") or ""))
+        inside = in_networks(peer.address, str(spec.get("cidrBlock") or ""))
         other = cause.target if inside else peer.address
         yield {"allowSubnets": [*(spec.get("allowSubnets") or []), _network(other)]}
     if acls := spec.get("acls"):
@@ -541,7 +550,7 @@ def _subnet(_: Connection, subnet: KubeObject, cause: Cause) -> Iterator[Spec]:
         yield {"acls": [*acls, own]}
 
 
-def _vpc(_: Connection, vpc: KubeObject, cause: Cause) -> Iterator[Spec]:
+def _vpc(_: Cluster, vpc: KubeObject, cause: Cause) -> Iterator[Spec]:
     """Yield the spec with a policy route for the packet alone; then without each of the routes."""
     policies = vpc.spec.get("policyRoutes") or []
     if cause.peer.address and policies:
@@ -555,15 +564,15 @@ def _vpc(_: Connection, vpc: KubeObject, cause: Cause) -> Iterator[Spec]:
                 yield {field: [*routes[:number], *routes[number + 1 :]]}
 
 
-def _service(cluster: Connection, service: KubeObject, cause: Cause) -> Iterator[Spec]:
+def _service(cluster: Cluster, service: KubeObject, cause: Cause) -> Iterator[Spec]:
     """Yield the spec with a selector or a name of a port that pods have, where they have not; and with the port."""
     spec = service.spec
     pods = cluster.source.list(PODS, namespace=service.namespace).items
     selector = spec.get("selector") or {}
     ports = spec.get("ports") or []
     peer = cause.peer
-    chosen = [pod for pod in pods if selects({"matchLabels": selector}, pod.labels)]
-    if not selector and not backends(
+    chosen = [pod for pod in pods if selector_matches({"matchLabels": selector}, pod.labels)]
+    if not selector and not slice_addresses(
         listed(cluster, ENDPOINT_SLICES, namespace=service.namespace), service.name
     ):
         named = {name for pod in pods for name, value in pod.labels.items() if value == service.name}
@@ -591,9 +600,9 @@ _HOLDERS = {
     "Logical_Router_Static_Route": ("Logical_Router", "static_routes"),
 }
 """Table of a row -> the table and the column that have it."""
-_EDITS: dict[str, Callable[[Connection, KubeObject, Cause], Iterator[Spec]]] = {
+_EDITS: dict[str, Callable[[Cluster, KubeObject, Cause], Iterator[Spec]]] = {
     "NetworkPolicy": _network_policy,
-    **dict.fromkeys(dict(WIDE), _admin_policy),
+    **dict.fromkeys(dict(CLUSTER_POLICY_KINDS), _admin_policy),
     "SecurityGroup": _security_group,
     "Service": _service,
     "Subnet": _subnet,

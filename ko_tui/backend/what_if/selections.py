@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
-from ko_tui.backend.cluster.endpoints import networks
-from ko_tui.backend.cluster.label_selectors import selector_words
-from ko_tui.backend.cluster.policies import WIDE
+from ko_tui.backend.cluster.addresses import parse_networks
+from ko_tui.backend.cluster.kinds import CLUSTER_POLICY_KINDS
+from ko_tui.backend.cluster.label_selectors import format_selector
 from ko_tui.backend.diagnosis.cause import SIDES, Spec, policy_words
 from ko_tui.backend.what_if.edits import Edit
 from ko_tui.i18n import tr
@@ -39,7 +39,7 @@ def _subject(edit: Edit) -> Iterator[str]:
     spec = edit.changed.spec
     if _is_one_workload(spec.get("subject") or spec):
         return
-    if "subject" in spec or selector_words(spec.get("podSelector")):
+    if "subject" in spec or format_selector(spec.get("podSelector")):
         pods = policy_words(edit.kind, spec, edit.thing.namespace)[0].strip()
         yield tr("{name} applies to {pods}, including future pods.", name=str(edit), pods=pods)
     else:
@@ -62,9 +62,9 @@ def _added(old: Spec, new: Spec, field: str) -> list[Spec]:
 def _is_one_workload(peer: Spec) -> bool:
     """Return whether a peer or subject of a policy is one address, or pods with certain labels in one namespace."""
     if cidrs := [peer["ipBlock"]["cidr"]] if "ipBlock" in peer else peer.get("networks"):
-        return all(network.num_addresses == 1 for cidr in cidrs for network in networks(cidr))
+        return all(network.num_addresses == 1 for cidr in cidrs for network in parse_networks(cidr))
     pods = peer.get("pods") or peer
-    in_any_namespace = "namespaceSelector" in pods and not selector_words(pods["namespaceSelector"])
+    in_any_namespace = "namespaceSelector" in pods and not format_selector(pods["namespaceSelector"])
     return bool((pods.get("podSelector") or {}).get("matchLabels")) and not in_any_namespace
 
 
@@ -88,7 +88,7 @@ def _service(edit: Edit) -> Iterator[str]:
     """Yield the selector of a Service if it has lost a label."""
     selector = edit.changed.spec.get("selector") or {}
     if len(selector) < len(edit.thing.spec.get("selector") or {}):
-        labels = selector_words({"matchLabels": selector})
+        labels = format_selector({"matchLabels": selector})
         yield tr(
             "{name} then selects all pods with {labels}, including future pods.",
             name=str(edit),
@@ -98,7 +98,7 @@ def _service(edit: Edit) -> Iterator[str]:
 
 _RULES: dict[str, Callable[[Edit], Iterator[str]]] = {
     "NetworkPolicy": _policy,
-    **dict.fromkeys(dict(WIDE), _policy),
+    **dict.fromkeys(dict(CLUSTER_POLICY_KINDS), _policy),
     "Service": _service,
     "Subnet": _subnet,
     "Vpc": _vpc,

@@ -7,10 +7,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.endpoints import DEFAULT_VPC, addresses, pod_endpoints
-from ko_tui.backend.cluster.policies import KINDS, PORT_SETTINGS, host_of
+from ko_tui.backend.cluster.addresses import split_addresses
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.endpoints import pod_endpoints
+from ko_tui.backend.cluster.kinds import KINDS, PORT_SETTINGS
+from ko_tui.backend.cluster.services import host_of
 from ko_tui.backend.trace.lookup import listed
+from ko_tui.backend.views import DEFAULT_VPC
 from ko_tui.backend.what_if.manifests import ObjectManifest, cannot_apply
 from ko_tui.backend.what_if.networks import missing
 from ko_tui.backend.what_if.northbound import NorthboundTransaction
@@ -19,7 +22,7 @@ from ko_tui.backend.what_if.policies import Workloads, note_selected
 from ko_tui.ovn.packet import with_port
 
 
-def put_service(cluster: Connection, service: ObjectManifest, to: NorthboundTransaction) -> None:
+def put_service(cluster: Cluster, service: ObjectManifest, to: NorthboundTransaction) -> None:
     """Write the ports and endpoints of a Service with a selector. Raises Unsupported."""
     spec = service.spec
     workloads = Workloads(cluster, to.notes)
@@ -52,7 +55,7 @@ def put_service(cluster: Connection, service: ObjectManifest, to: NorthboundTran
             to.change("Load_Balancer", {"_uuid": balancer["_uuid"]}, {"vips": vips})
 
 
-def put_pod(cluster: Connection, pod: ObjectManifest, to: NorthboundTransaction) -> None:
+def put_pod(cluster: Cluster, pod: ObjectManifest, to: NorthboundTransaction) -> None:
     """Write what the annotations of a pod set in its ports. Raises Unsupported for another annotation of Kube-OVN."""
     changed = {name for name, _ in pod.old.annotations.items() ^ pod.annotations.items()}
     for end in pod_endpoints(pod.as_object()):
@@ -66,7 +69,7 @@ def put_pod(cluster: Connection, pod: ObjectManifest, to: NorthboundTransaction)
             ids |= {f"associated_sg_{name}": "true" for name in end.security_groups}
             ids["security_groups"] = "/".join(end.security_groups)
             allowed = [
-                " ".join((end.mac, *end.ips, *addresses(pod.annotations.get(f"{prefix}port_vips", ""))))
+                " ".join((end.mac, *end.ips, *split_addresses(pod.annotations.get(f"{prefix}port_vips", ""))))
             ]
             secured = allowed if pod.annotations.get(f"{prefix}port_security") == "true" else []
             to.change(
@@ -74,7 +77,7 @@ def put_pod(cluster: Connection, pod: ObjectManifest, to: NorthboundTransaction)
             )
 
 
-def affected_by(cluster: Connection, pod: ObjectManifest) -> Iterator[ObjectManifest]:
+def affected_by(cluster: Cluster, pod: ObjectManifest) -> Iterator[ObjectManifest]:
     """Yield the policies and Services that name a changed label of a pod, and the groups that it joins or leaves."""
     names = {name for name, _ in pod.old.labels.items() ^ pod.labels.items()}
     old, new = (

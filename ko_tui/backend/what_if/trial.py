@@ -6,9 +6,9 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing, contextmanager
 from typing import Any, NamedTuple
 
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.copied_source import ChangedObjects, CopiedSource
-from ko_tui.backend.cluster.policies import KINDS, WIDE
+from ko_tui.backend.cluster.kinds import CLUSTER_POLICY_KINDS, KINDS
 from ko_tui.backend.reach.comparison import NetworkComparison, OnProgress, comparable_endpoints, compare
 from ko_tui.backend.reach.network_state import NetworkState
 from ko_tui.backend.what_if.limits import ObjectRefusedError, check_by_server, check_fields, check_limits
@@ -34,7 +34,7 @@ from ko_tui.ovn.ovsdb.file import UNREADABLE
 from ko_tui.ovn.simulate.southbound import release_key, release_of
 from ko_tui.util.regex import regex
 
-OnChanged = Callable[[Connection], None]
+OnChanged = Callable[[Cluster], None]
 NEWEST = (99, 0)
 TIERS = (23, 6, 0)  # the first release of OVN that has tiers of ACLs, and the action pass
 _RELEASE = regex(r":v?(\d+)\.(\d+)\b")
@@ -54,14 +54,14 @@ class _Writer(NamedTuple):
     Of objects with ``fields`` only these may change.
     """
 
-    put: Callable[[Connection, ObjectManifest, NorthboundTransaction], None]
+    put: Callable[[Cluster, ObjectManifest, NorthboundTransaction], None]
     delete: Callable[[ObjectManifest, NorthboundTransaction], None] | None = None
     fields: Sequence[str] = ()
 
 
 WRITERS: dict[str, _Writer] = {
     "NetworkPolicy": _Writer(put_network_policy, delete_policy),
-    **dict.fromkeys(dict(WIDE), _Writer(put_admin_policy, delete_policy)),
+    **dict.fromkeys(dict(CLUSTER_POLICY_KINDS), _Writer(put_admin_policy, delete_policy)),
     "SecurityGroup": _Writer(put_security_group, delete_security_group),
     "Pod": _Writer(put_pod, fields=("labels",)),
     "Service": _Writer(put_service, fields=("ports", "selector", "sessionAffinity")),
@@ -75,7 +75,7 @@ WRITERS: dict[str, _Writer] = {
 
 
 def prepare_change(
-    cluster: Connection, copy: OvnCopy, manifests: Sequence[ObjectManifest], *, delete: bool = False
+    cluster: Cluster, copy: OvnCopy, manifests: Sequence[ObjectManifest], *, delete: bool = False
 ) -> Callable[[], AppliedChange]:
     """Return what does in a copy as ``kubectl apply`` of these objects, or with ``delete`` as ``kubectl delete``.
 
@@ -109,15 +109,15 @@ def prepare_change(
     def change() -> AppliedChange:
         objects = {(KINDS[m.kind], m.key): None if delete else m.as_object() for m in whole}
         source: Any = CopiedSource(cluster.source, {}, objects)
-        with closing(Connection(source, cluster.options)) as changed:
-            changed.answers.get("inventory", cluster.inventory)
+        with closing(Cluster(source, cluster.options)) as changed:
+            changed.cache.get("inventory", cluster.inventory)
             pods = (each for each in whole if each.kind == "Pod")
             affected = [as_applied(changed, each) for pod in pods for each in affected_by(changed, pod)]
             written = [note for manifest in (*whole, *affected) for note in write(changed, manifest)]
         copy.settle()
         return AppliedChange(objects, [*notes, *dict.fromkeys(written)], [error.what for error in refused])
 
-    def write(changed: Connection, manifest: ObjectManifest) -> list[str]:
+    def write(changed: Cluster, manifest: ObjectManifest) -> list[str]:
         put, remove, _ = WRITERS[manifest.kind]
         transaction = NorthboundTransaction(copy.database("nb"), release)
         with _readable([manifest]):
@@ -142,7 +142,7 @@ def prepare_change(
     return change
 
 
-def as_applied(cluster: Connection, manifest: ObjectManifest) -> ObjectManifest:
+def as_applied(cluster: Cluster, manifest: ObjectManifest) -> ObjectManifest:
     """Return an object as ``kubectl apply`` would leave it. Raises Unsupported."""
     fields = WRITERS[manifest.kind].fields
     with _readable([manifest]):
@@ -161,7 +161,7 @@ def _readable(manifests: Sequence[ObjectManifest]) -> Iterator[None]:
         raise cannot_apply(", ".join(f"{each.kind} {each.key}" for each in manifests)) from error
 
 
-def kube_ovn_release(cluster: Connection) -> tuple[int, int]:
+def kube_ovn_release(cluster: Cluster) -> tuple[int, int]:
     """Return the release of kube-ovn-controller as (1, 15), by its image; NEWEST when the image does not say."""
     for pod in cluster.app_pods("kube-ovn-controller"):
         for container in pod.spec.get("containers") or []:
@@ -171,7 +171,7 @@ def kube_ovn_release(cluster: Connection) -> tuple[int, int]:
 
 
 def try_change(
-    cluster: Connection,
+    cluster: Cluster,
     copy: OvnCopy,
     change: Callable[[], AppliedChange | None],
     on_progress: OnProgress,
@@ -203,7 +203,7 @@ def try_change(
         after.close()
 
 
-def _release_notes(cluster: Connection, used: str) -> list[str]:
+def _release_notes(cluster: Cluster, used: str) -> list[str]:
     """Return a note when another release of ovn-northd made the flows than the cluster's own."""
     rows = cluster.rows("sb", "SB_Global", ("options",)).value
     own = str((rows[0]["options"] or {}).get("northd_internal_version", "")).split("-")[0] if rows else ""

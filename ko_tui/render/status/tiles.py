@@ -22,12 +22,12 @@ from ko_tui.render.status.signs import RANKS, fitted, sign, signed, worst
 from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:
-    from ko_tui.backend.cluster.pods import Database
+    from ko_tui.backend.cluster.databases import DatabaseName
     from ko_tui.backend.operations.members import Member
     from ko_tui.backend.status.model import ChassisHealth, Health, NorthdHealth
 
 SUMMARY_ROWS = 3
-DATABASES: tuple[Database, ...] = ("nb", "sb")
+DATABASES: tuple[DatabaseName, ...] = ("nb", "sb")
 # Tile -> how the keys of its checks begin.
 _KEYS = {
     "databases": ("raft.", "database.", "storage.", "label.", "endpoint.", "central.", "restore.", "growth."),
@@ -96,7 +96,7 @@ def _last_election(health: Health, now: float) -> Line:
     return [(tr("elected {when}", when=when), "dim")]
 
 
-def _database(health: Health, database: Database) -> Line:
+def _database(health: Health, database: DatabaseName) -> Line:
     members = health.members.get(database, [])
     name = database.upper()
     if not members or is_unknown(members):
@@ -110,7 +110,7 @@ def _database(health: Health, database: Database) -> Line:
     return signed("ok" if well == len(members) else "warning", f"{name} {well}/{len(members)}", *leaders)
 
 
-def _member(database: Database, member: Member, width: int) -> Line:
+def _member(database: DatabaseName, member: Member, width: int) -> Line:
     name = f"{database.upper()} {short_name(member.pod)}"
     if member.unreached:
         return _row("unknown", name, tr("unknown"), width)

@@ -30,7 +30,7 @@ from ko_tui.widgets.prompt import PromptLine
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.runner import CommandRun
-    from ko_tui.backend.cluster.tools import ToolCall
+    from ko_tui.backend.cluster.tool_calls import ToolCall
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
 
@@ -339,9 +339,10 @@ class ConsoleScreen(OpenLineScreen):
         watching = self.last.startswith(f"{WATCH} ")
 
         def question(session: Session, cancel: Cancel) -> CommandRun | ToolCall:
-            from ko_tui.backend.cluster.tools import prepare, run_tool
+            from ko_tui.backend.cluster.tool_calls import prepare_call
+            from ko_tui.backend.cluster.tools import run_tool
 
-            call = prepare(words, session.options.mode)
+            call = prepare_call(words, session.options.mode)
             if call.decision.writes and watching:
                 raise UsageError(tr("Only read-only commands can be repeated."))
             if call.decision.writes and not confirmed:
@@ -468,7 +469,8 @@ class ConsoleScreen(OpenLineScreen):
 
 
 def _bridges(session: Session, cancel: Cancel, node: str) -> list[str]:
-    from ko_tui.backend.cluster.tools import prepare, run_tool
+    from ko_tui.backend.cluster.tool_calls import prepare_call
+    from ko_tui.backend.cluster.tools import run_tool
 
-    run = run_tool(session, prepare(["vsctl", node, "list-br"]), cancel=cancel)
+    run = run_tool(session, prepare_call(["vsctl", node, "list-br"]), cancel=cancel)
     return run.stdout.split() if run.exit_code == 0 else []

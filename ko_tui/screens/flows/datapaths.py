@@ -21,8 +21,8 @@ from ko_tui.widgets.panel import Panel
 from ko_tui.widgets.side_pane import Words
 
 if TYPE_CHECKING:
-    from ko_tui.backend.cluster.connection import Answer
-    from ko_tui.backend.cluster.pods import Leader
+    from ko_tui.backend.cluster.cache import Cached
+    from ko_tui.backend.cluster.leader import DatabaseLeader
     from ko_tui.backend.flows.logical import Datapath
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
@@ -97,10 +97,10 @@ class PipelineScreen(TableScreen["Datapath"]):
         matching = self.matching[datapath.uuid]
         return f"{matching:,}" if count is None else tr("{count:,} of {total:,}", count=matching, total=count)
 
-    def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> Answer[list[Datapath]]:
+    def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> Cached[list[Datapath]]:
         return session.datapaths(refresh=fresh)
 
-    def arrived(self, answer: Answer[list[Datapath]]) -> None:
+    def arrived(self, answer: Cached[list[Datapath]]) -> None:
         from ko_tui.backend.flows.logical import flow_counts
 
         self.table.show(answer.value)
@@ -118,7 +118,7 @@ class PipelineScreen(TableScreen["Datapath"]):
             self._pending = ""
             self.apply_args(words)
 
-    def _counted(self, answer: Answer[dict[str, int]]) -> None:
+    def _counted(self, answer: Cached[dict[str, int]]) -> None:
         self.counts = answer.value
         self.table.show(self.table.rows)
         self.count_text = tr(
@@ -212,7 +212,7 @@ class PipelineScreen(TableScreen["Datapath"]):
 
 def _has_all_flows(session: Session) -> bool:
     """Return whether all flows can be searched without a request."""
-    return not session.live or session.answers.recent(("flows", ""), FLOWS_AGE) is not None
+    return not session.live or session.cache.recent(("flows", ""), FLOWS_AGE) is not None
 
 
 def sbctl_command(session: Session | None, *words: str) -> list[str]:
@@ -224,5 +224,5 @@ def sbctl_command(session: Session | None, *words: str) -> list[str]:
         return []
     if not session.live:
         return [f"# read from {session.info.label}; on the cluster it would be", shlex.join(argv)]
-    leader: Answer[Leader] | None = session.answers.peek(("leader", "sb"))
+    leader: Cached[DatabaseLeader] | None = session.cache.peek(("leader", "sb"))
     return [kubectl_line(leader.value.pod, argv) if leader is not None else shlex.join(argv)]

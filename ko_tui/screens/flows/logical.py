@@ -184,7 +184,7 @@ class FilteredFlowsScreen(BaseScreen):
     def _others(self) -> list[Datapath]:
         """Return the other switches and routers of the pods that the filter names."""
         names = self._subjects.get(self._text, Subjects()).datapaths - {self.datapath.name}
-        listed = self.session.answers.peek("datapaths") if self.session is not None else None
+        listed = self.session.cache.peek("datapaths") if self.session is not None else None
         return [other for other in listed.value if other.name in names] if listed is not None else []
 
     def keep_table(self) -> None:

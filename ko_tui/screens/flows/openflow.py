@@ -23,7 +23,8 @@ from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.side_pane import SidePane
 
 if TYPE_CHECKING:
-    from ko_tui.backend.cluster.endpoints import Endpoint, Inventory
+    from ko_tui.backend.cluster.endpoints import Endpoint
+    from ko_tui.backend.cluster.inventory import Inventory
     from ko_tui.backend.flows.openflow import NodeFlows
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel

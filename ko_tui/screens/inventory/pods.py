@@ -45,8 +45,9 @@ from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.side_pane import SidePane
 
 if TYPE_CHECKING:
-    from ko_tui.backend.cluster.endpoints import Endpoint, Inventory
-    from ko_tui.backend.cluster.inventory_updates import InventoryNews
+    from ko_tui.backend.cluster.endpoints import Endpoint
+    from ko_tui.backend.cluster.inventory import Inventory
+    from ko_tui.backend.cluster.inventory_updates import InventoryEvent
     from ko_tui.backend.finding import Finding
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
@@ -82,7 +83,9 @@ def parts_of(endpoint: Endpoint) -> list[str]:
 
 def part_lines(part: str, endpoint: Endpoint, session: Session, _cancel: Cancel) -> Sequence[Line]:
     """Return a part of the details. Raises KoError when the cluster does not give it."""
-    from ko_tui.backend.cluster import policies
+    from ko_tui.backend.cluster.pod_annotations import describe_annotations
+    from ko_tui.backend.cluster.related_objects import backends_of, services_of
+    from ko_tui.backend.cluster.switch_ports import interface_of
     from ko_tui.backend.inventory.whois import policies_of
     from ko_tui.backend.source import NODES, PODS
 
@@ -93,18 +96,18 @@ def part_lines(part: str, endpoint: Endpoint, session: Session, _cancel: Cancel)
         checks = pod_network(session, endpoint).checks
         return report_lines(checks, UNFOLDED, well=True, in_order=True)
     if part == "detail-backends":
-        backends = policies.backends_of(session, endpoint)
+        backends = backends_of(session, endpoint)
         return related_lines(backends, N_("No backends: connections are refused."))
     if part == "detail-services":
-        return related_lines(policies.services_of(session, endpoint), N_("No Service selects it."))
+        return related_lines(services_of(session, endpoint), N_("No Service selects it."))
     if part == "detail-policies":
         return related_lines(policies_of(session, endpoint), N_("No policy selects it."))
     if part == "detail-interface":
-        return interface_lines(policies.interface_of(session, endpoint), endpoint.node)
+        return interface_lines(interface_of(session, endpoint), endpoint.node)
     if part == "detail-annotations":
         kind = NODES if endpoint.kind == "node" else PODS
         manifest = session.source.get(kind, "" if kind is NODES else endpoint.namespace, endpoint.name)
-        return annotation_lines(policies.annotation_words(manifest.annotations, endpoint.provider))
+        return annotation_lines(describe_annotations(manifest.annotations, endpoint.provider))
     if part == "detail-port":
         rows = session.rows("nb", "Logical_Switch_Port", where=(f'name="{endpoint.lsp}"',))
         missing = tr("Not in the NB database: Kube-OVN has not created the port.")
@@ -205,7 +208,7 @@ class InventoryChanged(Message):
     """News of the inventory that is followed; ``cancel`` is that of its thread."""
 
     cancel: Cancel
-    news: InventoryNews
+    news: InventoryEvent
 
 
 class InventoryUpdates:
@@ -272,7 +275,7 @@ class InventoryUpdates:
         else:
             self._not_watched(news)
 
-    def _not_watched(self, news: InventoryNews) -> None:
+    def _not_watched(self, news: InventoryEvent) -> None:
         """Tell why the changes of one kind are not shown."""
         error = news.error
         self.unwatched[news.what] = error.what if error is not None else ""
@@ -304,9 +307,9 @@ def _natural(endpoint: Endpoint) -> tuple[int, str]:
 
 
 def _group(endpoint: Endpoint) -> str:
-    from ko_tui.backend.cluster.endpoints import object_of
+    from ko_tui.backend.cluster.inventory import object_id
 
-    return object_of(endpoint)
+    return object_id(endpoint)
 
 
 # -- Commands that show the same in a shell --
@@ -507,10 +510,10 @@ class PodsScreen(EndpointListScreen):
             self.state_reader.read("ports")
         self.had(self._count(), inventory.taken_at)
         if not inventory.complete or inventory.problems:
-            from ko_tui.backend.cluster.endpoints import incomplete
+            from ko_tui.backend.cluster.inventory import describe_incomplete
 
             self.told_of_list = True
-            self.tell(incomplete(inventory), "warn")
+            self.tell(describe_incomplete(inventory), "warn")
         else:
             if self.told_of_list:
                 self.tell("")

@@ -247,9 +247,9 @@ class OperationsScreen(TableScreen["Operation"]):
         self.had(tr("{count} checks", count=len(self.checks)) if self.checks else words)
 
     def _failed(self, error: KoError) -> None:
-        from ko_tui.backend.source import ExecCancelled
+        from ko_tui.backend.source import ExecCancelledError
 
-        if isinstance(error, ExecCancelled):
+        if isinstance(error, ExecCancelledError):
             self.words.append(f"Stopped: {error.what}")
             self._draw()
             self.tell(tr("Stopped."), "warn")

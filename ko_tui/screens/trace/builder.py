@@ -41,7 +41,8 @@ from ko_tui.widgets.panel import Panel
 from ko_tui.widgets.side_pane import SidePane
 
 if TYPE_CHECKING:
-    from ko_tui.backend.cluster.endpoints import Endpoint, Inventory
+    from ko_tui.backend.cluster.endpoints import Endpoint
+    from ko_tui.backend.cluster.inventory import Inventory
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
     from ko_tui.backend.trace.model import TraceResult

@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.policies import pods_behind
-from ko_tui.backend.cluster.unasked import unasked
+from ko_tui.backend.cluster.background import background_work
+from ko_tui.backend.cluster.services import backend_pods
 from ko_tui.backend.trace.preview import adapt_plan, can_adapt, trace_by_flows
 from ko_tui.i18n import N_
 from ko_tui.render.trace.plan import problem_lines, waiting_lines
@@ -95,11 +95,11 @@ class Previewer:
         self._show_lines(problem_lines(error))
 
 
-@unasked()
+@background_work()
 def _make_preview(request: TraceRequest, last: Preview | None, session: Session, cancel: Cancel) -> Preview:
     if last is None:
         plan = session.preview(request)
-        backends: Sequence[str] = [*pods_behind(session, plan.destination).values()]
+        backends: Sequence[str] = [*backend_pods(session, plan.destination).values()]
     else:
         plan = adapt_plan(session, last.plan, request)
         backends = last.backends

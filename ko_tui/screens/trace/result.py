@@ -227,7 +227,7 @@ class TraceScreen(TracedPacketScreen):
         request = self.result.plan.request
 
         def question(session: Session, cancel: Cancel) -> TraceResult:
-            session.answers.renew()
+            session.cache.renew()
             return session.trace(session.plan(request), cancel=cancel)
 
         def renewed(result: TraceResult) -> None:

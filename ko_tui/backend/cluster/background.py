@@ -1,7 +1,4 @@
-"""Mark work that ko-tui does by itself, such as what an open screen refreshes.
-
-Such work sends no packet into the network, and does not repeat a read that has overloaded a database.
-"""
+"""Background."""
 
 from __future__ import annotations
 
@@ -9,19 +6,19 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 
-_unasked = ContextVar("unasked", default=False)
+_background = ContextVar("unasked", default=False)
 
 
 @contextmanager
-def unasked() -> Iterator[None]:
+def background_work() -> Iterator[None]:
     """Mark what runs within, in this thread and in those of ``ask_all``. Also a decorator, but not for generators."""
-    token = _unasked.set(True)
+    token = _background.set(True)
     try:
         yield
     finally:
-        _unasked.reset(token)
+        _background.reset(token)
 
 
-def is_unasked() -> bool:
+def is_background_work() -> bool:
     """Return whether this code runs within :func:`unasked`."""
-    return _unasked.get()
+    return _background.get()

@@ -1,0 +1,56 @@
+"""Tool errors."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from ko_tui.backend.cluster.runner import CommandRun
+from ko_tui.errors import ClusterError
+from ko_tui.i18n import N_, tr
+from ko_tui.ovn.output.cluster_status import STUCK, daemon_of, gave_up
+from ko_tui.util.regex import regex
+
+if TYPE_CHECKING:
+    pass
+_NOT_LEADER = regex(r"database connection failed|not cluster leader|connection to database lost")
+
+
+class ToolFailedError(ClusterError):
+    """An OVN or OVS tool ended with an error."""
+
+    title = N_("The command failed in the pod")
+
+
+def refused_by_follower(run: CommandRun) -> bool:
+    """Return whether an OVN tool failed because its server does not lead, or went away."""
+    return run.exit_code not in (0, None) and _NOT_LEADER.search(run.stderr) is not None
+
+
+def require_success(run: CommandRun) -> CommandRun:
+    """Return the run if its command succeeded. Raises ToolFailedError with the tool's last line."""
+    if run.exit_code == 0:
+        return run
+    if gave_up(run.stderr):
+        tool = "ovs-ofctl" if run.tool == "sh" else run.tool  # the only script runs that one (DROPPING)
+        raise ToolFailedError(
+            tr(
+                "{daemon} did not respond to {tool} in {pod}: {stuck}.",
+                daemon=daemon_of(tool),
+                tool=tool,
+                pod=run.pod,
+                stuck=STUCK,
+            ),
+            tr("See ko-tui status and the log of that pod. To retry by hand: {run}", run=run.kubectl()),
+            title=tr("No response in time"),
+        )
+    lines = (run.stderr.strip() or run.stdout.strip()).splitlines()
+    raise ToolFailedError(
+        tr(
+            "{tool} in {pod} ended with status {status}: {lines}",
+            tool=run.tool,
+            pod=run.pod,
+            status=run.exit_code,
+            lines=lines[-1] if lines else tr("no message"),
+        ),
+        tr("Try it by hand: {run}", run=run.kubectl()),
+    )

@@ -1,0 +1,10 @@
+"""Modes."""
+
+from __future__ import annotations
+
+from typing import Literal
+
+Mode = Literal["read-only", "strict", "allow-write"]
+READ_ONLY: Mode = "read-only"
+STRICT: Mode = "strict"
+ALLOW_WRITE: Mode = "allow-write"

@@ -1,0 +1,84 @@
+"""Permissions."""
+
+from __future__ import annotations
+
+from concurrent.futures import ThreadPoolExecutor
+
+from msgspec import Struct
+
+from ko_tui.backend.source import (
+    CRDS,
+    DAEMONSETS,
+    DEPLOYMENTS,
+    NODES,
+    PODS,
+    SERVICES,
+    SUBNETS,
+    Resource,
+    Source,
+)
+from ko_tui.errors import KoError
+
+# -- The permissions of the current user, as the API server reports them --
+
+
+class Permission(Struct, frozen=True):
+    """One permission. ``feature`` is what needs it; ``needed`` is False when only writing actions use it."""
+
+    feature: str
+    verb: str
+    resource: Resource
+    subresource: str = ""
+    in_namespace: bool = False
+    needed: bool = True
+
+    def __str__(self) -> str:
+        name = self.resource.plural + (f"/{self.subresource}" if self.subresource else "")
+        return f"{self.verb} {name}" + (f".{self.resource.group}" if self.resource.group else "")
+
+
+PERMISSIONS: tuple[Permission, ...] = (
+    Permission("pods", "list", PODS),
+    Permission("pods", "watch", PODS),
+    Permission("nodes", "list", NODES),
+    Permission("services", "list", SERVICES),
+    Permission("subnets", "list", SUBNETS),
+    Permission("kinds", "list", CRDS),
+    Permission("workloads", "list", DAEMONSETS, in_namespace=True),
+    Permission("commands in pods", "get", PODS, "exec", in_namespace=True),
+    Permission("commands in pods", "create", PODS, "exec", in_namespace=True),
+    Permission("logs", "get", PODS, "log", in_namespace=True),
+    Permission("reload", "delete", PODS, in_namespace=True, needed=False),
+    Permission("reload", "patch", DAEMONSETS, in_namespace=True, needed=False),
+    Permission("perf and diagnose", "create", PODS, in_namespace=True, needed=False),
+    Permission("perf and diagnose", "create", SERVICES, in_namespace=True, needed=False),
+    Permission("perf and diagnose", "delete", SERVICES, in_namespace=True, needed=False),
+    Permission("perf and diagnose", "create", DAEMONSETS, in_namespace=True, needed=False),
+    Permission("perf and diagnose", "delete", DAEMONSETS, in_namespace=True, needed=False),
+    Permission("restore", "patch", DEPLOYMENTS, "scale", in_namespace=True, needed=False),
+)
+
+
+class PermissionCheck(Struct, frozen=True):
+    """Whether a permission is granted. ``allowed`` is None when that is unknown; ``problem`` is then the reason."""
+
+    permission: Permission
+    allowed: bool | None
+    problem: str = ""
+
+
+def check_permissions(source: Source, namespace: str) -> list[PermissionCheck]:
+    """Return the answer for each of PERMISSIONS, requested concurrently. An error becomes the answer's ``problem``."""
+
+    def ask(permission: Permission) -> PermissionCheck:
+        where = namespace if permission.in_namespace else ""
+        try:
+            allowed = source.may(
+                permission.verb, permission.resource, namespace=where, subresource=permission.subresource
+            )
+        except KoError as error:
+            return PermissionCheck(permission, None, f"{error.title}: {error.what}")
+        return PermissionCheck(permission, allowed)
+
+    with ThreadPoolExecutor(8, thread_name_prefix="preflight") as pool:
+        return list(pool.map(ask, PERMISSIONS))
