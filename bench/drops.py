@@ -12,7 +12,7 @@ from threading import Thread
 from typing import Any
 
 from bench._terminal import Pty
-from ko_tui.backend.drops.counters import Drops, look, read_node
+from ko_tui.backend.drops.counters import DropReport, read_drop_counters, read_node
 from ko_tui.backend.kube.client import LiveSource
 from ko_tui.backend.kube.kubeconfig import load
 from ko_tui.backend.session import Session, SessionOptions, open_session
@@ -41,14 +41,14 @@ def names(session: Session, lab: RunningLab) -> None:
     """Send packets of each kind; how many are named correctly within SECONDS of the last one?"""
     count, slowest = 0, 0.0
     for kind in KINDS:
-        before = look(session)
+        before = read_drop_counters(session)
         send(lab.cluster, kind)
         began = time.perf_counter()
         found = 0
 
-        def seen(kind: Kind = kind, before: Drops = before) -> bool:
+        def seen(kind: Kind = kind, before: DropReport = before) -> bool:
             nonlocal found
-            found = min(PACKETS, named(look(session, before), kind))
+            found = min(PACKETS, named(read_drop_counters(session, before), kind))
             return found == PACKETS
 
         with contextlib.suppress(LabFailed):
@@ -188,9 +188,9 @@ def many_nodes(recorded: str) -> None:
         session = Session(
             LiveSource(load(str(lab.kubeconfig), {}).target("admin", None), environment={}), SessionOptions()
         )
-        known = look(session)
+        known = read_drop_counters(session)
         began = time.perf_counter()
-        drops = look(session, known)
+        drops = read_drop_counters(session, known)
         took = time.perf_counter() - began
         session.close()
     read = drops.nodes - len(drops.failed)

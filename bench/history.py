@@ -54,8 +54,9 @@ def _flow(datapath: str, number: int) -> dict[str, Any]:
 
 def main() -> None:
     """Seconds of `when` and `changes`, megabytes of memory, and the part of a log that is sent."""
-    from ko_tui.backend.history.connection_history import fate
-    from ko_tui.backend.history.database_log import Past, changes_since
+    from ko_tui.backend.database_log.changes import changes_since
+    from ko_tui.backend.database_log.log import DatabaseLog
+    from ko_tui.backend.history.connection_history import connection_history
     from ko_tui.backend.session import SessionOptions, open_session
     from ko_tui.backend.trace.request import parse_words
     from ko_tui.ovn.ovsdb.file import loads
@@ -85,9 +86,9 @@ def main() -> None:
     began = time.process_time()
     for name, content in logs.items():
         session.answers.get(
-            ("history", name), partial(lambda *of: Past(read_history(*of)), io.BytesIO(content), name)
+            ("history", name), partial(lambda *of: DatabaseLog(read_history(*of)), io.BytesIO(content), name)
         )
-    fate(session, parse_words(["default/client", "default/server", "tcp", "80"]))
+    connection_history(session, parse_words(["default/client", "default/server", "tcp", "80"]))
     _report("history_when_s", time.process_time() - began, 3)
     began = time.process_time()
     changes_since(session)

@@ -15,9 +15,10 @@ from ko_tui.backend.cluster.unasked import unasked
 from ko_tui.backend.source import Cancel, Source
 
 if TYPE_CHECKING:
-    from ko_tui.backend.flows.logical import Datapath
+    from ko_tui.backend.flows.logical import DatapathInfo
     from ko_tui.backend.reach.connectivity import ConnectivityResult
-    from ko_tui.backend.trace.model import DatapathTrace, TracePlan, TraceResult, WayBack
+    from ko_tui.backend.trace.model import TracePlan, TraceResult, WayBack
+    from ko_tui.backend.trace.ofproto_model import DatapathTrace
     from ko_tui.backend.trace.request import TraceRequest, View
     from ko_tui.ovn.explain.model import ObjectRef
     from ko_tui.ovn.output.lflow_list import FlowStore
@@ -95,11 +96,11 @@ class Session(Connection):
 
     def objects(self, uuids: Sequence[str], *, cancel: Cancel | None = None) -> dict[str, ObjectRef]:
         """Return the object behind each logical flow that has one, by the flow's UUID (first eight digits)."""
-        from ko_tui.backend.flows.logical import flow_objects
+        from ko_tui.backend.flows.owners import flow_objects
 
         return flow_objects(self, uuids, cancel=cancel)
 
-    def datapaths(self, *, refresh: bool = False) -> Answer[list[Datapath]]:
+    def datapaths(self, *, refresh: bool = False) -> Answer[list[DatapathInfo]]:
         """Return every logical switch and router."""
         from ko_tui.backend.flows.logical import datapaths
 

@@ -13,7 +13,7 @@ from ko_tui.i18n import N_, tr
 from ko_tui.util.escaping import json_text, visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.drops.sampling import AclSample
+    from ko_tui.backend.drops.acl_samples import AclSample
     from ko_tui.backend.session import Session
 
 SUMMARY = """Show which ACL and NetworkPolicy a sample comes from (decode), or list the samples of a node as they come
@@ -27,7 +27,7 @@ OPTIONS = {
 
 
 def run(args: argparse.Namespace) -> int:
-    from ko_tui.backend.drops.sampling import decode_acl_sample, listen_to_acls
+    from ko_tui.backend.drops.acl_samples import decode_acl_sample, listen_to_acls
 
     if args.action == "decode":
         if not args.number:

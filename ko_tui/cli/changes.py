@@ -21,16 +21,19 @@ OPTIONS = {
 
 
 def run(args: argparse.Namespace) -> int:
-    from ko_tui.backend.history.connection_history import effect
-    from ko_tui.backend.history.database_log import changes_since, in_namespace, present
+    from ko_tui.backend.database_log.changes import changes_since, in_namespace
+    from ko_tui.backend.database_log.times import cluster_time
+    from ko_tui.backend.history.effect import change_effect
     from ko_tui.cli.output import print_result
-    from ko_tui.render.changes import changes_json, changes_lines
+    from ko_tui.render.history import changes_json, changes_lines
 
     with opened(args) as session, cancelled_by_signals("stopping") as cancel:
         found, past = changes_since(session, args.since, args.object, everything=args.all, cancel=cancel)
         found.listed = in_namespace(found.listed, args.namespace)
-        now = present(session)
-        effects = [effect(session, change, cancel=cancel) for change in found.listed] if args.effects else []
+        now = cluster_time(session)
+        effects = (
+            [change_effect(session, change, cancel=cancel) for change in found.listed] if args.effects else []
+        )
     print_result(
         args.json,
         lambda: changes_json(found, past, effects),

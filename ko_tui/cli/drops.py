@@ -18,8 +18,8 @@ from ko_tui.util.escaping import json_text, visible
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from ko_tui.backend.drops.counters import Drops
-    from ko_tui.backend.drops.sampling import DroppedPacket
+    from ko_tui.backend.drops.counters import DropReport
+    from ko_tui.backend.drops.packets import DroppedPacket
 
 SUMMARY = """Count dropped packets on every node, and name the rule and the object behind each drop. Without --once or
 --for the table is refreshed until Ctrl-C. Exit status 0: no drops; 1: drops; 3: a node could not be read. Routine
@@ -45,7 +45,7 @@ def run(args: argparse.Namespace) -> int:
         return run_packets(args)
     if args.node:
         raise UsageError(tr("--node needs --packets."), tr("Without --packets all nodes are read."))
-    from ko_tui.backend.drops.counters import look
+    from ko_tui.backend.drops.counters import read_drop_counters
 
     if args.once and args.span:
         raise UsageError(
@@ -61,13 +61,13 @@ def run(args: argparse.Namespace) -> int:
         refuse_saved(args, "drops --for")
     args.once = args.once or bool(args.snapshot or args.demo)  # nothing changes there
     with opened(args) as session, cancelled_by_signals("stopping") as cancel:
-        found = look(session, cancel=cancel)
+        found = read_drop_counters(session, cancel=cancel)
         if span:
             cancel.wait(found.taken_at + span - now())
-            found = look(session, found)
+            found = read_drop_counters(session, found)
         show(found, args)
         while not (args.once or span or cancel.wait(args.interval)):
-            found = look(session, found, cancel=cancel)
+            found = read_drop_counters(session, found, cancel=cancel)
             if not cancel.cancelled:
                 show(found, args)
     return status(found)
@@ -84,14 +84,14 @@ def seconds(text: str) -> float:
     return span
 
 
-def status(drops: Drops) -> int:
+def status(drops: DropReport) -> int:
     """Return the exit status for monitors: 0 no drops, 1 drops, 3 not everything was read."""
     if any(drop.packets if drops.seconds is None else drop.new for drop in drops.rows if not drop.routine):
         return 1
     return 3 if drops.failed or drops.unnamed else 0
 
 
-def show(drops: Drops, args: argparse.Namespace) -> None:
+def show(drops: DropReport, args: argparse.Namespace) -> None:
     """Print one look; on a terminal it takes the place of the one before."""
     from ko_tui.cli.output import print_lines, terminal_size
     from ko_tui.render.drops import drops_lines
@@ -114,7 +114,7 @@ def show(drops: Drops, args: argparse.Namespace) -> None:
 
 def run_packets(args: argparse.Namespace) -> int:
     """List dropped packets as they come, until Ctrl-C or for the time of --for."""
-    from ko_tui.backend.drops.sampling import MAX_SECONDS, watch_packets
+    from ko_tui.backend.drops.sampling import MAX_SECONDS, sample_dropped_packets
     from ko_tui.backend.operations.temporary_objects import plan_sampling
     from ko_tui.render.drops import PacketLines
 
@@ -144,7 +144,7 @@ def run_packets(args: argparse.Namespace) -> int:
             sys.stdout.flush()
 
         with cancelled_by_signals("stopping; the configuration is being restored") as cancel:
-            watched = watch_packets(
+            watched = sample_dropped_packets(
                 session, plan, cancel=cancel, on_packets=put, on_text=note, seconds=int(span) or 1
             )
     for node, why in watched.failed.items():

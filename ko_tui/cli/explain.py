@@ -185,10 +185,10 @@ def _text(text: str, args: argparse.Namespace, version: OvnVersion | None) -> in
 
     known = Known(version, width=layout_width())
     if args.demo or args.snapshot:
-        from ko_tui.backend.flows.logical import known_of
+        from ko_tui.backend.flows.text_names import resolve_names
 
         with opened(args) as session:
-            release, names, objects = known_of(session, text)
+            release, names, objects = resolve_names(session, text)
         known = Known(version or release, names, objects, known.width)
     explained = explain_outputs(text, known)
     for _, _, explanation in explained:

@@ -49,7 +49,7 @@ def trace_to_follow(session: Session, request: TraceRequest, cancel: Cancel) -> 
 
 
 def run(args: argparse.Namespace) -> int:
-    from ko_tui.backend.follow.packets import follow, need_sender
+    from ko_tui.backend.follow.packets import follow, require_sender_in_cluster
     from ko_tui.backend.trace.request import check_request, parse_words
     from ko_tui.cli.output import print_result
     from ko_tui.render.follow import follow_lines
@@ -68,7 +68,7 @@ def run(args: argparse.Namespace) -> int:
     with opened(args) as session, cancelled_by_signals("stopping") as cancel:
         result = trace_to_follow(session, replace(request, namespace=session.default_namespace), cancel)
         if args.probe:
-            need_sender(result)
+            require_sender_in_cluster(result)
             effect = tr("Sends a few packets as {source}.", source=result.plan.source.key)
             confirm(effect, target=result.plan.source.key, given=args.yes)
         seconds = args.span or None

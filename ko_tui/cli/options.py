@@ -174,14 +174,17 @@ def opened(args: argparse.Namespace) -> Iterator[Session]:
     try:
         with interruptible(session):
             if getattr(args, "at", ""):
-                from ko_tui.backend.history.connection_history import session_at
-                from ko_tui.backend.history.database_log import both_pasts, present
-                from ko_tui.render.changes import clock_notes, moment_text
+                from ko_tui.backend.database_log.log import read_database_logs
+                from ko_tui.backend.database_log.times import cluster_time
+                from ko_tui.backend.history.past_state import cluster_at
+                from ko_tui.render.history import clock_notes, moment_text
 
-                with closing(session_at(session, args.at)) as earlier:
+                with closing(cluster_at(session, args.at)) as earlier:
                     text = N_("--at {time}: OVN databases of that time, Kubernetes objects of now")
-                    note(tr(text, time=moment_text(present(earlier), time.time())))
-                    for doubt in {text: None for past in both_pasts(earlier) for text in clock_notes(past)}:
+                    note(tr(text, time=moment_text(cluster_time(earlier), time.time())))
+                    for doubt in {
+                        text: None for past in read_database_logs(earlier) for text in clock_notes(past)
+                    }:
                         note(doubt)
                     yield earlier
             else:

@@ -13,6 +13,9 @@ from typing import IO
 
 from ko_tui.backend.capture import pcap
 from ko_tui.backend.capture import tcpdump as capture
+from ko_tui.backend.capture.decode import EndpointPacket
+from ko_tui.backend.capture.merger import PacketMerger
+from ko_tui.backend.capture.packet_text import hexdump, time_of_day
 from ko_tui.cli.messages import note
 from ko_tui.cli.options import Options, opened, refuse_saved, refuse_strict
 from ko_tui.cli.signals import cancelled_by_signals
@@ -36,14 +39,14 @@ class Lines:
         self._hex = hexadecimal
         self._first = self._last = 0.0
 
-    def put(self, seen: pcap.Seen) -> None:
+    def put(self, seen: EndpointPacket) -> None:
         """Print it, at once."""
         lines = [self.line_of(seen)]
         if self._hex:
-            lines += [f"    {row}" for row in pcap.hexdump(seen.packet.content)]
+            lines += [f"    {row}" for row in hexdump(seen.packet.content)]
         print("\n".join(visible(line) for line in lines), flush=True)
 
-    def line_of(self, seen: pcap.Seen) -> str:
+    def line_of(self, seen: EndpointPacket) -> str:
         """The packet without its bytes."""
         packet = seen.packet
         parts = [self._time(packet.time)]
@@ -67,9 +70,9 @@ class Lines:
             case "since":
                 return f"{seconds - self._first:.6f}"
             case "date":
-                return f"{time.strftime('%Y-%m-%d', time.localtime(seconds))} {pcap.clock(seconds)}"
+                return f"{time.strftime('%Y-%m-%d', time.localtime(seconds))} {time_of_day(seconds)}"
             case _:
-                return pcap.clock(seconds)
+                return time_of_day(seconds)
 
     def close(self) -> None:
         """Nothing is held back."""
@@ -85,7 +88,7 @@ class PcapOut:
 
         self._pcap = pcap.PcapWriter(write)
 
-    def put(self, seen: pcap.Seen) -> None:
+    def put(self, seen: EndpointPacket) -> None:
         self._pcap.put(seen.packet)
 
     def close(self) -> None:
@@ -234,7 +237,7 @@ def run(args: argparse.Namespace) -> int:
     if args.write and not piped:
         check_free(Path(args.write), force=args.force)
     many = bool(args.also)
-    order = capture.Interleaved(1 + len(args.also))
+    order = PacketMerger(1 + len(args.also))
     out = PcapOut(sys.stdout.buffer) if piped else Lines(many, args.time, args.macs, args.hex)
     with opened(args) as session:
         namespace = session.default_namespace
@@ -257,11 +260,11 @@ def run(args: argparse.Namespace) -> int:
                 )
             )
 
-        def say(packets: Sequence[pcap.Seen]) -> None:
+        def say(packets: Sequence[EndpointPacket]) -> None:
             for due in packets:
                 out.put(due)
 
-        def show(seen: pcap.Seen) -> None:
+        def show(seen: EndpointPacket) -> None:
             say(order.put(seen) if many else [seen])
 
         with cancelled_by_signals("stopping") as cancel, _now_and_then(lambda: say(order.due())):

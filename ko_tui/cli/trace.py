@@ -19,7 +19,8 @@ from ko_tui.util.escaping import visible
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.connection import Connection
     from ko_tui.backend.session import Session
-    from ko_tui.backend.trace.model import DatapathTrace, TracePlan, TraceResult, WayBack
+    from ko_tui.backend.trace.model import TracePlan, TraceResult, WayBack
+    from ko_tui.backend.trace.ofproto_model import DatapathTrace
     from ko_tui.backend.trace.request import Setting, TraceRequest
 
 

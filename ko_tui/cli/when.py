@@ -18,19 +18,19 @@ OPTIONS = {
 
 
 def run(args: argparse.Namespace) -> int:
-    from ko_tui.backend.history.connection_history import fate
-    from ko_tui.backend.history.database_log import present
+    from ko_tui.backend.database_log.times import cluster_time
+    from ko_tui.backend.history.connection_history import connection_history
     from ko_tui.backend.trace.request import parse_words
     from ko_tui.cli.output import exit_status, print_result
-    from ko_tui.render.changes import fate_json, fate_lines, moment_text
+    from ko_tui.render.history import connection_history_lines, fate_json, moment_text
     from ko_tui.render.lines import BLANK
     from ko_tui.render.trace import two_traces_lines
 
     with opened(args) as session, cancelled_by_signals("stopping") as cancel:
         request = parse_words(args.words, namespace=session.default_namespace)
-        found = fate(session, request, cancel=cancel)
-        now = present(session)
-    lines = fate_lines(found, now)
+        found = connection_history(session, request, cancel=cancel)
+        now = cluster_time(session)
+    lines = connection_history_lines(found, now)
     lasting = [turn for turn in found.turns if not turn.brief]
     if args.compare and len(lasting) > 1 and (new := lasting[0]).result and (old := lasting[1]).result:
         times = (moment_text(old.time, now), moment_text(new.time, now))

@@ -32,8 +32,9 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
     from ko_tui.backend.cluster.endpoints import Endpoint
-    from ko_tui.backend.drops.counters import Drop, DropDetails, Drops
-    from ko_tui.backend.drops.sampling import DroppedPacket
+    from ko_tui.backend.drops.counters import DropReport, RuleDrops
+    from ko_tui.backend.drops.details import DropDetails
+    from ko_tui.backend.drops.packets import DroppedPacket
 
 HEADINGS = ("RATE", N_("TOTAL"), "NODE", N_("WHERE"), "RULE", N_("OBJECT"), "AGE")
 PODS = 8  # that are named
@@ -41,7 +42,7 @@ NODES = 3
 NUMBERS = 2  # columns that are aligned at the right
 
 
-def rate_text(drop: Drop) -> str:
+def rate_text(drop: RuleDrops) -> str:
     """Packets a second since the last look; "" when there was none."""
     if drop.per_second is None:
         return ""
@@ -50,7 +51,7 @@ def rate_text(drop: Drop) -> str:
     )
 
 
-def since_text(drop: Drop) -> str:
+def since_text(drop: RuleDrops) -> str:
     """For how long the total has been counted, as kubectl writes an age; "" when the switch does not tell."""
     if not drop.seconds:
         return ""
@@ -60,12 +61,12 @@ def since_text(drop: Drop) -> str:
     return f"{drop.seconds:.0f}s"
 
 
-def drop_tone(drop: Drop) -> Tone:
+def drop_tone(drop: RuleDrops) -> Tone:
     """Red for what drops now, dim for what every network drops."""
     return "dim" if drop.routine else "bad" if drop.new else ""
 
 
-def cells(drop: Drop) -> tuple[str, ...]:
+def cells(drop: RuleDrops) -> tuple[str, ...]:
     """The columns of a drop."""
     return (
         rate_text(drop),
@@ -78,7 +79,7 @@ def cells(drop: Drop) -> tuple[str, ...]:
     )
 
 
-def drop_lines(drop: Drop, details: DropDetails | None, rows: Iterable[Drop] = ()) -> list[Line]:
+def drop_lines(drop: RuleDrops, details: DropDetails | None, rows: Iterable[RuleDrops] = ()) -> list[Line]:
     """Return the details of a drop: counters, the total of its rule among ``rows``, what it allows, and its flow."""
     counted = tr(plural(drop.packets, "{count:,} packet", "{count:,} packets"))
     if drop.bytes:
@@ -114,12 +115,12 @@ def drop_lines(drop: Drop, details: DropDetails | None, rows: Iterable[Drop] = (
     ]
 
 
-def _rule(drop: Drop) -> str:
+def _rule(drop: RuleDrops) -> str:
     """Return the name of a rule, which its counters of all nodes and pods have in common."""
     return drop.rule if not drop.owner or drop.owner.kind in ("Node", "Pod") else drop.object or drop.rule
 
 
-def top_rule(rows: Iterable[Drop]) -> str:
+def top_rule(rows: Iterable[RuleDrops]) -> str:
     """Return which rule has dropped the most packets in total; "" when there is only one."""
     rules = [[*alike] for _, alike in groupby(sorted(rows, key=_rule), _rule)]
     if len(rules) < 2:
@@ -155,7 +156,7 @@ def packet_lines(packet: DroppedPacket, details: DropDetails | None) -> list[Lin
     ]
 
 
-def drops_lines(drops: Drops, *, everything: bool = False, new_only: bool = False) -> list[Line]:
+def drops_lines(drops: DropReport, *, everything: bool = False, new_only: bool = False) -> list[Line]:
     """A summary, what is missing, and the table. Routine drops are only counted without ``everything``.
 
     With ``new_only`` rules that have dropped nothing since the last look are left out.
@@ -180,7 +181,7 @@ def drops_lines(drops: Drops, *, everything: bool = False, new_only: bool = Fals
     return lines
 
 
-def summary_line(drops: Drops) -> Line:
+def summary_line(drops: DropReport) -> Line:
     """How many packets were dropped, and where."""
     if drops.nodes and len(drops.failed) == drops.nodes:
         return [(tr("None of {count:,} nodes could be read", count=drops.nodes), "bad")]
@@ -205,9 +206,9 @@ MOST_WIDTH = 48  # of a column of names
 
 def _time(packet: DroppedPacket) -> str:
     """Return the node's time in the zone of this machine."""
-    from ko_tui.backend.capture.pcap import clock
+    from ko_tui.backend.capture.packet_text import time_of_day
 
-    return clock(packet.time)[:12]
+    return time_of_day(packet.time)[:12]
 
 
 PACKET_CELLS: tuple[Callable[[DroppedPacket], str], ...] = (

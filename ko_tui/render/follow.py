@@ -15,14 +15,14 @@ from ko_tui.render.lines import BLANK, Line, Piece, glyphs, padded, spaced, text
 from ko_tui.util.escaping import one_line, visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.follow.model import Followed, Loss, Place
+    from ko_tui.backend.follow.model import CapturePoint, Loss, PathCapture
 
 NEARLY_ALL = 0.9  # a capture may miss one of ten packets
 _NONE = tr("No packets from {source} to {target} in {seconds:.0f} s.")
 _NAMES = {"tunnel": tr("tunnel"), "outside": tr("physical network")}
 
 
-def follow_lines(ways: Sequence[Followed]) -> list[Line]:
+def follow_lines(ways: Sequence[PathCapture]) -> list[Line]:
     """Each way, those with a loss first: what became of the packets, and the places with their counts."""
     lines: list[Line] = []
     for way in sorted(ways, key=lambda way: way.loss is None):
@@ -40,7 +40,7 @@ def follow_lines(ways: Sequence[Followed]) -> list[Line]:
     return lines
 
 
-def count_lines(ways: Sequence[Followed]) -> list[Line]:
+def count_lines(ways: Sequence[PathCapture]) -> list[Line]:
     """The places of each way with what was counted so far."""
     source, target = _ends(ways[0])
     text = tr("Counting the packets from {source} to {target}.", source=source, target=target)
@@ -50,7 +50,7 @@ def count_lines(ways: Sequence[Followed]) -> list[Line]:
     return lines
 
 
-def verdict_lines(way: Followed) -> list[Line]:
+def verdict_lines(way: PathCapture) -> list[Line]:
     """What became of the packets, why, and what to do next."""
     g = glyphs()
     if way.loss is not None:
@@ -62,7 +62,7 @@ def verdict_lines(way: Followed) -> list[Line]:
     return lines + text_lines(step, indent=f" {g.arrow} ")
 
 
-def _arrival_lines(way: Followed) -> list[Line]:
+def _arrival_lines(way: PathCapture) -> list[Line]:
     """Return how many packets arrive, by the counts of the table. Only nearly all of them get a tick."""
     g = glyphs()
     count = arrived_count(way)
@@ -85,7 +85,7 @@ def _arrival_lines(way: Followed) -> list[Line]:
     return lines
 
 
-def _not_seen(way: Followed) -> tuple[str, str]:
+def _not_seen(way: PathCapture) -> tuple[str, str]:
     """Return why no packets were seen to arrive, or that they were refused, and the next step."""
     source, target = _ends(way)
     ends: dict[str, object] = {"source": source, "target": target, "seconds": way.seconds}
@@ -127,7 +127,7 @@ def _not_seen(way: Followed) -> tuple[str, str]:
     )
 
 
-def _loss_lines(way: Followed, loss: Loss) -> list[Line]:
+def _loss_lines(way: PathCapture, loss: Loss) -> list[Line]:
     g = glyphs()
     source, target = _ends(way)
     ends = {
@@ -151,7 +151,7 @@ def _loss_lines(way: Followed, loss: Loss) -> list[Line]:
     return lines + text_lines(loss.next_step, indent=f" {g.arrow} ")
 
 
-def _ends(way: Followed) -> tuple[str, str]:
+def _ends(way: PathCapture) -> tuple[str, str]:
     """Return source and destination as they are shown."""
     last = way.places[-1]
     is_pod = last.kind == "pod" and len(way.places) > 1
@@ -160,7 +160,7 @@ def _ends(way: Followed) -> tuple[str, str]:
     return way.result.plan.packet.ip_src if first.kind == "outside" else place_name(first), target
 
 
-def place_lines(way: Followed) -> list[Line]:
+def place_lines(way: PathCapture) -> list[Line]:
     """A line for each place, below its node's name, with the packets seen in both directions."""
     if not way.requests:
         return []
@@ -187,6 +187,6 @@ def place_lines(way: Followed) -> list[Line]:
     return lines
 
 
-def place_name(place: Place) -> str:
+def place_name(place: CapturePoint) -> str:
     """Return the name of a place as it is shown."""
     return tr(_NAMES[place.kind]) if place.kind in _NAMES else place.name

@@ -11,8 +11,8 @@ from ko_tui.render.lines import BLANK, Line, Tone, glyphs, points, section, spac
 from ko_tui.util.escaping import one_line, visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.trace.model import DatapathTrace, NodePass, Step
-    from ko_tui.backend.trace.ofproto import Count
+    from ko_tui.backend.trace.ofproto_counts import FlowCount
+    from ko_tui.backend.trace.ofproto_model import DatapathTrace, NodePass, TableLookup
 
 
 _FITS: dict[str, tuple[str, Tone]] = {
@@ -64,7 +64,7 @@ def _quiet(count: int) -> list[Line]:
     return text_lines(tr("   {count} tables without effect", count=count) if count else "", tone="dim")
 
 
-def _lookup(step: Step) -> list[Line]:
+def _lookup(step: TableLookup) -> list[Line]:
     """One table of a pass: its flow, and how that fits the logical trace."""
     rule = step.rule
     what = (
@@ -84,7 +84,9 @@ def _lookup(step: Step) -> list[Line]:
     return lines + text_lines(step.why, tone="warn", indent="       ")
 
 
-def step_lines(trace: DatapathTrace, part: NodePass, step: Step, count: Count | None = None) -> list[Line]:
+def step_lines(
+    trace: DatapathTrace, part: NodePass, step: TableLookup, count: FlowCount | None = None
+) -> list[Line]:
     """All that is known of one lookup."""
     rule = step.rule
     place = tr(
@@ -129,7 +131,7 @@ def step_lines(trace: DatapathTrace, part: NodePass, step: Step, count: Count | 
     return lines + section(tr("Then"), _rule_lines(step))
 
 
-def _rule_lines(step: Step) -> Iterator[Line]:
+def _rule_lines(step: TableLookup) -> Iterator[Line]:
     g = glyphs()
     for line in step.rule.lines:
         if line.startswith("->"):

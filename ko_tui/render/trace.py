@@ -19,9 +19,9 @@ from ko_tui.ovn.explain.rail import make_rail
 from ko_tui.ovn.explain.symbolic_packet import UNKNOWN, register_bits
 from ko_tui.ovn.explain.verdict import main_outcome
 from ko_tui.ovn.packet import DEFAULT_TTL, TCP_SYN, Protocol
-from ko_tui.render.changes import moment_text
 from ko_tui.render.flow import behind_lines, clause_lines, purpose_lines, rule_lines, sentence_lines
 from ko_tui.render.highlight import code_line, highlight
+from ko_tui.render.history import moment_text
 from ko_tui.render.lines import (
     BLANK,
     Line,

@@ -699,10 +699,10 @@ class BaseScreen(AskingScreen):
         width = self.size.width - FRAME
 
         def question(session: Session, _cancel: Cancel) -> tuple[list[Line], Mapping[str, ObjectRef]]:
-            from ko_tui.backend.flows.logical import known_of
+            from ko_tui.backend.flows.text_names import resolve_names
             from ko_tui.render.explanation import Known, explained_lines
 
-            known = Known(*known_of(session, text), width)
+            known = Known(*resolve_names(session, text), width)
             return explained_lines(text, known), known.objects
 
         def explained(answer: tuple[list[Line], Mapping[str, ObjectRef]]) -> None:
@@ -743,9 +743,9 @@ class BaseScreen(AskingScreen):
         """Show the OVN databases of an earlier time on all screens."""
 
         def question(session: Session, cancel: Cancel) -> Session:
-            from ko_tui.backend.history.connection_history import session_at
+            from ko_tui.backend.history.past_state import cluster_at
 
-            return session_at(self.ko.session_holder.present or session, words, cancel=cancel)
+            return cluster_at(self.ko.session_holder.present or session, words, cancel=cancel)
 
         self.ask("at", question, self.ko.change_time, label=tr("reading the log of the databases"))
 

@@ -26,8 +26,8 @@ from ko_tui.widgets.line_view import LineView, TextView
 from ko_tui.widgets.panel import ListPanel, Panel
 
 if TYPE_CHECKING:
-    from ko_tui.backend.capture.pcap import Seen
-    from ko_tui.backend.capture.tcpdump import Interleaved
+    from ko_tui.backend.capture.decode import EndpointPacket
+    from ko_tui.backend.capture.merger import PacketMerger
     from ko_tui.backend.cluster.endpoints import Inventory
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
@@ -68,10 +68,12 @@ class CaptureScreen(FormScreen):
     def __init__(self) -> None:
         super().__init__()
         self.seen = 0
-        self._packets: dict[int, Seen] = {}  # by the number of their line
-        self._order: Interleaved | None = None
+        self._packets: dict[int, EndpointPacket] = {}  # by the number of their line
+        self._order: PacketMerger | None = None
         self._commands: list[str] = []  # as lines for a shell, put there by the capture's thread
-        self._arrived: deque[Seen | str] = deque()  # filled by the capture's thread: packets and notes
+        self._arrived: deque[EndpointPacket | str] = (
+            deque()
+        )  # filled by the capture's thread: packets and notes
         self._capture: BackgroundTask | None = None  # once stopped, it still reports what became of its file
 
     def body(self) -> Iterable[Widget]:
@@ -201,7 +203,8 @@ class CaptureScreen(FormScreen):
         self.view.focus()
 
         def question(session: Session, cancel: Cancel) -> list[str]:
-            from ko_tui.backend.capture.tcpdump import CaptureRequest, Interleaved, capture, check_filter
+            from ko_tui.backend.capture.merger import PacketMerger
+            from ko_tui.backend.capture.tcpdump import CaptureRequest, capture, check_filter
             from ko_tui.backend.trace.lookup import find_endpoint
             from ko_tui.util.files import check_free
 
@@ -213,7 +216,7 @@ class CaptureScreen(FormScreen):
                 endpoints, check_filter(values["filter"].split()), count, seconds, file=values["file"]
             )
             if len(endpoints) > 1:
-                self._order = Interleaved(len(endpoints))
+                self._order = PacketMerger(len(endpoints))
             return capture(
                 session,
                 request,
@@ -230,7 +233,7 @@ class CaptureScreen(FormScreen):
     def _show_arrived(self, over: bool = False) -> None:
         """Show what has arrived, packets of several captures in the order of their time; all of it when ``over``."""
         over = over or self._capture is None or self._capture.done.is_set()
-        due: list[Seen] = []
+        due: list[EndpointPacket] = []
         for _ in range(len(self._arrived)):
             item = self._arrived.popleft()
             if isinstance(item, str):
@@ -245,7 +248,7 @@ class CaptureScreen(FormScreen):
         if over:
             self._timer.pause()
 
-    def _show(self, packets: Sequence[Seen]) -> None:
+    def _show(self, packets: Sequence[EndpointPacket]) -> None:
         if not packets:
             return
         lines: list[str] = []
@@ -314,11 +317,11 @@ class CaptureScreen(FormScreen):
         if seen is None:
             self.tell(tr("Select a packet first, or press a to start a capture."), "warn")
             return
-        from ko_tui.backend.capture.pcap import details
+        from ko_tui.backend.capture.packet_text import packet_details
         from ko_tui.screens.text import TextScreen
 
         self.app.push_screen(
-            TextScreen("capture", tr("packet"), "\n".join(map(tr, details(seen).split("\n"))))
+            TextScreen("capture", tr("packet"), "\n".join(map(tr, packet_details(seen).split("\n"))))
         )
 
     async def action_trace(self) -> None:
@@ -327,7 +330,7 @@ class CaptureScreen(FormScreen):
         if seen is None:
             self.tell(tr("Select a packet first, or press a to start a capture."), "warn")
             return
-        from ko_tui.backend.capture.pcap import traced_as
+        from ko_tui.backend.capture.packet_text import trace_line
         from ko_tui.ovn.packet import split_port
 
         address = split_port(seen.decoded.source)[0]
@@ -336,7 +339,7 @@ class CaptureScreen(FormScreen):
             self.tell(
                 tr("The source {address} does not belong to a pod, VM or node.", address=address), "warn"
             )
-        elif not (line := traced_as(seen, sender.key)):
+        elif not (line := trace_line(seen, sender.key)):
             self.tell(tr("{protocol} packets cannot be traced.", protocol=seen.decoded.protocol), "warn")
         else:
             await self.visit("trace", line)
@@ -346,11 +349,10 @@ class CaptureScreen(FormScreen):
         return [*self._commands, comment] if self._commands else []
 
 
-def _line(seen: Seen, many: bool) -> str:
-    from ko_tui.backend.capture.pcap import clock
+def _line(seen: EndpointPacket, many: bool) -> str:
 
     place = f"{seen.endpoint.key}: " if many else ""
-    return f"{clock(seen.packet.time)} {place}{seen.decoded.line()}"
+    return f"{time_of_day(seen.packet.time)} {place}{seen.decoded.line()}"
 
 
 def coloured(line: str) -> Line:

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 from textual.widget import Widget
 
 from ko_tui.i18n import N_, join, plural, tr
-from ko_tui.render import changes as render
+from ko_tui.render import history as render
 from ko_tui.render.lines import Line, plain, text_lines
 from ko_tui.render.trace import trace_lines
 from ko_tui.screens.base import BaseScreen
@@ -22,8 +22,8 @@ from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.side_pane import SidePane
 
 if TYPE_CHECKING:
-    from ko_tui.backend.history.connection_history import Fate, Turn
-    from ko_tui.backend.history.database_log import Past
+    from ko_tui.backend.database_log.log import DatabaseLog
+    from ko_tui.backend.history.connection_history import ConnectionHistory, StateChange
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
     from ko_tui.backend.trace.request import TraceRequest
@@ -81,7 +81,7 @@ class ChangesScreen(DetailsScreen["Change"]):
         self.since = ""
         self.namespace = ""
         self.mode = "pods" if about else self.mode
-        self.found: tuple[Changes, Past, float] | None = None
+        self.found: tuple[Changes, DatabaseLog, float] | None = None
         self.everything = False
         self._effects: dict[tuple[int, int], list[Line]] = {}
 
@@ -131,16 +131,17 @@ class ChangesScreen(DetailsScreen["Change"]):
         else:
             await super().action_back()
 
-    def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> tuple[Changes, Past, float]:
-        from ko_tui.backend.history.database_log import changes_since, in_namespace, present
+    def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> tuple[Changes, DatabaseLog, float]:
+        from ko_tui.backend.database_log.changes import changes_since, in_namespace
+        from ko_tui.backend.database_log.times import cluster_time
 
         found, past = changes_since(
             session, self.since, self.about, everything=self.everything, cancel=cancel
         )
         found.listed = in_namespace(found.listed, self.namespace)
-        return found, past, present(session)
+        return found, past, cluster_time(session)
 
-    def arrived(self, answer: tuple[Changes, Past, float]) -> None:
+    def arrived(self, answer: tuple[Changes, DatabaseLog, float]) -> None:
         self.found = answer
         found, past, now = answer
         self.table.empty = N_("No changes.")
@@ -153,7 +154,7 @@ class ChangesScreen(DetailsScreen["Change"]):
         self.query_one(ListPanel).set_titles(NEWEST_FIRST, tr(":at TIME shows the cluster as it was"))
         self.show_details()
         self.guide("changes")
-        if doubts := render.origin(past, now)[1:]:
+        if doubts := render.origin_notes(past, now)[1:]:
             self.tell(join(" ", doubts), "warn")
 
     def show_details(self) -> None:
@@ -166,9 +167,9 @@ class ChangesScreen(DetailsScreen["Change"]):
         self.pane.show_titled(render.detail_lines(change, self.found[2]) + more, stay=True)
 
         def question(session: Session, cancel: Cancel) -> Comparison | None:
-            from ko_tui.backend.history.connection_history import effect
+            from ko_tui.backend.history.effect import change_effect
 
-            return effect(session, change, cancel=cancel)
+            return change_effect(session, change, cancel=cancel)
 
         def arrived(answer: Comparison | None) -> None:
             self._effects[key] = render.effect_lines(answer)
@@ -191,7 +192,7 @@ class ChangesScreen(DetailsScreen["Change"]):
         return [f"ko-tui changes {self._words()}".strip()]
 
 
-class HistoryScreen(DetailsScreen["Turn"]):
+class HistoryScreen(DetailsScreen["StateChange"]):
     """A line for each verdict that a connection had, and the trace of that time in the pane."""
 
     mode = "trace"
@@ -210,7 +211,7 @@ class HistoryScreen(DetailsScreen["Turn"]):
         self.now = 0.0
 
     def body(self) -> Iterable[Widget]:
-        verdict: Column[Turn] = Column(
+        verdict: Column[StateChange] = Column(
             N_("VERDICT"), lambda t: tr(t.text), lambda t: render.TONES[t.works], 20, 120, is_answer=True
         )
         yield from self.panes(
@@ -222,25 +223,25 @@ class HistoryScreen(DetailsScreen["Turn"]):
     def hints(self) -> Sequence[tuple[str, str]]:
         return super().hints() or (("left", tr("earlier")), ("right", tr("later")))
 
-    def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> tuple[Fate, float]:
-        from ko_tui.backend.history.connection_history import fate
-        from ko_tui.backend.history.database_log import present
+    def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> tuple[ConnectionHistory, float]:
+        from ko_tui.backend.database_log.times import cluster_time
+        from ko_tui.backend.history.connection_history import connection_history
 
-        return fate(session, self.request, cancel=cancel), present(session)
+        return connection_history(session, self.request, cancel=cancel), cluster_time(session)
 
-    def arrived(self, answer: tuple[Fate, float]) -> None:
+    def arrived(self, answer: tuple[ConnectionHistory, float]) -> None:
         found, self.now = answer
         self.table.show(found.turns)
         self.pane.display = True
-        self.had(plain(render.fate_lines(found, self.now)[0]).rstrip(".。"))
-        self.tell(join(" ", render.origin(found.past, self.now)))
+        self.had(plain(render.connection_history_lines(found, self.now)[0]).rstrip(".。"))
+        self.tell(join(" ", render.origin_notes(found.past, self.now)))
         self.show_details()
 
     def show_details(self) -> None:
         if (turn := self.table.current) is not None:
             width = self.app.size.width - 4 if self.is_stacked else self.app.size.width * 2 // 5 - 5
             trace = trace_lines(turn.result.whole, width) if turn.result else []
-            self.pane.show(render.turn_lines(turn, self.now) + trace)
+            self.pane.show(render.state_change_lines(turn, self.now) + trace)
 
     def on_resize(self) -> None:
         self.show_details()

@@ -279,11 +279,11 @@ class ConsoleScreen(OpenLineScreen):
         width = self.view.size.width
 
         def question(session: Session, _cancel: Cancel) -> list[Line]:
-            from ko_tui.backend.flows.logical import known_of
+            from ko_tui.backend.flows.text_names import resolve_names
             from ko_tui.render.explanation import Known, explained_lines
 
             text = "\n".join(printed)
-            return explained_lines(text, Known(*known_of(session, text), width), command)
+            return explained_lines(text, Known(*resolve_names(session, text), width), command)
 
         self.ask("explain", question, partial(self._explained, printed), label=tr("explaining"))
 

@@ -10,8 +10,9 @@ from ko_tui.screens.base import BaseScreen
 if TYPE_CHECKING:
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
-    from ko_tui.backend.trace.model import DatapathTrace, TraceResult
-    from ko_tui.backend.trace.ofproto import LiveCounts
+    from ko_tui.backend.trace.model import TraceResult
+    from ko_tui.backend.trace.ofproto_counts import LiveCounts
+    from ko_tui.backend.trace.ofproto_model import DatapathTrace
 
 
 class CountingScreen(BaseScreen):
@@ -42,7 +43,7 @@ class CountingScreen(BaseScreen):
         before = self.counted
 
         def question(session: Session, cancel: Cancel) -> LiveCounts:
-            from ko_tui.backend.trace.ofproto import live_counts
+            from ko_tui.backend.trace.ofproto_counts import live_counts
 
             return live_counts(session, datapath, before, cancel=cancel)
 

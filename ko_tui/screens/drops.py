@@ -31,8 +31,10 @@ from ko_tui.widgets.line_table import Column, LineTable, haystack_of
 from ko_tui.widgets.side_pane import SidePane
 
 if TYPE_CHECKING:
-    from ko_tui.backend.drops.counters import Drop, DropDetails, Drops
-    from ko_tui.backend.drops.sampling import DroppedPacket, Watched
+    from ko_tui.backend.drops.counters import DropReport, RuleDrops
+    from ko_tui.backend.drops.details import DropDetails
+    from ko_tui.backend.drops.packets import DroppedPacket
+    from ko_tui.backend.drops.sampling import SamplingSummary
     from ko_tui.backend.operations.temporary_objects import SamplingPlan
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
@@ -77,7 +79,7 @@ class RuleScreen(DetailsScreen[Row]):
             return
 
         def question(session: Session, _cancel: Cancel) -> DropDetails:
-            from ko_tui.backend.drops.counters import drop_details
+            from ko_tui.backend.drops.details import drop_details
 
             return drop_details(session, cookie, owner)
 
@@ -88,7 +90,7 @@ class RuleScreen(DetailsScreen[Row]):
         self.ask("details", question, arrived)
 
 
-class DropsScreen(RuleScreen["Drop"]):
+class DropsScreen(RuleScreen["RuleDrops"]):
     """A line for each rule that drops packets on a node."""
 
     topic = "drops"
@@ -118,12 +120,12 @@ class DropsScreen(RuleScreen["Drop"]):
 
     def __init__(self) -> None:
         super().__init__(lambda drop, details: drop_lines(drop, details, self.table.rows))
-        self.drops: Drops | None = None
+        self.drops: DropReport | None = None
         self.everything = False
         self._series: dict[object, deque[float]] = {}
 
     def body(self) -> Iterable[Widget]:
-        columns: list[Column[Drop]] = [
+        columns: list[Column[RuleDrops]] = [
             Column(N_("RATE"), rate_text, "strong", 6, 10, right=True, key=lambda d: -(d.per_second or 0)),
             Column(N_("LAST MINUTE"), self._trend, "accent", 11, 12, rank=5),
             Column(N_("TOTAL"), lambda d: f"{d.packets:,}", "", 6, 13, right=True, key=lambda d: -d.packets),
@@ -149,17 +151,17 @@ class DropsScreen(RuleScreen["Drop"]):
         self._show()
         super().arrive(given.rest)
 
-    def _trend(self, drop: Drop) -> str:
+    def _trend(self, drop: RuleDrops) -> str:
         return sparkline([0.0, *self._series.get(drop.key, ())], 12) if drop.key in self._series else ""
 
     # -- reading ----------------------------------------------------------------------------------------------
 
-    def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> Drops:
-        from ko_tui.backend.drops.counters import look
+    def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> DropReport:
+        from ko_tui.backend.drops.counters import read_drop_counters
 
-        return look(session, self.drops, cancel=cancel)
+        return read_drop_counters(session, self.drops, cancel=cancel)
 
-    def arrived(self, answer: Drops) -> None:
+    def arrived(self, answer: DropReport) -> None:
         is_first = self.drops is None
         self.drops = answer
         self._note_rates(answer)
@@ -172,7 +174,7 @@ class DropsScreen(RuleScreen["Drop"]):
         elif is_first and (top := top_rule(self.table.rows)):
             self.tell(top)
 
-    def _note_rates(self, drops: Drops) -> None:
+    def _note_rates(self, drops: DropReport) -> None:
         """Keep the rates of the last minute."""
         if drops.seconds is None:
             return
@@ -214,7 +216,7 @@ class DropsScreen(RuleScreen["Drop"]):
 
     # -- one drop ---------------------------------------------------------------------------------------------
 
-    def rule_of(self, row: Drop) -> tuple[str, ObjectRef | None]:
+    def rule_of(self, row: RuleDrops) -> tuple[str, ObjectRef | None]:
         return row.flow.cookie, row.owner
 
     def action_trace_it(self) -> None:
@@ -224,9 +226,9 @@ class DropsScreen(RuleScreen["Drop"]):
             return
 
         def question(session: Session, _cancel: Cancel) -> str:
-            from ko_tui.backend.drops.counters import packet_words
+            from ko_tui.backend.drops.details import trace_form_line
 
-            return packet_words(session, drop)
+            return trace_form_line(session, drop)
 
         def arrived(words: str) -> None:
             if words:
@@ -270,7 +272,7 @@ class DropsScreen(RuleScreen["Drop"]):
         else:
             self.tell(tr("No logical flow: ovn-controller created this flow itself."), "warn")
 
-    def object_of(self, row: Drop) -> Found:
+    def object_of(self, row: RuleDrops) -> Found:
         cookie = row.flow.cookie
         owner = row.owner
         return owner and (lambda session: behind_flow(session, cookie) or owner)
@@ -337,13 +339,13 @@ class PacketsScreen(RuleScreen["DroppedPacket"]):
             return
         self._plan = None
 
-        def question(session: Session, cancel: Cancel) -> Watched:
-            from ko_tui.backend.drops.sampling import watch_packets
+        def question(session: Session, cancel: Cancel) -> SamplingSummary:
+            from ko_tui.backend.drops.sampling import sample_dropped_packets
 
             def on_lost(count: int) -> None:
                 self._lost = count
 
-            return watch_packets(
+            return sample_dropped_packets(
                 session,
                 plan,
                 cancel=cancel,
@@ -377,7 +379,7 @@ class PacketsScreen(RuleScreen["DroppedPacket"]):
             count = tr("{packets}, {lost:,} lost", packets=count, lost=self._lost)
         self.had(count)
 
-    def _ended(self, watched: Watched) -> None:
+    def _ended(self, watched: SamplingSummary) -> None:
         self._lost = watched.lost
         self._show_arrived()
         if watched.left:

@@ -6,12 +6,13 @@ import re
 from collections.abc import Callable, Iterable, Mapping
 from typing import TYPE_CHECKING
 
-from ko_tui.backend.flows.pipeline import RuleTable, find_subjects
+from ko_tui.backend.flows.pipeline import RuleTable
+from ko_tui.backend.flows.subjects import find_subjects
 from ko_tui.util.regex import regex
 from ko_tui.widgets.search import read_filter
 
 if TYPE_CHECKING:
-    from ko_tui.backend.flows.logical import Datapath
+    from ko_tui.backend.flows.logical import DatapathInfo
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
 
@@ -50,7 +51,7 @@ def matching_tables(tables: Iterable[RuleTable], test: Callable[[bytes], object]
 
 
 def count_matching(
-    session: Session, text: str, datapaths: Iterable[Datapath], cancel: Cancel
+    session: Session, text: str, datapaths: Iterable[DatapathInfo], cancel: Cancel
 ) -> dict[str, int]:
     """Return the number of flows that the filter finds, by the UUID of each datapath that has one."""
     test = flow_test(field_filter(text, find_subjects(session, text).names))

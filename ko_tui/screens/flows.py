@@ -8,17 +8,16 @@ from typing import TYPE_CHECKING, ClassVar
 
 from textual.widget import Widget
 
-from ko_tui.backend.flows.logical import Datapath
+from ko_tui.backend.flows.logical import DatapathInfo
 from ko_tui.backend.flows.pipeline import (
     FlowOwners,
     Pipelines,
     RuleTable,
-    Subjects,
     build_pipelines,
-    endpoints_at_hand,
+    cached_endpoints,
     find_owners,
-    find_subjects,
 )
+from ko_tui.backend.flows.subjects import Subjects, find_subjects
 from ko_tui.i18n import N_, plural, tr
 from ko_tui.ovn.explain.objects import object_behind
 from ko_tui.ovn.explain.rules import holds_acls
@@ -62,7 +61,7 @@ class FilteredFlowsScreen(BaseScreen):
     topic = "flows"
     AUTO_FOCUS = ""
 
-    def __init__(self, datapath: Datapath, stage: str = "", text: str = "") -> None:
+    def __init__(self, datapath: DatapathInfo, stage: str = "", text: str = "") -> None:
         super().__init__()
         self.datapath = datapath
         self.doing = tr("fetching the flows of {name}", name=datapath.name)
@@ -103,7 +102,7 @@ class FilteredFlowsScreen(BaseScreen):
 
         answer = session.flows(self.datapath.name, refresh=fresh, cancel=cancel, on_progress=progress)
         stages = answer.value.stages(self.datapath.uuid) or answer.value.stages(self.datapath.name)
-        pipelines = build_pipelines(stages, endpoints_at_hand(session))
+        pipelines = build_pipelines(stages, cached_endpoints(session))
         if pipelines.count > MOST_WORDED:
             return pipelines, FlowOwners(), {}, answer.taken_at
         owners = FlowOwners() if session.live else find_owners(session, _uuids(pipelines.tables), cancel)
@@ -179,7 +178,7 @@ class FilteredFlowsScreen(BaseScreen):
         self.show_place()
         self.show_details()
 
-    def _others(self) -> list[Datapath]:
+    def _others(self) -> list[DatapathInfo]:
         """Return the other switches and routers of the pods that the filter names."""
         names = self._subjects.get(self._text, Subjects()).datapaths - {self.datapath.name}
         listed = self.session.answers.peek("datapaths") if self.session is not None else None
@@ -229,7 +228,7 @@ class FlowsScreen(FilteredFlowsScreen):
         Command("stages.flows", "A", N_("Show all flows: clear the filter"), N_("all flows"), action="all_flows"),
     )  # fmt: skip
 
-    def __init__(self, datapath: Datapath, stage: str = "", text: str = "") -> None:
+    def __init__(self, datapath: DatapathInfo, stage: str = "", text: str = "") -> None:
         super().__init__(datapath, stage, text)
         self._entered = False  # Enter led to the rules: Esc returns to the tables
         self._looked_up: set[str] = set()  # UUIDs of flows whose objects were requested
@@ -268,7 +267,7 @@ class FlowsScreen(FilteredFlowsScreen):
 
     def open_line(self) -> None:
         entry = self.browser.tables.current
-        if isinstance(entry, Datapath):
+        if isinstance(entry, DatapathInfo):
             self.app.push_screen(FlowsScreen(entry, text=self.filter_text()))
         elif self.in_rules:
             self.action_details()

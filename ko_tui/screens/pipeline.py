@@ -23,7 +23,7 @@ from ko_tui.widgets.side_pane import Words
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.connection import Answer
     from ko_tui.backend.cluster.pods import Leader
-    from ko_tui.backend.flows.logical import Datapath
+    from ko_tui.backend.flows.logical import DatapathInfo
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
     from ko_tui.screens.base import BaseScreen
@@ -36,7 +36,7 @@ KINDS = {
 }
 
 
-class PipelineScreen(TableScreen["Datapath"]):
+class PipelineScreen(TableScreen["DatapathInfo"]):
     """List every datapath with its Kubernetes object and number of flows."""
 
     mode = "pipeline"
@@ -62,7 +62,7 @@ class PipelineScreen(TableScreen["Datapath"]):
         self._pending = ""  # where to go once the datapaths are listed
 
     def body(self) -> Iterable[Widget]:
-        table = LineTable["Datapath"](
+        table = LineTable["DatapathInfo"](
             [
                 Column(N_("KIND"), lambda d: d.kind, "accent", 6, 6),
                 Column(N_("NAME"), lambda d: d.name, "", 20, 60, middle=True),
@@ -90,17 +90,17 @@ class PipelineScreen(TableScreen["Datapath"]):
         legend = Words([[(f"{kind}  ", "accent"), (tr(words), "")] for kind, words in KINDS.items()])
         yield Panel(Static(legend), title=tr("Kinds"), id="kinds-panel")
 
-    def _count(self, datapath: Datapath) -> str:
+    def _count(self, datapath: DatapathInfo) -> str:
         count = self.counts.get(datapath.uuid)
         if datapath.uuid not in self.matching:
             return "" if count is None else f"{count:,}"
         matching = self.matching[datapath.uuid]
         return f"{matching:,}" if count is None else tr("{count:,} of {total:,}", count=matching, total=count)
 
-    def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> Answer[list[Datapath]]:
+    def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> Answer[list[DatapathInfo]]:
         return session.datapaths(refresh=fresh)
 
-    def arrived(self, answer: Answer[list[Datapath]]) -> None:
+    def arrived(self, answer: Answer[list[DatapathInfo]]) -> None:
         from ko_tui.backend.flows.logical import flow_counts
 
         self.table.show(answer.value)
@@ -134,10 +134,10 @@ class PipelineScreen(TableScreen["Datapath"]):
         commands = sbctl_command(session, "--format=json", columns, "list", "Datapath_Binding")
         return [*commands, *sbctl_command(session, "count-flows")[-1:]]
 
-    def object_of(self, row: Datapath) -> Found:
+    def object_of(self, row: DatapathInfo) -> Found:
         return lambda session: datapath_object(session, row.name)
 
-    def open_row(self, row: Datapath) -> None:
+    def open_row(self, row: DatapathInfo) -> None:
         self.app.push_screen(make_screen("flows", row, text=self.table.typed))
 
     def open_line(self) -> None:

@@ -21,7 +21,7 @@ from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.side_pane import SidePane
 
 if TYPE_CHECKING:
-    from ko_tui.backend.follow.model import Followed
+    from ko_tui.backend.follow.model import PathCapture
     from ko_tui.backend.operations.logs import LogLine
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel, PodRef
@@ -271,7 +271,7 @@ class FollowScreen(TextScreen):
         result = self._result
         probe = self._probe
 
-        def question(session: Session, cancel: Cancel) -> Sequence[Followed]:
+        def question(session: Session, cancel: Cancel) -> Sequence[PathCapture]:
             from ko_tui.backend.follow.packets import follow
 
             return follow(
@@ -292,11 +292,11 @@ class FollowScreen(TextScreen):
             lingers=True,
         )
 
-    def _arrived(self, ways: Sequence[Followed]) -> None:
+    def _arrived(self, ways: Sequence[PathCapture]) -> None:
         self.tell("")
         self._show(follow_lines(ways))
 
-    def _progress(self, news: str | Sequence[Followed]) -> None:
+    def _progress(self, news: str | Sequence[PathCapture]) -> None:
         if isinstance(news, str):
             self.tell(news)
         else:

@@ -24,7 +24,8 @@ from ko_tui.widgets.side_pane import Words
 if TYPE_CHECKING:
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
-    from ko_tui.backend.trace.model import DatapathTrace, TraceResult, WayBack
+    from ko_tui.backend.trace.model import TraceResult, WayBack
+    from ko_tui.backend.trace.ofproto_model import DatapathTrace
 
 TALL = 30  # rows of a terminal that has room for more than the verdict and its cause
 HEAD_ROWS = (3, 8)  # that advice and remarks may fill up, on a short and on a tall terminal
@@ -150,7 +151,7 @@ class TracedPacketScreen(CountingScreen):
 
     def action_probe(self) -> None:
         """Ask before packets are sent."""
-        from ko_tui.backend.follow.packets import NothingToFollow, need_sender
+        from ko_tui.backend.follow.packets import CannotFollowError, require_sender_in_cluster
 
         if self._began_elsewhere():
             return
@@ -160,8 +161,8 @@ class TracedPacketScreen(CountingScreen):
         ):
             return
         try:
-            need_sender(self.result)
-        except NothingToFollow as error:
+            require_sender_in_cluster(self.result)
+        except CannotFollowError as error:
             self.show_failure(error)
             return
         source = self.result.plan.source.key
@@ -171,12 +172,12 @@ class TracedPacketScreen(CountingScreen):
     def _follow(self, *, probe: bool) -> None:
         if self._began_elsewhere():
             return
-        from ko_tui.backend.follow.packets import NothingToFollow, need_packets
+        from ko_tui.backend.follow.packets import CannotFollowError, require_live_cluster
 
         assert self.session is not None
         try:
-            need_packets(self.session)
-        except NothingToFollow as error:
+            require_live_cluster(self.session)
+        except CannotFollowError as error:
             self.show_failure(error)
         else:
             self.app.push_screen(make_screen("follow", self.result, probe=probe))

@@ -19,7 +19,7 @@ from ko_tui.widgets.line_view import MOVES, LineView
 from ko_tui.widgets.step_list import count_pieces
 
 if TYPE_CHECKING:
-    from ko_tui.backend.trace.ofproto import Count
+    from ko_tui.backend.trace.ofproto_counts import FlowCount
     from ko_tui.ovn.explain.model import ExplainedStage
     from ko_tui.ovn.explain.rail import Rail, RailRow
     from ko_tui.widgets.search import Filter
@@ -64,7 +64,9 @@ class RailView(LineView, inherit_bindings=False):
         super().__init__(id=id)
         self.rail = rail
         self.rows: list[RailRow] = []
-        self.counts: Mapping[int, Count] | None = None  # packets of each stage's flow, by the stage's index
+        self.counts: Mapping[int, FlowCount] | None = (
+            None  # packets of each stage's flow, by the stage's index
+        )
         self._unfolded: bool | None = unfolded or None  # None: as the height allows
         self._revealed: set[int] = set()  # folded stages that are shown anyway
         self._followed = (-1, "")  # a stage, and the register that was marked there

@@ -8,7 +8,7 @@ from functools import partial
 from textual.app import ComposeResult
 from textual.containers import Horizontal, Vertical
 
-from ko_tui.backend.flows.logical import Datapath
+from ko_tui.backend.flows.logical import DatapathInfo
 from ko_tui.backend.flows.pipeline import FlowOwners, Pipelines, RuleTable
 from ko_tui.i18n import plural, tr
 from ko_tui.render.lines import glyphs
@@ -46,7 +46,7 @@ class RuleBrowser(Vertical):
     def show(
         self,
         tables: Sequence[RuleTable],
-        others: Sequence[Datapath] = (),
+        others: Sequence[DatapathInfo] = (),
         *,
         stage: str = "",
         empty: str = "",

@@ -11,7 +11,7 @@ from textual.geometry import Size
 from textual.message import Message
 from textual.widget import Widget
 
-from ko_tui.backend.flows.logical import Datapath
+from ko_tui.backend.flows.logical import DatapathInfo
 from ko_tui.backend.flows.pipeline import RuleTable
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.rules import Twins
@@ -41,10 +41,10 @@ class TableList(PaneList):
 
     def __init__(self, *, id: str) -> None:
         super().__init__(id=id)
-        self.entries: list[str | RuleTable | Datapath] = []
+        self.entries: list[str | RuleTable | DatapathInfo] = []
         self._count_width = 0
 
-    def show(self, tables: Sequence[RuleTable], others: Sequence[Datapath], stage: str) -> None:
+    def show(self, tables: Sequence[RuleTable], others: Sequence[DatapathInfo], stage: str) -> None:
         """Show these tables, with the cursor on ``stage`` or else on the first."""
         self.entries = []
         for pipeline, group in groupby(tables, key=lambda table: table.pipeline):
@@ -56,7 +56,7 @@ class TableList(PaneList):
         self.lines_changed(cursor=stages.index(stage) if stage in stages else 1)
 
     @property
-    def current(self) -> str | RuleTable | Datapath:
+    def current(self) -> str | RuleTable | DatapathInfo:
         """Return what is under the cursor; "" in an empty list."""
         return self.entries[self.cursor] if self.cursor < len(self.entries) else ""
 
@@ -76,7 +76,7 @@ class TableList(PaneList):
         width = self.scrollable_content_region.width
         if isinstance(entry, str):
             return [(entry, "head")]
-        if isinstance(entry, Datapath):
+        if isinstance(entry, DatapathInfo):
             return [(cut(f"   {tr(entry.kind)} {entry.name}", width), "name")]
         return table_row(entry, width, count_width=self._count_width)
 

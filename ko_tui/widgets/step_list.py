@@ -16,8 +16,8 @@ from ko_tui.widgets.commands import Command, bindings
 from ko_tui.widgets.line_view import MOVES, LineView
 
 if TYPE_CHECKING:
-    from ko_tui.backend.trace.model import DatapathTrace, NodePass, Step
-    from ko_tui.backend.trace.ofproto import Count
+    from ko_tui.backend.trace.ofproto_counts import FlowCount
+    from ko_tui.backend.trace.ofproto_model import DatapathTrace, NodePass, TableLookup
 
 
 ROOM_FOR_RATES = 78  # cells from which a row shows them
@@ -35,7 +35,7 @@ class TraceRow(Struct, Generic[Key]):
     depth: int = 0
 
 
-def count_pieces(counts: Mapping[Key, Count] | None, key: Key, *, width: int) -> list[Piece]:
+def count_pieces(counts: Mapping[Key, FlowCount] | None, key: Key, *, width: int) -> list[Piece]:
     """Return ``    12,345    +17 ``: packets, and how many came since the last count; nothing without counts.
 
     In a row of enough ``width``, the recent rates are drawn before them.
@@ -54,7 +54,7 @@ def count_pieces(counts: Mapping[Key, Count] | None, key: Key, *, width: int) ->
     ]
 
 
-def _growth(count: Count) -> str:
+def _growth(count: FlowCount) -> str:
     if count.grown is None:
         return ""
     return f"+{count.grown:,}" if count.grown else "="
@@ -68,7 +68,7 @@ class FoldingList(LineView, Generic[Key]):
         self.rows: list[TraceRow[Key]] = []
         self.open_quiet = open_quiet
         self.opened: set[Key] = set()  # the first of each fold that was opened
-        self.counts: Mapping[Key, Count] | None = None  # packets of each flow, when they were asked for
+        self.counts: Mapping[Key, FlowCount] | None = None  # packets of each flow, when they were asked for
 
     def list_rows(self) -> None:
         """Fill ``rows``."""
@@ -84,7 +84,7 @@ class FoldingList(LineView, Generic[Key]):
     def current_row(self) -> TraceRow[Key] | None:
         return self.rows[self.cursor] if 0 <= self.cursor < len(self.rows) else None
 
-    def show_counts(self, counts: Mapping[Key, Count] | None) -> None:
+    def show_counts(self, counts: Mapping[Key, FlowCount] | None) -> None:
         """Show what the flows counted; None removes the column."""
         self.counts = counts
         self.lines_changed()
@@ -181,13 +181,13 @@ class StepList(FoldingList[tuple[int, int]]):
             self.rows += [TraceRow("action", here, text=words) for words in actions]
             self.rows.append(TraceRow("end", here, text=part.ends))
 
-    def step_at(self, row: TraceRow[tuple[int, int]]) -> Step | None:
+    def step_at(self, row: TraceRow[tuple[int, int]]) -> TableLookup | None:
         """Return the lookup of a row; None for titles and ends."""
         number, step = row.key
         return self.trace.passes[number].steps[step] if self.trace is not None and step >= 0 else None
 
     @property
-    def current(self) -> tuple[NodePass, Step | None] | None:
+    def current(self) -> tuple[NodePass, TableLookup | None] | None:
         """Return the pass and the lookup under the cursor."""
         row = self.current_row
         if self.trace is None or row is None:

@@ -14,8 +14,9 @@ from itertools import cycle
 from random import Random
 from typing import NamedTuple
 
-from ko_tui.backend.history.connection_history import fate, session_of
-from ko_tui.backend.history.database_log import Past
+from ko_tui.backend.database_log.log import DatabaseLog
+from ko_tui.backend.history.connection_history import connection_history
+from ko_tui.backend.history.past_state import cluster_with_databases
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.trace.request import TraceRequest, parse_words
 from ko_tui.backend.what_if.manifests import Manifest
@@ -43,7 +44,7 @@ class Known(NamedTuple):
 
 def works(session: Session, copy: OvnCopy, request: TraceRequest) -> bool:
     """Whether a connection works now, with its reply."""
-    now = session_of(session, copy.databases())
+    now = cluster_with_databases(session, copy.databases())
     try:
         result = now.trace(now.plan(request))
         back = now.way_back(result) if result.explained.arrives else None
@@ -189,9 +190,9 @@ def one_history(seed: int, steps: int) -> list[str]:
             with (copy._directory / f"{name}.db").open("rb") as stream:
                 history = read_history(stream, name)
             count = count or len(history.transactions)
-            session.answers.get(("history", name), lambda known=history: Past(known))
+            session.answers.get(("history", name), lambda known=history: DatabaseLog(known))
     began = time.process_time()
-    turns = fate(session, request).turns[-2::-1]
+    turns = connection_history(session, request).turns[-2::-1]
     seconds = time.process_time() - began
     session.close()
     wrong = []

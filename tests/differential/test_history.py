@@ -13,12 +13,14 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.history.connection_history import effect, fate
-from ko_tui.backend.history.database_log import Past, changes_since, past
+from ko_tui.backend.database_log.changes import changes_since
+from ko_tui.backend.database_log.log import DatabaseLog, read_database_log
+from ko_tui.backend.history.connection_history import connection_history
+from ko_tui.backend.history.effect import change_effect
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.trace.request import parse_words
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
-from ko_tui.render.changes import fate_lines
+from ko_tui.render.history import connection_history_lines
 from ko_tui.render.lines import plain
 from tests.differential.history import one_history
 from tests.lab.topology import NODES, mac
@@ -65,25 +67,29 @@ def lived(*steps: str, apart: float = 60.0, ahead: float = 0.0) -> Iterator[Sess
 
         for name, log in logs.items():
             known = history(rewritten(log, partial(dated, ahead if name == "nb" else 0.0)))
-            session.answers.get(("history", name), partial(Past, known))
+            session.answers.get(("history", name), partial(DatabaseLog, known))
         yield session
 
 
 def when(session: Session, words: str) -> str:
-    return "\n".join(map(plain, fate_lines(fate(session, parse_words(words.split())), START)))
+    return "\n".join(
+        map(plain, connection_history_lines(connection_history(session, parse_words(words.split())), START))
+    )
 
 
 def begin_later(session: Session, seconds: float) -> None:
-    short = past(session, "sb").history.after(START + seconds)
+    short = read_database_log(session, "sb").history.after(START + seconds)
     session.answers.forget(("history", "sb"))
-    session.answers.get(("history", "sb"), partial(Past, short))
+    session.answers.get(("history", "sb"), partial(DatabaseLog, short))
 
 
 def test_an_endpoint_of_a_service_that_is_not_the_traced_one_breaks_it() -> None:
     rule = 'ovn-default to-lport 1500 "ip4.dst == 10.16.0.{} && tcp"'
     one, other = rule.format(12), rule.format(13)
     with lived(f"acl-add {one} drop", f"acl-del {one}", f"acl-add {other} drop") as session:
-        turns = fate(session, parse_words(["default/server", "svc/default/web", "tcp", "80"])).turns
+        turns = connection_history(
+            session, parse_words(["default/server", "svc/default/web", "tcp", "80"])
+        ).turns
     assert [(turn.works, round(turn.time - START)) for turn in turns[:3]] == [
         (False, 180),
         (True, 120),
@@ -119,7 +125,7 @@ def test_the_cause_is_found_when_the_clocks_of_both_databases_differ(ahead: floa
     others = [f'acl-add ovn-default to-lport 1400 "udp.dst == {port}" drop' for port in (1, 2, 3)]
     with lived(*others, BLOCK, ahead=ahead) as session:
         text = when(session, PAIR)
-        lost = effect(session, changes_since(session)[0].listed[0]).effects
+        lost = change_effect(session, changes_since(session)[0].listed[0]).effects
     assert "tcp.dst == 80" in text and "udp" not in text and "times may be wrong by 90 s" in text
     assert {each.protocol for one in lost for each in one.traffic} == {"tcp"}
 
@@ -127,7 +133,7 @@ def test_the_cause_is_found_when_the_clocks_of_both_databases_differ(ahead: floa
 def test_the_effect_of_a_change_is_unknown_before_the_southbound_log_begins() -> None:
     with lived(BLOCK, "sync") as session:
         begin_later(session, 90)
-        assert effect(session, changes_since(session)[0].listed[0]) is None
+        assert change_effect(session, changes_since(session)[0].listed[0]) is None
 
 
 def test_a_port_that_changed_its_node_is_a_change() -> None:

@@ -12,7 +12,7 @@ import subprocess
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
-from ko_tui.backend.follow.model import Followed
+from ko_tui.backend.follow.model import PathCapture
 from ko_tui.backend.follow.packets import follow
 from ko_tui.backend.session import Session
 from ko_tui.backend.source import Cancel
@@ -148,13 +148,13 @@ def sending(lab: RunningLab, fault: Fault) -> Iterator[None]:
         client.wait()
 
 
-def found(session: Session, fault: Fault) -> tuple[tuple[Followed, ...], str]:
+def found(session: Session, fault: Fault) -> tuple[tuple[PathCapture, ...], str]:
     """Follow the packets of a fault; return what was counted, and what a person reads."""
     ways = follow(session, trace_to_follow(session, parse_line(fault.packet), Cancel()))
     return ways, "\n".join(map(plain, follow_lines(ways)))
 
 
-def problem(fault: Fault, ways: tuple[Followed, ...], text: str) -> str:
+def problem(fault: Fault, ways: tuple[PathCapture, ...], text: str) -> str:
     """Return why ``follow`` is wrong about a fault, "" when place and cause are right."""
     losses = [way for way in ways if way.loss]
     if not fault.cause:

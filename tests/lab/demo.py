@@ -18,7 +18,7 @@ from datetime import datetime, timedelta
 from pathlib import Path
 
 from ko_tui.backend.cluster.pods import SCHEMA
-from ko_tui.backend.history.database_log import _longest, file_of
+from ko_tui.backend.database_log.files import database_path, member_with_longest_log
 from ko_tui.backend.session import SessionOptions, open_session
 from ko_tui.backend.snapshot.source import Archive, SavedRun, writing
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
@@ -79,7 +79,7 @@ def add_history(file: Path) -> None:
     saved = session.source.database("sb").table("Logical_Flow")  # type: ignore[attr-defined]
     gone = {_content(row): row["_uuid"] for row in saved.rows() if row["_uuid"] not in made}
     names = {row["_uuid"]: gone[_content(row)] for row in made.rows() if row["_uuid"] not in saved}
-    pod = _longest(session, "nb")
+    pod = member_with_longest_log(session, "nb")
     archive = Archive(file)
     members = {name: archive.read(name) for name in archive.manifest.members}
     runs = [run for run in archive.manifest.runs if run.argv[0] not in ("stat", "nice")]
@@ -95,7 +95,7 @@ def add_history(file: Path) -> None:
                 ("2", ("nice", "gzip", "-c"), gzip.compress(dated, 9, mtime=0)),
             ):
                 member = writer.add(f"exec/9{number}{kind}.out", out)
-                whole = (*argv, file_of(name))  # type: ignore[arg-type]
+                whole = (*argv, database_path(name))  # type: ignore[arg-type]
                 runs.append(SavedRun(pod.namespace, pod.name, pod.container, whole, 0, member))
         writer.objects, writer.runs, writer.failed = (
             [*archive.manifest.objects],

@@ -9,7 +9,8 @@ from dataclasses import dataclass, field
 
 import pytest
 
-from ko_tui.backend.drops.sampling import DroppedPacket, Watched, watch_packets
+from ko_tui.backend.drops.packets import DroppedPacket
+from ko_tui.backend.drops.sampling import SamplingSummary, sample_dropped_packets
 from ko_tui.backend.operations.temporary_objects import plan_sampling
 from ko_tui.backend.session import SessionOptions, open_session
 from ko_tui.backend.source import Cancel
@@ -43,7 +44,7 @@ class Watching:
 
     packets: list[DroppedPacket] = field(default_factory=list)
     texts: list[str] = field(default_factory=list)
-    result: Watched | None = None
+    result: SamplingSummary | None = None
     foreign: int = 0  # datagrams that another process has sent to a listener
 
     def named(self, kind: Kind) -> int:
@@ -64,7 +65,7 @@ def receiving(lab: RunningLab) -> Iterator[Watching]:
     plan = plan_sampling(session)
 
     def watch() -> None:
-        seen.result = watch_packets(
+        seen.result = sample_dropped_packets(
             session, plan, cancel=cancel, on_packets=seen.packets.extend, on_text=seen.texts.append
         )
 

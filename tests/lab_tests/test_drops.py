@@ -10,8 +10,8 @@ from dataclasses import dataclass
 
 import pytest
 
-from ko_tui.backend.drops.counters import Drops, look
-from ko_tui.backend.flows.logical import NorthboundRows
+from ko_tui.backend.drops.counters import DropReport, read_drop_counters
+from ko_tui.backend.flows.owners import NorthboundRows
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from tests.lab.cluster import Lab
 from tests.lab.places import LabFailed, until
@@ -133,7 +133,7 @@ def send(lab: Lab, kind: Kind) -> None:
         lab.run_outside("sh", "-c", kind.shell)
 
 
-def named(drops: Drops, kind: Kind) -> int:
+def named(drops: DropReport, kind: Kind) -> int:
     """How many new packets have the rule, the object and the place of their kind."""
     wanted = (kind.reason, kind.object, kind.node, kind.where)
     return sum(d.new or 0 for d in drops.rows if (d.reason, d.object, d.node, d.where) == wanted)
@@ -142,13 +142,13 @@ def named(drops: Drops, kind: Kind) -> int:
 @pytest.mark.sample(every=5)
 @pytest.mark.parametrize("kind", KINDS + REPLACED, ids=lambda kind: kind.name)
 def test_the_rule_and_the_object_are_named(session: Session, lab_cluster: Lab, kind: Kind) -> None:
-    before = look(session)
+    before = read_drop_counters(session)
     send(lab_cluster, kind)
-    found: list[Drops] = []
+    found: list[DropReport] = []
 
     def counted() -> bool:
         """The switch writes its counters now and then."""
-        found[:] = [look(session, before)]
+        found[:] = [read_drop_counters(session, before)]
         return named(found[0], kind) >= PACKETS
 
     with contextlib.suppress(LabFailed):
@@ -160,10 +160,15 @@ def test_packets_that_no_acl_allows(session: Session, lab_cluster: Lab) -> None:
     lab_cluster.nbctl("set", "NB_Global", ".", "options:default_acl_drop=true")
     lab_cluster.sync()
     try:
-        before = look(session)
+        before = read_drop_counters(session)
         lab_cluster.run_in_pod("default/server", "sh", "-c", f"{PING} 10.16.0.13", check=False)
         found = ("acl_default", "Subnet ovn-default")
-        until(lambda: found in {(d.reason, d.object) for d in look(session, before).rows if d.new}, "it")
+        until(
+            lambda: (
+                found in {(d.reason, d.object) for d in read_drop_counters(session, before).rows if d.new}
+            ),
+            "it",
+        )
     finally:
         lab_cluster.nbctl("remove", "NB_Global", ".", "options", "default_acl_drop")
         lab_cluster.sync()
@@ -172,14 +177,14 @@ def test_packets_that_no_acl_allows(session: Session, lab_cluster: Lab) -> None:
 def test_packets_to_the_gateway_are_not_dropped(session: Session, lab_cluster: Lab) -> None:
     """OVN looks a copy of each reply up in a table of its own, to see that the gateway's MAC binding is in use."""
     assert lab_cluster.ping("default/dhcp-pod", "203.0.113.1")
-    before = look(session)
+    before = read_drop_counters(session)
     lab_cluster.run_in_pod("default/dhcp-pod", "sh", "-c", f"{PING} 203.0.113.1")
     time.sleep(2)  # the switch writes its counters now and then
-    assert not [d for d in look(session, before).rows if d.new and d.reason == "explicit"]
+    assert not [d for d in read_drop_counters(session, before).rows if d.new and d.reason == "explicit"]
 
 
 def test_a_policy_that_is_newer_than_what_was_read(session: Session, lab_cluster: Lab) -> None:
-    before = look(session)
+    before = read_drop_counters(session)
     for table in ("ACL", "Port_Group"):
         NorthboundRows(session).by_text(table, "name", "")  # is used again for a minute
     lab_cluster.nbctl(
@@ -188,7 +193,12 @@ def test_a_policy_that_is_newer_than_what_was_read(session: Session, lab_cluster
     )  # fmt: skip
     lab_cluster.sync()
     lab_cluster.run_in_pod("default/client", "sh", "-c", f"{PING} 10.16.0.13", check=False)
-    until(lambda: "NetworkPolicy default/newest" in {d.object for d in look(session, before).rows}, "it")
+    until(
+        lambda: (
+            "NetworkPolicy default/newest" in {d.object for d in read_drop_counters(session, before).rows}
+        ),
+        "it",
+    )
     lab_cluster.nbctl("pg-del", "newest")
     lab_cluster.sync()
 

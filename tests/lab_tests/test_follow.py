@@ -16,7 +16,7 @@ from textual.message import Message
 from ko_tui.app import KoTuiApp
 from ko_tui.backend.follow import packets
 from ko_tui.backend.follow.loss import ENOUGH
-from ko_tui.backend.follow.model import Followed
+from ko_tui.backend.follow.model import PathCapture
 from ko_tui.backend.follow.packets import follow
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.source import Cancel
@@ -44,11 +44,11 @@ def session(running_lab: RunningLab, tmp_path: Path, monkeypatch: pytest.MonkeyP
     opened.close()
 
 
-def probe(session: Session, packet: str) -> tuple[Followed, ...]:
+def probe(session: Session, packet: str) -> tuple[PathCapture, ...]:
     return follow(session, session.trace(session.plan(parse_line(packet))), probe=True)
 
 
-def text(ways: tuple[Followed, ...]) -> str:
+def text(ways: tuple[PathCapture, ...]) -> str:
     return "\n".join(map(plain, follow_lines(ways)))
 
 
@@ -439,7 +439,7 @@ def test_packets_from_outside(session: Session, running_lab: RunningLab, known: 
     assert [len(seen) for seen in way.requests] == [30, 30]
     left, replied = map(len, way.answers)
     assert 0 < left <= replied and (left == replied) is known
-    with pytest.raises(packets.NothingToFollow, match="outside of the cluster"):
+    with pytest.raises(packets.CannotFollowError, match="outside of the cluster"):
         follow(session, result, probe=True)
 
 

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.history import database_log as history
+from ko_tui.backend.database_log import log as history
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from tests.lab.places import until
 from tests.lab.running import RunningLab
@@ -37,7 +37,7 @@ def test_only_a_row_that_the_log_does_not_explain_is_a_difference(
 
     with monkeypatch.context() as patched:  # the ACL is added after the file was read
         patched.setattr(history, "fetch_log", lambda *_, **__: before)
-        assert not history.past(admin, "nb").unverified
+        assert not history.read_database_log(admin, "nb").unverified
 
     read_history = history.read_history  # type: ignore[attr-defined]
 
@@ -49,4 +49,4 @@ def test_only_a_row_that_the_log_does_not_explain_is_a_difference(
 
     monkeypatch.setattr(history, "read_history", without_the_acl)
     with pytest.raises(history.NoHistory, match="does not match"):
-        history.past(admin, "nb")
+        history.read_database_log(admin, "nb")

@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 
 from ko_tui.backend.cluster.pods import Database
+from ko_tui.backend.database_log.log import read_database_log
 from ko_tui.backend.flows.openflow import dump_flows
-from ko_tui.backend.history.database_log import past
 from ko_tui.backend.operations.logs import read_daemon_logs
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.snapshot.save import save_snapshot
@@ -76,7 +76,7 @@ def test_the_logs_of_the_nodes_are_saved(sessions: tuple[Session, Session]) -> N
 
 @pytest.mark.parametrize("database", ["nb", "sb"])
 def test_the_history_is_saved(sessions: tuple[Session, Session], database: Database) -> None:
-    live, saved = (past(session, database).history for session in sessions)
+    live, saved = (read_database_log(session, database).history for session in sessions)
     assert saved.since == live.since and len(saved.transactions) > 10
     times = [each.time for each in live.transactions[: len(saved.transactions)]]
     assert [each.time for each in saved.transactions] == times

@@ -14,8 +14,10 @@ from ko_tui.backend.cluster.port_bindings import switch_ports
 from ko_tui.backend.diagnosis.endpoints import reason_key
 from ko_tui.backend.guard.rbac import SEPARATOR, read_only_lines
 from ko_tui.backend.session import Session, SessionOptions, open_session
-from ko_tui.backend.trace.model import DatapathTrace, TraceResult
-from ko_tui.backend.trace.ofproto import NoDatapathTrace, live_counts
+from ko_tui.backend.trace.model import TraceResult
+from ko_tui.backend.trace.ofproto import NoDatapathTrace
+from ko_tui.backend.trace.ofproto_counts import live_counts
+from ko_tui.backend.trace.ofproto_model import DatapathTrace
 from ko_tui.backend.trace.request import TraceRequest, parse_line
 from ko_tui.cli import main
 from ko_tui.errors import ClusterError

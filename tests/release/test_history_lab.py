@@ -8,7 +8,7 @@ from urllib.parse import parse_qsl
 
 import pytest
 
-from ko_tui.backend.history.database_log import changes_since
+from ko_tui.backend.database_log.changes import changes_since
 from ko_tui.backend.operations.members import ctl
 from ko_tui.backend.session import SessionOptions, open_session
 from tests.lab.places import until
@@ -24,7 +24,7 @@ def test_the_history_outlives_a_compaction(
     changed_lab: RunningLab, line: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     lab, file = changed_lab, str(tmp_path / "earlier.kosnap")
-    monkeypatch.setattr("ko_tui.backend.history.database_log.MAX_AGE", 0.0)
+    monkeypatch.setattr("ko_tui.backend.database_log.log.MAX_AGE", 0.0)
 
     def look() -> tuple[list[str], list[str]]:
         """Return the commands behind the newest change, and the programs that read the northbound log."""

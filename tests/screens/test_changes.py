@@ -6,7 +6,7 @@ from functools import partial
 
 import pytest
 
-from ko_tui.backend.history.database_log import Past
+from ko_tui.backend.database_log.log import DatabaseLog
 from ko_tui.backend.session import Session
 from ko_tui.backend.status.overview import RecentChanges
 from tests.screens.conftest import Running, open_demo
@@ -21,7 +21,7 @@ def open_with_history() -> Session:
     session = open_demo()
     for name in ("nb", "sb"):
         known = history(recorded(name)).after(SET_UP)
-        session.answers.get(("history", name), partial(Past, known))
+        session.answers.get(("history", name), partial(DatabaseLog, known))
     return session
 
 
@@ -78,7 +78,7 @@ async def test_the_history_of_a_pod_and_of_a_service(running: Running) -> None:
 async def test_a_large_log_is_read_after_a_question(
     running: Running, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("ko_tui.backend.history.database_log.ASK_MB", 0.001)
+    monkeypatch.setattr("ko_tui.backend.database_log.files.ASK_MB", 0.001)
     async with running((80, 24), open_session=open_demo) as driven:
         await driven.command("changes")
         await driven.sees("MB. Read it?")
@@ -93,7 +93,7 @@ async def test_a_large_log_is_read_after_a_question(
 async def test_the_question_about_a_large_log_ends_with_the_program(
     running: Running, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("ko_tui.backend.history.database_log.ASK_MB", 0.001)
+    monkeypatch.setattr("ko_tui.backend.database_log.files.ASK_MB", 0.001)
     async with running((80, 24), open_session=open_demo) as driven:
         await driven.command("changes")
         await driven.sees("MB. Read it?")

@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 from msgspec import structs
 
-from ko_tui.backend.drops.counters import Drops, look
-from ko_tui.backend.drops.sampling import DroppedPacket
+from ko_tui.backend.drops.counters import DropReport, read_drop_counters
+from ko_tui.backend.drops.packets import DroppedPacket
 from ko_tui.backend.session import Session
 from ko_tui.config import Settings
 from ko_tui.screens.builder import BuilderScreen
@@ -93,10 +93,10 @@ class Counting:
 
     def __init__(self, session: Session) -> None:
         self.looks = 0
-        self.first = look(session)
+        self.first = read_drop_counters(session)
         self.looked = threading.Event()
 
-    def __call__(self, before: Drops | None = None, *, cancel: Any = None) -> Drops:
+    def __call__(self, before: DropReport | None = None, *, cancel: Any = None) -> DropReport:
         self.looks += 1
         rows = list(self.first.rows)
         if before is not None:
@@ -111,7 +111,8 @@ def counting(monkeypatch: pytest.MonkeyPatch) -> Counting:
     found = Counting(session)
     session.close()
     monkeypatch.setattr(
-        "ko_tui.backend.drops.counters.look", lambda _, before, cancel: found(before, cancel=cancel)
+        "ko_tui.backend.drops.counters.read_drop_counters",
+        lambda _, before, cancel: found(before, cancel=cancel),
     )
     monkeypatch.setattr(Session, "live", True)
     monkeypatch.setattr("ko_tui.screens.drops.FIRST_SECONDS", 0.01)

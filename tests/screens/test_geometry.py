@@ -10,7 +10,7 @@ import pytest
 from rich.cells import cell_len
 from textual.events import Paste
 
-from ko_tui.backend.flows.logical import Datapath
+from ko_tui.backend.flows.logical import DatapathInfo
 from ko_tui.backend.session import Session, SessionOptions
 from ko_tui.backend.source import ApiUnavailable
 from ko_tui.config import Settings
@@ -194,7 +194,7 @@ async def test_hostile_flows_are_shown_and_not_obeyed(running: Running) -> None:
     store.finish()
     async with running(SMALL, open_session=open_demo, settings=Settings(start="pipeline")) as driven:
         driven.app.screen.session.answers.put(("flows", "[/foo]"), store)
-        driven.app.push_screen(FlowsScreen(Datapath("[/foo]", uuid, "switch", 1)))
+        driven.app.push_screen(FlowsScreen(DatapathInfo("[/foo]", uuid, "switch", 1)))
         await driven.sees("9 flows")
         await driven.settled()
         rows = sum(table.count for table in driven.app.screen.shown)

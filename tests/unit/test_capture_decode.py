@@ -10,8 +10,10 @@ from hypothesis import given
 from hypothesis import strategies as st
 from msgspec.structs import replace
 
-from ko_tui.backend.capture.pcap import CapturedPacket, NotPcap, PcapStream, PcapWriter, Seen, decode
-from ko_tui.backend.capture.tcpdump import CaptureRequest, Interleaved, check_filter, tcpdump_argv
+from ko_tui.backend.capture.decode import EndpointPacket, decode
+from ko_tui.backend.capture.merger import PacketMerger
+from ko_tui.backend.capture.pcap import CapturedPacket, NotPcap, PcapStream, PcapWriter
+from ko_tui.backend.capture.tcpdump import CaptureRequest, check_filter, tcpdump_argv
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.errors import UsageError
 
@@ -117,11 +119,11 @@ def test_our_own_words_of_tcpdump() -> None:
 
 
 def test_several_captures_come_in_order_of_time() -> None:
-    def seen(place: str, time: float) -> Seen:
+    def seen(place: str, time: float) -> EndpointPacket:
         packet = CapturedPacket(time, 0, b"", 1)
-        return Seen(Endpoint("pod", place), packet, decode(packet))
+        return EndpointPacket(Endpoint("pod", place), packet, decode(packet))
 
-    order, out = Interleaved(2, hold=60.0), []
+    order, out = PacketMerger(2, hold=60.0), []
     for moment in (1.0, 3.0, 9.0):
         out += order.put(seen("quick", moment))
     assert out == []  # the other one may have been slow on its way
@@ -129,5 +131,5 @@ def test_several_captures_come_in_order_of_time() -> None:
         out += order.put(seen("slow", moment))
     assert [s.packet.time for s in out] == [1.0, 2.0, 3.0, 4.5]
     assert [s.packet.time for s in order.rest()] == [9.0]
-    alone = Interleaved(2, hold=0.0)  # and where it sees nothing, nobody waits for it for ever
+    alone = PacketMerger(2, hold=0.0)  # and where it sees nothing, nobody waits for it for ever
     assert [s.packet.time for s in alone.put(seen("quick", 1.0))] == [1.0]

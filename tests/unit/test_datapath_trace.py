@@ -10,8 +10,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from ko_tui.backend.trace.model import DatapathTrace, NodePass
-from ko_tui.backend.trace.ofproto import compare, name_steps, read_steps
+from ko_tui.backend.trace.ofproto import name_steps, read_steps
+from ko_tui.backend.trace.ofproto_comparison import compare
+from ko_tui.backend.trace.ofproto_model import DatapathTrace, NodePass
 from ko_tui.i18n import set_language
 from ko_tui.ovn.explain.openflow import action_words
 from ko_tui.ovn.explain.trace import explain_trace

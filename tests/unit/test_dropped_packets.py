@@ -10,13 +10,9 @@ import pytest
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Answer
-from ko_tui.backend.drops.sampling import (
-    PacketNames,
-    Sample,
-    SampleStream,
-    decode_acl_sample,
-    listen_to_acls,
-)
+from ko_tui.backend.drops.acl_samples import decode_acl_sample, listen_to_acls
+from ko_tui.backend.drops.packets import PacketNames, Sample
+from ko_tui.backend.drops.sampling import SampleStream
 from ko_tui.backend.operations.temporary_objects import (
     COLLECTOR_SET,
     DOMAIN,
@@ -116,7 +112,7 @@ def test_a_packet_from_outside_has_its_acl_too(monkeypatch: pytest.MonkeyPatch) 
     to_api = sample("ls_out_acl_action", "10.16.0.12", "10.16.0.21", proto=6, dst_port=80)
     outside = replace(to_api, fields={**to_api.fields, "src_mac": "", "src_addr": "192.0.2.7"})
     names = PacketNames(open_recorded(kind="snapshot"))
-    monkeypatch.setattr("ko_tui.backend.drops.sampling.TRACE_SECONDS", 0.0)
+    monkeypatch.setattr("ko_tui.backend.drops.packets.TRACE_SECONDS", 0.0)
     (packet,) = names.name([outside])
     assert packet.dropped_by == "denied by an ACL (Subnet ovn-default)"  # there was no time for a trace
     monkeypatch.undo()

@@ -16,19 +16,19 @@ from ko_tui.backend.drops.counters import (
     OWN,
     SMALL,
     WHOLE_SECONDS,
-    Drop,
-    Drops,
+    DropReport,
     Reading,
+    RuleDrops,
     Rules,
     _filtered,
     _grown,
     _selection,
     drops_packets,
-    look,
     parse_counters,
     parse_tables,
+    read_drop_counters,
 )
-from ko_tui.backend.drops.sampling import DroppedPacket
+from ko_tui.backend.drops.packets import DroppedPacket
 from ko_tui.backend.flows.logical import datapaths
 from ko_tui.backend.guard.tables import ALL_FLOWS
 from ko_tui.backend.session import Session, SessionOptions, open_session
@@ -201,14 +201,14 @@ def test_a_busy_switch_is_named_by_its_daemon() -> None:
 
 def test_a_counter_of_open_vswitch_is_no_flow() -> None:
     flow = OpenFlow("", OWN, None, NO_FLOW, "conntrack_full", "drop", packets=1)
-    drop = Drop("worker", "Open vSwitch", "", "the conntrack table is full", "conntrack_full", None, 1, 0, 0, None,
+    drop = RuleDrops("worker", "Open vSwitch", "", "the conntrack table is full", "conntrack_full", None, 1, 0, 0, None,
                 None, None, flow)  # fmt: skip
     elsewhere = replace(drop, node="other", packets=7)
     rows = [drop, elsewhere, replace(elsewhere, owner=ObjectRef("NetworkPolicy", "another"))]
     text = "\n".join(map(plain, drop_lines(drop, None, rows)))
     assert "Total of this rule: 8 on other, worker\n" in text
     assert "\n 1 packet\n" in text and text.endswith("Counter of Open vSwitch\n   conntrack_full")
-    assert plain(drops_lines(Drops(0.0, [drop], nodes=1))[0]).startswith(
+    assert plain(drops_lines(DropReport(0.0, [drop], nodes=1))[0]).startswith(
         "1 packet dropped in total  1 of 1 nodes read"
     )
 
@@ -228,10 +228,10 @@ def test_a_saved_cluster_without_flows_says_so(monkeypatch: pytest.MonkeyPatch) 
         raise NotInSnapshot("ovs-ofctl was not run when this cluster was saved.")
 
     session = open_session(SessionOptions(demo=True))
-    assert look(session).rows
+    assert read_drop_counters(session).rows
     monkeypatch.setattr(Session, "run", gone)
     with pytest.raises(NotInSnapshot, match="no drop counters"):
-        look(session)
+        read_drop_counters(session)
     session.close()
 
 
@@ -259,7 +259,7 @@ def test_a_span_counts_from_the_first_reading(monkeypatch: pytest.MonkeyPatch) -
     waited: list[float] = []
     monkeypatch.setattr(Cancel, "wait", lambda _cancel, seconds: waited.append(seconds))
     monkeypatch.setattr(
-        "ko_tui.backend.drops.counters.look", lambda *_, **__: Drops(now() - 2)
+        "ko_tui.backend.drops.counters.read_drop_counters", lambda *_, **__: DropReport(now() - 2)
     )  # it took two seconds
     monkeypatch.setattr("ko_tui.cli.drops.refuse_saved", lambda *_: None)
     main(["--demo", "drops", "--for", "6s"])

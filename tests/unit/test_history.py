@@ -15,8 +15,10 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.history.connection_history import fate
-from ko_tui.backend.history.database_log import Past, changes_since, moment
+from ko_tui.backend.database_log.changes import changes_since
+from ko_tui.backend.database_log.log import DatabaseLog
+from ko_tui.backend.database_log.times import parse_time
+from ko_tui.backend.history.connection_history import connection_history
 from ko_tui.backend.kube.lists import read_object
 from ko_tui.backend.session import SessionOptions, open_session
 from ko_tui.backend.trace.request import parse_words
@@ -164,19 +166,19 @@ def test_a_gateway_that_moved_and_a_neighbour_with_another_mac_address() -> None
 
 def test_times_that_people_write() -> None:
     now = 1798007137.0
-    assert moment("2h", now) == now - 7200
-    assert moment("90s", now) == now - 90
-    assert now - 86400 < moment("14:00", now) <= now
-    assert moment("2026-12-22 14:00", now) < moment("2026-12-22 14:01", now)
+    assert parse_time("2h", now) == now - 7200
+    assert parse_time("90s", now) == now - 90
+    assert now - 86400 < parse_time("14:00", now) <= now
+    assert parse_time("2026-12-22 14:00", now) < parse_time("2026-12-22 14:01", now)
     with pytest.raises(UsageError):
-        moment("yesterday", now)
+        parse_time("yesterday", now)
 
 
 def test_when_names_the_change_that_broke_a_connection() -> None:
     session = open_session(SessionOptions(demo=True))  # the lab has the same pods
     for name in ("nb", "sb"):
-        session.answers.get(("history", name), partial(Past, history(recorded(name))))
-    found = fate(session, parse_words(["default/client", "prod/api-6b9f7", "tcp", "80"]))
+        session.answers.get(("history", name), partial(DatabaseLog, history(recorded(name))))
+    found = connection_history(session, parse_words(["default/client", "prod/api-6b9f7", "tcp", "80"]))
     broken, before = found.turns[:2]
     assert (broken.works, before.works) == (False, True)
     assert broken.text == "Dropped on ovn-default in ls_out_acl: blocked by NetworkPolicy prod/np1."
@@ -191,15 +193,19 @@ def test_a_connection_that_never_changed_has_no_cause() -> None:
     session = open_session(SessionOptions(demo=True))
     for name in ("nb", "sb"):
         known = history(recorded(name))
-        session.answers.get(("history", name), partial(Past, known.after(1798007000.0)))
-    (only,) = fate(session, parse_words(["default/client", "default/server", "tcp", "80"])).turns
+        session.answers.get(("history", name), partial(DatabaseLog, known.after(1798007000.0)))
+    (only,) = connection_history(
+        session, parse_words(["default/client", "default/server", "tcp", "80"])
+    ).turns
     assert only.works and not only.causes
     session.close()
 
 
 def test_the_demo_has_a_service_that_worked_the_day_before() -> None:
     session = open_session(SessionOptions(demo=True))
-    broken, before = fate(session, parse_words(["default/client", "svc/default/empty", "tcp", "80"])).turns
+    broken, before = connection_history(
+        session, parse_words(["default/client", "svc/default/empty", "tcp", "80"])
+    ).turns
     assert (broken.works, before.works) == (False, True)
     (cause,) = broken.causes
     assert cause.commands == [
@@ -217,7 +223,9 @@ def test_who_changed_an_object_is_known_of_its_latest_change(monkeypatch: pytest
     item = read_object(json.dumps({"kind": "NetworkPolicy", "metadata": metadata}).encode(), "get")
     with closing(open_session(SessionOptions(demo=True))) as session:
         monkeypatch.setattr(session.source, "get", lambda *_: item)
-        monkeypatch.setattr("ko_tui.backend.history.database_log.past", lambda *_, **__: Past(known))
+        monkeypatch.setattr(
+            "ko_tui.backend.database_log.log.read_database_log", lambda *_, **__: DatabaseLog(known)
+        )
         found, _ = changes_since(session, about="NetworkPolicy/prod/np1")
     first, *others = (change.writer for change in found.listed)
     assert first == "argocd-controller" and not any(others)

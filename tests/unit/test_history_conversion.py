@@ -15,12 +15,13 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.history.database_log import NoHistory, past
+from ko_tui.backend.database_log.files import NoHistory
+from ko_tui.backend.database_log.log import read_database_log
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.explain.changes import changes
 from ko_tui.ovn.ovsdb.file import Database, DatabaseFileError, loads
-from ko_tui.render.changes import origin
+from ko_tui.render.history import origin_notes
 from tests.unit.test_history import history, recorded
 
 
@@ -89,16 +90,14 @@ def test_an_entry_without_data_cuts_the_log_back() -> None:
 
 
 def test_a_history_that_ends_with_the_saved_database_is_verified(session: Session) -> None:
-    assert not past(session, "nb").unverified
+    assert not read_database_log(session, "nb").unverified
 
 
 def test_the_log_of_another_database_is_refused(session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
     log = gzip.compress(recorded("converted"))
-    monkeypatch.setattr(
-        "ko_tui.backend.history.database_log.fetch_log", lambda *_, **__: ("ovn-central-0", log)
-    )
+    monkeypatch.setattr("ko_tui.backend.database_log.log.fetch_log", lambda *_, **__: ("ovn-central-0", log))
     with pytest.raises(NoHistory, match="does not match"):
-        past(session, "nb")
+        read_database_log(session, "nb")
 
 
 def test_a_history_that_cannot_be_compared_has_a_note(
@@ -108,4 +107,4 @@ def test_a_history_that_cannot_be_compared_has_a_note(
         raise ClusterError("No leader.")
 
     monkeypatch.setattr(session, "rows", unreachable)
-    assert "could not be compared" in origin(past(session, "nb"), 0.0)[-1]
+    assert "could not be compared" in origin_notes(read_database_log(session, "nb"), 0.0)[-1]

@@ -8,17 +8,18 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.capture.pcap import LINKTYPE_ETHERNET, CapturedPacket, decode
+from ko_tui.backend.capture.decode import decode
+from ko_tui.backend.capture.pcap import LINKTYPE_ETHERNET, CapturedPacket
 from ko_tui.backend.cluster.connection import Answers, Connection
 from ko_tui.backend.cluster.endpoints import Inventory
 from ko_tui.backend.cluster.port_bindings import SwitchPort, SwitchPorts
 from ko_tui.backend.cluster.runner import CommandRun
-from ko_tui.backend.drops.counters import Drop, Drops
+from ko_tui.backend.drops.counters import DropReport, RuleDrops
 from ko_tui.backend.follow import kernel, loss
 from ko_tui.backend.follow.counts import count
 from ko_tui.backend.follow.kernel import Kernel, KernelDrops, explain_silence, read_stale_mac, wrong_settings
 from ko_tui.backend.follow.loss import find_loss
-from ko_tui.backend.follow.model import Followed, Loss, Mark, Place, Sighting, cause
+from ko_tui.backend.follow.model import CapturePoint, Loss, ObservedPacket, PacketId, PathCapture, cause
 from ko_tui.backend.follow.packets import capture_filter
 from ko_tui.backend.follow.sampling import share_of
 from ko_tui.backend.session import Session, SessionOptions, open_session
@@ -34,9 +35,11 @@ from ko_tui.render.follow import follow_lines
 from ko_tui.render.lines import plain
 
 
-def seen(node: str, number: int, time: float) -> Sighting:
-    mark: Mark = (number, number)
-    return Sighting(node, "eth0", "b", "10.0.0.1", "10.0.0.2", (0, 0), 84, mark, "echo request", 0.0, time)
+def seen(node: str, number: int, time: float) -> ObservedPacket:
+    mark: PacketId = (number, number)
+    return ObservedPacket(
+        node, "eth0", "b", "10.0.0.1", "10.0.0.2", (0, 0), 84, mark, "echo request", 0.0, time
+    )
 
 
 @pytest.fixture(scope="module")
@@ -51,17 +54,17 @@ def no_status(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(loss, "collect", lambda *_, **__: Health(0.0))
 
 
-def way(session: Session, packet: str, *places: Place) -> Followed:
-    return Followed(session.trace(session.plan(parse_line(packet))), list(places))
+def way(session: Session, packet: str, *places: CapturePoint) -> PathCapture:
+    return PathCapture(session.trace(session.plan(parse_line(packet))), list(places))
 
 
 def test_other_clients_do_not_fill_the_captures(session: Session) -> None:
     packet = "default/client default/web-0 tcp 8080"
-    inside = " ".join(capture_filter([way(session, packet, Place("pod", "n", "web-0"))]))
+    inside = " ".join(capture_filter([way(session, packet, CapturePoint("pod", "n", "web-0"))]))
     assert inside.startswith("((host 10.16.0.10) and (host 10.16.0.12) and (tcp port 8080 or icmp[0] = 3 or")
-    probe = " ".join(capture_filter([way(session, packet, Place("pod", "n", "web-0"))], 40000))
+    probe = " ".join(capture_filter([way(session, packet, CapturePoint("pod", "n", "web-0"))], 40000))
     assert "((tcp port 8080) and tcp portrange 40000-40029 or icmp[0] = 3 or" in probe
-    leaving = way(session, packet, Place("pod", "n", "client"), Place("outside", "n", ""))
+    leaving = way(session, packet, CapturePoint("pod", "n", "client"), CapturePoint("outside", "n", ""))
     outside = " ".join(capture_filter([leaving]))
     assert "10.16.0.10" not in outside  # a translation may have changed it
 
@@ -79,7 +82,7 @@ def test_other_clients_do_not_fill_the_captures(session: Session) -> None:
 )  # fmt: skip
 def test_of_many_packets_some_are_watched(session: Session, packet: str, filtered: str) -> None:
     busy = [replace(seen("a", n, n / 100), ports=(40_000, 80)) for n in range(50)]
-    path = way(session, packet, Place("pod", "n", "web-0"))
+    path = way(session, packet, CapturePoint("pod", "n", "web-0"))
     assert filtered in " ".join(capture_filter([path], share=share_of(busy)))
 
 
@@ -95,8 +98,12 @@ def test_of_many_packets_some_are_watched(session: Session, packet: str, filtere
 def test_only_some_errors_refuse_a_connection(
     session: Session, info: str, sequence: int, refused: bool
 ) -> None:
-    path = way(session, "default/client default/web-0 tcp 8080", Place("pod", "a", "default/client", "c"))
-    answer = Sighting("a", "c", "", "10.16.0.12", "10.16.0.10", (8080, 40000), 40, (0, sequence), info, 0.0)
+    path = way(
+        session, "default/client default/web-0 tcp 8080", CapturePoint("pod", "a", "default/client", "c")
+    )
+    answer = ObservedPacket(
+        "a", "c", "", "10.16.0.12", "10.16.0.10", (8080, 40000), 40, (0, sequence), info, 0.0
+    )
     count(path, [answer], {"a": {"c": CLIENT}})
     assert bool(path.refusal) is refused
 
@@ -111,12 +118,12 @@ def test_a_pod_that_is_the_endpoint_of_its_service(session: Session) -> None:
         (service, own, (80, 40000)),
     ]
     seen = [
-        Sighting("a", "c", "", *addresses, ports, 60, (number, number), "[ACK]", 0.0)
+        ObservedPacket("a", "c", "", *addresses, ports, 60, (number, number), "[ACK]", 0.0)
         for number, (*addresses, ports) in enumerate(ends)
     ]
     count(path, seen, {"a": {"c": CLIENT}})
     assert path.requests == [{(0, 0): 60}] and path.answers == [{(3, 3): 60}]
-    assert find_loss(Node({}), path, Drops(0.0)) is None
+    assert find_loss(Node({}), path, DropReport(0.0)) is None
 
 
 def test_a_packet_belongs_to_the_endpoint_that_conntrack_has(session: Session) -> None:
@@ -125,7 +132,7 @@ def test_a_packet_belongs_to_the_endpoint_that_conntrack_has(session: Session) -
         replace(way(session, "default/server svc/default/web tcp 80", CLIENT), endpoint=endpoint)
         for endpoint in ("10.16.0.12:8080", "10.16.0.99:8080")
     )
-    seen = [Sighting("a", "c", "", "10.16.0.11", "10.96.0.100", (40000, 80), 60, (1, 1), "[SYN]", 0.0)]
+    seen = [ObservedPacket("a", "c", "", "10.16.0.11", "10.96.0.100", (40000, 80), 60, (1, 1), "[SYN]", 0.0)]
     for one in (path, other):
         one.receivers = {40000: "10.16.0.99:8080"}
         count(one, seen, {"a": {"c": CLIENT}})
@@ -143,7 +150,7 @@ def test_connections_of_the_destination_are_left_out(
     path = way(session, f"default/client default/web-0 {packet}", CLIENT)
     client, server = "10.16.0.10", "10.16.0.12"
     seen = [
-        Sighting("a", "c", "", *ends, used, 84, (number, 0), info, 0.0)
+        ObservedPacket("a", "c", "", *ends, used, 84, (number, 0), info, 0.0)
         for number, (ends, used, info) in enumerate([
             ((client, server), ports, infos[0]),
             ((server, client), ports, infos[0]),
@@ -155,11 +162,11 @@ def test_connections_of_the_destination_are_left_out(
 
 
 def test_answers_to_other_pods_behind_the_same_address_are_left_out(session: Session) -> None:
-    def passed(interface: str, source: str, target: str, echo: int, number: int) -> Sighting:
+    def passed(interface: str, source: str, target: str, echo: int, number: int) -> ObservedPacket:
         info = f"echo id {echo} seq 1 ttl 64"
-        return Sighting("a", interface, "", source, target, (0, 0), 84, (number, 1), info, 0.0)
+        return ObservedPacket("a", interface, "", source, target, (0, 0), 84, (number, 1), info, 0.0)
 
-    path = way(session, "default/client default/web-0 icmp", CLIENT, Place("outside", "a", ""))
+    path = way(session, "default/client default/web-0 icmp", CLIENT, CapturePoint("outside", "a", ""))
     server, shared = "10.16.0.12", "203.0.113.254"
     seen = [
         passed("c", "10.16.0.10", server, 7, 1),
@@ -174,13 +181,13 @@ def test_answers_to_other_pods_behind_the_same_address_are_left_out(session: Ses
 
 
 def test_a_full_capture_does_not_mean_that_nothing_was_sent(session: Session) -> None:
-    full = way(session, "default/client default/web-0 tcp 8080", Place("pod", "n", "client"))
+    full = way(session, "default/client default/web-0 tcp 8080", CapturePoint("pod", "n", "client"))
     full.requests, full.answers, full.crowded = [{}], [{}], True
     assert "Too many packets pass" in plain(follow_lines([full])[0])
 
 
-CLIENT, SENT = Place("pod", "a", "default/client", "c"), Place("tunnel", "a", "tunnel")
-RECEIVED, SERVER = Place("tunnel", "b", "tunnel"), Place("pod", "b", "default/web-0", "w")
+CLIENT, SENT = CapturePoint("pod", "a", "default/client", "c"), CapturePoint("tunnel", "a", "tunnel")
+RECEIVED, SERVER = CapturePoint("tunnel", "b", "tunnel"), CapturePoint("pod", "b", "default/web-0", "w")
 
 
 class Node(Connection):
@@ -205,18 +212,18 @@ class Node(Connection):
         return CommandRun(tuple(argv), pod, text, exit_code=0)
 
 
-def found(way: Followed, seen: Sequence[int], cluster: Connection | None = None) -> Loss:
+def found(way: PathCapture, seen: Sequence[int], cluster: Connection | None = None) -> Loss:
     """Return the loss when so many packets were seen at each place, and no answer."""
     way.requests = [{(n, n): 84 for n in range(count)} for count in seen]
     way.answers, way.probed = [{} for _ in seen], 3
-    lost = find_loss(cluster or Node({}), way, Drops(0.0))
+    lost = find_loss(cluster or Node({}), way, DropReport(0.0))
     assert lost is not None
     return lost
 
 
-def dropped(where: str, new: int, match: str, rule: str = "denied by an ACL") -> Drop:
+def dropped(where: str, new: int, match: str, rule: str = "denied by an ACL") -> RuleDrops:
     flow = OpenFlow("", "", 0, 0, match, "drop")
-    return Drop("b", where, "", rule, "", None, new, 0, 1.0, 0, new, 1.0, flow)
+    return RuleDrops("b", where, "", rule, "", None, new, 0, 1.0, 0, new, 1.0, flow)
 
 
 def test_a_rule_that_names_the_address_is_the_cause(
@@ -226,14 +233,14 @@ def test_a_rule_that_names_the_address_is_the_cause(
         dropped("ovn-default web-0.default", 3, "reg14=0x3,metadata=0x1", "port security"),
         dropped("ovn-default ls_in_acl", 4, "ip,metadata=0x1,nw_dst=10.16.0.10"),
     ]
-    monkeypatch.setattr(loss, "look", lambda *_, **__: Drops(0.0, rows))
+    monkeypatch.setattr(loss, "read_drop_counters", lambda *_, **__: DropReport(0.0, rows))
     lost = found(way(session, "default/client default/web-0", CLIENT, SENT, RECEIVED, SERVER), (3, 3, 3, 0))
     assert lost.why == "b drops them: denied by an ACL."
 
 
 def test_a_pod_that_sends_to_an_old_mac_address(session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
     row = replace(dropped("ovn-default ls_in_l2_unknown", 3, "metadata=0x1"), reason="unknown_mac")
-    monkeypatch.setattr(loss, "look", lambda *_, **__: Drops(0.0, [row]))
+    monkeypatch.setattr(loss, "read_drop_counters", lambda *_, **__: DropReport(0.0, [row]))
     enter = "nsenter --net=/run/netns/c ip"
     node = Node({
         f"{enter} -j route get 10.16.0.12": '[{"dev": "eth0"}]',
@@ -242,7 +249,7 @@ def test_a_pod_that_sends_to_an_old_mac_address(session: Session, monkeypatch: p
     client = Kernel("default/client", "a", node.ovs("a"), "/run/netns/c", "eth0")
     path = way(session, "default/client default/web-0", CLIENT, SENT)
     path.requests, path.answers, path.probed = [{(n, n): 84 for n in range(3)}, {}], [{}, {}], 3
-    lost = find_loss(node, path, Drops(0.0), KernelDrops(node, kernels={client.name: client}))
+    lost = find_loss(node, path, DropReport(0.0), KernelDrops(node, kernels={client.name: client}))
     assert lost is not None and "for 10.16.0.12 to the MAC address 0a:00:00:00:00:77" in lost.why
 
 
@@ -259,7 +266,7 @@ def test_only_a_rule_that_may_have_dropped_them_is_the_cause(
 ) -> None:
     drop = dropped(where, new, "ip,metadata=0x1")
     monkeypatch.setattr(loss, "COUNTED_AFTER", 0)
-    monkeypatch.setattr(loss, "look", lambda *_, **__: Drops(0.0, [drop]))
+    monkeypatch.setattr(loss, "read_drop_counters", lambda *_, **__: DropReport(0.0, [drop]))
     lost = found(way(session, "default/client default/web-0", CLIENT, SENT, RECEIVED, SERVER), (3, 3, 3, 0))
     assert ("denied by an ACL" in lost.why) is named
     assert named or lost.why == "Open vSwitch on b receives them and does not send them on."
@@ -268,10 +275,10 @@ def test_only_a_rule_that_may_have_dropped_them_is_the_cause(
 @pytest.mark.parametrize(
     ("here", "outside", "enter", "name"),
     [
-        (Place("node", "a", "ovn0", "ovn0"), Place("outside", "a", ""), "", "a"),
+        (CapturePoint("node", "a", "ovn0", "ovn0"), CapturePoint("outside", "a", ""), "", "a"),
         (
-            Place("pod", "a", "vpc/gateway", "g"),
-            Place("outside", "a", "vpc/gateway", "net1", "/run/netns/g"),
+            CapturePoint("pod", "a", "vpc/gateway", "g"),
+            CapturePoint("outside", "a", "vpc/gateway", "net1", "/run/netns/g"),
             "nsenter --net=/run/netns/g ",
             "vpc/gateway",
         ),
@@ -279,7 +286,7 @@ def test_only_a_rule_that_may_have_dropped_them_is_the_cause(
     ids=["node", "gateway"],
 )
 def test_the_next_hop_does_not_answer(
-    session: Session, here: Place, outside: Place, enter: str, name: str
+    session: Session, here: CapturePoint, outside: CapturePoint, enter: str, name: str
 ) -> None:
     node = Node({
         "cat /proc/sys/net/ipv4/ip_forward": "1",
@@ -344,7 +351,9 @@ def test_replies_to_an_old_mac_address() -> None:
     def found_with(*packets: Packet) -> tuple[str, str] | None:
         frames = [frame(packet) for packet in packets]
         captured = [CapturedPacket(0.0, len(one), one, LINKTYPE_ETHERNET) for one in frames]
-        return read_stale_mac(captured, Place("outside", "a", "vpc/gateway", "net1", "g"), "net1", "10.0.0.1")
+        return read_stale_mac(
+            captured, CapturePoint("outside", "a", "vpc/gateway", "net1", "g"), "net1", "10.0.0.1"
+        )
 
     found = found_with(request, reply)
     assert found is not None and "arping -c 1 -A -I net1 10.0.0.20 in vpc/gateway" in found[1]
@@ -353,7 +362,7 @@ def test_replies_to_an_old_mac_address() -> None:
 
 def test_a_node_that_does_not_forward_ipv6(session: Session) -> None:
     node = Node({"cat /proc/sys/net/ipv6/conf/all/forwarding": "0"})
-    kernel, outside = Place("node", "a", "ovn0", "ovn0"), Place("outside", "a", "")
+    kernel, outside = CapturePoint("node", "a", "ovn0", "ovn0"), CapturePoint("outside", "a", "")
     lost = found(way(session, "default/client fd00:10:16::c icmp", CLIENT, kernel, outside), (3, 3, 0), node)
     assert lost.next_step == "On a: sysctl -w net.ipv6.conf.all.forwarding=1"
 
@@ -376,7 +385,7 @@ def test_packets_without_identification_are_known_again(protocol: str) -> None:
 def test_a_full_conntrack_table_of_the_kernel(session: Session, used: str, is_full: bool) -> None:
     files = "cat /proc/sys/net/netfilter/nf_conntrack_"
     node = Node({f"{files}count": used, f"{files}max": "65536", "cat /proc/sys/net/ipv4/ip_forward": "1"})
-    kernel, outside = Place("node", "a", "ovn0", "ovn0"), Place("outside", "a", "")
+    kernel, outside = CapturePoint("node", "a", "ovn0", "ovn0"), CapturePoint("outside", "a", "")
     lost = found(way(session, "default/client default/web-0", CLIENT, kernel, outside), (3, 3, 0), node)
     assert ("a drops new connections: its kernel tracks 65,536" in lost.why) is is_full
 
@@ -386,23 +395,23 @@ def test_a_gateway_that_brings_no_answer(session: Session, monkeypatch: pytest.M
     node = Node({})
     monkeypatch.setattr(node, "inventory", session.inventory, raising=False)
     assert found(followed, (3, 3), node).why == "default/web-0 receives them and sends no reply."
-    followed.places[1] = Place("pod", "b", "default/server", "s")  # it has another address
+    followed.places[1] = CapturePoint("pod", "b", "default/server", "s")  # it has another address
     assert found(followed, (3, 3), node).why.startswith("The gateway default/server receives them")
 
 
 def test_few_packets_of_a_client_tell_no_cause(session: Session) -> None:
     path = way(session, "default/client default/web-0", CLIENT, SERVER)
     path.requests, path.answers = [{(n, n): 84 for n in range(4)}, {}], [{}, {}]
-    lost = find_loss(Node({}), path, Drops(0.0))
+    lost = find_loss(Node({}), path, DropReport(0.0))
     assert lost is not None and lost.why == "Too few packets for a cause: 4 of 30."
     path.requests = [{(n, n): 84 for n in range(40)}, {(n, n): 84 for n in range(39)}]
     path.answers = [{(99, 99): 84}] * 2
-    assert find_loss(Node({}), path, Drops(0.0)) is None  # a single one may have been missed
+    assert find_loss(Node({}), path, DropReport(0.0)) is None  # a single one may have been missed
 
 
 def test_a_made_up_mac_address_is_not_shown(session: Session) -> None:
     traced = trace_to_follow(session, parse_line("default/underlay 192.168.100.1 icmp"), Cancel())
-    assert Followed(traced, []).line == "default/underlay -> 192.168.100.1 icmp"
+    assert PathCapture(traced, []).line == "default/underlay -> 192.168.100.1 icmp"
 
 
 def test_the_endpoint_with_a_loss_is_shown_first(session: Session) -> None:
@@ -428,16 +437,16 @@ def test_a_node_that_was_not_watched_lost_nothing(session: Session) -> None:
     assert lost.why == "They go on to b, which could not be watched: No exec there."
     assert lost.behind == 1
     followed.answers[:2] = [{(9, 9): 84}] * 2
-    assert find_loss(Node({}), followed, Drops(0.0)) is None
+    assert find_loss(Node({}), followed, DropReport(0.0)) is None
 
 
 def test_segments_that_a_network_card_joined_are_no_loss(session: Session) -> None:
     followed = way(session, "default/client default/web-0 tcp 80", CLIENT, SERVER)
     segments = {(1, 5000): 1400, (2, 6360): 1400, (3, 7720): 1400}
     followed.requests, followed.answers = [segments, {(1, 5000): 2760, (3, 7720): 1400}], [{(9, 9): 40}] * 2
-    assert find_loss(Node({}), followed, Drops(0.0)) is None
+    assert find_loss(Node({}), followed, DropReport(0.0)) is None
     followed.requests[1] = {(1, 5000): 1400, (4, 6360): 1400, (3, 7720): 1400}  # the second was sent again
-    lost = find_loss(Node({}), followed, Drops(0.0))
+    lost = find_loss(Node({}), followed, DropReport(0.0))
     assert lost is not None and lost.lost == 1
 
 

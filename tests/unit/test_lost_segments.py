@@ -8,11 +8,12 @@ from contextlib import closing
 
 import pytest
 
-from ko_tui.backend.capture.pcap import CapturedPacket, decode
-from ko_tui.backend.drops.counters import Drops
+from ko_tui.backend.capture.decode import decode
+from ko_tui.backend.capture.pcap import CapturedPacket
+from ko_tui.backend.drops.counters import DropReport
 from ko_tui.backend.follow import loss
 from ko_tui.backend.follow.counts import count
-from ko_tui.backend.follow.model import Followed, Sighting, sighting
+from ko_tui.backend.follow.model import ObservedPacket, PathCapture, sighting
 from ko_tui.backend.follow.segments import is_fast
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.status.model import Health
@@ -42,7 +43,7 @@ def no_status(monkeypatch: pytest.MonkeyPatch) -> None:
 
 def captured(
     node: str, interface: str, segment: Segment, tunnel: str = "", *, reply: bool = False
-) -> Sighting:
+) -> ObservedPacket:
     """Return a packet as Linux sends it: a SYN has 20 bytes of options, others 12. A capture cuts off its data."""
     number, sequence, data = segment
     flags, options = (SYN, 20) if sequence == FIRST - 1 else (ACK, 12)
@@ -54,7 +55,7 @@ def captured(
     return sighting(node, interface, decoded, 0.0, tunnel=tunnel)
 
 
-def followed(session: Session, sent: Sequence[Segment], arrived: Sequence[Segment]) -> Followed:
+def followed(session: Session, sent: Sequence[Segment], arrived: Sequence[Segment]) -> PathCapture:
     """Return the result when some segments leave node a, and others arrive at node b."""
     path = way(session, "default/client default/web-0 tcp 80", CLIENT, SERVER)
     spots = (
@@ -67,7 +68,7 @@ def followed(session: Session, sent: Sequence[Segment], arrived: Sequence[Segmen
     seen += [captured(node, nic, (99, 7, 0), tunnel and "a", reply=True) for node, nic, tunnel, _ in spots]
     count(path, seen, {"a": {"c": CLIENT}, "b": {"s": SERVER}})
     path.fast = is_fast(path, seen)
-    path.loss = loss.find_loss(Node({}), path, Drops(0.0))
+    path.loss = loss.find_loss(Node({}), path, DropReport(0.0))
     return path
 
 
@@ -75,7 +76,7 @@ def stream(segments: int, first_number: int = 10) -> list[Segment]:
     return [(first_number + n, FIRST + n * MSS, MSS) for n in range(segments)]
 
 
-def headline(path: Followed) -> str:
+def headline(path: PathCapture) -> str:
     return plain(verdict_lines(path)[0])
 
 

@@ -10,7 +10,7 @@ import pytest
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.cluster.pods import NoSuchPart, SwitchNotReady
 from ko_tui.backend.finding import Severity
-from ko_tui.backend.flows.logical import flow_objects
+from ko_tui.backend.flows.owners import flow_objects
 from ko_tui.backend.inventory import port_states
 from ko_tui.backend.status.pod_network import pod_network
 from ko_tui.backend.trace.lookup import find_endpoint

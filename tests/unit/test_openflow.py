@@ -12,7 +12,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from ko_tui.backend.flows.openflow import sample, table_stages
+from ko_tui.backend.flows.openflow import sample_cookies, table_stages
 from ko_tui.ovn.explain.catalogue import infer_version, releases
 from ko_tui.ovn.explain.openflow import (
     explain_openflow,
@@ -112,7 +112,7 @@ def test_tables_are_named_by_their_cookies() -> None:
     assert set(named) == {flow.table for flow in flows} and all(named.values())
     assert named[45] == "ls_out_lookup_fdb" and named[8] == "lr_in_admission / ls_in_check_port_sec"
     assert (named[0], named[42], named[65]) == ("phy_to_log", "remote_output", "log_to_phy")
-    few = sample(flows)
+    few = sample_cookies(flows)
     assert len(few) < len({flow.cookie for flow in flows}) / 2 and "00000000" not in few
     assert {flow.table for flow in flows if flow.cookie in few} >= {t for t in named if 8 <= t < 40}
 

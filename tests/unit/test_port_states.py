@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.backend.cluster.port_bindings import port_bindings
-from ko_tui.backend.history.connection_history import session_at
+from ko_tui.backend.history.past_state import cluster_at
 from ko_tui.backend.inventory.port_states import Known, aged, port_states, read_states
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.status.dns_check import last_dns_check
@@ -72,7 +72,7 @@ def test_a_node_that_a_snapshot_lacks_is_not_recorded(demo: Session) -> None:
 
 
 def test_of_an_earlier_time_only_the_databases_are_judged(demo: Session) -> None:
-    earlier = session_at(demo, "12h")
+    earlier = cluster_at(demo, "12h")
     states = read_states(earlier)
     assert states["default/client"].key == "network.unrecorded"
     assert states["default/pending"].key == "network.port.absent"

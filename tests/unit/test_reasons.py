@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.backend.diagnosis.endpoints import reason_key
-from ko_tui.backend.flows.logical import NorthboundRows
+from ko_tui.backend.flows.owners import NorthboundRows
 from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.session import SessionOptions, open_session
 from ko_tui.backend.trace.request import parse_line, parse_words

@@ -5,14 +5,8 @@ from __future__ import annotations
 import pytest
 from rich.cells import cell_len
 
-from ko_tui.backend.flows.pipeline import (
-    FlowOwners,
-    Pipelines,
-    RuleTable,
-    build_pipelines,
-    endpoints_at_hand,
-    find_subjects,
-)
+from ko_tui.backend.flows.pipeline import FlowOwners, Pipelines, RuleTable, build_pipelines, cached_endpoints
+from ko_tui.backend.flows.subjects import find_subjects
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.ovn.explain.objects import Names
 from ko_tui.ovn.explain.rules import effect_of, merge_twins
@@ -29,7 +23,7 @@ def demo() -> Session:
 
 @pytest.fixture(scope="module")
 def switch(demo: Session) -> Pipelines:
-    return build_pipelines(demo.flows("ovn-default").value.stages("ovn-default"), endpoints_at_hand(demo))
+    return build_pipelines(demo.flows("ovn-default").value.stages("ovn-default"), cached_endpoints(demo))
 
 
 def table_of(pipelines: Pipelines, stage: str) -> RuleTable:

@@ -3,10 +3,8 @@
 from __future__ import annotations
 
 import contextlib
-import heapq
 import os
 import threading
-import time
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -14,15 +12,8 @@ from pathlib import Path
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.capture.pcap import (
-    MAX_PACKET,
-    CapturedPacket,
-    NotPcap,
-    PcapStream,
-    PcapWriter,
-    Seen,
-    decode,
-)
+from ko_tui.backend.capture.decode import EndpointPacket, decode
+from ko_tui.backend.capture.pcap import MAX_PACKET, CapturedPacket, NotPcap, PcapStream, PcapWriter
 from ko_tui.backend.cluster.connection import Connection
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.long_running import LongCommand, failure, long_command, run_long
@@ -46,7 +37,7 @@ MAX_SECONDS = 3600
 MAX_COUNT = 9_999_999
 # Words of a pcap-filter(7) expression; anything that looks like an option is refused.
 _WORD = regex(r"^[A-Za-z0-9_.:/\[\]()!=<>&|+*%^~-]+$")
-OnSeen = Callable[[Seen], None]
+OnSeen = Callable[[EndpointPacket], None]
 
 
 class CaptureFailed(ClusterError):
@@ -101,13 +92,13 @@ def capture(
     ):
         if not least <= value <= most:
             raise UsageError(tr(limit, most=most), tr("{value} was given.", value=value))
-    places = [(e, find_place(cluster, e, request.interface)) for e in request.endpoints]
+    places = [(e, find_capture_target(cluster, e, request.interface)) for e in request.endpoints]
     for endpoint, place in places:
         on_note(tr("{key}: {why}", key=endpoint.key, why=place.why))
     file = PcapFile(Path(request.file)) if request.file else None
     speaking = threading.Lock()  # each place speaks from a thread of its own
 
-    def one(endpoint: Endpoint, place: CapturePlace, command: LongCommand) -> None:
+    def one(endpoint: Endpoint, place: CaptureTarget, command: LongCommand) -> None:
         heard = False
 
         def take(packets: Sequence[CapturedPacket]) -> None:
@@ -116,7 +107,7 @@ def capture(
                 for packet in packets:
                     if file is not None:
                         file.pcap.put(packet)
-                    on_seen(Seen(endpoint, packet, decode(packet)))
+                    on_seen(EndpointPacket(endpoint, packet, decode(packet)))
                 if not heard:
                     on_note(tr("{key}: listening.", key=endpoint.key))
             heard = True
@@ -254,47 +245,7 @@ class PcapFile:
                 self.pcap.close()
 
 
-class Interleaved:
-    """Packets of so many ``captures`` in the order of their time.
-
-    A packet is given out when every capture has given one as late, or when it has waited ``hold`` seconds: one of them
-    may see nothing. Safe for several threads.
-    """
-
-    def __init__(self, captures: int, hold: float = 1.0) -> None:
-        self._heap: list[tuple[float, int, float, Seen]] = []
-        self._captures = captures
-        self._hold = hold
-        self._count = 0
-        self._newest: dict[str, float] = {}
-        self._lock = threading.Lock()
-
-    def put(self, seen: Seen) -> list[Seen]:
-        """Add one, and get those that are due."""
-        with self._lock:
-            self._count += 1
-            heapq.heappush(self._heap, (seen.packet.time, self._count, time.monotonic(), seen))
-            key = seen.endpoint.key
-            self._newest[key] = max(self._newest.get(key, 0.0), seen.packet.time)
-        return self.due()
-
-    def due(self) -> list[Seen]:
-        """Return the packets that waited long enough. Call it regularly: there may be no further packet."""
-        due = []
-        with self._lock:
-            patience = time.monotonic() - self._hold
-            whole = min(self._newest.values()) if len(self._newest) == self._captures else 0.0
-            while self._heap and (self._heap[0][0] <= whole or self._heap[0][2] <= patience):
-                due.append(heapq.heappop(self._heap)[3])
-        return due
-
-    def rest(self) -> list[Seen]:
-        """Return all remaining packets in order."""
-        with self._lock:
-            return [heapq.heappop(self._heap)[3] for _ in range(len(self._heap))]
-
-
-class CapturePlace(Struct, frozen=True):
+class CaptureTarget(Struct, frozen=True):
     """A container, the network namespace to enter ("" for its own), and the interface. ``why`` is a sentence."""
 
     pod: PodRef
@@ -308,7 +259,7 @@ class CapturePlace(Struct, frozen=True):
         return long_command(inside(self.netns, *argv), request.seconds)
 
 
-def find_place(cluster: Connection, endpoint: Endpoint, interface: str = "") -> CapturePlace:
+def find_capture_target(cluster: Connection, endpoint: Endpoint, interface: str = "") -> CaptureTarget:
     """Return where to capture an endpoint; ``interface`` selects another one in the same network namespace.
 
     Raises NoInterface when the port has no interface on its node, UsageError for an ``interface`` that cannot be meant.
@@ -332,7 +283,7 @@ def find_place(cluster: Connection, endpoint: Endpoint, interface: str = "") -> 
     return replace(own, interface=interface, why=f"{interface} {where}.")
 
 
-def _own_place(cluster: Connection, endpoint: Endpoint) -> CapturePlace:
+def _own_place(cluster: Connection, endpoint: Endpoint) -> CaptureTarget:
     if not endpoint.node:
         raise NoInterface(
             tr("{key} is not on any node.", key=endpoint.key),
@@ -341,7 +292,7 @@ def _own_place(cluster: Connection, endpoint: Endpoint) -> CapturePlace:
     ovs = cluster.ovs(endpoint.node)
     if endpoint.host_network or endpoint.kind == "node":
         why = tr("{key} uses the network of node {node}.", key=endpoint.key, node=endpoint.node)
-        return CapturePlace(ovs, "any", "", why)
+        return CaptureTarget(ovs, "any", "", why)
     rows = interface_of(cluster, endpoint)
     if not rows:
         raise NoInterface(
@@ -373,12 +324,12 @@ def _own_place(cluster: Connection, endpoint: Endpoint) -> CapturePlace:
                 )
             )
         why = tr("An internal port: {name} inside the pod's network namespace.", name=name)
-        return CapturePlace(cluster.cni(endpoint.node), name, netns, why)
+        return CaptureTarget(cluster.cni(endpoint.node), name, netns, why)
     if endpoint.kind == "pod" and NETNS.match(netns):
         why = tr("eth0 inside the pod's network namespace.")
-        return CapturePlace(cluster.cni(endpoint.node), "eth0", netns, why)
+        return CaptureTarget(cluster.cni(endpoint.node), "eth0", netns, why)
     why = tr("{name}, the node's side of the port {lsp}.", name=name, lsp=endpoint.lsp)
-    return CapturePlace(ovs, name, "", why)
+    return CaptureTarget(ovs, name, "", why)
 
 
 def check_interface(name: str) -> None:

@@ -29,7 +29,7 @@ from ko_tui.backend.cluster.policies import (
 )
 from ko_tui.backend.cluster.static_routes import unused_route
 from ko_tui.backend.diagnosis.endpoints import meant_for_node
-from ko_tui.backend.flows.logical import flow_objects
+from ko_tui.backend.flows.owners import flow_objects
 from ko_tui.backend.source import PODS, NotFound
 from ko_tui.backend.trace.lookup import endpoint_of_port, known_names, owner_of_address
 from ko_tui.backend.trace.model import TracePlan, TraceResult

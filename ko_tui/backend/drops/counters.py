@@ -10,31 +10,28 @@ import math
 import time
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
-from itertools import chain
 from typing import Any
 
 from msgspec import Struct, field
 
 from ko_tui.backend.cluster.all_nodes import ask_all, run_or_late
 from ko_tui.backend.cluster.connection import Connection, ToolFailed, check
-from ko_tui.backend.cluster.endpoints import service_endpoint
 from ko_tui.backend.cluster.pods import OVS_LABELS, node_of
 from ko_tui.backend.cluster.port_bindings import switch_ports
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.cluster.static_routes import unused_route
-from ko_tui.backend.diagnosis.cause import rules_in_words
-from ko_tui.backend.flows.logical import Datapath, NorthboundRows, datapaths, flow_rows
-from ko_tui.backend.flows.openflow import dump_flows, port_names
+from ko_tui.backend.flows.logical import DatapathInfo, datapaths, flow_rows
+from ko_tui.backend.flows.openflow import dump_flows
+from ko_tui.backend.flows.owners import NorthboundRows
+from ko_tui.backend.flows.services import services_by_address
 from ko_tui.backend.guard.check import STRICT
 from ko_tui.backend.guard.tables import ALL_FLOWS, COMPLETE, DROP_ACTIONS, DROPPING, OWN_FLOWS
-from ko_tui.backend.inventory.whois import selected_pods
-from ko_tui.backend.source import NETWORK_POLICIES, SERVICES, Cancel, CouldNotStart, Forbidden, NotInSnapshot
+from ko_tui.backend.source import Cancel, CouldNotStart, Forbidden, NotInSnapshot
 from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import section_text
-from ko_tui.ovn.explain.flow import explain_flow
-from ko_tui.ovn.explain.model import ExplainedFlow, ObjectRef, fields_of
+from ko_tui.ovn.explain.model import ObjectRef, fields_of
 from ko_tui.ovn.explain.objects import Names, find_owner, object_behind, object_json, port_object
 from ko_tui.ovn.explain.verdict import reason_text
 from ko_tui.ovn.output.dump_flows import OpenFlow, logical_keys, parse_line
@@ -84,7 +81,7 @@ class Reading(Struct, frozen=True):
     command: str = ""
 
 
-class Drop(Struct, frozen=True):
+class RuleDrops(Struct, frozen=True):
     """Packets that one rule dropped on one node.
 
     ``where``: switch or router, and the stage or port. ``reason``: a key of the catalogue's outcomes. ``new`` packets
@@ -139,7 +136,7 @@ class Drop(Struct, frozen=True):
         }
 
 
-class Drops(Struct):
+class DropReport(Struct):
     """One look at the drops of all nodes, the hottest first.
 
     ``taken_at`` is by ``clock.now``; ``seconds`` since the last look, None at the first. ``failed``: node -> why it
@@ -147,7 +144,7 @@ class Drops(Struct):
     """
 
     taken_at: float
-    rows: list[Drop] = field(default_factory=list)
+    rows: list[RuleDrops] = field(default_factory=list)
     nodes: int = 0
     failed: dict[str, str] = field(default_factory=dict)
     seconds: float | None = None
@@ -166,20 +163,20 @@ class Drops(Struct):
         }
 
 
-def look(
+def read_drop_counters(
     cluster: Connection,
-    before: Drops | None = None,
+    before: DropReport | None = None,
     *,
     only: Collection[str] = (),
     cancel: Cancel | None = None,
-) -> Drops:
+) -> DropReport:
     """Read the drop counters of every node, or ``only`` of some; with ``before``, the last look, also their growth.
 
     A node that cannot be read is listed in ``failed``. Raises NotInSnapshot for a saved cluster without flows, and the
     errors of listing the pods.
     """
     nodes = sorted(only or {node_of(pod) for pod in cluster.app_pods(*OVS_LABELS)} - {""})
-    drops = Drops(now(), nodes=len(nodes), readings=dict(before.readings) if before else {})
+    drops = DropReport(now(), nodes=len(nodes), readings=dict(before.readings) if before else {})
     if before is not None:
         drops.seconds = drops.taken_at - before.taken_at
     fresh: dict[str, Reading] = {}
@@ -318,7 +315,7 @@ def _by_key(flows: Iterable[OpenFlow]) -> dict[Key, OpenFlow]:
     return {flow.key: flow for flow in flows}
 
 
-def _drops_of(node: str, now: Reading, before: Reading | None, rules: Rules) -> Iterator[Drop]:
+def _drops_of(node: str, now: Reading, before: Reading | None, rules: Rules) -> Iterator[RuleDrops]:
     """Yield a drop for each rule: one logical flow may be many flows on a node."""
     together: dict[tuple[str, int | None, int | None], list[OpenFlow]] = {}
     for flow in now.flows.values():
@@ -333,7 +330,7 @@ def _drops_of(node: str, now: Reading, before: Reading | None, rules: Rules) -> 
         hottest = max(flows, key=lambda flow: flow.packets or 0)
         rule = rules.of(hottest, node)
         ages = [int(found[1]) for flow in flows if (found := _IDLE.search(flow.raw))]
-        yield Drop(
+        yield RuleDrops(
             node,
             rule.where,
             rule.stage,
@@ -380,71 +377,7 @@ def parse_counters(lines: Iterable[str]) -> Iterator[tuple[str, int]]:
             yield f"{dropped[1].lower()}_dropped {port}", int(dropped[2])
 
 
-# -- More of one drop, when somebody asks --
-
-
-class DropDetails(Struct, frozen=True):
-    """``flow``: the logical flow that drops, explained, and its match. ``allows``: what the NetworkPolicy behind it
-    lets through. ``pods``: those that it selects. ``addresses``: what port security allows, as in ovn-nb(5)."""
-
-    flow: ExplainedFlow | None = None
-    match: str = ""
-    allows: tuple[str, ...] = ()
-    pods: tuple[str, ...] = ()
-    addresses: tuple[str, ...] = ()
-
-
-def drop_details(cluster: Connection, cookie: str, owner: ObjectRef | None) -> DropDetails:
-    """Return the rule behind a drop, given the flow's cookie and its object. Raises the errors of the source."""
-    known: _Known = cluster.answers.get(KNOWN, _Known, max_age=math.inf).value
-    row = known.flows.get(cookie)
-    flow = None
-    stage = ""
-    match = ""
-    if row is not None:
-        stage = _stage(row)
-        match = str(row["match"])
-        flow = explain_flow(stage, match, str(row["actions"]), priority=int(row["priority"]))
-    if port := known.ports.get(cookie):
-        rows = cluster.rows("nb", "Logical_Switch_Port", ("port_security",), where=(f"name={port}",)).value
-        allowed = [row["port_security"] or () for row in rows]  # one alone is no list
-        return DropDetails(addresses=tuple(chain(*([a] if isinstance(a, str) else a for a in allowed))))
-    policy = (owner.owner or owner) if owner is not None else None
-    if policy is None or policy.kind != "NetworkPolicy":
-        return DropDetails(flow, match)
-    found = cluster.source.get(NETWORK_POLICIES, policy.namespace, policy.name)
-    direction = "ingress" if stage.startswith("ls_out") else "egress"
-    rules = rules_in_words(found.spec.get(direction) or [], policy.namespace, direction)
-    return DropDetails(flow, match, tuple(rules), tuple(selected_pods(cluster, policy)))
-
-
-_SERVED = regex(r"\b(tcp|udp|sctp)\.dst == (\d+)")
-
-
-def packet_words(cluster: Connection, drop: Drop) -> str:
-    """Return what the match of a drop tells of a packet, for the trace form: ``only to prod/api tcp 80``, or "".
-
-    Raises the errors of the source.
-    """
-    ports = port_names(cluster, datapaths(cluster).value)
-    asked = logical_keys(drop.flow.match)
-    keys = {end.lsp: end.key for end in cluster.inventory().endpoints if end.lsp}
-    source, destination = (
-        keys.get(ports.get((asked.get("metadata", -1), asked.get(side, 0)), ""), "")
-        for side in ("reg14", "reg15")
-    )
-    if address := ADDRESS_MATCH.search(drop.logical):
-        destination = address[1]
-    served = _SERVED.search(drop.logical)
-    rest = f" {served[1]} {served[2]}" if served else ""
-    if source and destination and source != destination:
-        return f"edit {source} {destination}{rest}"
-    if destination and not source:
-        return f"only to {destination}{rest}"
-    return f"only from {source}{rest}" if source else ""
-
-
-def failure_words(drops: Drops) -> list[str]:
+def failure_words(drops: DropReport) -> list[str]:
     """Return a sentence for each node that was not read, and for rules that are missing."""
     words: list[str] = [
         tr("{node} was not read: {why}", node=node, why=why) for node, why in drops.failed.items()
@@ -453,8 +386,6 @@ def failure_words(drops: Drops) -> list[str]:
         words.append(tr("Without rules and objects: {why}", why=drops.unnamed))
     return words
 
-
-# -- From an OpenFlow flow that drops packets to its rule: the logical flow, its ACL or route, and their owner --
 
 ROW_COLUMNS = ("_uuid", "external_ids", "match", "actions", "priority", "table_id", "pipeline")
 PORT_COLUMNS = ("_uuid", "logical_port")
@@ -495,7 +426,7 @@ class Rules:
 
     def __init__(self, cluster: Connection) -> None:
         self._cluster = cluster
-        self._datapaths: dict[int, Datapath] = {}
+        self._datapaths: dict[int, DatapathInfo] = {}
         self._owners: dict[str, ObjectRef | None] = {}
         known: _Known = cluster.answers.get(KNOWN, _Known, max_age=math.inf).value
         self._flows = known.flows
@@ -544,7 +475,7 @@ class Rules:
         row = self._flows.get(flow.cookie)
         return row is not None and DENY_ALL in str(row["match"])
 
-    def _port_owner(self, flow: OpenFlow, datapath: Datapath | None) -> ObjectRef | None:
+    def _port_owner(self, flow: OpenFlow, datapath: DatapathInfo | None) -> ObjectRef | None:
         """Return the pod whose port a flow is for."""
         keys = logical_keys(flow.match)
         port = keys.get("reg14", keys.get("reg15"))
@@ -555,7 +486,7 @@ class Rules:
         return port_object(str(rows[0]["logical_port"])) if rows else None
 
     def _exact_owner(
-        self, flow: OpenFlow, match: str, reason: str, datapath: Datapath | None
+        self, flow: OpenFlow, match: str, reason: str, datapath: DatapathInfo | None
     ) -> ObjectRef | None:
         """Return an object that says more than the northbound row's owner; None when there is none."""
         try:
@@ -602,7 +533,7 @@ class Rules:
             owner = _of_datapath(datapath) or owner
         return Rule(f"{place} {name}".strip(), name, key, text, owner, match)
 
-    def _of_table(self, flow: OpenFlow, datapath: Datapath | None, node: str) -> Rule:
+    def _of_table(self, flow: OpenFlow, datapath: DatapathInfo | None, node: str) -> Rule:
         """Return the rule of a flow that is made from a port, or by ovn-controller itself."""
         port = self._ports.get(flow.cookie, "")
         owner = port_object(port, [each.name for each in self._datapaths.values()]) if port else None
@@ -642,23 +573,12 @@ def _stage(row: Row) -> str:
     return str((row["external_ids"] or {}).get("stage-name", ""))
 
 
-def services_by_address(cluster: Connection) -> Mapping[str, ObjectRef]:
-    """Return the Services by each of their addresses, at most a minute old. Raises ClusterError kinds."""
-
-    def ask() -> dict[str, ObjectRef]:
-        ends = [service_endpoint(service) for service in cluster.source.list(SERVICES).items]
-        things = [(end, ObjectRef("Service", end.name, namespace=end.namespace)) for end in ends]
-        return {address: thing for end, thing in things for address in (*end.ips, *end.outside)}
-
-    return cluster.answers.get("services by address", ask, max_age=60).value
-
-
 def _is_known(owner: ObjectRef | None) -> bool:
     """Return whether the northbound row was found, and for an ACL what it belongs to."""
     return owner is not None and (owner.kind != "ACL" or owner.owner is not None)
 
 
-def _of_datapath(datapath: Datapath | None) -> ObjectRef | None:
+def _of_datapath(datapath: DatapathInfo | None) -> ObjectRef | None:
     if datapath is None:
         return None
     return ObjectRef("Vpc" if datapath.kind == "router" else "Subnet", datapath.name)

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Connection, check
 from ko_tui.backend.cluster.database_size import is_large
-from ko_tui.backend.flows.logical import Datapath, datapaths, flow_rows
+from ko_tui.backend.flows.logical import DatapathInfo, datapaths, flow_rows
 from ko_tui.backend.source import Cancel, NoSuchContainer
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
@@ -140,7 +140,7 @@ def table_stages(
     }
 
 
-def sample(flows: Sequence[OpenFlow]) -> list[str]:
+def sample_cookies(flows: Sequence[OpenFlow]) -> list[str]:
     """Return a few cookies of each table, without 0, the cookie of flows that ovn-controller makes by itself."""
     cookies: dict[int | None, dict[str, None]] = {}
     for flow in flows:
@@ -154,10 +154,12 @@ def _logical_flows(cluster: Connection, flows: Sequence[OpenFlow]) -> tuple[list
     """Return rows of Logical_Flow, and whether they are all."""
     if not is_large(cluster):
         return cluster.rows("sb", "Logical_Flow", COLUMNS, max_age=MAX_AGE).value, True
-    return flow_rows(cluster, sample(flows), COLUMNS), False
+    return flow_rows(cluster, sample_cookies(flows), COLUMNS), False
 
 
-def port_names(cluster: Connection, switches_and_routers: Sequence[Datapath]) -> dict[tuple[int, int], str]:
+def port_names(
+    cluster: Connection, switches_and_routers: Sequence[DatapathInfo]
+) -> dict[tuple[int, int], str]:
     """Return (tunnel key of the datapath, of the port) -> logical port."""
     keys = {d.uuid: d.tunnel_key for d in switches_and_routers}
     columns = ("datapath", "tunnel_key", "logical_port")

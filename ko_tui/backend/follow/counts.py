@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
 
 from ko_tui.backend.cluster.policies import host_of
-from ko_tui.backend.follow.model import Followed, Mark, Place, Sighting
+from ko_tui.backend.follow.model import CapturePoint, ObservedPacket, PacketId, PathCapture
 from ko_tui.i18n import tr
 from ko_tui.ovn.packet import PORT_PROTOCOLS, Packet, split_port
 from ko_tui.util.regex import regex
@@ -15,10 +15,10 @@ BURST = 30
 BURST_SECONDS = 0.25
 
 # Node -> interface -> its place, None where packets only pass.
-Interfaces = Mapping[str, Mapping[str, Place | None]]
+Interfaces = Mapping[str, Mapping[str, CapturePoint | None]]
 
 
-def addresses_of(way: Followed) -> tuple[set[str], set[str]]:
+def addresses_of(way: PathCapture) -> tuple[set[str], set[str]]:
     """Return the source and destination addresses that the packet has on its way."""
     packet = way.result.plan.packet
     stages = way.result.explained.stages
@@ -29,7 +29,7 @@ def addresses_of(way: Followed) -> tuple[set[str], set[str]]:
     return sources, {packet.ip_dst, *(stage.packet.get(f"{ip}.dst", "") for stage in stages)} - {""}
 
 
-def server_ports(way: Followed) -> set[int]:
+def server_ports(way: PathCapture) -> set[int]:
     """Return the destination ports that the packet has on its way."""
     packet = way.result.plan.packet
     found = [stage.packet.get(f"{packet.protocol}.dst", "") for stage in way.result.explained.stages]
@@ -37,7 +37,7 @@ def server_ports(way: Followed) -> set[int]:
     return {packet.dst_port, *(int(port) for port in found if port.isdigit())}
 
 
-def _of_other_way(one: Sighting, answer: bool, packet: Packet, ports: Collection[int]) -> bool:
+def _of_other_way(one: ObservedPacket, answer: bool, packet: Packet, ports: Collection[int]) -> bool:
     """Return whether a packet is of a connection that the destination has made to the source."""
     if packet.protocol in PORT_PROTOCOLS:
         about = _ABOUT.search(one.info)  # an ICMP error has no ports of its own
@@ -46,11 +46,13 @@ def _of_other_way(one: Sighting, answer: bool, packet: Packet, ports: Collection
     return packet.icmp_type is None and (tr("echo request") if answer else tr("echo reply")) in one.info
 
 
-def chosen_endpoints(sightings: Sequence[Sighting], service: str, port: int) -> dict[int | Mark, str]:
+def chosen_endpoints(
+    sightings: Sequence[ObservedPacket], service: str, port: int
+) -> dict[int | PacketId, str]:
     """Return the endpoint of each packet to and from a Service's address and port, and of each client port."""
     clients = {one.source for one in sightings if one.target == service}
     own = {service, *clients}  # a packet to the sender's own endpoint comes from the Service's address
-    chosen: dict[int | Mark, str] = {}
+    chosen: dict[int | PacketId, str] = {}
     for one in sightings:
         if (one.source, one.ports[0]) == (service, port):
             continue
@@ -62,7 +64,7 @@ def chosen_endpoints(sightings: Sequence[Sighting], service: str, port: int) -> 
 
 
 def count(
-    way: Followed, sightings: Sequence[Sighting], interfaces: Interfaces, *, strays: bool = True
+    way: PathCapture, sightings: Sequence[ObservedPacket], interfaces: Interfaces, *, strays: bool = True
 ) -> None:
     """Sort the packets to the places where they were seen. The first and the last place of the way stay.
 
@@ -86,8 +88,8 @@ def count(
     clients = {
         _client(one, False) for _, one in placed if one.mark in (first or ()) and one.target in targets
     }
-    requests: dict[Place, dict[Mark, int]] = {place: {} for place in way.places}
-    answers: dict[Place, dict[Mark, int]] = {place: {} for place in way.places}
+    requests: dict[CapturePoint, dict[PacketId, int]] = {place: {} for place in way.places}
+    answers: dict[CapturePoint, dict[PacketId, int]] = {place: {} for place in way.places}
     hops = Counter[tuple[str, str]]()
     way.itself = 0
     for place, one in placed:
@@ -136,11 +138,11 @@ def count(
 
 
 def _in_order(
-    way: Followed,
-    requests: Mapping[Place, Collection[Mark]],
-    answers: Mapping[Place, Collection[Mark]],
+    way: PathCapture,
+    requests: Mapping[CapturePoint, Collection[PacketId]],
+    answers: Mapping[CapturePoint, Collection[PacketId]],
     hops: Counter[tuple[str, str]],
-) -> list[Place]:
+) -> list[CapturePoint]:
     """Return all places from the first to the last: the tunnels of the requests tell the order of the nodes."""
     first = way.places[0]
     if first.kind == "outside" and not first.node:  # no trace tells where they arrive
@@ -155,7 +157,7 @@ def _in_order(
     ):
         nodes.append(there)
 
-    def position(place: Place) -> tuple[bool, bool, int, int]:
+    def position(place: CapturePoint) -> tuple[bool, bool, int, int]:
         there = nodes.index(place.node) if place.node in nodes else len(nodes)
         kinds = ("tunnel", "node", "outside", "pod") if there else ("pod", "node", "outside", "tunnel")
         return place == last != first, place != first, there, kinds.index(place.kind)
@@ -169,32 +171,32 @@ _ECHO = regex(r" id (\d+) ")
 Client = tuple[str, int, str]  # address, port, and identifier of an echo
 
 
-def _client(one: Sighting, answer: bool) -> Client:
+def _client(one: ObservedPacket, answer: bool) -> Client:
     echo = _ECHO.search(one.info)
     return one.target if answer else one.source, one.ports[answer], echo[1] if echo else ""
 
 
-def _refuses(answer: Sighting) -> bool:
+def _refuses(answer: ObservedPacket) -> bool:
     """Return whether an answer refuses a connection. A program may also end one with RST, at a later sequence."""
     too_large = " code 4" in answer.info and ":" not in answer.source  # RFC 792: fragmentation needed
     return ("RST" in answer.info and answer.mark[1] == 0) or ("unreachable" in answer.info and not too_large)
 
 
-def _place(one: Sighting, interfaces: Interfaces) -> Place | None:
+def _place(one: ObservedPacket, interfaces: Interfaces) -> CapturePoint | None:
     """Return where a packet was seen; None at an interface between two places."""
     if one.tunnel:
-        return Place("tunnel", one.node, "tunnel")
-    return interfaces[one.node].get(one.interface, Place("outside", one.node, ""))
+        return CapturePoint("tunnel", one.node, "tunnel")
+    return interfaces[one.node].get(one.interface, CapturePoint("outside", one.node, ""))
 
 
-def misses_some(way: Followed) -> bool:
+def misses_some(way: PathCapture) -> bool:
     """Return whether a place has not seen a packet that another one has."""
     return any(
         len({frozenset(seens[index]) for index in way.watched}) > 1 for seens in (way.requests, way.answers)
     )
 
 
-def has_bursts(sightings: Sequence[Sighting]) -> bool:
+def has_bursts(sightings: Sequence[ObservedPacket]) -> bool:
     """Return whether a connection has sent BURST packets within BURST_SECONDS: TCP does not where many are lost."""
     bursts = Counter(
         (one.node, one.interface, one.tunnel, one.source, one.ports, one.time // BURST_SECONDS)

@@ -14,14 +14,15 @@ from itertools import pairwise
 
 from msgspec import Struct, field
 
-from ko_tui.backend.capture.pcap import LINKTYPE_ETHERNET, CapturedPacket, decode
-from ko_tui.backend.capture.tcpdump import CapturePlace, CaptureRequest, find_place, listen
+from ko_tui.backend.capture.decode import decode
+from ko_tui.backend.capture.pcap import LINKTYPE_ETHERNET, CapturedPacket
+from ko_tui.backend.capture.tcpdump import CaptureRequest, CaptureTarget, find_capture_target, listen
 from ko_tui.backend.cluster.connection import Connection
 from ko_tui.backend.cluster.endpoints import within
 from ko_tui.backend.cluster.port_bindings import tunnel_address
 from ko_tui.backend.cluster.routes import Route, inside, read_links, route_to
 from ko_tui.backend.follow.counts import addresses_of, server_ports
-from ko_tui.backend.follow.model import Cause, Followed, Place, cause
+from ko_tui.backend.follow.model import CapturePoint, Cause, PathCapture, cause
 from ko_tui.backend.source import Cancel, PodRef
 from ko_tui.backend.trace.model import TracePlan
 from ko_tui.errors import KoError
@@ -122,7 +123,7 @@ class KernelDrops(Struct):
     before: dict[str, Counters] = field(default_factory=dict)
 
     @classmethod
-    def read(cls, cluster: Connection, places: Collection[Place], family: int) -> KernelDrops:
+    def read(cls, cluster: Connection, places: Collection[CapturePoint], family: int) -> KernelDrops:
         """Read the counters of all nodes and pods at once. One that cannot be read is left out."""
         drops = cls(cluster, family == 6)
         names = {(place.node, place.node) for place in places}
@@ -140,7 +141,7 @@ class KernelDrops(Struct):
                 return Kernel(node, node, self.cluster.ovs(node))
             pod, _, attachment = name.partition("@")
             endpoint = next(e for e in self.cluster.inventory().endpoints if e.key == pod)
-            found = find_place(self.cluster, endpoint)
+            found = find_capture_target(self.cluster, endpoint)
         except (KoError, StopIteration):
             return None
         interface = "" if attachment else found.interface
@@ -182,8 +183,8 @@ class KernelDrops(Struct):
         source: str = "",
         interface: str = "",
         sender: str = "",
-        way: Followed | None = None,
-        passed: Iterable[Place] = (),
+        way: PathCapture | None = None,
+        passed: Iterable[CapturePoint] = (),
     ) -> Cause | None:
         """Return why a pod or node drops packets; None when no counter of its kernel shows that it does.
 
@@ -267,7 +268,7 @@ class KernelDrops(Struct):
         return cause("checksum", name=kernel.name)
 
 
-def _concerns(rule: str, way: Followed, *, counted: bool = False) -> bool:
+def _concerns(rule: str, way: PathCapture, *, counted: bool = False) -> bool:
     """Return whether a rule of iptables or nft is for the packets or their replies by all ends that it names.
 
     ``counted``: it has counted as many packets, so it may also name none, or a set of them.
@@ -371,7 +372,7 @@ def wrong_settings(kernels: KernelDrops, name: str, packet: Packet) -> Cause | N
     return None
 
 
-def explain_silence(way: Followed, kernels: KernelDrops) -> Cause | None:
+def explain_silence(way: PathCapture, kernels: KernelDrops) -> Cause | None:
     """Return why a pod or node sends no packets of its own this way; None when nothing in its network prevents it."""
     source = way.result.plan.source
     packet = way.result.plan.packet
@@ -400,7 +401,7 @@ def explain_silence(way: Followed, kernels: KernelDrops) -> Cause | None:
 
 
 def stale_mac(
-    cluster: Connection, outside: Place, interface: str, own: Collection[str], target: str
+    cluster: Connection, outside: CapturePoint, interface: str, own: Collection[str], target: str
 ) -> Cause | None:
     """Return that replies from ``target`` have another MAC address than requests to it come from, and what to do.
 
@@ -414,13 +415,13 @@ def stale_mac(
     request = CaptureRequest((), (f"host {target} and ({hosts})",), count=8, seconds=2)
     packets: list[CapturedPacket] = []
     with suppress(KoError):
-        command = CapturePlace(pod, interface, outside.netns, "").command(request)
+        command = CaptureTarget(pod, interface, outside.netns, "").command(request)
         listen(cluster, pod, command, cancel=Cancel(), on_packets=packets.extend)
     return read_stale_mac(packets, outside, interface, target)
 
 
 def read_stale_mac(
-    packets: Iterable[CapturedPacket], outside: Place, interface: str, target: str
+    packets: Iterable[CapturedPacket], outside: CapturePoint, interface: str, target: str
 ) -> Cause | None:
     """Return the same from captured requests and replies."""
     senders = dict[str, str]()  # own address -> MAC address

@@ -18,10 +18,10 @@ from ko_tui.backend.cluster.node_state import silent_controllers, silent_switch
 from ko_tui.backend.cluster.policies import host_of
 from ko_tui.backend.cluster.port_bindings import BRIDGE, switch_ports, tunnel_address
 from ko_tui.backend.diagnosis.cause import acl_match, gateway_node
-from ko_tui.backend.drops.counters import OWN, Drop, Drops, look
+from ko_tui.backend.drops.counters import OWN, DropReport, RuleDrops, read_drop_counters
 from ko_tui.backend.follow.counts import addresses_of, server_ports
 from ko_tui.backend.follow.kernel import Kernel, KernelDrops, stale_mac, wrong_inside, wrong_settings
-from ko_tui.backend.follow.model import ANY_MAC, Cause, Followed, Loss, Mark, Place, cause
+from ko_tui.backend.follow.model import ANY_MAC, CapturePoint, Cause, Loss, PacketId, PathCapture, cause
 from ko_tui.backend.follow.segments import is_stalled, missing_packets
 from ko_tui.backend.status.collect import collect
 from ko_tui.backend.status.model import Health, UnreadyObject
@@ -52,7 +52,7 @@ _METER = regex(r"\bset_meter\((\d+)")
 _LIMIT = regex(r"^zone=(\d+),limit=(\d+),count=(\d+)", re.MULTILINE)
 
 
-def predicted(cluster: Connection, way: Followed) -> Cause | None:
+def predicted(cluster: Connection, way: PathCapture) -> Cause | None:
     """Return why OVN does not deliver the packets, by their trace; None when it does."""
     plan = way.result.plan
     known = way.result.explained.endpoints
@@ -77,7 +77,7 @@ def predicted(cluster: Connection, way: Followed) -> Cause | None:
     return why, next(iter(explained.next_steps), "")
 
 
-def explain_difference(cluster: Connection, way: Followed) -> Cause | None:
+def explain_difference(cluster: Connection, way: PathCapture) -> Cause | None:
     """Return why packets arrive that OVN should drop; None when it should not."""
     if len(way.places) < 2 or not way.requests or not way.requests[-1] or way.kept:
         return None
@@ -108,7 +108,7 @@ def status_of(cluster: Connection, nodes: Collection[str]) -> Health:
     return Health(time.time())
 
 
-def from_status(cluster: Connection, way: Followed, *nodes: str) -> Cause | None:
+def from_status(cluster: Connection, way: PathCapture, *nodes: str) -> Cause | None:
     """Return the first finding of Status on these nodes, or on the ends of the packets, that loses packets."""
     passed = {*nodes, *(place.node for place in way.places), *way.sent_to.values()}
     both = (way.result.plan.source, way.result.plan.destination)
@@ -122,7 +122,7 @@ def from_status(cluster: Connection, way: Followed, *nodes: str) -> Cause | None
     return None
 
 
-def few(cluster: Connection, way: Followed) -> Cause | None:
+def few(cluster: Connection, way: PathCapture) -> Cause | None:
     """Return a finding on the ends of too few packets, else that they tell no cause; None when they are ENOUGH."""
     count = len(way.sent)
     if (way.probed and not way.others) or (count + way.others >= ENOUGH and count >= ENOUGH_OF_ONE):
@@ -136,7 +136,7 @@ def may_be_missed(count: int) -> int:
 
 
 def find_loss(
-    cluster: Connection, way: Followed, before: Drops, kernels: KernelDrops | None = None
+    cluster: Connection, way: PathCapture, before: DropReport, kernels: KernelDrops | None = None
 ) -> Loss | None:
     """Return where packets are lost first, and why; None when none is missing or none was seen."""
     kernels = kernels or KernelDrops(cluster)
@@ -192,7 +192,7 @@ def find_loss(
     return Loss(0, True, lost, lost, *found) if found else None
 
 
-def shared_port(cluster: Connection, place: Place) -> Cause | None:
+def shared_port(cluster: Connection, place: CapturePoint) -> Cause | None:
     """Return that several interfaces of a node have the logical port of a place; None when only one has it."""
     with suppress(KoError):
         ports = switch_ports(cluster, place.node).ports
@@ -207,13 +207,13 @@ class _Leg(Struct, frozen=True):
     """The way between two places, with the packets that did not pass it, and the sizes of those that did."""
 
     cluster: Connection
-    way: Followed
-    before: Drops
+    way: PathCapture
+    before: DropReport
     kernels: KernelDrops
     at: int
     following: int
     answer: bool
-    missing: Mapping[Mark, int]
+    missing: Mapping[PacketId, int]
     arrived: Sequence[int]
 
     def explain(self) -> Loss:
@@ -222,12 +222,12 @@ class _Leg(Struct, frozen=True):
         there = places[self.following]
         sent_to = Counter(filter(None, (self.way.sent_to.get((here.node, mark)) for mark in self.missing)))
         if here.kind == "tunnel" and sent_to:
-            there = Place("tunnel", sent_to.most_common(1)[0][0], "tunnel")
+            there = CapturePoint("tunnel", sent_to.most_common(1)[0][0], "tunnel")
         sent = self.way.answers[self.way.watched[-1]] if self.answer else self.way.sent
         count = max(len(sent), len(self.missing) + len(self.arrived))
         return Loss(self.at, self.answer, len(self.missing), count, *self._cause(here, there))
 
-    def _cause(self, here: Place, there: Place) -> Cause:
+    def _cause(self, here: CapturePoint, there: CapturePoint) -> Cause:
         """Return what is known of the way and its nodes, else what their counters show, else the place alone."""
         if known := self._known():
             return known
@@ -264,7 +264,7 @@ class _Leg(Struct, frozen=True):
         packet = self.way.result.plan.packet
         return (packet.ip_dst, packet.ip_src) if self.answer else (packet.ip_src, packet.ip_dst)
 
-    def _stale_mac(self, here: Place) -> Cause | None:
+    def _stale_mac(self, here: CapturePoint) -> Cause | None:
         """Return that replies from outside go to an old MAC address; None for others. A probe has no more packets."""
         if here.kind != "outside" or not self.answer or self.way.probed:
             return None
@@ -292,7 +292,7 @@ class _Leg(Struct, frozen=True):
         source, target = (tunnel_address(self.cluster, node) for node in (here, there))
         return cause("tunnel", here=here, there=there, source=source, target=target)
 
-    def _kernel(self, here: Place) -> Cause:
+    def _kernel(self, here: CapturePoint) -> Cause:
         """Return why the kernel of a node, or that of the gateway pod of a VPC, does not forward packets."""
         source, target = self._ends
         setting = "net.ipv6.conf.all.forwarding" if ":" in source else "net.ipv4.ip_forward"
@@ -309,7 +309,7 @@ class _Leg(Struct, frozen=True):
         key = "gateway" if here.netns else "kernel_interface" if here.name else "kernel"
         return cause(key, name=name, interface=here.name)
 
-    def _switch(self, here: Place, there: Place) -> Cause:
+    def _switch(self, here: CapturePoint, there: CapturePoint) -> Cause:
         """Return why a node's Open vSwitch does not pass packets on."""
         node = here.node
         if here.kind == "tunnel" and (origin := self.way.strangers.get(node)):
@@ -340,7 +340,7 @@ class _Leg(Struct, frozen=True):
                 return traced.findings[0].what, traced.findings[0].next_step
         return cause("switch", node=node)
 
-    def _dropped_by_node(self, here: Place) -> Cause | None:
+    def _dropped_by_node(self, here: CapturePoint) -> Cause | None:
         """Return why the kernel of a node drops the packets of its tunnel; None when no counter shows that."""
         if here.node not in self.kernels.before:
             return None
@@ -350,17 +350,17 @@ class _Leg(Struct, frozen=True):
             source = tunnel_address(self.cluster, sender.node)
         return self.kernels.cause(here.node, len(self.missing), source=source, passed=self.way.places)
 
-    def _drops(self, node: str, there: Place) -> list[Drop]:
+    def _drops(self, node: str, there: CapturePoint) -> list[RuleDrops]:
         """Return the rules that may have dropped the missing packets; a switch counts them with a delay."""
         for _look in range(LOOKS):
             with suppress(KoError):
-                rows = look(self.cluster, self.before, only={node}).rows
+                rows = read_drop_counters(self.cluster, self.before, only={node}).rows
                 if own := [drop for drop in rows if self._may_be_ours(drop, there)]:
                     return own
             time.sleep(COUNTED_AFTER)
         return []
 
-    def _distance(self, drop: Drop) -> tuple[bool, bool, int]:
+    def _distance(self, drop: RuleDrops) -> tuple[bool, bool, int]:
         """Return how far a rule is from the missing packets: one that names their addresses is the nearest.
 
         Where only large packets are missing, it is the one against those.
@@ -370,7 +370,7 @@ class _Leg(Struct, frozen=True):
         names = own & {*re.split("[,=/]", drop.flow.match)}
         return by_size and drop.reason != "too_big", not names, abs((drop.new or 0) - len(self.missing))
 
-    def _may_be_ours(self, drop: Drop, there: Place) -> bool:
+    def _may_be_ours(self, drop: RuleDrops, there: CapturePoint) -> bool:
         """Return whether a rule may have dropped the missing packets: on their way, and about as many."""
         lost = len(self.missing)
         passed = lost + len(self.arrived) * (drop.reason == "too_big")  # one datapath flow is for all sizes
@@ -422,7 +422,7 @@ def _node(cluster: Connection, name: str) -> Kernel:
     return Kernel(name, name, cluster.ovs(name))
 
 
-def _no_answer(cluster: Connection, way: Followed, kernels: KernelDrops, lost: int) -> Cause | None:
+def _no_answer(cluster: Connection, way: PathCapture, kernels: KernelDrops, lost: int) -> Cause | None:
     """Return why packets arrive and are not answered; None when they may need no answer."""
     last = way.places[-1]
     packet = way.result.plan.packet
@@ -449,7 +449,7 @@ def _no_answer(cluster: Connection, way: Followed, kernels: KernelDrops, lost: i
     return cause("gateway_answer" if passes_on else "no_answer", name=name)
 
 
-def _no_answer_from_outside(cluster: Connection, way: Followed, last: Place) -> Cause:
+def _no_answer_from_outside(cluster: Connection, way: PathCapture, last: CapturePoint) -> Cause:
     """Return why nothing answers packets that left the cluster."""
     plan = way.result.plan
     stages = way.result.explained.stages

@@ -7,19 +7,19 @@ from typing import Any, Literal
 
 from msgspec import Struct, field, to_builtins
 
-from ko_tui.backend.capture.pcap import Decoded
+from ko_tui.backend.capture.decode import DecodedPacket
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.catalog import text_for
 from ko_tui.i18n import encode_phrase
 from ko_tui.ovn.packet import split_port
 
 PlaceKind = Literal["pod", "tunnel", "node", "outside"]
-Mark = tuple[int, int]  # what is the same in a packet wherever it passes
+PacketId = tuple[int, int]  # what is the same in a packet wherever it passes
 Cause = tuple[str, str]  # why packets are lost, and what to do
 ANY_MAC = "0a:00:00:00:00:01"  # stands for a destination MAC address that cannot be found
 
 
-class Place(Struct, frozen=True):
+class CapturePoint(Struct, frozen=True):
     """A place on the way: the interface of a pod or of the node's kernel, a tunnel's end, or the physical network.
 
     Where the gateway pod of a VPC sends packets out, ``name`` is that pod and ``netns`` its network.
@@ -37,7 +37,7 @@ class Place(Struct, frozen=True):
         return self.node if self.kind == "node" else self.name
 
 
-class Sighting(Struct, frozen=True):
+class ObservedPacket(Struct, frozen=True):
     """A packet seen at an interface of a node. ``size``: of its IP packet in bytes.
 
     ``tunnel``: the node to which a tunnel takes it there, "" outside of one. ``at``: when it was reported, in
@@ -51,7 +51,7 @@ class Sighting(Struct, frozen=True):
     target: str
     ports: tuple[int, int]
     size: int
-    mark: Mark
+    mark: PacketId
     info: str
     at: float
     time: float = 0.0
@@ -59,11 +59,11 @@ class Sighting(Struct, frozen=True):
 
 
 def sighting(
-    node: str, interface: str, decoded: Decoded, at: float, time: float = 0.0, tunnel: str = ""
-) -> Sighting:
+    node: str, interface: str, decoded: DecodedPacket, at: float, time: float = 0.0, tunnel: str = ""
+) -> ObservedPacket:
     (source, sport), (target, dport) = map(split_port, (decoded.source, decoded.destination))
     ports = int(sport or 0), int(dport or 0)
-    return Sighting(
+    return ObservedPacket(
         node, interface, tunnel, source, target, ports, decoded.size, decoded.mark,
         decoded.info, at, time, decoded.headers,
     )  # fmt: skip
@@ -94,7 +94,7 @@ class Loss(Struct, frozen=True):
         return self.at - 1 if self.answer and self.sent else self.at
 
 
-class Followed(Struct):
+class PathCapture(Struct):
     """What became of the packets. ``requests`` and ``answers``: for each place, mark -> size of the packet in bytes.
 
     ``places``: first those where packets should start and arrive, then all where they were seen, in order.
@@ -103,15 +103,17 @@ class Followed(Struct):
     """
 
     result: TraceResult
-    places: list[Place]
+    places: list[CapturePoint]
     endpoint: str = ""
     kept: bool = False  # only conntrack or session affinity still takes packets to this endpoint
     receivers: Mapping[int, str] = field(default_factory=dict)  # client port -> endpoint of a Service
-    requests: list[dict[Mark, int]] = field(default_factory=list)
-    answers: list[dict[Mark, int]] = field(default_factory=list)
-    headers: dict[Mark, int] = field(default_factory=dict)  # TCP packet -> bytes of its IP and TCP headers
+    requests: list[dict[PacketId, int]] = field(default_factory=list)
+    answers: list[dict[PacketId, int]] = field(default_factory=list)
+    headers: dict[PacketId, int] = field(
+        default_factory=dict
+    )  # TCP packet -> bytes of its IP and TCP headers
     # Node, packet -> where its tunnel takes it.
-    sent_to: dict[tuple[str, Mark], str] = field(default_factory=dict)
+    sent_to: dict[tuple[str, PacketId], str] = field(default_factory=dict)
     others: int = 0  # packets to other endpoints of the Service
     probed: int = 0
     seconds: float = 0.0
@@ -136,7 +138,7 @@ class Followed(Struct):
         return [index for index, place in enumerate(self.places) if place.node not in self.failed]
 
     @property
-    def sent(self) -> Mapping[Mark, int]:
+    def sent(self) -> Mapping[PacketId, int]:
         """Return the requests at the first place that was watched."""
         return self.requests[self.watched[0]] if self.requests and self.watched else {}
 

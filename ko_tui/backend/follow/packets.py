@@ -15,14 +15,9 @@ from math import inf
 
 from msgspec.structs import replace
 
-from ko_tui.backend.capture.pcap import (
-    LINKTYPE_ETHERNET,
-    LINKTYPE_LINUX_SLL2,
-    NEIGHBOUR,
-    CapturedPacket,
-    decode,
-)
-from ko_tui.backend.capture.tcpdump import CapturePlace, CaptureRequest, listen
+from ko_tui.backend.capture.decode import NEIGHBOUR, decode
+from ko_tui.backend.capture.pcap import LINKTYPE_ETHERNET, LINKTYPE_LINUX_SLL2, CapturedPacket
+from ko_tui.backend.capture.tcpdump import CaptureRequest, CaptureTarget, listen
 from ko_tui.backend.cluster.all_nodes import ask_all
 from ko_tui.backend.cluster.connection import Connection, check
 from ko_tui.backend.cluster.long_running import LongCommand, end_long
@@ -30,7 +25,7 @@ from ko_tui.backend.cluster.node_state import ask_switches, silent_switch
 from ko_tui.backend.cluster.port_bindings import BRIDGE, node_of_tunnel, switch_ports
 from ko_tui.backend.cluster.routes import read_links
 from ko_tui.backend.diagnosis.cause import service_endpoints
-from ko_tui.backend.drops.counters import look
+from ko_tui.backend.drops.counters import read_drop_counters
 from ko_tui.backend.follow.counts import addresses_of, count, misses_some, server_ports
 from ko_tui.backend.follow.kernel import MOST_REPEATED, KernelDrops, explain_silence, receivers
 from ko_tui.backend.follow.loss import (
@@ -44,7 +39,16 @@ from ko_tui.backend.follow.loss import (
     status_of,
     unknown_hop,
 )
-from ko_tui.backend.follow.model import ANY_MAC, Followed, Loss, Mark, Place, Sighting, cause, sighting
+from ko_tui.backend.follow.model import (
+    ANY_MAC,
+    CapturePoint,
+    Loss,
+    ObservedPacket,
+    PacketId,
+    PathCapture,
+    cause,
+    sighting,
+)
 from ko_tui.backend.follow.places import nodes_to_watch, ways_of
 from ko_tui.backend.follow.sampling import Share, share_of
 from ko_tui.backend.follow.segments import is_fast, is_stalled
@@ -77,7 +81,7 @@ READY_SECONDS = 15.0  # within which the captures must have begun, or ended
 OF_TUNNELS = ("genev_sys", "vxlan_sys")
 
 
-class NothingToFollow(ClusterError):
+class CannotFollowError(ClusterError):
     """There are no real packets, or no way that they take."""
 
     title = N_("No packets to follow")
@@ -86,16 +90,16 @@ class NothingToFollow(ClusterError):
 Spot = tuple[str, str, str]  # node, network namespace to enter, interface
 
 
-def need_packets(cluster: Connection) -> None:
+def require_live_cluster(cluster: Connection) -> None:
     """Raise NothingToFollow for a saved cluster."""
     if not cluster.live:
-        raise NothingToFollow(tr("A saved cluster has no packets."), tr("Open the live cluster."))
+        raise CannotFollowError(tr("A saved cluster has no packets."), tr("Open the live cluster."))
 
 
-def need_sender(result: TraceResult) -> None:
+def require_sender_in_cluster(result: TraceResult) -> None:
     """Raise NothingToFollow when a probe cannot be sent, since the source is outside of the cluster."""
     if not result.plan.source.node:
-        raise NothingToFollow(
+        raise CannotFollowError(
             tr(
                 "{source} is outside of the cluster: no packets can be sent from there.",
                 source=result.plan.packet.ip_src,
@@ -110,7 +114,7 @@ def first_probe_port(now: float) -> int:
 
 
 OnText = Callable[[str], None]
-OnCounts = Callable[[Sequence[Followed]], None]
+OnCounts = Callable[[Sequence[PathCapture]], None]
 
 
 def follow(
@@ -122,7 +126,7 @@ def follow(
     cancel: Cancel | None = None,
     on_text: OnText = lambda _: None,
     on_counts: OnCounts = lambda _: None,
-) -> tuple[Followed, ...]:
+) -> tuple[PathCapture, ...]:
     """Count the packets of a connection wherever they can be, whatever its trace tells; with ``probe``, send some.
 
     ``seconds``: the longest time, None for as long as it takes to see ENOUGH. ``on_counts`` gets what was counted so
@@ -130,10 +134,10 @@ def follow(
 
     Returns an entry for each endpoint of a Service that got packets, else one. Raises ClusterError kinds.
     """
-    need_packets(cluster)
+    require_live_cluster(cluster)
     if probe:
         need_write(cluster, tr("A probe sends packets as the pod"))
-        need_sender(result)
+        require_sender_in_cluster(result)
     cancel = cancel or Cancel()
     if result.balanced:  # the trace is that of a later packet, to an endpoint
         result = replace(result, plan=make_plan(cluster, result.plan.request))
@@ -144,9 +148,9 @@ def follow(
     if first.kind != "outside" and not first.interface and first.node in watch.own:
         why = why or cause("no_interface", name=result.plan.source.key, node=first.node)
     if why:
-        return (Followed(result, [first], loss=Loss(0, False, 0, 0, *why)),)
+        return (PathCapture(result, [first], loss=Loss(0, False, 0, 0, *why)),)
     if probe and first.node in watch.failed:
-        raise NothingToFollow(watch.failed[first.node])
+        raise CannotFollowError(watch.failed[first.node])
     if probe and unknown_hop(result):  # the first packets only make the gateway ask for it
         watch.run(3, seconds)
         result = run_trace(cluster, result.plan, cancel=cancel)
@@ -197,7 +201,7 @@ class _Watch:
     def __init__(
         self,
         cluster: Connection,
-        ways: Sequence[Followed],
+        ways: Sequence[PathCapture],
         cancel: Cancel,
         on_text: OnText,
         on_counts: OnCounts,
@@ -213,12 +217,16 @@ class _Watch:
         nodes = nodes[:MOST_NODES]
         ask_switches(cluster, nodes)
         self.silent = [node for node in nodes if silent_switch(cluster, node)]
-        places = {place for way in ways for place in way.places} | {Place("node", node, "") for node in nodes}
-        before = cluster.pool.submit(look, cluster, only={*nodes} - {*self.silent}, cancel=cancel)
+        places = {place for way in ways for place in way.places} | {
+            CapturePoint("node", node, "") for node in nodes
+        }
+        before = cluster.pool.submit(
+            read_drop_counters, cluster, only={*nodes} - {*self.silent}, cancel=cancel
+        )
         self.read_at = time.monotonic()
         self.kernels = KernelDrops.read(cluster, places, ways[0].result.plan.packet.family)
         self.interfaces: dict[str, dict[int, tuple[str, int]]] = {}
-        self.own: dict[str, dict[str, Place | None]] = {}
+        self.own: dict[str, dict[str, CapturePoint | None]] = {}
         read = lambda node: (_places(cluster, node), _interfaces(cluster, node))  # noqa: E731
         for node, answer in ask_all(nodes, read, cancel=cancel):
             if not isinstance(answer, KoError):
@@ -237,11 +245,11 @@ class _Watch:
         self.spots = [(node, "", "any") for node in self.interfaces]
         self.spots += [(place.node, place.netns, place.interface) for place in inside]
         self.changed = threading.Condition()
-        self.sightings: list[Sighting] = []
+        self.sightings: list[ObservedPacket] = []
         self.share: Share | None = None  # of the packets that are watched
         self.calmer: Share | None = None  # to watch next, since too many packets passed
 
-    def run(self, probe: int, seconds: float | None, *, share: Share | None = None) -> list[Followed]:
+    def run(self, probe: int, seconds: float | None, *, share: Share | None = None) -> list[PathCapture]:
         """Capture until there are ENOUGH packets, or replies to ``probe`` of them; return the ways that had some."""
         self.sightings = []
         self.share = share
@@ -327,9 +335,9 @@ class _Watch:
 
     def _count(self, until: float) -> None:
         """Count the packets that began their way during the watch, and before ``until``."""
-        started: dict[Mark, float] = {}
+        started: dict[PacketId, float] = {}
         alike = Counter[tuple[object, ...]]()
-        sightings: list[Sighting] = []
+        sightings: list[ObservedPacket] = []
         for one in self.sightings:
             # UDP packets may have no identification of their own: those that are alike are told by their order.
             key = (one.node, one.interface, one.tunnel, one.source, one.target, one.mark)
@@ -387,7 +395,7 @@ class _Watch:
         try:
             pod = self.cluster.cni(node) if netns else self.cluster.ovs(node)
             request = CaptureRequest((), self.filter, PACKETS, seconds, SNAPLEN)
-            command = CapturePlace(pod, interface, netns, "").command(request)
+            command = CaptureTarget(pod, interface, netns, "").command(request)
             self.running.append((pod, command))
             listen(self.cluster, pod, command, cancel=over, on_packets=take)
         except KoError as error:
@@ -397,7 +405,7 @@ class _Watch:
                 self.ended.add(spot)
                 self.changed.notify_all()
 
-    def _sighting(self, node: str, interface: str, packet: CapturedPacket) -> Sighting:
+    def _sighting(self, node: str, interface: str, packet: CapturedPacket) -> ObservedPacket:
         decoded = decode(packet)
         if packet.linktype == LINKTYPE_LINUX_SLL2:
             number = int.from_bytes(packet.content[4:8])
@@ -440,13 +448,13 @@ class _Watch:
             [*pool.map(send, [small, *([one] for one in large)])]  # a request of the API may not be long
 
 
-def _is_inside(ways: Sequence[Followed]) -> bool:
+def _is_inside(ways: Sequence[PathCapture]) -> bool:
     """Return whether packets do not leave the cluster: nothing in it changes a client's address and port."""
     return all(way.places[-1].kind != "outside" or len(way.places) == 1 for way in ways)
 
 
 def capture_filter(
-    ways: Sequence[Followed], first_port: int = 0, share: Share | None = None
+    ways: Sequence[PathCapture], first_port: int = 0, share: Share | None = None
 ) -> tuple[str, ...]:
     """Return a pcap-filter(7) for the connection, plain and within a Geneve tunnel. ``geneve`` must come last.
 
@@ -481,15 +489,17 @@ def _hosts(addresses: Collection[str]) -> str:
     return f"({' or '.join(f'host {address}' for address in sorted(addresses))})"
 
 
-def _places(cluster: Connection, node: str) -> dict[str, Place | None]:
+def _places(cluster: Connection, node: str) -> dict[str, CapturePoint | None]:
     """Return interface -> place of a node's br-int; None for those that only lead elsewhere."""
     ends = {end.lsp: end for end in cluster.inventory().endpoints if end.lsp}
-    places: dict[str, Place | None] = {}
+    places: dict[str, CapturePoint | None] = {}
     for port in switch_ports(cluster, node).ports:
         end = ends.get(port.lsp)
-        places[port.name] = Place("pod", node, end.key if end else port.lsp, port.name) if port.lsp else None
+        places[port.name] = (
+            CapturePoint("pod", node, end.key if end else port.lsp, port.name) if port.lsp else None
+        )
         if end is not None and end.kind == "node":
-            places[port.name] = Place("node", node, port.name, port.name)
+            places[port.name] = CapturePoint("node", node, port.name, port.name)
     return places
 
 

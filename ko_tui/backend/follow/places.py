@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from contextlib import suppress
 
-from ko_tui.backend.capture.tcpdump import find_place
+from ko_tui.backend.capture.tcpdump import find_capture_target
 from ko_tui.backend.cluster.connection import Connection
 from ko_tui.backend.cluster.endpoints import Endpoint, within
 from ko_tui.backend.cluster.policies import host_of
@@ -14,14 +14,14 @@ from ko_tui.backend.diagnosis.bindings import read_bindings
 from ko_tui.backend.diagnosis.cause import service_endpoints
 from ko_tui.backend.follow.counts import addresses_of
 from ko_tui.backend.follow.kernel import receivers
-from ko_tui.backend.follow.model import Followed, Place
+from ko_tui.backend.follow.model import CapturePoint, PathCapture
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.nat_gateway import gateway_behind, interface_to
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.ovn.output.trace_model import Verdict
 
 
-def ways_of(cluster: Connection, result: TraceResult) -> list[Followed]:
+def ways_of(cluster: Connection, result: TraceResult) -> list[PathCapture]:
     """Return the first and the last place of the way to each endpoint of a Service that OVN may choose, else of one."""
     plan = result.plan
     offered = service_endpoints(result)
@@ -29,18 +29,20 @@ def ways_of(cluster: Connection, result: TraceResult) -> list[Followed]:
     named = [plan.lb_dst] if plan.request.backend else [*(result.explained.endpoints or offered), *used]
     kept = {*used}.difference(offered, result.explained.endpoints) if result.explained.stages else ()
     others = [one for one in dict.fromkeys(named) if host_of(one) != plan.packet.ip_src]
-    ways = [Followed(result, [], endpoint=one, kept=one in kept) for one in others] or [Followed(result, [])]
+    ways = [PathCapture(result, [], endpoint=one, kept=one in kept) for one in others] or [
+        PathCapture(result, [])
+    ]
     for way in ways:
         last = _last_place(cluster, way)
         if plan.source.node:
             first = _place_of(cluster, plan.source)
         else:  # outside of the cluster: the packet comes in by a gateway
-            first = Place("outside", next(iter(result.explained.nodes), last.node if last else ""), "")
+            first = CapturePoint("outside", next(iter(result.explained.nodes), last.node if last else ""), "")
         way.places = [first] if last in (None, first) else [first, last]
     return ways
 
 
-def _last_place(cluster: Connection, way: Followed) -> Place | None:
+def _last_place(cluster: Connection, way: PathCapture) -> CapturePoint | None:
     """Return where the packets should arrive: at a pod, at a node or outside; None when OVN itself replies."""
     plan = way.result.plan
     explained = way.result.explained
@@ -60,23 +62,29 @@ def _last_place(cluster: Connection, way: Followed) -> Place | None:
     if not end.lsp:
         inner = end.kind == "service" or within(plan.packet.ip_dst, plan.source.cidr)
         stays = inner and not (host or plan.source.vlan) and explained.verdict is Verdict.DROPPED
-        return None if stays else Place("outside", leaves, "")
+        return None if stays else CapturePoint("outside", leaves, "")
     if end.kind != "node":
         return _behind_gateway(cluster, way.result, end) or _place_of(cluster, end)
-    return _place_of(cluster, end) if addresses_of(way)[1] & {*end.ips} else Place("outside", end.node, "")
+    return (
+        _place_of(cluster, end)
+        if addresses_of(way)[1] & {*end.ips}
+        else CapturePoint("outside", end.node, "")
+    )
 
 
-def _place_of(cluster: Connection, end: Endpoint) -> Place:
+def _place_of(cluster: Connection, end: Endpoint) -> CapturePoint:
     """Return the interface of an endpoint on its node; "" is that of one which has none."""
     name = ""
     with suppress(ClusterError):  # it is named by the node's database, which may be out of reach too
         name = switch_ports(cluster, end.node).of(end).name
     return (
-        Place("node", end.node, name, name) if end.kind == "node" else Place("pod", end.node, end.key, name)
+        CapturePoint("node", end.node, name, name)
+        if end.kind == "node"
+        else CapturePoint("pod", end.node, end.key, name)
     )
 
 
-def nodes_to_watch(cluster: Connection, result: TraceResult, ways: Sequence[Followed]) -> list[str]:
+def nodes_to_watch(cluster: Connection, result: TraceResult, ways: Sequence[PathCapture]) -> list[str]:
     """Return the nodes where packets may pass, the likely ones first.
 
     They are those of both ends and of the trace, those that have claimed the ports of the ends, and the gateways of
@@ -95,7 +103,7 @@ def nodes_to_watch(cluster: Connection, result: TraceResult, ways: Sequence[Foll
     return list(dict.fromkeys(filter(None, nodes)))
 
 
-def _behind_gateway(cluster: Connection, result: TraceResult, endpoint: Endpoint) -> Place | None:
+def _behind_gateway(cluster: Connection, result: TraceResult, endpoint: Endpoint) -> CapturePoint | None:
     """Return the interface by which the gateway pod of a VPC sends a packet out; None where it does not."""
     found = gateway_behind(cluster, endpoint.lsp)
     target = result.explained.last_packet.get(f"ip{result.plan.packet.family}.dst", "")
@@ -103,7 +111,7 @@ def _behind_gateway(cluster: Connection, result: TraceResult, endpoint: Endpoint
         return None
     with suppress(KoError):
         interface = interface_to(cluster, found[1], target or result.plan.packet.ip_dst)
-        netns = find_place(cluster, endpoint).netns
+        netns = find_capture_target(cluster, endpoint).netns
         if netns and interface and interface != "lo":
-            return Place("outside", endpoint.node, endpoint.key, interface, netns)
+            return CapturePoint("outside", endpoint.node, endpoint.key, interface, netns)
     return None

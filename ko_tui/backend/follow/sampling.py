@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 from msgspec import Struct
 
-from ko_tui.backend.follow.model import Sighting
+from ko_tui.backend.follow.model import ObservedPacket
 from ko_tui.i18n import tr
 from ko_tui.ovn.packet import PORT_PROTOCOLS, Packet, Protocol
 
@@ -51,7 +51,7 @@ class Share(Struct, frozen=True):
         return f"({words}{payload if six else 'ip[4:2]'} {rest})"
 
 
-def share_of(sightings: Sequence[Sighting], before: Share | None = None) -> Share | None:
+def share_of(sightings: Sequence[ObservedPacket], before: Share | None = None) -> Share | None:
     """Return a share of which about PACKETS pass in SECONDS; None when there is none.
 
     ``before``: the one that was seen, of which too many passed.

@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 
 from ko_tui.backend.follow.counts import has_bursts
-from ko_tui.backend.follow.model import Followed, Mark, Sighting
+from ko_tui.backend.follow.model import ObservedPacket, PacketId, PathCapture
 from ko_tui.ovn.packet import Protocol
 
 SEQUENCES = 1 << 32
@@ -14,7 +14,9 @@ LEAST_HEADERS = 40  # bytes of IPv4 and TCP without options
 STALLED = 3  # times that the same data is lost: chance does not explain that
 
 
-def missing_packets(way: Followed, here: Mapping[Mark, int], there: Mapping[Mark, int]) -> dict[Mark, int]:
+def missing_packets(
+    way: PathCapture, here: Mapping[PacketId, int], there: Mapping[PacketId, int]
+) -> dict[PacketId, int]:
     """Return the packets of one place that a later one has not seen, neither alone nor joined to another.
 
     All are mark -> size in bytes.
@@ -28,7 +30,9 @@ def missing_packets(way: Followed, here: Mapping[Mark, int], there: Mapping[Mark
     return missing
 
 
-def _joined_to(way: Followed, mark: Mark, size: int, before: int, missing: Mapping[Mark, int]) -> list[Mark]:
+def _joined_to(
+    way: PathCapture, mark: PacketId, size: int, before: int, missing: Mapping[PacketId, int]
+) -> list[PacketId]:
     """Return the missing segments whose data a packet has gained on its way (GRO). ``before``: its earlier size, or 0.
 
     Data that it had from the start does not count: then it is a retransmission of segments that were lost.
@@ -36,19 +40,19 @@ def _joined_to(way: Followed, mark: Mark, size: int, before: int, missing: Mappi
     if size <= before:
         return []
     gained = range(max(_payload(way, mark, before), 1), _payload(way, mark, size))
-    by_sequence: dict[int, Mark] = {}  # it holds each byte once
+    by_sequence: dict[int, PacketId] = {}  # it holds each byte once
     for other, other_size in missing.items():
         if (other[1] - mark[1]) % SEQUENCES in gained and _payload(way, other, other_size):
             by_sequence.setdefault(other[1], other)
     return [*by_sequence.values()]
 
 
-def _payload(way: Followed, mark: Mark, size: int) -> int:
+def _payload(way: PathCapture, mark: PacketId, size: int) -> int:
     """Return the bytes of data in a TCP packet of some size."""
     return max(size - way.headers.get(mark, LEAST_HEADERS), 0)
 
 
-def is_stalled(way: Followed) -> bool:
+def is_stalled(way: PathCapture) -> bool:
     """Return whether TCP loses the same data again and again, while other packets in that direction arrive.
 
     That is evidence enough for a cause, however few the packets are.
@@ -61,7 +65,7 @@ def is_stalled(way: Followed) -> bool:
     return any(there and _most_tries(way, here, there) >= STALLED for here, there in directions)
 
 
-def _most_tries(way: Followed, here: Mapping[Mark, int], there: Mapping[Mark, int]) -> int:
+def _most_tries(way: PathCapture, here: Mapping[PacketId, int], there: Mapping[PacketId, int]) -> int:
     """Return how often the same data was sent at most without arriving once."""
     arrived = {mark[1] for mark, size in there.items() if _payload(way, mark, size)}
     missing = missing_packets(way, here, there).items()
@@ -69,11 +73,11 @@ def _most_tries(way: Followed, here: Mapping[Mark, int], there: Mapping[Mark, in
     return max(tries.values(), default=0)
 
 
-def is_fast(way: Followed, sightings: Sequence[Sighting]) -> bool:
+def is_fast(way: PathCapture, sightings: Sequence[ObservedPacket]) -> bool:
     """Return whether a TCP connection sends at full speed, so that some loss is normal. A stalled one does not."""
     return way.result.plan.packet.protocol is Protocol.TCP and has_bursts(sightings) and not is_stalled(way)
 
 
-def arrived_count(way: Followed) -> int:
+def arrived_count(way: PathCapture) -> int:
     """Return how many of the requests that were sent reached the last place that was watched."""
     return len(way.sent) - len(missing_packets(way, way.sent, way.requests[way.watched[-1]]))

@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from datetime import UTC, datetime
-from functools import partial
 from itertools import pairwise
 from typing import Any
 
@@ -12,16 +10,21 @@ from msgspec import Struct, field
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.history.database_log import NoHistory, Past, both_pasts, moment, present, services
-from ko_tui.backend.session import Session
+from ko_tui.backend.database_log.changes import services
+from ko_tui.backend.database_log.log import DatabaseLog, read_database_logs
+from ko_tui.backend.history.past_state import (
+    LAG,
+    NORTHD,
+    SKEW,
+    TICK,
+    cluster_with_databases,
+)
 from ko_tui.backend.trace.local import judge_local, use_simulator
 from ko_tui.backend.trace.model import TracePlan, TraceResult
 from ko_tui.backend.trace.plan import make_plan
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.backend.trace.run import trace_way_back
-from ko_tui.backend.what_if.comparison import Comparison, CopiedSource, NetworkState, compare, senders
-from ko_tui.errors import KoError, UsageError
-from ko_tui.i18n import tr
+from ko_tui.errors import KoError
 from ko_tui.ovn.explain.changes import TOGETHER, Change, changes
 from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.explain.objects import HINT, NbRows, find_owner, said
@@ -32,16 +35,11 @@ from ko_tui.ovn.simulate.flow_index import Flow, Passed, tables_passed
 from ko_tui.ovn.simulate.southbound import READ
 from ko_tui.util.regex import regex
 
-LAG = 30.0  # seconds that ovn-northd may take to compute the flows of a change
-SKEW = 1.0
-TICK = 0.001
-SHOWN = 0.999  # times are shown in whole seconds: what has the time of a change comes after it
-NORTHD = "ovn-northd"
 _OF_DATAPATHS = ("Logical_DP_Group", "Datapath_Binding")
 _NAMES = regex(r'"[\w.-]+"|[\da-f]*[.:][\da-f.:]+')  # ports and addresses in the actions of a flow
 
 
-class Turn(Struct, frozen=True):
+class StateChange(Struct, frozen=True):
     """What became of a connection from a time on. ``comment`` tells who changed the southbound database.
 
     ``works`` is None when the trace does not tell. ``brief`` are its seconds, if it only interrupts a longer one.
@@ -56,68 +54,14 @@ class Turn(Struct, frozen=True):
     brief: float = 0.0
 
 
-class Fate(Struct, frozen=True):
+class ConnectionHistory(Struct, frozen=True):
     """The turns of a connection, newest first; the last one is from the begin of the history, or of its ports."""
 
-    turns: Sequence[Turn]
-    past: Past
+    turns: Sequence[StateChange]
+    past: DatabaseLog
 
 
-def session_of(cluster: Connection, databases: dict[str, Database], taken_at: str = "") -> Session:
-    """Return a session on other OVN databases, with the Kubernetes objects of now."""
-    source: Any = CopiedSource(cluster.source, databases, {}, taken_at)
-    session = Session(source, cluster.options)
-    session.answers.get("inventory", cluster.inventory)
-    return session
-
-
-def session_at(cluster: Connection, at: str, **options: Any) -> Session:
-    """Return a session on the OVN databases of an earlier time, or after a change; see ``moment`` and ``past``."""
-    pasts = both_pasts(cluster, **options)
-    now = present(cluster)
-    north, south = (each.history for each in pasts)
-    if (number := at.removeprefix("#")).isdecimal():
-        if not (count := north.count_to(int(number))) or int(number) > north.transactions[-1].number:
-            raise UsageError(
-                tr("The history has no change {number}.", number=at), tr("ko-tui changes shows the numbers.")
-            )
-        time = north.transactions[count - 1].time
-        flows = _computed(north, south, count)
-    elif (time := moment(at, now) + SHOWN) > now + SKEW:
-        raise UsageError(tr("{text} is in the future.", text=at), tr("Name an earlier time."))
-    else:
-        count = north.count_until(time)
-        flows = south.count_until(time)
-    if time < (since := max(north.known_from(time), south.known_from(time))):
-        raise NoHistory(
-            tr(
-                "OVN's history does not have that time; it begins or continues at {time}.",
-                time=f"{datetime.fromtimestamp(since):%Y-%m-%d %H:%M:%S}",
-            ),
-            tr("Name a later time."),
-        )
-    databases = {"nb": north.at(count), "sb": south.at(flows)}
-    session = session_of(cluster, databases, datetime.fromtimestamp(time, UTC).isoformat())
-    session.is_past = True
-    for name, known in zip(databases, pasts, strict=True):
-        session.answers.get(("history", name), partial(replace, known))
-    return session
-
-
-def _computed(north: History, south: History, count: int) -> int:
-    """Return how many southbound transactions there were when the first ``count`` northbound ones had their flows.
-
-    That is all that ovn-northd wrote until the next change, but at least once if it wrote within LAG.
-    """
-    time = north.transactions[count - 1].time
-    later = [each.time for each in north.transactions[count:] if each.comment != NORTHD]
-    first = south.count_until(time - TICK)
-    last = south.count_until(time + LAG)
-    written = (n + 1 for n in range(first, last) if south.transactions[n].comment == NORTHD)
-    return max(south.count_until(min([*later, time + LAG])), next(written, first))
-
-
-def fate(cluster: Connection, request: TraceRequest, **options: Any) -> Fate:
+def connection_history(cluster: Connection, request: TraceRequest, **options: Any) -> ConnectionHistory:
     """Return since when a connection works or not, and what it was before. Raises as ``past`` and ``Session.plan`` do.
 
     Only after transactions that can concern the packet it is traced again: those that write a flow which it may meet,
@@ -127,7 +71,7 @@ def fate(cluster: Connection, request: TraceRequest, **options: Any) -> Fate:
     kinds = {"service": "Service", "node": "Node"}
     ends = (plan.source, plan.destination)
     things = {said(ObjectRef(kinds.get(end.kind, "Pod"), end.name, namespace=end.namespace)) for end in ends}
-    northern, south = both_pasts(cluster, **options)
+    northern, south = read_database_logs(cluster, **options)
     north = northern.history
     database = south.history.begin
     simulator = Simulator(database)
@@ -159,7 +103,7 @@ def fate(cluster: Connection, request: TraceRequest, **options: Any) -> Fate:
             turns[number] = replace(turn, brief=max(following.time - turn.time, TICK))
         else:
             lasting = turn.works
-    return Fate(turns[::-1], south)
+    return ConnectionHistory(turns[::-1], south)
 
 
 def _causes(
@@ -174,32 +118,10 @@ def _causes(
     return sorted(related, key=lambda each: abs(time - each.time))[:1]
 
 
-def effect(cluster: Connection, change: Change, **options: Any) -> Comparison | None:
-    """Return which connections a change broke and which it allowed; None where the logs lack the flows of then."""
-    north, south = (past.history for past in both_pasts(cluster, **options))
-    begin = north.count_to(change.first - 1)
-    end = north.count_to(change.number)
-    time = north.transactions[begin].time - TICK if begin < end else TICK
-    if max(north.known_from(time), south.known_from(time)) > time:
-        return None
-    first = south.count_until(time)
-    last = _computed(north, south, end)
-    inventory = cluster.inventory()
-    before, after = (
-        NetworkState(cluster, inventory, {"nb": north.at(n), "sb": south.at(s)})
-        for n, s in ((begin, first), (end, last))
-    )
-    try:
-        return compare(before, after, senders(inventory.endpoints))
-    finally:
-        before.close()
-        after.close()
-
-
 class _Traced(Struct):
     """A trace on one state, with what it met: the visits to tables, and the names of ports and addresses."""
 
-    turn: Turn
+    turn: StateChange
     names: frozenset[bytes]
     passed: Passed = field(default_factory=dict)
     datapaths: frozenset[bytes] = frozenset()
@@ -236,7 +158,7 @@ def _traced(
     cluster: Connection, plan: TracePlan, simulator: Simulator, database: Database, north: Database
 ) -> _Traced:
     """Trace a packet, and its reply, on one state of the databases."""
-    session = session_of(cluster, {"sb": database, "nb": north})
+    session = cluster_with_databases(cluster, {"sb": database, "nb": north})
     use_simulator(session, simulator, database)
     names = {text for end in (plan.source, plan.destination) for text in (end.lsp, end.mac, *end.ips)}
     try:
@@ -251,7 +173,7 @@ def _traced(
         works = (
             False if error.reason else None
         )  # a reason is a diagnosis, such as a port that did not exist yet
-        return _Traced(Turn(0.0, works, error.what, None), _encoded(names))
+        return _Traced(StateChange(0.0, works, error.what, None), _encoded(names))
     finally:
         session.close()
     runs = [run for each in made for run in each.steps]
@@ -259,7 +181,9 @@ def _traced(
     hit = {step.flow.uuid: step.flow for step in steps if step.flow is not None}
     names |= {found.strip('"') for flow in hit.values() for found in _NAMES.findall(flow.actions_text)}
     return _Traced(
-        Turn(0.0, replace(result, way_back=back).works, (back and back.why) or result.whole.headline, result),
+        StateChange(
+            0.0, replace(result, way_back=back).works, (back and back.why) or result.whole.headline, result
+        ),
         _encoded(names),
         tables_passed(runs),
         _encoded({step.datapath.uuid for step in steps}),

@@ -28,8 +28,8 @@ from ko_tui.backend.cluster.pods import OVS_LABELS, SCHEMA, Database, is_ready, 
 from ko_tui.backend.cluster.policies import LIST_INTERFACES, WIDE
 from ko_tui.backend.cluster.southbound import back_up
 from ko_tui.backend.cluster.tools import prepare, run_tool
+from ko_tui.backend.database_log.files import database_path, fetch_log
 from ko_tui.backend.flows.openflow import dump_flows
-from ko_tui.backend.history.database_log import fetch_log, file_of
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.operations.logs import read_daemon_logs
 from ko_tui.backend.operations.members import silent_members
@@ -139,7 +139,7 @@ def _learn_logs(cluster: Connection, redactor: Redactor) -> None:
     """Teach a redactor the names in the logs of OVN's databases, also of what is gone. Raises as ``fetch_log`` does."""
     for database in ("nb", "sb"):  # the northbound one tells which parts of a name are objects
         packed = fetch_log(cluster, database, limit=inf)[1]
-        redactor.learn_file(file_of(database), io.BytesIO(gzip.decompress(packed)))
+        redactor.learn_file(database_path(database), io.BytesIO(gzip.decompress(packed)))
 
 
 def _named(cluster: Connection) -> list[KubeObject]:

@@ -9,7 +9,8 @@ from msgspec import Struct
 from ko_tui.backend.cluster.cache import Answer
 from ko_tui.backend.cluster.connection import Connection
 from ko_tui.backend.cluster.southbound import AHEAD_MB
-from ko_tui.backend.history.database_log import changes_since, present
+from ko_tui.backend.database_log.changes import changes_since
+from ko_tui.backend.database_log.times import cluster_time
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.status.collect import collect
 from ko_tui.backend.status.dns_check import DnsCheck, last_dns_check
@@ -38,13 +39,13 @@ class RecentChanges(Struct, frozen=True):
 def read_overview(cluster: Connection, cancel: Cancel | None = None) -> Overview:
     """Return the state of a cluster, by the reads of ``status`` alone. Raises when the cluster is unreachable."""
     health = None if cluster.is_past else collect(cluster, cancel=cancel)
-    return Overview(present(cluster), health, last_dns_check(cluster))
+    return Overview(cluster_time(cluster), health, last_dns_check(cluster))
 
 
 def read_changes(cluster: Connection, cancel: Cancel | None = None) -> RecentChanges:
     """Return the changes up to the time of the cluster. Raises KoError kinds, also for a large log."""
     changes, past = changes_since(cluster, limit=AHEAD_MB, cancel=cancel)
-    end = present(cluster)
+    end = cluster_time(cluster)
     if cluster.live and (log := cluster.answers.peek(("history", "nb"))) is not None:
         end -= log.age
     edges = [past.history.since, *(edge for gap in past.history.gaps for edge in gap), end]

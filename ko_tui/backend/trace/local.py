@@ -20,7 +20,7 @@ from ko_tui.backend.cluster.port_bindings import PortBindings
 from ko_tui.backend.cluster.southbound import Follower, fetch_from_leader, fetch_southbound
 from ko_tui.backend.diagnosis.bindings import read_bindings, stop_outside_of_flows
 from ko_tui.backend.diagnosis.endpoints import is_translated, judge_ends
-from ko_tui.backend.flows.logical import NorthboundRows
+from ko_tui.backend.flows.owners import NorthboundRows
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.lookup import check_port, known_names, missing_port
 from ko_tui.backend.trace.model import TraceFailed, TracePlan, TraceResult

@@ -7,14 +7,12 @@ again with the choice of the logical trace.
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 
-from msgspec import Struct, field
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import Connection, check
+from ko_tui.backend.cluster.connection import Connection
 from ko_tui.backend.cluster.port_bindings import (
     BRIDGE,
     SwitchPort,
@@ -29,20 +27,22 @@ from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.diagnosis.endpoints import conclude
 from ko_tui.backend.flows.openflow import flows_by_cookie
 from ko_tui.backend.source import Cancel
-from ko_tui.backend.trace.model import DatapathTrace, NodeDifference, NodePass, Step, TraceResult
+from ko_tui.backend.trace.model import TraceResult
+from ko_tui.backend.trace.ofproto_comparison import (
+    compare,
+)
+from ko_tui.backend.trace.ofproto_model import DatapathTrace, NodePass, TableLookup
 from ko_tui.backend.trace.request import is_address
 from ko_tui.errors import ClusterError, KoError
-from ko_tui.i18n import N_, join, tr
+from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.catalogue import meaning_of
-from ko_tui.ovn.explain.model import Diagnosis, ExplainedStage
+from ko_tui.ovn.explain.model import Diagnosis
 from ko_tui.ovn.explain.openflow import action_words, openflow_table, release_of_stages
 from ko_tui.ovn.output.cluster_status import STUCK, gave_up
-from ko_tui.ovn.output.dump_flows import parse_dump
 from ko_tui.ovn.output.ofproto_trace import OfBlock, OfTrace, OfVerdict, Sent, parse, sent
 from ko_tui.ovn.output.trace_model import MISROUTED, UNBOUND, UNCONNECTED, Verdict
 from ko_tui.ovn.packet import IP_PROTOCOLS, PORT_PROTOCOLS, Packet, split_port
 from ko_tui.ovn.versions import DEFAULT, KNOWN
-from ko_tui.util.clock import now
 from ko_tui.util.regex import regex
 
 SECONDS = 30
@@ -289,7 +289,7 @@ class _Tracer:
         self.ct_passes += 1
         return ""
 
-    def _chosen_packet(self, choosing: Step) -> Packet | None:
+    def _chosen_packet(self, choosing: TableLookup) -> Packet | None:
         packet = self.result.plan.packet
         if packet.protocol not in IP_PROTOCOLS:
             return None
@@ -339,12 +339,12 @@ def delivered_to(node_pass: NodePass, ports: SwitchPorts) -> list[SwitchPort]:
     return [port for n in _output_numbers(node_pass.steps) if (port := ports.by_number.get(n)) is not None]
 
 
-def _outputs(steps: Sequence[Step], ports: SwitchPorts) -> list[str]:
+def _outputs(steps: Sequence[TableLookup], ports: SwitchPorts) -> list[str]:
     """Return the labels of the br-int ports that lookups send to, each once, in order."""
     return [p.label if (p := ports.by_number.get(n)) is not None else f"{n}" for n in _output_numbers(steps)]
 
 
-def _output_numbers(steps: Sequence[Step]) -> Iterable[int]:
+def _output_numbers(steps: Sequence[TableLookup]) -> Iterable[int]:
     return dict.fromkeys(
         int(action[7:])
         for step in steps
@@ -354,7 +354,9 @@ def _output_numbers(steps: Sequence[Step]) -> Iterable[int]:
     )
 
 
-def _port_names(steps: Sequence[Step], number: int, block: OfBlock, ports: SwitchPorts) -> dict[str, str]:
+def _port_names(
+    steps: Sequence[TableLookup], number: int, block: OfBlock, ports: SwitchPorts
+) -> dict[str, str]:
     """Return datapath port -> name, if the lookups of a pass name as many ports as the datapath uses."""
     names = _outputs([step for step in steps if step.block == number], ports)
     used = list(dict.fromkeys(s.port for s in sent(block) if s.tunnel is None))
@@ -366,7 +368,7 @@ def _copies(traced: OfTrace) -> list[Sent]:
     return [copy for block in traced.blocks for copy in sent(block)]
 
 
-def read_steps(traced: OfTrace) -> list[Step]:
+def read_steps(traced: OfTrace) -> list[TableLookup]:
     """Return every lookup in printed order. Deeper ones after an output are another bridge's."""
     steps = []
     for number, block in enumerate(traced.blocks):
@@ -377,7 +379,7 @@ def read_steps(traced: OfTrace) -> list[Step]:
             while within and rule.depth <= within[-1][0]:
                 within.pop()
             bridge = within[-1][1] if within else block.bridge or BRIDGE
-            steps.append(Step(rule, bridge, number, rule.depth, tracking=tracking))
+            steps.append(TableLookup(rule, bridge, number, rule.depth, tracking=tracking))
             if any(action.startswith(("ct(", "ct_clear")) for action in rule.actions):
                 tracking = frozenset()  # a switch forgets the state when it sends the packet to conntrack
             for line in rule.lines:
@@ -387,7 +389,7 @@ def read_steps(traced: OfTrace) -> list[Step]:
     return steps
 
 
-def name_steps(steps: Sequence[Step], known: Mapping[str, tuple[str, str]], version: str) -> None:
+def name_steps(steps: Sequence[TableLookup], known: Mapping[str, tuple[str, str]], version: str) -> None:
     """Set stage, title and match of each step; ``known`` is cookie -> (stage, logical match)."""
     logical = (step for step in steps if step.bridge == BRIDGE and step.uuid in known)
     default = version if version in KNOWN else DEFAULT
@@ -405,373 +407,3 @@ def name_steps(steps: Sequence[Step], known: Mapping[str, tuple[str, str]], vers
         table = openflow_table(step.rule.table, release)
         step.stage = table.key or " / ".join(table.stages)
         step.title = table.title
-
-
-# -- Compared with the logical trace, stage by stage --
-#
-# Both come from the same rows: an OpenFlow cookie is the beginning of a Logical_Flow's UUID. Some differences are no
-# fault: ovn-trace keeps the conntrack state after a commit, the switch does not.
-
-_STATES = frozenset({"trk", "new", "est", "rel", "rpl", "inv"})
-_DIFFERS = tr("The node's OpenFlow differs from the SB database")
-_STALE = tr(
-    "Check in Status whether ovn-controller is connected and up to date there, and read its "
-    "log. The exact flows: kubectl ko ofctl {node} dump-flows br-int table={table}"
-)
-
-
-def compare(
-    trace: DatapathTrace, stages: Sequence[ExplainedStage], verdict: Verdict, *, unbound: bool = False
-) -> None:
-    """Set ``fit`` of every step, and ``compared``, ``findings``, ``agrees`` and ``summary`` of the trace.
-
-    ``unbound``: the packet is for a port that no node hosts, so the nodes have no flows for its last stages.
-    """
-    # A lookup is in a logical table, whatever flow it found there.
-    lookups = [
-        (part, step)
-        for part in trace.passes
-        for step in part.steps
-        if step.logical or step.stage[:3] in ("ls_", "lr_")
-    ]
-    # The copies of a flooded packet come in any order.
-    flood = next((n for n, s in enumerate(stages, 1) if "_MC_" in " ".join(s.stage.actions)), len(stages))
-    copies = (n for n, s in enumerate(stages) if s.block is not None and s.block.kind == "multicast")
-    trace.stages = len(stages)
-    tables = {s.stage.uuid: s.stage.table for s in stages if s.stage.uuid}
-    # The OpenFlow table of logical table 0, for ``in`` and ``out``, by the rows that both traces have.
-    first = {
-        _direction(step.stage): step.rule.table - tables[step.uuid]
-        for _, step in lookups
-        if step.uuid in tables
-    }
-    walk = _Walk(trace, stages[: min(flood, next(copies, flood))], first)
-    for part, step in lookups:
-        if not walk.take(part, step):
-            break
-    trace.compared = walk.at
-    walk.judge(verdict, flooded=len(walk.stages) < len(stages), unbound=unbound)
-
-
-class _Walk:
-    """Goes along the lookups of the nodes and the stages of the logical trace; ``at`` is the next of these."""
-
-    def __init__(
-        self, trace: DatapathTrace, stages: Sequence[ExplainedStage], first: Mapping[str, int]
-    ) -> None:
-        self.trace = trace
-        self.stages = stages
-        self.at = 0
-        self._first = first
-        self._parted = self._beyond = self._lost = False
-        self._assumed: NodePass | None = None
-        self._choice: object = None  # the pipeline pass in which the logical trace's choice is followed
-        self._excused: object = None  # the pipeline pass in which flows may differ since conntrack did
-
-    def take(self, part: NodePass, step: Step) -> bool:
-        """Compare one lookup; False when there is nothing more to compare."""
-        # A flow that only goes on to the next table is not printed by ovn-trace.
-        quiet = step.rule.actions == [f"resubmit(,{step.rule.table + 1})"]
-        if self.at >= len(self.stages):
-            self._beyond = not quiet
-            return quiet
-        expected = self.stages[self.at]
-        own = expected.stage
-        here = step.logical and step.stage == expected.stage.name
-        if part.assumed and self._assumed is not part:
-            self._assumed = part
-            self._choice = _pipeline_pass(expected)
-            self._excused = self._choice
-        if (step.logical and step.uuid == own.uuid) or (step.rule.no_match and own.no_match):
-            step.fit = "same"
-        elif here:
-            self._other_flow(part, step, expected)
-        elif quiet:
-            step.fit = "quiet"
-            return True
-        elif step.logical and any("group:" in action for action in step.rule.actions):
-            step.fit = "follows"
-            step.why = tr("The logical trace was given this choice.")
-            return True
-        elif step.logical and self._is_before(step, expected):
-            self._other_flow(part, step, expected, printed=False)
-            return True
-        else:
-            self._part(part, step, expected)
-            return False
-        step.at = self.at
-        self.at += 1
-        return True
-
-    def _is_before(self, step: Step, expected: ExplainedStage) -> bool:
-        """Return whether the lookup is in a stage before the expected one, which ovn-trace passed without printing."""
-        first = self._first.get(_direction(step.stage))
-        same = step.stage[:6] == expected.stage.name[:6]
-        return same and first is not None and step.rule.table < first + expected.stage.table
-
-    def _differ(self, what: str, node: str, table: int) -> None:
-        at = min(self.at, len(self.stages) - 1)
-        self.trace.findings.append(NodeDifference(_DIFFERS, what, tr(_STALE, node=node, table=table), at))
-
-    def _other_flow(
-        self, part: NodePass, step: Step, expected: ExplainedStage, *, printed: bool = True
-    ) -> None:
-        block = _pipeline_pass(expected)
-        logical = expected.stage
-        state = self.stages[self.at - 1].packet.get("ct_state", "") if self.at else ""
-        tracked = step.tracking != frozenset(state.replace(",", "|").split("|")) & _STATES
-        if tracked or self._excused == block:
-            step.fit = "follows" if self._excused == block else "other-flow"
-            self._excused = block
-            step.why = tr("It follows from the conntrack state before.")
-            if tracked:
-                step.why = tr(
-                    "The conntrack state differs: the switch forgets it with a commit, ovn-trace keeps it."
-                )
-            elif block == self._choice:
-                step.why = tr("The switch's choice of a backend was not followed, but the logical trace's.")
-            return
-        step.fit = "other-flow"
-        takes = tr("one that only goes on")
-        if printed:
-            flow = {"uuid": logical.uuid, "match": logical.match, "priority": logical.priority}
-            takes = tr("{uuid} ({match}, priority {priority})", **flow)
-        step.why = tr("The logical trace takes the flow {takes}.", takes=takes)
-        what = tr(
-            "In {stage} node {node} takes the flow {uuid} ({match}, priority {priority}), the "
-            "logical trace {takes}.",
-            stage=step.stage,
-            node=part.node,
-            uuid=step.uuid or tr("of no row"),
-            match=step.rule.match,
-            priority=step.rule.priority,
-            takes=takes,
-        )
-        self._differ(what, part.node, step.rule.table)
-
-    def _part(self, part: NodePass, step: Step, expected: ExplainedStage) -> None:
-        self._parted = True
-        if step.logical and _pipeline_pass(expected) == self._choice:
-            self._lost = True  # the switch takes another way here than a packet to the backend itself
-            return
-        step.fit = "parts"
-        step.at = self.at
-        where = step.stage or tr("table {table}", table=step.rule.table)
-        if step.rule.no_match:
-            here = tr("finds no flow in {where}", where=where)
-        elif step.logical:
-            here = tr("is in {where} (flow {uuid})", where=where, uuid=step.uuid)
-        else:
-            match = step.rule.match or tr("any packet")
-            flow = tr("{match}, priority {priority}", match=match, priority=step.rule.priority)
-            gone: str = tr("that OVN did not make")
-            if step.uuid:
-                gone = tr("whose row {uuid} is not in the southbound database", uuid=step.uuid)
-            here = tr("takes a flow of {where} {gone} ({flow})", where=where, gone=gone, flow=flow)
-        step.why = tr("The logical trace is in {name} here.", name=expected.stage.name)
-        what = tr(
-            "Paths diverge after {matched} stages: node {node} {here} where the logical trace is in "
-            "{name} of {datapath} (flow {uuid}).",
-            matched=self.at,
-            node=part.node,
-            here=here,
-            name=expected.stage.name,
-            datapath=expected.datapath,
-            uuid=expected.stage.uuid or tr("none"),
-        )
-        self._differ(what, part.node, step.rule.table)
-
-    def judge(self, verdict: Verdict, *, flooded: bool, unbound: bool) -> None:
-        """Compare how both traces end, and sum up."""
-        trace = self.trace
-        last = self.trace.passes[-1]
-        left = self.stages[self.at :]
-        what = ""
-        drops = last.end == "dropped"
-        sends = last.end == "delivered"
-        if self._parted:
-            pass
-        elif self._beyond and not flooded:
-            what = tr("the logical trace ends, node {node} goes on", node=last.node)
-        elif last.no_neighbour:  # of a userspace switch
-            silent = tr(
-                "Node {node} has no MAC address for the tunnel's next hop {no_neighbour}: its ARP "
-                "requests are unanswered.",
-                node=last.node,
-                no_neighbour=last.no_neighbour,
-            )
-            step = tr(
-                "Check the other node and the network between the nodes. On the node: ovs-appctl "
-                "tnl/neigh/show, and ping the address."
-            )
-            at = min(self.at, len(self.stages) - 1)
-            trace.findings.append(
-                NodeDifference(tr("The tunnel's next hop does not respond"), silent, step, at)
-            )
-        elif unbound and drops:
-            pass
-        elif (
-            left
-            and (drops or sends)
-            and last.steps
-            and (rule := last.steps[-1].rule).table == 0
-            and rule.match
-        ):
-            # Behind table 0 the flows of OVN begin: none of them ends there.
-            flow = {"match": rule.match, "actions": ",".join(rule.actions)}
-            what = tr(
-                "node {node} has a flow that OVN did not make: {match} actions={actions}",
-                node=last.node,
-                **flow,
-            )
-        elif left and (drops or sends):
-            how = tr("drops it") if drops else tr("sends it out")
-            there = left[0]
-            on = tr(
-                "the logical trace goes on in {name} of {datapath}",
-                name=there.stage.name,
-                datapath=there.datapath,
-            )
-            what = tr("node {node} {how}, {on}", node=last.node, how=how, on=on)
-        elif not left and drops and verdict in (Verdict.DELIVERED, Verdict.REPLIED):
-            what = tr(
-                "the logical trace delivers it, node {node} drops it: {ends}", node=last.node, ends=last.ends
-            )
-        elif not left and sends and verdict is Verdict.DROPPED:
-            what = tr(
-                "the logical trace drops it, node {node} sends it out: {ends}", node=last.node, ends=last.ends
-            )
-        if what:
-            what = tr("After {matched} stages {problem}.", matched=self.at, problem=what)
-            self._differ(what, last.node, last.steps[-1].rule.table if last.steps else 0)
-        if self._lost:
-            trace.notes.append(tr("Behind the choice of a backend the switch's way could not be followed."))
-        trace.agrees = not trace.findings if trace.compared else None
-        trace.summary = self._summary(last, flooded=flooded)
-
-    def _summary(self, last: NodePass, *, flooded: bool) -> str:
-        trace = self.trace
-        nodes = list(dict.fromkeys(part.node for part in self.trace.passes))
-        if trace.findings:
-            first = trace.findings[0]
-            return tr("{heading}: {problem}", heading=first.title, problem=first.what)
-        if not trace.compared:
-            return tr("No stages could be compared.")
-        summary = tr(
-            "OpenFlow of {who} agrees: {compared} of {stages} stages met",
-            who=tr("nodes {nodes}", nodes=join(" and ", nodes))
-            if nodes[1:]
-            else tr("node {node}", node=nodes[0]),
-            compared=trace.compared,
-            stages=trace.stages,
-        )
-        if flooded:
-            summary = tr("{summary}, up to where it is flooded", summary=summary)
-            trace.notes.append(tr("It is flooded: the copies come in any order and are not compared."))
-        if self.at < len(self.stages):
-            why = {
-                "controller": tr("then ovn-controller answers"),
-                "tunnel": tr("then it is in the tunnel"),
-                "chosen": tr("then a bucket of a group is chosen"),
-            }.get(last.end, tr("the rest could not be followed"))
-            summary = tr("{summary}, {why}", summary=summary, why=why)
-        return tr("{summary}.", summary=summary)
-
-
-def _direction(stage: str) -> str:
-    return stage[3:].partition("_")[0]  # ls_in_acl -> in
-
-
-def _pipeline_pass(stage: ExplainedStage) -> object:
-    """Return a value that identifies one pass through a pipeline of a datapath."""
-    return stage.datapath, stage.pipeline, id(stage.block)
-
-
-# -- How many packets the flows on a traced packet's way have counted, on the nodes where it goes --
-#
-# A flow is found in a node's dump as ofproto/trace named it: by table, priority and match. If it was replaced since,
-# the flows with the same cookie are counted instead.
-
-DUMP_SECONDS = 90
-MOST_RATES = 8
-
-
-class Count(Struct, frozen=True):
-    """Packets of one lookup's flow; ``grown`` by how many since the last look, None at the first.
-
-    ``rates``: packets a second between the last looks, MOST_RATES at most.
-    """
-
-    packets: int
-    grown: int | None = None
-    rates: tuple[float, ...] = ()
-
-
-class LiveCounts(Struct):
-    """``stages``: stage of the logical trace -> count; ``steps``: (pass, lookup) -> count. ``taken_at`` is
-    by ``clock.now``."""
-
-    taken_at: float
-    stages: dict[int, Count] = field(default_factory=dict)
-    steps: dict[tuple[int, int], Count] = field(default_factory=dict)
-    nodes: tuple[str, ...] = ()
-    runs: tuple[CommandRun, ...] = ()
-    seconds: float | None = None  # since the last look
-
-    @property
-    def grown(self) -> bool:
-        """Whether any packet was counted since the last look."""
-        return any(count.grown for count in self.steps.values())
-
-
-def live_counts(
-    cluster: Connection,
-    trace: DatapathTrace,
-    before: LiveCounts | None = None,
-    *,
-    cancel: Cancel | None = None,
-) -> LiveCounts:
-    """Return the packet counts of every flow of a trace; ``before`` is the last look at the same trace.
-
-    Raises ClusterError kinds.
-    """
-    nodes = tuple(dict.fromkeys(part.node for part in trace.passes))
-    runs = []
-    for node in nodes:
-        argv = ("ovs-ofctl", "--timeout=60", "--no-names", "dump-flows", "br-int")
-        runs.append(check(cluster.run(cluster.ovs(node), argv, timeout=DUMP_SECONDS, cancel=cancel)))
-    counts = LiveCounts(now(), nodes=nodes, runs=tuple(runs))
-    if before is not None:
-        counts.seconds = counts.taken_at - before.taken_at
-    for node, run in zip(nodes, runs, strict=True):
-        flows = tuple(parse_dump(run.stdout))
-        by_match = {(flow.table, flow.priority, _plain(flow.match)): flow.packets or 0 for flow in flows}
-        by_cookie: Counter[tuple[int | None, str]] = Counter()
-        for flow in flows:
-            by_cookie[flow.table, flow.cookie] += flow.packets or 0
-        for number, part in enumerate(trace.passes):
-            for at, step in enumerate(part.steps if part.node == node else ()):
-                rule = step.rule
-                if step.bridge != "br-int" or rule.no_match or rule.priority is None:
-                    continue
-                packets = by_match.get((rule.table, rule.priority, _plain(rule.match)))
-                if packets is None and step.uuid:
-                    packets = by_cookie.get((rule.table, rule.cookie))
-                if packets is None:
-                    continue
-                last = before.steps.get((number, at)) if before is not None else None
-                counts.steps[number, at] = _count(packets, last, counts.seconds)
-                if step.at >= 0:
-                    counts.stages[step.at] = counts.steps[number, at]
-    return counts
-
-
-def _count(packets: int, last: Count | None, seconds: float | None) -> Count:
-    if last is None:
-        return Count(packets)
-    grown = max(0, packets - last.packets)  # a flow that was replaced begins to count from 0
-    return Count(packets, grown, (*last.rates, grown / (seconds or 1.0))[-MOST_RATES:])
-
-
-def _plain(match: str) -> str:
-    return match.strip(" ,")

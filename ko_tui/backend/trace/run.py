@@ -122,7 +122,7 @@ def run_trace(
     flow = outcome.decided if explained.decided and (outcome := main_outcome(explained.trace)) else None
     age = None
     if flow and flow.uuid and not (cluster.live and plan.request.engine == "local"):
-        from ko_tui.backend.history.database_log import flow_since
+        from ko_tui.backend.database_log.flow_age import flow_since
 
         age = cluster.pool.submit(flow_since, cluster, flow.uuid)
     found = Cause() if decides else cause(cluster, plan, explained)

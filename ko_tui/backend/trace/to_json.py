@@ -9,7 +9,8 @@ from typing import Any
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.diagnosis.endpoints import LOST_REPLY, reason_key
 from ko_tui.backend.source import SourceInfo
-from ko_tui.backend.trace.model import DatapathTrace, TraceResult
+from ko_tui.backend.trace.model import TraceResult
+from ko_tui.backend.trace.ofproto_model import DatapathTrace
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import fields_of, to_json
 

@@ -14,8 +14,8 @@ from ko_tui.render.what_if import comparison_lines
 from ko_tui.util.escaping import one_line, utc_time
 
 if TYPE_CHECKING:
-    from ko_tui.backend.history.connection_history import Fate, Turn
-    from ko_tui.backend.history.database_log import Past
+    from ko_tui.backend.database_log.log import DatabaseLog
+    from ko_tui.backend.history.connection_history import ConnectionHistory, StateChange
     from ko_tui.backend.what_if.comparison import Comparison
     from ko_tui.ovn.explain.changes import Change, Changes
 
@@ -62,7 +62,7 @@ def shortened(command: str) -> str:
 
 
 def changes_lines(
-    found: Changes, past: Past, now: float, effects: Sequence[Comparison | None] = ()
+    found: Changes, past: DatabaseLog, now: float, effects: Sequence[Comparison | None] = ()
 ) -> list[Line]:
     """A line for each change and its effect, then what is not listed, and how far the history goes back."""
     lines = list[Line]()
@@ -71,10 +71,10 @@ def changes_lines(
         lines += [[("  ", ""), *line] for line in effect_lines(effect) if line != BLANK] if effects else []
     if not lines:
         lines.append([(tr("No changes."), "good")])
-    return [*lines, BLANK, *text_lines(*notes(found, past, now), tone="dim")]
+    return [*lines, BLANK, *text_lines(*change_notes(found, past, now), tone="dim")]
 
 
-def notes(found: Changes, past: Past, now: float) -> list[str]:
+def change_notes(found: Changes, past: DatabaseLog, now: float) -> list[str]:
     """Return what is not listed, and where the history is from."""
     added = plural(found.pods_added, "{count:,} pod created", "{count:,} pods created")
     pods = tr("{added}, {removed:,} deleted.", added=added, removed=found.pods_removed)
@@ -82,10 +82,10 @@ def notes(found: Changes, past: Past, now: float) -> list[str]:
     texts += [tr("MAC addresses learned: {count:,}.", count=found.learned)] * bool(found.learned)
     texts += [tr("Updates of counters and states: {count:,}.", count=found.quiet)] * bool(found.quiet)
     texts += [tr("Ports that changed node are not listed: try --all.")] * found.without_moves
-    return texts + origin(past, now)
+    return texts + origin_notes(past, now)
 
 
-def origin(past: Past, now: float) -> list[str]:
+def origin_notes(past: DatabaseLog, now: float) -> list[str]:
     """Return how far the history goes back, and whether its times are to be trusted."""
     text = N_("History since {time}, from the log of {pod}.") if past.pod else N_("History since {time}.")
     texts = [tr(text, time=moment_text(past.history.since, now), pod=past.pod)]
@@ -97,7 +97,7 @@ def origin(past: Past, now: float) -> list[str]:
     return texts + clock_notes(past)
 
 
-def clock_notes(past: Past) -> list[str]:
+def clock_notes(past: DatabaseLog) -> list[str]:
     """Return by how much the times of a history may be wrong; nothing where its clocks agree."""
     seconds = past.history.clock_error or abs(past.skew)
     return (
@@ -113,7 +113,7 @@ def clock_notes(past: Past) -> list[str]:
     )
 
 
-def turn_lines(turn: Turn, now: float) -> list[Line]:
+def state_change_lines(turn: StateChange, now: float) -> list[Line]:
     """Return the verdict on a connection from a time on, and the change that led to it."""
     when = moment_text(turn.time, now)
     brief = tr("At {time}, for {seconds:.1f} s: {text}", time=when, seconds=turn.brief, text=turn.text)
@@ -125,7 +125,7 @@ def turn_lines(turn: Turn, now: float) -> list[Line]:
     return lines
 
 
-def fate_lines(found: Fate, now: float) -> list[Line]:
+def connection_history_lines(found: ConnectionHistory, now: float) -> list[Line]:
     """Since when a connection works or not, then each time at which that changed, newest first."""
     lines = list[Line]()
     rest = [*found.turns]
@@ -137,7 +137,7 @@ def fate_lines(found: Fate, now: float) -> list[Line]:
         lines += text_lines(text, tone="" if lines else "strong")
         count = rest.index(first) + 1
         until = first.time
-        lines += [line for turn in rest[:count] for line in turn_lines(turn, now)]
+        lines += [line for turn in rest[:count] for line in state_change_lines(turn, now)]
         del rest[:count]
     if len(found.turns) == 1:
         lines += text_lines(
@@ -146,10 +146,10 @@ def fate_lines(found: Fate, now: float) -> list[Line]:
                 "pod itself may have changed: that is not in OVN's databases."
             )
         )
-    return [*lines, BLANK, *text_lines(*origin(found.past, now), tone="dim")]
+    return [*lines, BLANK, *text_lines(*origin_notes(found.past, now), tone="dim")]
 
 
-def fate_json(found: Fate) -> dict[str, object]:
+def fate_json(found: ConnectionHistory) -> dict[str, object]:
     """Return the same as JSON."""
     return {
         "since": utc_time(found.past.history.since),
@@ -181,7 +181,9 @@ def change_json(change: Change) -> dict[str, object]:
     }
 
 
-def changes_json(found: Changes, past: Past, effects: Sequence[Comparison | None]) -> dict[str, object]:
+def changes_json(
+    found: Changes, past: DatabaseLog, effects: Sequence[Comparison | None]
+) -> dict[str, object]:
     """Return the changes as JSON."""
     from ko_tui.backend.what_if.comparison import comparison_json
 
