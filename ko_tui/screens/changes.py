@@ -11,24 +11,26 @@ from textual.widget import Widget
 from ko_tui.i18n import N_, join, plural, tr
 from ko_tui.render import history as render
 from ko_tui.render.lines import Line, plain, text_lines
-from ko_tui.render.trace import trace_lines
+from ko_tui.render.trace.stages import trace_lines
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.command_words import read_words
 from ko_tui.screens.table import DetailsScreen, filter_command
 from ko_tui.util.escaping import json_text
 from ko_tui.widgets.commands import Command, object_command
-from ko_tui.widgets.line_table import Column, LineTable
+from ko_tui.render.status.health import Column
+from ko_tui.widgets.line_table import LineTable
 from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.side_pane import SidePane
 
 if TYPE_CHECKING:
+    from ko_tui.backend.history.connection_history import ConnectionHistory
+    from ko_tui.backend.history.connection_history import StateChange
     from ko_tui.backend.database_log.log import DatabaseLog
-    from ko_tui.backend.history.connection_history import ConnectionHistory, StateChange
+    from ko_tui.backend.reach.comparison import NetworkComparison
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
     from ko_tui.backend.trace.request import TraceRequest
-    from ko_tui.backend.what_if.comparison import Comparison
-    from ko_tui.ovn.explain.changes import Change, Changes
+    from ko_tui.ovn.explain.changes import ChangeSet, ObjectChange
     from ko_tui.screens.links import Found
 
 NEWEST_FIRST = tr("Changes, the newest first")
@@ -49,7 +51,7 @@ class TimeLine(LineTable[Any]):
         self.action_step(1 if columns < 0 else -1)
 
 
-class ChangesScreen(DetailsScreen["Change"]):
+class ChangesScreen(DetailsScreen["ObjectChange"]):
     """A line for each object that changed; with ``about`` only what concerns that pod or Service."""
 
     mode = "changes"
@@ -81,12 +83,12 @@ class ChangesScreen(DetailsScreen["Change"]):
         self.since = ""
         self.namespace = ""
         self.mode = "pods" if about else self.mode
-        self.found: tuple[Changes, DatabaseLog, float] | None = None
+        self.found: tuple[ChangeSet, DatabaseLog, float] | None = None
         self.everything = False
         self._effects: dict[tuple[int, int], list[Line]] = {}
 
     def body(self) -> Iterable[Widget]:
-        columns: list[Column[Change]] = [
+        columns: list[Column[ObjectChange]] = [
             Column(
                 N_("OBJECT"), lambda c: f"{c.thing.kind} {c.thing.path}".strip(), "name", 12, 44, middle=True
             ),
@@ -131,8 +133,9 @@ class ChangesScreen(DetailsScreen["Change"]):
         else:
             await super().action_back()
 
-    def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> tuple[Changes, DatabaseLog, float]:
-        from ko_tui.backend.database_log.changes import changes_since, in_namespace
+    def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> tuple[ChangeSet, DatabaseLog, float]:
+        from ko_tui.backend.database_log.changes import changes_since
+        from ko_tui.backend.database_log.changes import in_namespace
         from ko_tui.backend.database_log.times import cluster_time
 
         found, past = changes_since(
@@ -141,7 +144,7 @@ class ChangesScreen(DetailsScreen["Change"]):
         found.listed = in_namespace(found.listed, self.namespace)
         return found, past, cluster_time(session)
 
-    def arrived(self, answer: tuple[Changes, DatabaseLog, float]) -> None:
+    def arrived(self, answer: tuple[ChangeSet, DatabaseLog, float]) -> None:
         self.found = answer
         found, past, now = answer
         self.table.empty = N_("No changes.")
@@ -166,12 +169,12 @@ class ChangesScreen(DetailsScreen["Change"]):
         more = self._effects.get(key) or text_lines(N_("Comparing connections."), tone="dim")
         self.pane.show_titled(render.detail_lines(change, self.found[2]) + more, stay=True)
 
-        def question(session: Session, cancel: Cancel) -> Comparison | None:
+        def question(session: Session, cancel: Cancel) -> NetworkComparison | None:
             from ko_tui.backend.history.effect import change_effect
 
             return change_effect(session, change, cancel=cancel)
 
-        def arrived(answer: Comparison | None) -> None:
+        def arrived(answer: NetworkComparison | None) -> None:
             self._effects[key] = render.effect_lines(answer)
             self.show_details()
 
@@ -182,7 +185,7 @@ class ChangesScreen(DetailsScreen["Change"]):
         self.everything = not self.everything
         self.load(fresh=True)
 
-    def object_of(self, row: Change) -> Found:
+    def object_of(self, row: ObjectChange) -> Found:
         return row.thing
 
     def raw_text(self) -> tuple[str, str]:
@@ -224,8 +227,8 @@ class HistoryScreen(DetailsScreen["StateChange"]):
         return super().hints() or (("left", tr("earlier")), ("right", tr("later")))
 
     def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> tuple[ConnectionHistory, float]:
-        from ko_tui.backend.database_log.times import cluster_time
         from ko_tui.backend.history.connection_history import connection_history
+        from ko_tui.backend.database_log.times import cluster_time
 
         return connection_history(session, self.request, cancel=cancel), cluster_time(session)
 

@@ -19,10 +19,10 @@ from ko_tui.backend.flows.pipeline import (
 )
 from ko_tui.backend.flows.subjects import Subjects, find_subjects
 from ko_tui.i18n import N_, plural, tr
-from ko_tui.ovn.explain.objects import object_behind
+from ko_tui.ovn.explain.objects import owner_label
 from ko_tui.ovn.explain.rules import holds_acls
+from ko_tui.render.flows.pipeline import flows_of, rule_explanation, rule_row, table_title
 from ko_tui.render.lines import Piece, named
-from ko_tui.render.pipeline import flows_of, rule_explanation, rule_row, table_title
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.completion import learn
 from ko_tui.screens.flow_filter import field_filter, flow_test, matching_tables
@@ -204,9 +204,7 @@ class FilteredFlowsScreen(BaseScreen):
         """Let the filter find the flows of a table by their objects."""
         for twins in table.rules:
             for line, flow in zip(twins, flows_of(twins), strict=True):
-                self._words[line] = (
-                    f"{self._words.get(line, '')} {object_behind(self.browser.owners.of(flow))}"
-                )
+                self._words[line] = f"{self._words.get(line, '')} {owner_label(self.browser.owners.of(flow))}"
 
     def shown_flows(self) -> list[Flow]:
         """Return the flows of the selected table that the filter finds."""

@@ -19,7 +19,8 @@ from ko_tui.screens.operation_list import OPERATIONS, Operation, Proposal, Run, 
 from ko_tui.screens.table import TableScreen
 from ko_tui.util.escaping import visible
 from ko_tui.widgets.commands import Command
-from ko_tui.widgets.line_table import Column, LineTable
+from ko_tui.render.status.health import Column
+from ko_tui.widgets.line_table import LineTable
 from ko_tui.widgets.line_view import LineView, TextView
 from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.prompt import PromptLine

@@ -16,7 +16,8 @@ from ko_tui.screens.questions import SETTLED
 from ko_tui.screens.registry import make_screen
 from ko_tui.screens.table import TableScreen, filter_command
 from ko_tui.widgets.commands import Command, object_command
-from ko_tui.widgets.line_table import Column, LineTable
+from ko_tui.render.status.health import Column
+from ko_tui.widgets.line_table import LineTable
 from ko_tui.widgets.panel import Panel
 from ko_tui.widgets.side_pane import Words
 

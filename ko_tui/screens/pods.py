@@ -40,7 +40,9 @@ from ko_tui.util.regex import regex
 from ko_tui.widgets.bars import age_words
 from ko_tui.widgets.commands import Command, logs_command, object_command
 from ko_tui.widgets.input_history import History
-from ko_tui.widgets.line_table import Column, LiveTable, haystack_of
+from ko_tui.render.status.health import Column
+from ko_tui.widgets.line_table import LiveTable
+from ko_tui.widgets.line_table import haystack_of
 from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.side_pane import SidePane
 

@@ -20,7 +20,8 @@ from ko_tui.screens.command_words import NO_WORDS, GivenWords
 from ko_tui.screens.links import object_of_endpoint
 from ko_tui.screens.table import TableScreen, filter_command
 from ko_tui.widgets.commands import Command, object_command
-from ko_tui.widgets.line_table import Column, LineTable
+from ko_tui.render.status.health import Column
+from ko_tui.widgets.line_table import LineTable
 from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.search import read_filter
 

@@ -19,8 +19,8 @@ from ko_tui.backend.history.connection_history import connection_history
 from ko_tui.backend.history.past_state import cluster_with_databases
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.trace.request import TraceRequest, parse_words
-from ko_tui.backend.what_if.manifests import Manifest
-from ko_tui.backend.what_if.northbound import Transaction
+from ko_tui.backend.what_if.manifests import ObjectManifest
+from ko_tui.backend.what_if.northbound import NorthboundTransaction
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.what_if.trial import WRITERS
 from ko_tui.errors import KoError
@@ -63,7 +63,7 @@ class Traffic:
         self.running: list[int] = []
         self.last = 0
 
-    def step(self, to: Transaction) -> None:
+    def step(self, to: NorthboundTransaction) -> None:
         if len(self.running) > 5 or (self.running and self.random.random() < 0.4):
             number, how = self.running.pop(self.random.randrange(len(self.running))), "delete"
         else:
@@ -83,7 +83,7 @@ class Traffic:
             mutate(to, "Address_Set", PEERS, ["addresses", how, ip])
 
 
-def mutate(to: Transaction, table: str, name: str, *mutations: list[object]) -> None:
+def mutate(to: NorthboundTransaction, table: str, name: str, *mutations: list[object]) -> None:
     to.operations.append(
         {"op": "mutate", "table": table, "where": [["name", "==", name]], "mutations": list(mutations)}
     )
@@ -114,7 +114,7 @@ def aimed(changes: Changes) -> list[Aimed]:
     def policy(pod: Pod, direction: str) -> tuple[Change, Change]:
         spec = {"podSelector": {"matchLabels": pod.labels}, "policyTypes": [direction], direction.lower(): []}
         manifest, remove = (
-            Manifest("NetworkPolicy", "aimed", "default", spec),
+            ObjectManifest("NetworkPolicy", "aimed", "default", spec),
             WRITERS["NetworkPolicy"].delete,
         )
         assert remove is not None
@@ -174,7 +174,7 @@ def one_history(seed: int, steps: int) -> list[str]:
         did, north = works(session, copy, request), copy.databases()["nb"]
         for number in range(steps):
             change, began = planned.get(number), time.time()
-            transaction = Transaction(copy.databases()["nb"] if change else north, RELEASE)
+            transaction = NorthboundTransaction(copy.databases()["nb"] if change else north, RELEASE)
             (change.make if change else traffic.step)(transaction)
             copy.transact(transaction.operations)
             ended = time.time()

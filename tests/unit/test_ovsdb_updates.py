@@ -9,7 +9,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from ko_tui.errors import ClusterError
-from ko_tui.ovn.ovsdb.file import Database, Table, columns_of
+from ko_tui.ovn.ovsdb.file import Database
+from ko_tui.ovn.ovsdb.file import Table
+from ko_tui.ovn.ovsdb.rows import columns_of
 from ko_tui.ovn.ovsdb.rows import Change, UpdateLines
 
 RECORDED = (Path(__file__).parents[1] / "fixtures" / "updates" / "acl-23.03.jsonl").read_bytes()

@@ -11,7 +11,13 @@ from hypothesis import strategies as st
 
 from ko_tui.backend.capture.tcpdump import CaptureRequest
 from ko_tui.backend.follow.kernel import COUNTERS
-from ko_tui.backend.guard.check import ALLOW_WRITE, STRICT, TOOLS, check, check_argv, guard_for, tables
+from ko_tui.backend.guard.check import ALLOW_WRITE
+from ko_tui.backend.guard.check import STRICT
+from ko_tui.backend.guard.check import TOOLS
+from ko_tui.backend.guard.check import check
+from ko_tui.backend.guard.check import check_argv
+from ko_tui.backend.guard.check import guard_for
+from ko_tui.screens.completion import tables
 from ko_tui.backend.guard.tables import DROPPING, FIXED, find_fixed
 from ko_tui.errors import PolicyRefusal
 

@@ -17,13 +17,17 @@ from ko_tui.backend.database_log.log import DELAY, DatabaseLog, read_database_lo
 from ko_tui.backend.database_log.times import cluster_time, parse_time
 from ko_tui.backend.source import SERVICES
 from ko_tui.errors import KoError
-from ko_tui.ovn.explain.changes import Change, Changes, changes, learned, moves
+from ko_tui.ovn.explain.changes import ObjectChange
+from ko_tui.ovn.explain.changes import ChangeSet
+from ko_tui.ovn.explain.changes import changes
+from ko_tui.ovn.explain.changes import learned
+from ko_tui.ovn.explain.changes import moves
 from ko_tui.ovn.explain.model import ObjectRef
 
 
 def changes_since(
     cluster: Connection, since: str = "", about: str = "", *, everything: bool = False, **options: Any
-) -> tuple[Changes, DatabaseLog]:
+) -> tuple[ChangeSet, DatabaseLog]:
     """Return what changed, all of it or after a time: what concerns the pod ``about``, or whose name contains that.
 
     Ports that changed their node are included if the southbound log is small, or with ``everything``; not with a
@@ -53,12 +57,12 @@ def changes_since(
     return found, known
 
 
-def in_namespace(listed: list[Change], namespace: str) -> list[Change]:
+def in_namespace(listed: list[ObjectChange], namespace: str) -> list[ObjectChange]:
     """Return the changes that may concern a namespace, all for "". A Subnet or a Vpc has none, and may concern each."""
     return [change for change in listed if not namespace or change.thing.namespace in ("", namespace)]
 
 
-def _add_writers(cluster: Connection, listed: list[Change]) -> None:
+def _add_writers(cluster: Connection, listed: list[ObjectChange]) -> None:
     """Name the writer of each object's latest change. That takes a request for each object."""
     latest = {(c.thing.kind, c.thing.path): c for c in reversed(listed) if not c.commands}
     for change, writer in zip(
@@ -67,7 +71,7 @@ def _add_writers(cluster: Connection, listed: list[Change]) -> None:
         change.writer = writer
 
 
-def _writer(cluster: Connection, change: Change) -> str:
+def _writer(cluster: Connection, change: ObjectChange) -> str:
     """Return the program that wrote an object just before OVN's databases changed; "" when it is not known."""
     if change.thing.kind not in KINDS:
         return ""

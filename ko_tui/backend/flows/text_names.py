@@ -9,7 +9,10 @@ from ko_tui.backend.cluster.connection import Connection
 from ko_tui.backend.cluster.endpoints import names_of
 from ko_tui.errors import KoError
 from ko_tui.ovn.explain.model import ObjectRef
-from ko_tui.ovn.explain.objects import Names, find_owner, object_behind, words_in
+from ko_tui.ovn.explain.objects import ObjectNames
+from ko_tui.ovn.explain.objects import find_owner
+from ko_tui.ovn.explain.objects import owner_label
+from ko_tui.ovn.explain.objects import object_tokens
 from ko_tui.ovn.versions import OvnVersion, known_release
 from ko_tui.util.regex import regex
 
@@ -22,7 +25,7 @@ NAMES_SECONDS = 10
 _UUID = regex(r"[\da-f]{8}(?:-[\da-f-]{27})?")  # whole, or as a cookie has it
 
 
-ResolvedNames = tuple[OvnVersion | None, Names | None, dict[str, ObjectRef]]
+ResolvedNames = tuple[OvnVersion | None, ObjectNames | None, dict[str, ObjectRef]]
 
 
 def resolve_names(cluster: Connection, text: str) -> ResolvedNames:
@@ -36,7 +39,7 @@ def _known(cluster: Connection, text: str) -> ResolvedNames:
     version = None
     names = None
     found = dict[str, ObjectRef | None]()
-    words = dict.fromkeys(words_in(text))
+    words = dict.fromkeys(object_tokens(text))
     with suppress(KoError):
         for row in cluster.rows("sb", "SB_Global", ("options",), max_age=OWNER_AGE).value:
             version = known_release((row["options"] or {}).get("northd_internal_version", ""))
@@ -56,4 +59,4 @@ def _known(cluster: Connection, text: str) -> ResolvedNames:
             found[uuid] = south.get(uuid[:8]) or (find_owner(uuid, rows) if uuid[8:] else None)
         chassis = cluster.rows("sb", "Chassis", ("name", "hostname"), max_age=OWNER_AGE).value
         found |= {row["name"]: ObjectRef("Node", row["hostname"]) for row in chassis if row["name"] in words}
-    return version, names, {word: one for word, one in found.items() if one and object_behind(one)}
+    return version, names, {word: one for word, one in found.items() if one and owner_label(one)}

@@ -10,11 +10,14 @@ from ko_tui.backend.history.past_state import (
     TICK,
     _computed,
 )
-from ko_tui.backend.what_if.comparison import Comparison, NetworkState, compare, senders
-from ko_tui.ovn.explain.changes import Change
+from ko_tui.backend.reach.comparison import NetworkComparison
+from ko_tui.backend.reach.network_state import NetworkState
+from ko_tui.backend.trace.ofproto_comparison import compare
+from ko_tui.backend.reach.comparison import comparable_endpoints
+from ko_tui.ovn.explain.changes import ObjectChange
 
 
-def change_effect(cluster: Connection, change: Change, **options: Any) -> Comparison | None:
+def change_effect(cluster: Connection, change: ObjectChange, **options: Any) -> NetworkComparison | None:
     """Return which connections a change broke and which it allowed; None where the logs lack the flows of then."""
     north, south = (past.history for past in read_database_logs(cluster, **options))
     begin = north.count_to(change.first - 1)
@@ -30,7 +33,7 @@ def change_effect(cluster: Connection, change: Change, **options: Any) -> Compar
         for n, s in ((begin, first), (end, last))
     )
     try:
-        return compare(before, after, senders(inventory.endpoints))
+        return compare(before, after, comparable_endpoints(inventory.endpoints))
     finally:
         before.close()
         after.close()

@@ -13,7 +13,7 @@ from ko_tui.backend.database_log.files import NoHistory
 from ko_tui.backend.database_log.log import read_database_logs
 from ko_tui.backend.database_log.times import cluster_time, parse_time
 from ko_tui.backend.session import Session
-from ko_tui.backend.what_if.comparison import CopiedSource
+from ko_tui.backend.cluster.copied_source import CopiedSource
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.file import Database
