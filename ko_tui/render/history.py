@@ -17,8 +17,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.database_log.log import DatabaseLog
     from ko_tui.backend.history.connection_history import ConnectionHistory, StateChange
     from ko_tui.backend.reach.comparison import NetworkComparison
-    from ko_tui.ovn.explain.changes import ObjectChange
-    from ko_tui.ovn.explain.changes import ChangeSet
+    from ko_tui.ovn.explain.changes import ChangeSet, ObjectChange
 
 LONGEST = 120  # characters of a command
 TONES: dict[bool | None, Tone] = {True: "good", False: "bad", None: "warn"}

@@ -17,11 +17,7 @@ from ko_tui.backend.database_log.log import DELAY, DatabaseLog, read_database_lo
 from ko_tui.backend.database_log.times import cluster_time, parse_time
 from ko_tui.backend.source import SERVICES
 from ko_tui.errors import KoError
-from ko_tui.ovn.explain.changes import ObjectChange
-from ko_tui.ovn.explain.changes import ChangeSet
-from ko_tui.ovn.explain.changes import changes
-from ko_tui.ovn.explain.changes import learned
-from ko_tui.ovn.explain.changes import moves
+from ko_tui.ovn.explain.changes import ChangeSet, ObjectChange, changes, learned, moves
 from ko_tui.ovn.explain.model import ObjectRef
 
 

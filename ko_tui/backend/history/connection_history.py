@@ -25,14 +25,9 @@ from ko_tui.backend.trace.plan import make_plan
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.backend.trace.run import trace_way_back
 from ko_tui.errors import KoError
-from ko_tui.ovn.explain.changes import TOGETHER
-from ko_tui.ovn.explain.changes import ObjectChange
-from ko_tui.ovn.explain.changes import changes
+from ko_tui.ovn.explain.changes import TOGETHER, ObjectChange, changes
 from ko_tui.ovn.explain.model import ObjectRef
-from ko_tui.ovn.explain.objects import HINT
-from ko_tui.ovn.explain.objects import NbRows
-from ko_tui.ovn.explain.objects import find_owner
-from ko_tui.ovn.explain.objects import describe_object
+from ko_tui.ovn.explain.objects import HINT, NbRows, describe_object, find_owner
 from ko_tui.ovn.ovsdb.file import Database
 from ko_tui.ovn.ovsdb.history import History, Transaction
 from ko_tui.ovn.simulate import Simulator
@@ -75,7 +70,10 @@ def connection_history(cluster: Connection, request: TraceRequest, **options: An
     plan = make_plan(cluster, request)
     kinds = {"service": "Service", "node": "Node"}
     ends = (plan.source, plan.destination)
-    things = {describe_object(ObjectRef(kinds.get(end.kind, "Pod"), end.name, namespace=end.namespace)) for end in ends}
+    things = {
+        describe_object(ObjectRef(kinds.get(end.kind, "Pod"), end.name, namespace=end.namespace))
+        for end in ends
+    }
     northern, south = read_database_logs(cluster, **options)
     north = northern.history
     database = south.history.begin
@@ -118,7 +116,9 @@ def _causes(
     known = changes(recent, services(cluster), everything=True, together=0.0).listed
     states = (recent.begin, recent.at())
     rows = NbRows(lambda table: [row for state in states for row in state.table(table).rows()])
-    things = ends | {describe_object(one.owner or one) for hint in hints if (one := find_owner(hint, rows)) is not None}
+    things = ends | {
+        describe_object(one.owner or one) for hint in hints if (one := find_owner(hint, rows)) is not None
+    }
     related = [each for each in known if each.rows & hints or describe_object(each.thing) in things]
     return sorted(related, key=lambda each: abs(time - each.time))[:1]
 

@@ -10,10 +10,9 @@ from ko_tui.backend.history.past_state import (
     TICK,
     _computed,
 )
-from ko_tui.backend.reach.comparison import NetworkComparison
+from ko_tui.backend.reach.comparison import NetworkComparison, comparable_endpoints
 from ko_tui.backend.reach.network_state import NetworkState
-from ko_tui.backend.trace.ofproto_comparison import compare
-from ko_tui.backend.reach.comparison import comparable_endpoints
+from ko_tui.backend.reach.comparison import compare
 from ko_tui.ovn.explain.changes import ObjectChange
 
 

@@ -37,9 +37,7 @@ from ko_tui.errors import ClusterError, KoError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.model import Diagnosis
-from ko_tui.ovn.explain.openflow import describe_action
-from ko_tui.ovn.explain.openflow import openflow_table
-from ko_tui.ovn.explain.openflow import release_of_stages
+from ko_tui.ovn.explain.openflow import describe_action, openflow_table, release_of_stages
 from ko_tui.ovn.output.cluster_status import STUCK, gave_up
 from ko_tui.ovn.output.ofproto_trace import OfBlock, OfTrace, OfVerdict, Sent, parse, sent
 from ko_tui.ovn.output.trace_model import MISROUTED, UNBOUND, UNCONNECTED, Verdict
