@@ -350,6 +350,7 @@ class CaptureScreen(FormScreen):
 
 
 def _line(seen: EndpointPacket, many: bool) -> str:
+    from ko_tui.backend.capture.packet_text import time_of_day
 
     place = f"{seen.endpoint.key}: " if many else ""
     return f"{time_of_day(seen.packet.time)} {place}{seen.decoded.line()}"

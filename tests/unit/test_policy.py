@@ -11,10 +11,9 @@ from hypothesis import strategies as st
 
 from ko_tui.backend.capture.tcpdump import CaptureRequest
 from ko_tui.backend.follow.kernel import COUNTERS
-from ko_tui.backend.guard.check import ALLOW_WRITE, STRICT, TOOLS, check, check_argv, guard_for
+from ko_tui.backend.guard.check import ALLOW_WRITE, STRICT, TOOLS, check, check_argv, guard_for, tables
 from ko_tui.backend.guard.tables import DROPPING, FIXED, find_fixed
 from ko_tui.errors import PolicyRefusal
-from ko_tui.backend.guard.check import tables
 
 CORPUS = Path(__file__).parent.parent / "fixtures" / "policy"
 

@@ -10,9 +10,8 @@ from ko_tui.backend.history.past_state import (
     TICK,
     _computed,
 )
-from ko_tui.backend.reach.comparison import NetworkComparison, comparable_endpoints
+from ko_tui.backend.reach.comparison import NetworkComparison, comparable_endpoints, compare
 from ko_tui.backend.reach.network_state import NetworkState
-from ko_tui.backend.reach.comparison import compare
 from ko_tui.ovn.explain.changes import ObjectChange
 
 

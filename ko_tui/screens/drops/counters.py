@@ -31,9 +31,8 @@ from ko_tui.widgets.line_table import Column, LineTable, haystack_of
 from ko_tui.widgets.side_pane import SidePane
 
 if TYPE_CHECKING:
-    from ko_tui.backend.drops.counters import RuleDrops
+    from ko_tui.backend.drops.counters import DropReport, RuleDrops
     from ko_tui.backend.drops.details import DropDetails
-    from ko_tui.backend.drops.counters import DropReport
     from ko_tui.backend.drops.packets import DroppedPacket
     from ko_tui.backend.drops.sampling import SamplingSummary
     from ko_tui.backend.operations.temporary_objects import SamplingPlan

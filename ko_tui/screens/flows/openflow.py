@@ -14,12 +14,11 @@ from textual.widget import Widget
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
 from ko_tui.render.flows.openflow import openflow_lines
-from ko_tui.widgets.line_table import Column
 from ko_tui.screens.links import flow_object, object_of_endpoint
 from ko_tui.screens.table import DetailsScreen, TableScreen, filter_command
 from ko_tui.util.regex import regex
 from ko_tui.widgets.commands import Command, logs_command, object_command
-from ko_tui.widgets.line_table import LineTable
+from ko_tui.widgets.line_table import Column, LineTable
 from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.side_pane import SidePane
 

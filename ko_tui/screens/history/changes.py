@@ -11,14 +11,13 @@ from textual.widget import Widget
 from ko_tui.i18n import N_, join, plural, tr
 from ko_tui.render import history as render
 from ko_tui.render.lines import Line, plain, text_lines
-from ko_tui.widgets.line_table import Column
 from ko_tui.render.trace.stages import trace_lines
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.command_words import read_words
 from ko_tui.screens.table import DetailsScreen, filter_command
 from ko_tui.util.escaping import json_text
 from ko_tui.widgets.commands import Command, object_command
-from ko_tui.widgets.line_table import LineTable
+from ko_tui.widgets.line_table import Column, LineTable
 from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.side_pane import SidePane
 

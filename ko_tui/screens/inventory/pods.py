@@ -25,7 +25,6 @@ from ko_tui.render.endpoint import (
     state_piece,
 )
 from ko_tui.render.lines import Line, Piece, glyphs, plain
-from ko_tui.widgets.line_table import Column
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.demo_guide import FIRST
 from ko_tui.screens.inventory.endpoint_list import FLOW_COMMANDS, EndpointListScreen
@@ -41,7 +40,7 @@ from ko_tui.util.regex import regex
 from ko_tui.widgets.bars import age_words
 from ko_tui.widgets.commands import Command, logs_command, object_command
 from ko_tui.widgets.input_history import History
-from ko_tui.widgets.line_table import LiveTable, haystack_of
+from ko_tui.widgets.line_table import Column, LiveTable, haystack_of
 from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.side_pane import SidePane
 

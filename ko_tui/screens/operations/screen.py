@@ -14,13 +14,12 @@ from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
 from ko_tui.render.lines import Line, glyphs
 from ko_tui.render.report import report_lines
-from ko_tui.widgets.line_table import Column
 from ko_tui.screens.completion import learn
 from ko_tui.screens.operations.definitions import OPERATIONS, Operation, Proposal, Run, Runner
 from ko_tui.screens.table import TableScreen
 from ko_tui.util.escaping import visible
 from ko_tui.widgets.commands import Command
-from ko_tui.widgets.line_table import LineTable
+from ko_tui.widgets.line_table import Column, LineTable
 from ko_tui.widgets.line_view import LineView, TextView
 from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.prompt import PromptLine

@@ -15,13 +15,12 @@ from ko_tui.render.columns import node_column
 from ko_tui.render.connectivity import path_reason, state, summary
 from ko_tui.render.lines import Piece
 from ko_tui.render.report import reach_groups, reach_reason, reach_state, reach_summary
-from ko_tui.widgets.line_table import Column
 from ko_tui.screens.age import taken_below
 from ko_tui.screens.command_words import NO_WORDS, GivenWords
 from ko_tui.screens.links import object_of_endpoint
 from ko_tui.screens.table import TableScreen, filter_command
 from ko_tui.widgets.commands import Command, object_command
-from ko_tui.widgets.line_table import LineTable
+from ko_tui.widgets.line_table import Column, LineTable
 from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.search import read_filter
 

@@ -21,8 +21,8 @@ from ko_tui.widgets.side_pane import SidePane, Words
 from ko_tui.widgets.step_list import StepList
 
 if TYPE_CHECKING:
-    from ko_tui.backend.trace.ofproto_model import DatapathTrace
     from ko_tui.backend.trace.model import TraceResult
+    from ko_tui.backend.trace.ofproto_model import DatapathTrace
     from ko_tui.screens.links import ObjectLookup
 
 NO_LOOKUP = tr("Select a table first.")
