@@ -9,7 +9,7 @@ from ko_tui.backend.cluster.southbound import AHEAD_MB, AHEAD_SECONDS
 from ko_tui.backend.database_log.files import ASK_MB, database_path
 from ko_tui.backend.database_log.log import read_database_log
 from ko_tui.errors import KoError
-from ko_tui.ovn.explain.objects import HINT
+from ko_tui.ovn.explain.northbound import HINT_LENGTH
 from ko_tui.util.regex import regex
 
 _FOUND = regex(r'(\d+):"(?:_date":(\d+))?')
@@ -28,7 +28,7 @@ def flow_since(cluster: Connection, uuid: str) -> tuple[float, bool]:
                 return history.since, True
             return next((each.time for each in history.transactions if row in bytes(each.data)), 0.0), False
         file = database_path("sb")
-        wanted = f'"_date":[0-9]+|"{uuid[:HINT]}-'
+        wanted = f'"_date":[0-9]+|"{uuid[:HINT_LENGTH]}-'
         argv = ("find", file, "-size", f"-{ASK_MB}M", "-exec", "nice", "grep", "-anoE", wanted, file, ";")
         found = _FOUND.findall(cluster.run(cluster.leader("sb").pod, argv, timeout=AHEAD_SECONDS).stdout)
         dates = {line: int(date) / 1000 for line, date in found if date}

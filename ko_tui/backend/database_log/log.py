@@ -27,7 +27,7 @@ from ko_tui.backend.database_log.times import cluster_time
 from ko_tui.backend.source import NotInSnapshot
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.objects import HINT
+from ko_tui.ovn.explain.northbound import HINT_LENGTH
 from ko_tui.ovn.ovsdb.history import JUMP, History, read_history
 from ko_tui.util.regex import regex
 
@@ -139,7 +139,7 @@ def read_database_logs(cluster: Connection, **options: Any) -> tuple[DatabaseLog
 
 def _skew(north: History, south: History) -> float:
     """Return how far the southbound clock is ahead: by the least time from a new row to its flows, if three agree."""
-    made = {uuid[:HINT].encode(): 0.0 for table in north.begin.tables.values() for uuid in table}
+    made = {uuid[:HINT_LENGTH].encode(): 0.0 for table in north.begin.tables.values() for uuid in table}
     for each in north.transactions:
         for hint in _WRITTEN.findall(each.data):
             made.setdefault(hint, each.time)

@@ -24,7 +24,8 @@ from ko_tui.backend.source import DAEMONSETS, Cancel
 from ko_tui.errors import ClusterError, UsageError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import ObjectRef
-from ko_tui.ovn.explain.objects import find_owner, object_json
+from ko_tui.ovn.explain.northbound import find_owner
+from ko_tui.ovn.explain.objects import object_json
 from ko_tui.ovn.output.dump_flows import OpenFlow
 from ko_tui.ovn.ovsdb.rows import Row
 

@@ -9,7 +9,7 @@ from ko_tui.backend.cluster.connection import Connection
 from ko_tui.backend.source import Cancel
 from ko_tui.errors import KoError
 from ko_tui.ovn.explain.model import ObjectRef
-from ko_tui.ovn.explain.objects import NbRows, find_owner
+from ko_tui.ovn.explain.northbound import NbRows, find_owner
 from ko_tui.ovn.ovsdb.rows import Row
 
 if TYPE_CHECKING:

@@ -12,9 +12,9 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.endpoints import Endpoint, names_of
 from ko_tui.backend.flows.services import services_by_address
 from ko_tui.errors import KoError
-from ko_tui.ovn.explain.catalogue import infer_version
 from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.explain.objects import ObjectNames
+from ko_tui.ovn.explain.releases import infer_version
 from ko_tui.ovn.explain.rules import Twins, merge_twins
 from ko_tui.ovn.output.lflow_list import Flow, StageFlows
 from ko_tui.ovn.versions import DEFAULT, OvnVersion

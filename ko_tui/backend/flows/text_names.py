@@ -9,7 +9,8 @@ from ko_tui.backend.cluster.connection import Connection
 from ko_tui.backend.cluster.endpoints import names_of
 from ko_tui.errors import KoError
 from ko_tui.ovn.explain.model import ObjectRef
-from ko_tui.ovn.explain.objects import ObjectNames, find_owner, object_tokens, owner_label
+from ko_tui.ovn.explain.northbound import find_owner
+from ko_tui.ovn.explain.objects import ObjectNames, object_tokens, owner_label
 from ko_tui.ovn.versions import OvnVersion, known_release
 from ko_tui.util.regex import regex
 

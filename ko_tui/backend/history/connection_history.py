@@ -19,15 +19,19 @@ from ko_tui.backend.history.past_state import (
     TICK,
     cluster_with_databases,
 )
+from ko_tui.ovn.explain.changes import find_changes
 from ko_tui.backend.trace.local import judge_local, use_simulator
 from ko_tui.backend.trace.model import TracePlan, TraceResult
 from ko_tui.backend.trace.plan import make_plan
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.backend.trace.run import trace_way_back
+from ko_tui.ovn.explain.changes import MERGE_SECONDS
 from ko_tui.errors import KoError
-from ko_tui.ovn.explain.changes import TOGETHER, ObjectChange, changes
+from ko_tui.ovn.explain.changes import ObjectChange
 from ko_tui.ovn.explain.model import ObjectRef
-from ko_tui.ovn.explain.objects import HINT, NbRows, describe_object, find_owner
+from ko_tui.ovn.explain.northbound import NbRows, find_owner
+from ko_tui.ovn.explain.northbound import HINT_LENGTH
+from ko_tui.ovn.explain.objects import describe_object
 from ko_tui.ovn.ovsdb.file import Database
 from ko_tui.ovn.ovsdb.history import History, Transaction
 from ko_tui.ovn.simulate import Simulator
@@ -102,7 +106,7 @@ def connection_history(cluster: Connection, request: TraceRequest, **options: An
             turns = [*turns, turn] if before.turn.text else [turn]
     lasting = turns[0].works
     for number, (turn, following) in enumerate(pairwise(turns)):
-        if turn.works is not lasting is following.works and 0 <= following.time - turn.time < TOGETHER:
+        if turn.works is not lasting is following.works and 0 <= following.time - turn.time < MERGE_SECONDS:
             turns[number] = replace(turn, brief=max(following.time - turn.time, TICK))
         else:
             lasting = turn.works
@@ -113,13 +117,13 @@ def _causes(
     cluster: Connection, recent: History, time: float, hints: frozenset[str], ends: set[str]
 ) -> Sequence[ObjectChange]:
     """Return the northbound change behind a southbound one: the nearest of both ends, or of what the flows are of."""
-    known = changes(recent, services(cluster), everything=True, together=0.0).listed
+    known = find_changes(recent, services(cluster), everything=True, together=0.0).listed
     states = (recent.begin, recent.at())
     rows = NbRows(lambda table: [row for state in states for row in state.table(table).rows()])
     things = ends | {
         describe_object(one.owner or one) for hint in hints if (one := find_owner(hint, rows)) is not None
     }
-    related = [each for each in known if each.rows & hints or describe_object(each.thing) in things]
+    related = [each for each in known if each.rows & hints or describe_object(each.object) in things]
     return sorted(related, key=lambda each: abs(time - each.time))[:1]
 
 
@@ -135,7 +139,7 @@ class _Traced(Struct):
     @property
     def hints(self) -> frozenset[str]:
         """Return the first digits of the northbound rows behind the flows that were hit."""
-        return frozenset(flow.external_ids.get("stage-hint", "")[:HINT] for flow in self.hit.values()) - {""}
+        return frozenset(flow.external_ids.get("stage-hint", "")[:HINT_LENGTH] for flow in self.hit.values()) - {""}
 
     def may_change(self, simulator: Simulator, database: Database, transaction: Transaction) -> bool:
         """Return whether a transaction may change the trace; False only where it cannot."""
