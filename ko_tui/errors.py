@@ -90,6 +90,12 @@ class UsageError(KoError):
     exit_code = 2
 
 
+class NotConfirmed(UsageError):
+    """The user did not confirm a change, so it was not made."""
+
+    title = N_("No changes were made")
+
+
 class PolicyRefusal(KoError):
     """The read-only policy does not let this run. The message holds the words "read-only"."""
 

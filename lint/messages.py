@@ -73,7 +73,7 @@ def _alternatives(expression: ast.expr) -> Iterator[ast.expr]:
 def _literals_of(call: ast.Call) -> Iterator[str]:
     for template in _templates(call):
         for value in _alternatives(template):
-            if isinstance(value, ast.Constant) and isinstance(value.value, str):
+            if isinstance(value, ast.Constant) and isinstance(value.value, str) and value.value:
                 yield value.value
 
 

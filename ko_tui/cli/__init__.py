@@ -21,6 +21,7 @@ from ko_tui import __version__
 from ko_tui.cli.messages import note, report
 from ko_tui.cli.options import (
     GLOBAL,
+    NAMESPACED,
     PASS_THROUGH,
     SCREEN,
     VALUE_OPTIONS,
@@ -32,6 +33,7 @@ from ko_tui.cli.options import (
 )
 from ko_tui.errors import KoError, PolicyRefusal, UsageError
 from ko_tui.i18n import ENGLISH, current_language, pick_language, set_language, tr
+from ko_tui.queries import QUERIES
 from ko_tui.util.escaping import visible
 from ko_tui.util.files import any_journal
 
@@ -232,7 +234,12 @@ def _word(word: str, before: list[str], after: list[str]) -> int:
     from ko_tui.cli.signals import unwinding
 
     gc.set_threshold(50_000)  # what is imported stays: it need not be looked through so often
-    module = importlib.import_module(WORDS[word][0])
+    from ko_tui.cli.query_parser import as_module, make_query
+    from ko_tui.cli.run import run_query
+
+    command = QUERIES[word]
+    is_query = ":" in command.query
+    module = as_module(command.load_query()) if is_query else importlib.import_module(command.query)
     args = _read_words(word, module, before, after)
     if args is None:
         return 0
@@ -240,14 +247,15 @@ def _word(word: str, before: list[str], after: list[str]) -> int:
     from ko_tui.backend.kube.cancel import Silence
 
     AuditLog.told = Silence.told = note
-    note_unused_namespace(args)
+    query = make_query(module.QUERY, args) if is_query else None
+    note_unused_namespace(args, "--namespace" in query.cluster_options if query else word in NAMESPACED)
     _tell_leftovers(word)
     language = current_language()
-    if getattr(args, "json", False):
+    if query.prints_json if query else getattr(args, "json", False):
         set_language(ENGLISH)
     try:
         with unwinding():
-            return int(module.run(args))
+            return run_query(command, query, args) if query else int(module.run(args))
     except KoError as error:
         error.exit_code = getattr(module, "ERROR_STATUS", error.exit_code)
         raise
@@ -278,6 +286,10 @@ def _read_words(word: str, module: Any, before: list[str], after: list[str]) -> 
         return parser.parse_args([*before, "--", word, *after])
     if hasattr(module, "read_words"):  # another program's words, which this one has others for
         after = module.read_words(after)
+    if hasattr(module, "QUERY"):
+        from ko_tui.cli.frontend import MessageFrontend
+
+        after = module.QUERY.rewrite_args(after, MessageFrontend())
     # Options may stand between the words: ko-tui nb backup --context x FILE.
     return parser.parse_intermixed_args([*before, *after])
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 import sys
 from collections.abc import Callable, Iterable
 
-from ko_tui.errors import KoError, UsageError
-from ko_tui.i18n import N_, tr
+from ko_tui.errors import KoError, NotConfirmed
+from ko_tui.i18n import tr
 from ko_tui.util.escaping import visible
 
 
@@ -39,13 +39,17 @@ def progress(text: str = "") -> None:
         print(f"\r\x1b[K{visible(tr(text))}", end="", file=sys.stderr, flush=True)
 
 
-# -- Confirmation of a change: the name of the target is typed, or given with ``--yes`` --
+def detail(text: str) -> None:
+    """Print a message without the name of the program."""
+    print(visible(text), file=sys.stderr, flush=True)
 
 
-class NotConfirmed(UsageError):
-    """The person did not confirm; nothing was done."""
-
-    title = N_("No changes were made")
+def ask(prompt: str) -> str | None:
+    """Return the line that the user types after a prompt; None without a terminal."""
+    if not sys.stdin.isatty():
+        return None
+    print(visible(prompt), end="", file=sys.stderr, flush=True)
+    return sys.stdin.readline().strip()
 
 
 def confirm(what: str, *, target: str, given: str = "") -> None:

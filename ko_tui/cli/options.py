@@ -6,13 +6,12 @@ import re
 import time
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import closing, contextmanager
-from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from ko_tui.cli.messages import agreed, note
 from ko_tui.errors import PolicyRefusal, UsageError
 from ko_tui.i18n import N_, current_language, tr
-from ko_tui.util.data_files import load_toml
+from ko_tui.queries import QUERIES
 from ko_tui.util.regex import regex
 
 if TYPE_CHECKING:
@@ -224,10 +223,7 @@ def refuse_saved(args: argparse.Namespace, what: str) -> None:
         )
 
 
-WORDS: dict[str, tuple[str, str]] = {
-    word: (f"ko_tui.cli.{module}", summary)
-    for word, (module, summary) in load_toml(Path(__file__).with_name("words.toml")).items()
-}
+WORDS = {word: (command.query, command.summary) for word, command in QUERIES.items()}
 """The commands: word -> module and summary."""
 PASS_THROUGH = frozenset(word for word, (module, _) in WORDS.items() if module.endswith(".tool"))
 """Those that hand on all words that follow."""
@@ -250,9 +246,9 @@ NAMESPACED = frozenset(
 """Those that use ``-n``."""
 
 
-def note_unused_namespace(args: argparse.Namespace) -> None:
+def note_unused_namespace(args: argparse.Namespace, used: bool) -> None:
     """Print a note if ``-n`` was given to a command that covers the whole cluster."""
-    if args.namespace and args.word not in NAMESPACED:
+    if args.namespace and not used:
         note(
             tr(
                 "-n has no effect on {word}. To name the namespace of Kube-OVN, use --kube-ovn-namespace.",

@@ -5,15 +5,18 @@ from __future__ import annotations
 import os
 import sys
 from collections.abc import Callable, Iterable
-from typing import TYPE_CHECKING
+from itertools import groupby
+from typing import TYPE_CHECKING, cast
 
+from ko_tui.cli.messages import detail, note
 from ko_tui.i18n import tr
-from ko_tui.render.lines import Line, Tone, folded, in_ascii, plain, plain_terminal
+from ko_tui.render.page import Block, Note, Unfolded, Verbatim
 from ko_tui.util.escaping import json_text, visible
 
 if TYPE_CHECKING:
     from ko_tui.backend.finding import Report
     from ko_tui.ovn.explain.model import ExplainedTrace
+    from ko_tui.render.lines import Line, Tone
 
 
 STYLES: dict[Tone, str] = {
@@ -38,11 +41,35 @@ def layout_width() -> int:
     return terminal_size()[0] or WIDE
 
 
+def print_blocks(blocks: Iterable[Block], *, max_rows: int = 0) -> None:
+    """Print what a renderer returns. ``max_rows`` limits each run of plain lines; 0 for no limit."""
+    for is_special, run in groupby(blocks, lambda block: isinstance(block, Unfolded | Verbatim | Note)):
+        if not is_special:
+            print_lines(cast("Iterable[Line]", run), rows=max_rows)
+            continue
+        for block in run:
+            match block:
+                case Unfolded(lines):
+                    print_lines(lines, fold=False)
+                case Verbatim(text):
+                    print_tool_output(text)
+                case Note(text, bare):
+                    sys.stdout.flush()
+                    (detail if bare else note)(text)
+
+
 def print_lines(lines: Iterable[Line], *, fold: bool = True, rows: int = 0) -> None:
     """Print lines folded to the terminal; whole where another program reads them, or without ``fold``.
 
     ``rows`` is the most to print, 0 for all; a last row then counts the others.
     """
+    from ko_tui.render.lines import (  # loads rich, which JSON does without
+        folded,
+        in_ascii,
+        plain,
+        plain_terminal,
+    )
+
     terminal = sys.stdout.isatty()
     if "utf" not in (sys.stdout.encoding or "").lower() or (terminal and plain_terminal(os.environ)):
         lines = map(in_ascii, lines)

@@ -60,7 +60,14 @@ class WordParser(Parser):
         super().__init__(f"ko-tui {word}", "", formatter_class=narrow, allow_abbrev=False)
         self._module = module
         add_options(self, {**GLOBAL, **module.OPTIONS})
+        self._add_query(self)
         self.set_defaults(word=word)
+
+    def _add_query(self, parser: argparse.ArgumentParser) -> None:
+        if hasattr(self._module, "QUERY"):
+            from ko_tui.cli.query_parser import add_query_options
+
+            add_query_options(parser, self._module.QUERY)
 
     def error(self, message: str) -> NoReturn:
         """What is wrong, and what would be right: the whole usage would push it off a small screen."""
@@ -98,6 +105,7 @@ class WordParser(Parser):
         self.description = "\n".join(summary)
         own = argparse.ArgumentParser(prog=self.prog, add_help=False)
         add_options(own, self._module.OPTIONS)
+        self._add_query(own)
         self.usage = (
             own.format_usage().removeprefix(help_text("usage: ")).rstrip().replace("%", "%%") + " [options]"
         )

@@ -129,11 +129,11 @@ def interruptible(session: Session) -> Iterator[None]:
 
 
 @contextlib.contextmanager
-def cancelled_by_signals(word: str) -> Iterator[Cancel]:
+def cancelled_by_signals(word: str, cancel: Cancel | None = None) -> Iterator[Cancel]:
     """Yield a Cancel that Ctrl-C, SIGTERM and a closed terminal set; ``word`` is printed then.
 
     A line of progress goes at the end."""
-    entry = word, Cancel()
+    entry = word, cancel or Cancel()
     _cancels.append(entry)
     try:
         yield entry[1]

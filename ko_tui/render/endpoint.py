@@ -14,7 +14,8 @@ if TYPE_CHECKING:
     from ko_tui.backend.cluster.endpoints import Endpoint
     from ko_tui.backend.cluster.policies import RelatedObject
     from ko_tui.backend.finding import Finding
-    from ko_tui.backend.inventory.whois import Owner, Whose
+    from ko_tui.backend.inventory.whois import Owner, Whois, WhoisResult, Whose
+    from ko_tui.render.page import Page
 
 
 _TITLES = {
@@ -132,6 +133,11 @@ def owner_words(owner: Owner) -> str:
         (tr("MAC {mac}", mac=owner.mac), owner.mac),
     )
     return join(", ", (words for words, value in facts if value))
+
+
+def render_whois(result: WhoisResult, query: Whois, page: Page) -> list[Line]:
+    """Render ``ko-tui whois``."""
+    return whose_lines(result.lookup)
 
 
 def whose_lines(found: Whose) -> list[Line]:

@@ -126,6 +126,9 @@ def test_the_command_line(capsys: pytest.CaptureFixture[str]) -> None:
     assert "floating IP fip1  203.0.113.10\n  for default/web-0 (10.16.0.12)" in capsys.readouterr().out
     assert main(["--demo", "whois", "10.16.0.99", "--json"]) == 1
     assert json.loads(capsys.readouterr().out) == {
+        "schema": 3,
+        "ok": False,
+        "findings": [],
         "text": "10.16.0.99",
         "state": "free",
         "owners": [],

@@ -10,7 +10,7 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import Any, NamedTuple
+from typing import Annotated, ClassVar, NamedTuple
 
 from msgspec import Struct
 
@@ -20,12 +20,12 @@ from ko_tui.backend.cluster.endpoints import DEFAULT_VPC, Endpoint, addresses, b
 from ko_tui.backend.cluster.policies import KINDS, WIDE, RelatedObject, applies, listed, refusals_of_subnet
 from ko_tui.backend.diagnosis.cause import policy_words
 from ko_tui.backend.objects import KubeObject
+from ko_tui.backend.query import Frontend, Query, Result, argument
 from ko_tui.backend.source import PODS, Cancel, NotFound, NotInSnapshot
 from ko_tui.catalog import text_for
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import ObjectRef
-from ko_tui.ovn.explain.objects import object_json
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.ovn.packet import MAC, parse_mac, split_port
 
@@ -91,11 +91,6 @@ class Owner(Struct, frozen=True):
         if address == self.mac or address in self.addresses:
             return True
         return self.role in _NAT and not MAC.fullmatch(address) and within(address, self.inner)
-
-    def to_json(self) -> dict[str, object]:
-        """Return all fields, empty ones too."""
-        fields = ("addresses", "mac", "subnet", "vpc", "node", "inner", "key")
-        return {"role": self.role, **(object_json(self.thing) or {})} | {f: getattr(self, f) for f in fields}
 
 
 class Index(Struct, frozen=True):
@@ -291,19 +286,75 @@ class Whose(Struct, frozen=True):
             return "found" if self.owners else "unknown"
         return self.places[0].state if self.places else "outside" if self.exits else "no_match"
 
-    def to_json(self) -> dict[str, Any]:
-        """Return it for JSON output."""
-        parts = {"subnets": self.places, "exits": self.exits}
-        return {
-            "text": self.text,
-            "state": self.state,
-            "owners": [owner.to_json() for owner in self.owners],
-            **{
-                name: [{f: getattr(one, f) for f in one.__struct_fields__} for one in part]
-                for name, part in parts.items()
-            },
-            "problems": [str(problem) for problem in self.problems],
-        }
+
+class OwnerEntry(Struct, frozen=True):
+    """An owner as JSON has it."""
+
+    role: str
+    kind: str
+    namespace: str
+    name: str
+    addresses: tuple[str, ...]
+    mac: str
+    subnet: str
+    vpc: str
+    node: str
+    inner: str
+    key: str
+
+
+class WhoisResult(Result, frozen=True):
+    """The owners of an address or a name. ``state`` is that of :class:`Whose`."""
+
+    text: str
+    state: str
+    owners: Sequence[OwnerEntry]
+    subnets: Sequence[Place]
+    exits: Sequence[Exit]
+    problems: Sequence[str]
+    lookup: Whose
+
+    not_in_json: ClassVar = ("lookup",)
+
+
+class Whois(Query[WhoisResult], frozen=True):
+    """Show who has an address: a pod (each NIC), node, Service, load balancer, gateway, router port, EIP, NAT
+    rule or VIP. Of an address without an owner: whether it is free in a subnet, or by which route packets for it
+    leave. A name finds objects of every kind. Exit status 0: found; 1: no owner; 3: not all objects could be read."""
+
+    text: Annotated[str, argument("an IPv4, IPv6 or MAC address, or a name", metavar="ADDRESS")]
+
+    def execute(self, cluster: Connection, cancel: Cancel, frontend: Frontend) -> WhoisResult:
+        lookup = whose(cluster, self.text, cancel=cancel)
+        for problem in lookup.problems:
+            frontend.note(problem)
+        return WhoisResult(
+            lookup.text,
+            lookup.state,
+            [_entry(owner) for owner in lookup.owners],
+            lookup.places,
+            lookup.exits,
+            lookup.problems,
+            lookup,
+            ok=None if lookup.state == "unknown" else bool(lookup.owners),
+        )
+
+
+def _entry(owner: Owner) -> OwnerEntry:
+    thing = owner.thing
+    return OwnerEntry(
+        owner.role,
+        thing.kind,
+        thing.namespace,
+        thing.name,
+        owner.addresses,
+        owner.mac,
+        owner.subnet,
+        owner.vpc,
+        owner.node,
+        owner.inner,
+        owner.key,
+    )
 
 
 def whose(cluster: Connection, text: str, *, cancel: Cancel | None = None) -> Whose:

@@ -1,0 +1,114 @@
+"""The terminal as the front end of a query: results on standard output, all else on standard error."""
+
+from __future__ import annotations
+
+import codecs
+import sys
+import threading
+from collections.abc import Sequence
+from contextlib import AbstractContextManager
+from typing import TextIO
+
+from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.query import Frontend, Query, Result, to_json
+from ko_tui.backend.source import Cancel
+from ko_tui.cli import messages, output
+from ko_tui.cli.signals import cancelled_by_signals
+from ko_tui.errors import KoError
+from ko_tui.queries import CommandEntry
+from ko_tui.render.page import Page
+from ko_tui.util.escaping import json_text, visible
+
+
+class MessageFrontend(Frontend):
+    """Prints messages only. It serves until the arguments are parsed."""
+
+    def note(self, text: str) -> None:
+        messages.note(text)
+
+    def detail(self, text: str) -> None:
+        messages.detail(text)
+
+    def report(self, error: KoError) -> None:
+        messages.report(error)
+
+    def progress(self, text: str = "") -> None:
+        messages.progress(text)
+
+
+class TerminalFrontend(MessageFrontend):
+    """Prints the output of one query. ``yes`` is the value of ``--yes``."""
+
+    def __init__(
+        self, command: CommandEntry, query: Query[Result], options: SessionOptions, yes: str
+    ) -> None:
+        self.cancel = Cancel()
+        self.options = options
+        self._command = command
+        self._query = query
+        self._yes = yes
+        self._stdout = _ByteWriter(sys.stdout)
+        self._stderr = _ByteWriter(sys.stderr)
+        self._printing = threading.Lock()
+
+    def confirm(self, effect: str, *, target: str, aliases: Sequence[str] = ()) -> None:
+        given = target if self._yes and self._yes in aliases else self._yes
+        messages.confirm(effect, target=target, given=given)
+
+    def ask(self, prompt: str) -> str | None:
+        return messages.ask(prompt)
+
+    def interruptible(self, message: str) -> AbstractContextManager[object]:
+        return cancelled_by_signals(message, self.cancel)
+
+    def emit(self, item: object) -> None:
+        self.show(item)
+
+    def update(self, result: Result) -> None:
+        self.clear()
+        self.show(result, max_rows=max(0, output.terminal_size()[1] - 1))
+
+    def clear(self) -> None:
+        if self.is_terminal and not self._query.prints_json:
+            print("\x1b[H\x1b[2J", end="", flush=True)
+
+    def write(self, data: bytes) -> None:
+        self._stdout.write(data)
+
+    def write_error(self, data: bytes) -> None:
+        self._stderr.write(data)
+
+    @property
+    def stdin(self) -> TextIO:
+        return sys.stdin
+
+    @property
+    def is_terminal(self) -> bool:
+        return sys.stdout.isatty()
+
+    def show(self, value: object, *, json_indent: int | None = None, max_rows: int = 0) -> None:
+        """Print a result or an item of a stream, as JSON or by the command's renderer."""
+        with self._printing:
+            if self._query.prints_json:
+                print(json_text(to_json(value), indent=json_indent))
+            else:
+                page = Page(output.terminal_size()[0], self.options)
+                output.print_blocks(
+                    self._command.load_renderer()(value, self._query, page), max_rows=max_rows
+                )
+            sys.stdout.flush()
+
+
+class _ByteWriter:
+    """Writes bytes as they come: unchanged to a pipe, and with control characters escaped to a terminal."""
+
+    def __init__(self, stream: TextIO) -> None:
+        self._stream = stream
+        self._decoder = codecs.getincrementaldecoder("utf-8")("replace")
+
+    def write(self, data: bytes) -> None:
+        if self._stream.isatty():
+            self._stream.write(visible(self._decoder.decode(data)))
+        else:
+            self._stream.buffer.write(data)
+        self._stream.flush()
