@@ -108,6 +108,7 @@ class Connection:
         self.read_ahead: Future[SavedDatabase | None] | None = None  # the southbound contents, for one trace
         self.explains = True  # what each stage of a trace does
         self.agree: Callable[[int, str], bool] = lambda *_: False  # to read a log of this size, on this pod
+        self.other: Connection | None = None  # the cluster behind a transit switch (--continue-in)
         self.earlier: Sequence[Connection] = ()  # snapshots whose history comes before its own
         self.is_past = (
             False  # OVN's databases are those of an earlier time, of which nothing else is recorded
