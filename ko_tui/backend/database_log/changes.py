@@ -16,9 +16,8 @@ from ko_tui.backend.cluster.southbound import AHEAD_MB
 from ko_tui.backend.database_log.log import DELAY, DatabaseLog, read_database_log
 from ko_tui.backend.database_log.times import cluster_time, parse_time
 from ko_tui.backend.source import SERVICES
-from ko_tui.ovn.explain.changes import find_changes
 from ko_tui.errors import KoError
-from ko_tui.ovn.explain.changes import ChangeSet, ObjectChange, find_learned_macs, find_moves
+from ko_tui.ovn.explain.changes import ChangeSet, ObjectChange, find_changes, find_learned_macs, find_moves
 from ko_tui.ovn.explain.model import ObjectRef
 
 

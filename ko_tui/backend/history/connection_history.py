@@ -19,18 +19,15 @@ from ko_tui.backend.history.past_state import (
     TICK,
     cluster_with_databases,
 )
-from ko_tui.ovn.explain.changes import find_changes
 from ko_tui.backend.trace.local import judge_local, use_simulator
 from ko_tui.backend.trace.model import TracePlan, TraceResult
 from ko_tui.backend.trace.plan import make_plan
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.backend.trace.run import trace_way_back
-from ko_tui.ovn.explain.changes import MERGE_SECONDS
 from ko_tui.errors import KoError
-from ko_tui.ovn.explain.changes import ObjectChange
+from ko_tui.ovn.explain.changes import MERGE_SECONDS, ObjectChange, find_changes
 from ko_tui.ovn.explain.model import ObjectRef
-from ko_tui.ovn.explain.northbound import NbRows, find_owner
-from ko_tui.ovn.explain.northbound import HINT_LENGTH
+from ko_tui.ovn.explain.northbound import HINT_LENGTH, NbRows, find_owner
 from ko_tui.ovn.explain.objects import describe_object
 from ko_tui.ovn.ovsdb.file import Database
 from ko_tui.ovn.ovsdb.history import History, Transaction
@@ -139,7 +136,9 @@ class _Traced(Struct):
     @property
     def hints(self) -> frozenset[str]:
         """Return the first digits of the northbound rows behind the flows that were hit."""
-        return frozenset(flow.external_ids.get("stage-hint", "")[:HINT_LENGTH] for flow in self.hit.values()) - {""}
+        return frozenset(
+            flow.external_ids.get("stage-hint", "")[:HINT_LENGTH] for flow in self.hit.values()
+        ) - {""}
 
     def may_change(self, simulator: Simulator, database: Database, transaction: Transaction) -> bool:
         """Return whether a transaction may change the trace; False only where it cannot."""

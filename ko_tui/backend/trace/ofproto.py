@@ -36,8 +36,8 @@ from ko_tui.backend.trace.request import is_address
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.catalogue import meaning_of
-from ko_tui.ovn.explain.model import Diagnosis
 from ko_tui.ovn.explain.datapath_actions import describe_datapath_actions
+from ko_tui.ovn.explain.model import Diagnosis
 from ko_tui.ovn.explain.openflow_release import release_of_stages
 from ko_tui.ovn.explain.openflow_tables import openflow_table
 from ko_tui.ovn.output.cluster_status import STUCK, gave_up
@@ -169,7 +169,9 @@ class _Tracer:
             node_pass.end = "chosen"
         for number, block in enumerate(traced.blocks):
             names = _port_names(node_pass.steps, number, block, ports)
-            node_pass.actions += describe_datapath_actions(block.datapath_actions, self._tunnel_nodes(traced), names)
+            node_pass.actions += describe_datapath_actions(
+                block.datapath_actions, self._tunnel_nodes(traced), names
+            )
         node_pass.ends = self._end_words(node_pass, traced, ports)
         self.ct_passes += sum(1 for block in traced.blocks if "conntrack" in block.resumed_because)
         self.trace.passes.append(node_pass)
