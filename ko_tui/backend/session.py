@@ -16,9 +16,10 @@ from ko_tui.backend.cluster.options import SessionOptions as SessionOptions
 from ko_tui.backend.source import Cancel, Source
 
 if TYPE_CHECKING:
-    from ko_tui.backend.flows.logical import Datapath
+    from ko_tui.backend.flows.logical import DatapathInfo
     from ko_tui.backend.reach.connectivity import ConnectivityResult
-    from ko_tui.backend.trace.model import DatapathTrace, TracePlan, TraceResult, WayBack
+    from ko_tui.backend.trace.model import TracePlan, TraceResult, WayBack
+    from ko_tui.backend.trace.ofproto_model import DatapathTrace
     from ko_tui.backend.trace.request import TraceRequest, View
     from ko_tui.ovn.explain.model import ObjectRef
     from ko_tui.ovn.output.lflow_list import FlowStore
@@ -36,7 +37,7 @@ class Session(Cluster):
     def close(self) -> None:
         """End what still runs in pods, and the connections to the API servers."""
         super().close()
-        for other in filter(None, (self.other, *self.earlier_snapshots)):
+        for other in filter(None, (self.other, *self.earlier)):
             other.close()
 
     def places(self, result: TraceResult) -> list[tuple[Session, TraceResult]]:
@@ -96,11 +97,11 @@ class Session(Cluster):
 
     def objects(self, uuids: Sequence[str], *, cancel: Cancel | None = None) -> dict[str, ObjectRef]:
         """Return the object behind each logical flow that has one, by the flow's UUID (first eight digits)."""
-        from ko_tui.backend.flows.logical import flow_objects
+        from ko_tui.backend.flows.owners import flow_objects
 
         return flow_objects(self, uuids, cancel=cancel)
 
-    def datapaths(self, *, refresh: bool = False) -> Cached[list[Datapath]]:
+    def datapaths(self, *, refresh: bool = False) -> Cached[list[DatapathInfo]]:
         """Return every logical switch and router."""
         from ko_tui.backend.flows.logical import datapaths
 
@@ -200,6 +201,6 @@ def _configured_central(context: str, file: str) -> str:
 
     path = Path(file) if file else config_path()
     try:
-        return load(path).central_contexts.get(context, "") if path.exists() else ""
+        return load_kubeconfig(path).central_contexts.get(context, "") if path.exists() else ""
     except BadConfig:  # the screen reports it; a command needs no other setting
         return ""

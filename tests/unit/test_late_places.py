@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.cluster import all_nodes, leader, pods
+from ko_tui.backend.cluster import all_nodes, leader
 from ko_tui.backend.cluster.all_nodes import map_parallel, run_unless_late
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.objects import KubeObject, Metadata

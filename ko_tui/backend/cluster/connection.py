@@ -98,6 +98,7 @@ class Cluster:
         self.confirm_large_read: Callable[[int, str], bool] = lambda *_: (
             False
         )  # to read a log of this size, on this pod
+        self.other: Cluster | None = None  # the cluster behind a transit switch (--continue-in)
         self.earlier_snapshots: Sequence[Cluster] = ()  # snapshots whose history comes before its own
         self.is_past = (
             False  # OVN's databases are those of an earlier time, of which nothing else is recorded

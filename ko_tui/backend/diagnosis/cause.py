@@ -24,7 +24,7 @@ from ko_tui.backend.cluster.policies import namespace_labels
 from ko_tui.backend.cluster.services import host_of, load_balancer_backends
 from ko_tui.backend.cluster.static_routes import why_route_unused
 from ko_tui.backend.diagnosis.endpoints import meant_for_node
-from ko_tui.backend.flows.logical import flow_objects
+from ko_tui.backend.flows.owners import flow_objects
 from ko_tui.backend.source import PODS, NotFoundError
 from ko_tui.backend.trace.lookup import endpoint_of_port, known_names, owner_of_address
 from ko_tui.backend.trace.model import TracePlan, TraceResult
