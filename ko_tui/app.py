@@ -30,7 +30,7 @@ from textual.screen import Screen
 from textual.scrollbar import ScrollBar
 from textual.theme import Theme
 
-from ko_tui.config import ANSI, Settings, load, theme_of
+from ko_tui.config import ANSI, Settings, load, resolve_theme
 from ko_tui.i18n import N_, pick_language, set_language, tr
 from ko_tui.render.lines import use_glyphs
 from ko_tui.screens.registry import MODES, every_command, palette_rows
@@ -131,7 +131,7 @@ class KoTuiApp(App[int], inherit_bindings=False):
         last = self._chosen_theme.entries()[-1:]
         if last and last[0].get("instead_of") == wanted:  # else the configuration has named another since
             wanted = last[0]["line"]
-        self._start_with_theme(theme_of(wanted))
+        self._start_with_theme(resolve_theme(wanted))
 
     def get_css_variables(self) -> dict[str, str]:
         variables = super().get_css_variables()
@@ -202,7 +202,7 @@ class KoTuiApp(App[int], inherit_bindings=False):
 
     def choose_theme(self, name: str) -> bool:
         """Set a theme; return False when there is none of that name."""
-        name = theme_of(name) if name in ("ansi", "auto") else name
+        name = resolve_theme(name) if name in ("ansi", "auto") else name
         if name not in self.available_themes:
             return False
         self.theme = name

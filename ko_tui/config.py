@@ -10,7 +10,7 @@ from typing import Annotated, Any, get_args, get_type_hints
 
 from ko_tui.errors import UsageError, reason_of
 from ko_tui.i18n import N_, tr
-from ko_tui.util.escaping import shallow
+from ko_tui.util.escaping import check_nesting_depth
 from ko_tui.util.files import xdg_path
 
 ANSI = "ansi-dark"
@@ -20,7 +20,7 @@ FEW_COLOURS = frozenset(
 _KIND_WORDS = {bool: "true or false", int: "a number", str: "text in quotes", dict: "a table"}
 
 
-class BadConfig(UsageError):
+class ConfigError(UsageError):
     """The configuration file does not say what it must."""
 
     title = N_("Invalid configuration file")
@@ -95,46 +95,46 @@ def load(path: Path | None = None) -> Settings:
         text = chosen.read_text(encoding="utf-8")
     except FileNotFoundError:
         if path is not None:
-            raise BadConfig(
+            raise ConfigError(
                 tr("{path} does not exist.", path=path), tr("ko-tui config --print writes one to start from.")
             ) from None
         return Settings()
     except (OSError, UnicodeDecodeError) as error:
-        raise BadConfig(
+        raise ConfigError(
             tr("{chosen} cannot be read: {error}.", chosen=chosen, error=reason_of(error))
         ) from error
     import tomllib  # a first paint without a file does not wait for it
 
     try:
-        values = shallow(tomllib.loads(text))
+        values = check_nesting_depth(tomllib.loads(text))
     except (tomllib.TOMLDecodeError, RecursionError) as error:
-        raise BadConfig(
+        raise ConfigError(
             tr("{chosen}: {error}.", chosen=chosen, error=reason_of(error)),
             tr("It must be TOML; ko-tui config --print shows the form."),
         ) from error
-    return settings_of(values, str(chosen))
+    return parse_settings(values, str(chosen))
 
 
-def documentation() -> dict[str, tuple[str, list[str]]]:
+def setting_docs() -> dict[str, tuple[str, list[str]]]:
     """Return the words and the possible values of each setting."""
     hints = get_type_hints(Settings, include_extras=True)
     metadata = {name: get_args(hint)[1:] for name, hint in hints.items()}
     return {name: (words, " ".join(choices).split()) for name, (words, *choices) in metadata.items()}
 
 
-def settings_of(values: Mapping[str, Any], origin: str) -> Settings:
+def parse_settings(values: Mapping[str, Any], origin: str) -> Settings:
     """Return settings from plain values, each checked. Raises BadConfig that names ``origin`` and the setting."""
-    known = documentation()
+    known = setting_docs()
     settings = Settings()
     for name, value in values.items():
         if name not in known:
-            raise BadConfig(
+            raise ConfigError(
                 tr("{origin}: unknown setting {name!r}.", origin=origin, name=name),
                 tr("The settings are {known}.", known=", ".join(known)),
             )
         kind = type(getattr(settings, name))
         if type(value) is not kind:
-            raise BadConfig(
+            raise ConfigError(
                 tr(
                     "{origin}: {name} must be {kind_words}, not {value!r}.",
                     origin=origin,
@@ -145,25 +145,25 @@ def settings_of(values: Mapping[str, Any], origin: str) -> Settings:
             )
         choices = known[name][1]
         if choices and value not in choices:
-            raise BadConfig(
+            raise ConfigError(
                 tr("{origin}: {name} = {value!r} is not possible.", origin=origin, name=name, value=value),
                 tr("Choose from {choices}.", choices=", ".join(choices)),
             )
         if kind is int and value < 0:
-            raise BadConfig(tr("{origin}: {name} must not be negative.", origin=origin, name=name))
+            raise ConfigError(tr("{origin}: {name} must not be negative.", origin=origin, name=name))
         if kind is dict and not all(isinstance(v, str) for v in value.values()):
-            raise BadConfig(
+            raise ConfigError(
                 tr("{origin}: every value in [{name}] must be text in quotes.", origin=origin, name=name)
             )
         setattr(settings, name, value)
     return settings
 
 
-def documented(settings: Settings | None = None) -> str:
+def format_settings(settings: Settings | None = None) -> str:
     """Return the configuration file for these settings (default: the defaults), each with its documentation."""
     current = settings or Settings()
     lines = [f"# Configuration of ko-tui: {config_path()}", ""]
-    for name, (words, choices) in documentation().items():
+    for name, (words, choices) in setting_docs().items():
         value = getattr(current, name)
         lines.append(f"# {words}")
         if choices:
@@ -184,7 +184,7 @@ def _text(value: str) -> str:
     return f'"{escaped}"'
 
 
-def theme_of(setting: str, environment: Mapping[str, str] | None = None) -> str:
+def resolve_theme(setting: str, environment: Mapping[str, str] | None = None) -> str:
     """Return the name of the theme: ``auto`` is ansi where colours are few or NO_COLOR is set, else ko-night."""
     env = os.environ if environment is None else environment
     if setting in ("ansi", "ansi-dark"):

@@ -19,16 +19,16 @@ def reason_of(error: BaseException) -> str:
 
 
 _secrets: set[str] = set()
-SHORTEST = 6
+MIN_SECRET_LENGTH = 6
 """Characters of a secret that is hidden: shorter ones are words of many texts."""
 
 
-def keep_secret(*texts: str) -> None:
+def register_secrets(*texts: str) -> None:
     """Hide these texts in every error from now on: servers, proxies and plugins may repeat what they were sent."""
-    _secrets.update(text for text in texts if len(text) >= SHORTEST)
+    _secrets.update(text for text in texts if len(text) >= MIN_SECRET_LENGTH)
 
 
-def hidden(text: str) -> str:
+def hide_secrets(text: str) -> str:
     """Return ``text`` with ``***`` for the person's own credentials, also in the values of a phrase."""
     found = sorted((secret for secret in _secrets if secret in text), key=len, reverse=True)
     if not found:
@@ -37,7 +37,7 @@ def hidden(text: str) -> str:
         values = dict(text.values)
         for name, shown in {name: str(value) for name, value in values.items()}.items():
             if any(secret in shown for secret in found):
-                values[name] = hidden(values[name] if isinstance(values[name], str) else shown)
+                values[name] = hide_secrets(values[name] if isinstance(values[name], str) else shown)
         return text.with_values(values)
     for secret in found:
         text = text.replace(secret, "***")
@@ -70,8 +70,8 @@ class KoError(Exception):
         if values:
             what = tr(what, **values)
             next_step = tr(next_step, **values)
-        what = hidden(what)
-        next_step = hidden(next_step)
+        what = hide_secrets(what)
+        next_step = hide_secrets(next_step)
         super().__init__(what)
         self.what = what
         self.next_step = next_step

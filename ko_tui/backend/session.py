@@ -198,10 +198,10 @@ def _open_one(options: SessionOptions) -> Session:
 
 def _configured_central(context: str, file: str) -> str:
     """Return the context of ovn-central that a configuration file names for a context; "" for none."""
-    from ko_tui.config import BadConfig, config_path, load
+    from ko_tui.config import ConfigError, config_path, load
 
     path = Path(file) if file else config_path()
     try:
         return load(path).central_contexts.get(context, "") if path.exists() else ""
-    except BadConfig:  # the screen reports it; a command needs no other setting
+    except ConfigError:  # the screen reports it; a command needs no other setting
         return ""

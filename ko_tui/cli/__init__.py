@@ -35,7 +35,7 @@ from ko_tui.errors import KoError, PolicyRefusal, UsageError
 from ko_tui.i18n import ENGLISH, current_language, pick_language, set_language, tr
 from ko_tui.queries import QUERIES
 from ko_tui.util.escaping import visible
-from ko_tui.util.files import any_journal
+from ko_tui.util.files import has_journal
 
 NO_ROOM = frozenset({errno.ENOSPC, errno.EDQUOT, errno.EFBIG})
 UNASKED = SimpleNamespace(
@@ -296,7 +296,7 @@ def _read_words(word: str, module: Any, before: list[str], after: list[str]) -> 
 
 def _tell_leftovers(word: str) -> None:
     """Say what killed runs have left, where there is anything."""
-    if any_journal():
+    if has_journal():
         from ko_tui.cli.cleanup import tell
 
         tell(word)

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from ko_tui.cli.messages import note
 from ko_tui.cli.options import ONE_OF, Options
-from ko_tui.config import config_path, documented, load
+from ko_tui.config import config_path, format_settings, load
 from ko_tui.i18n import tr
 
 SUMMARY = "Show the configuration: every setting with what it does, its value, and the ids of all keys."
@@ -38,5 +38,5 @@ def run(args: argparse.Namespace) -> int:
             note(words)
     else:
         settings = None if args.defaults else load(Path(args.config) if args.config else None)
-        sys.stdout.write(documented(settings))
+        sys.stdout.write(format_settings(settings))
     return 0

@@ -15,7 +15,7 @@ from ko_tui.cli.options import opened, warn_of_file
 from ko_tui.errors import KoError, UsageError, reason_of
 from ko_tui.i18n import tr
 from ko_tui.ovn.output.trace_model import Trace, Verdict
-from ko_tui.util.escaping import json_text, shallow
+from ko_tui.util.escaping import json_text, check_nesting_depth
 
 if TYPE_CHECKING:
     from ko_tui.ovn.explain.northbound import NbRows
@@ -143,7 +143,7 @@ def _request(line: str) -> tuple[str | None, str, Options]:
     from ko_tui.ovn.simulate import Options
 
     try:
-        asked = shallow(json.loads(line))
+        asked = check_nesting_depth(json.loads(line))
     except (ValueError, RecursionError) as error:
         raise UsageError(tr("not JSON: {error}", error=reason_of(error))) from None
     if not isinstance(asked, dict) or not isinstance(asked.get("microflow"), str):

@@ -6,7 +6,7 @@ import time
 from typing import TYPE_CHECKING, Literal
 
 from ko_tui.i18n import tr
-from ko_tui.util.files import any_journal
+from ko_tui.util.files import has_journal
 
 if TYPE_CHECKING:
     from textual.app import App
@@ -56,7 +56,7 @@ def tell(app: App[int]) -> None:
     """Notify of what killed runs left in a cluster, from the journals of this machine.
 
     Queries no cluster, and imports nothing when there is no journal."""
-    if not any_journal():
+    if not has_journal():
         return
     from ko_tui.backend.operations.restore_journal import stopped
     from ko_tui.backend.operations.temporary_objects import read_all

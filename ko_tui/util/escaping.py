@@ -31,7 +31,7 @@ def utc_time(seconds: float) -> str:
     return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(seconds))
 
 
-def shallow(value: T) -> T:
+def check_nesting_depth(value: T) -> T:
     """Return what was read from a file. Raises RecursionError where it is nested deeper than 100."""
     level: list[object] = [value]
     for _ in range(100):

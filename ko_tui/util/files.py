@@ -171,7 +171,7 @@ def short_path(path: Path) -> str:
     return f"~/{path.relative_to(home)}" if path.is_relative_to(home) else str(path)
 
 
-def any_journal() -> bool:
+def has_journal() -> bool:
     """Return whether any journal exists. Most starts end here, having imported nothing."""
     for name in ("created", "restore"):
         with contextlib.suppress(OSError):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from rich.cells import cell_len
 
-from ko_tui.config import BadConfig, documented, settings_of, theme_of
+from ko_tui.config import ConfigError, format_settings, parse_settings, resolve_theme
 from ko_tui.render.highlight import highlight
 from ko_tui.render.lines import ASCII, UNICODE, cut, plain, use_glyphs
 from ko_tui.render.trace.path import picture
@@ -100,20 +100,20 @@ def test_signs_follow_the_terminal() -> None:
 
 
 def test_few_colours_and_no_color_mean_the_terminals_own() -> None:
-    assert theme_of("auto", {"TERM": "linux"}) == "ansi-dark"
-    assert theme_of("ko-night", {"TERM": "xterm-256color", "NO_COLOR": "1"}) == "ansi-dark"
-    assert theme_of("auto", {"TERM": "xterm-256color"}) == "ko-night"
+    assert resolve_theme("auto", {"TERM": "linux"}) == "ansi-dark"
+    assert resolve_theme("ko-night", {"TERM": "xterm-256color", "NO_COLOR": "1"}) == "ansi-dark"
+    assert resolve_theme("auto", {"TERM": "xterm-256color"}) == "ko-night"
 
 
 def test_every_setting_is_documented_and_its_documentation_is_a_valid_file() -> None:
     import tomllib
 
-    settings_of(tomllib.loads(documented()), "printed")
+    parse_settings(tomllib.loads(format_settings()), "printed")
     for values, words in (
         ({"themee": "x"}, "themee"),
         ({"mouse": "yes"}, "true or false"),
         ({"start": "moon"}, "moon"),
     ):
-        with pytest.raises(BadConfig) as caught:
-            settings_of(values, "here.toml")
+        with pytest.raises(ConfigError) as caught:
+            parse_settings(values, "here.toml")
         assert words in str(caught.value) and "here.toml" in str(caught.value)

@@ -29,7 +29,7 @@ from ko_tui.backend.kube.credentials import Identity
 from ko_tui.backend.kube.kubeconfig import KubeconfigError, Target
 from ko_tui.backend.source import ApiUnavailable, NotAuthorised
 from ko_tui.catalog import has_text, text_for
-from ko_tui.errors import keep_secret, reason_of
+from ko_tui.errors import register_secrets, reason_of
 from ko_tui.i18n import tr
 from ko_tui.util.regex import regex
 
@@ -102,7 +102,7 @@ class Proxy(Struct, frozen=True):
 
     def __post_init__(self) -> None:
         pair = base64.b64encode(f"{self.user}:{self.password}".encode()).decode()
-        keep_secret(self.password, *([pair] if self.password else []))
+        register_secrets(self.password, *([pair] if self.password else []))
 
     @classmethod
     def parse(cls, url: str) -> Proxy:

@@ -25,7 +25,7 @@ from msgspec import Struct, field
 
 from ko_tui.backend.kube.kubeconfig import KubeconfigError, Section, Target, texts
 from ko_tui.backend.source import NotAuthorised
-from ko_tui.errors import keep_secret, reason_of
+from ko_tui.errors import register_secrets, reason_of
 from ko_tui.i18n import tr
 
 TOKEN_FILE_AGE_S = 60.0
@@ -43,7 +43,7 @@ class Identity(Struct, frozen=True):
         pair = base64.b64decode(secret).decode() if scheme == "Basic" else ""
         key = self.key.decode("ascii", "replace")
         lines = (line for line in key.splitlines() if not line.startswith("-"))
-        keep_secret(secret, pair.partition(":")[2], *lines, base64.b64encode(self.key).decode())
+        register_secrets(secret, pair.partition(":")[2], *lines, base64.b64encode(self.key).decode())
 
 
 def bearer(token: str) -> str:
@@ -179,7 +179,7 @@ def credentials_for(target: Target, user_now: Callable[[], Section] | None = Non
     provider = user.values.get("auth-provider")
     if isinstance(provider, dict):
         config = provider.get("config") or {}
-        keep_secret(*(str(value) for name, value in config.items() if re.search("token|secret", name)))
+        register_secrets(*(str(value) for name, value in config.items() if re.search("token|secret", name)))
     if user.values.get("exec"):
         return PluginCredentials(target)
     if user.values.get("auth-provider") and not user.text("token") and not user.text("tokenFile"):

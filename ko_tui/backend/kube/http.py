@@ -37,7 +37,7 @@ from ko_tui.backend.kube.credentials import Credentials, Identity
 from ko_tui.backend.kube.kubeconfig import KubeconfigError, Target
 from ko_tui.backend.source import ApiUnavailable, Cancel, Forbidden, Interrupted, NotAuthorised, NotFound
 from ko_tui.catalog import text_for
-from ko_tui.errors import ClusterError, KoError, hidden
+from ko_tui.errors import ClusterError, KoError, hide_secrets
 from ko_tui.i18n import N_, encode_phrase, tr
 from ko_tui.util.clock import now
 from ko_tui.util.regex import regex
@@ -508,7 +508,7 @@ def too_large(what: str, limit: int) -> ApiUnavailable:
 
 def status_of(body: bytes) -> StatusBody:
     """Return the ``v1.Status`` in the body of a refusal. Plain text, which a kubelet sends, becomes its message."""
-    text = hidden(body.decode("utf-8", "replace"))
+    text = hide_secrets(body.decode("utf-8", "replace"))
     try:
         return msgspec.json.decode(text, type=StatusBody)
     except UNREADABLE:

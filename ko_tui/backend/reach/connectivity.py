@@ -29,7 +29,7 @@ from ko_tui.backend.trace.plan import plan_between
 from ko_tui.backend.trace.request import TraceRequest, check_request, is_address, parse_words
 from ko_tui.errors import KoError, UsageError, reason_of
 from ko_tui.i18n import N_, tr
-from ko_tui.util.escaping import shallow
+from ko_tui.util.escaping import check_nesting_depth
 from ko_tui.util.regex import regex
 
 NOT_TRACED = tr("Not traced.")
@@ -368,7 +368,7 @@ def read_tests(path: Path) -> list[ConnectivityTest]:
 def parse_tests(text: str, origin: str) -> list[ConnectivityTest]:
     """Return the tests of a file's text; ``origin`` is its name for messages. Raises BadTests."""
     try:
-        content = shallow(tomllib.loads(text))
+        content = check_nesting_depth(tomllib.loads(text))
     except (tomllib.TOMLDecodeError, RecursionError) as error:
         raise BadTests(
             tr("{origin}: {error}.", origin=origin, error=reason_of(error)),
