@@ -15,7 +15,7 @@ from ko_tui.cli.options import opened, warn_of_file
 from ko_tui.errors import KoError, UsageError, reason_of
 from ko_tui.i18n import tr
 from ko_tui.ovn.output.trace_model import Trace, Verdict
-from ko_tui.util.escaping import json_text, check_nesting_depth
+from ko_tui.util.escaping import check_nesting_depth, json_text
 
 if TYPE_CHECKING:
     from ko_tui.ovn.explain.northbound import NbRows

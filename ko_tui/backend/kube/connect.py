@@ -29,7 +29,7 @@ from ko_tui.backend.kube.credentials import Identity
 from ko_tui.backend.kube.kubeconfig import KubeconfigError, Target
 from ko_tui.backend.source import ApiUnavailable, NotAuthorised
 from ko_tui.catalog import has_text, text_for
-from ko_tui.errors import register_secrets, reason_of
+from ko_tui.errors import reason_of, register_secrets
 from ko_tui.i18n import tr
 from ko_tui.util.regex import regex
 

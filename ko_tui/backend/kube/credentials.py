@@ -25,7 +25,7 @@ from msgspec import Struct, field
 
 from ko_tui.backend.kube.kubeconfig import KubeconfigError, Section, Target, texts
 from ko_tui.backend.source import NotAuthorised
-from ko_tui.errors import register_secrets, reason_of
+from ko_tui.errors import reason_of, register_secrets
 from ko_tui.i18n import tr
 
 TOKEN_FILE_AGE_S = 60.0
