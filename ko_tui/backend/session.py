@@ -37,7 +37,7 @@ class Session(Cluster):
     def close(self) -> None:
         """End what still runs in pods, and the connections to the API servers."""
         super().close()
-        for other in filter(None, (self.other, *self.earlier)):
+        for other in filter(None, (self.other, *self.earlier_snapshots)):
             other.close()
 
     def places(self, result: TraceResult) -> list[tuple[Session, TraceResult]]:
@@ -197,10 +197,10 @@ def _open_one(options: SessionOptions) -> Session:
 
 def _configured_central(context: str, file: str) -> str:
     """Return the context of ovn-central that a configuration file names for a context; "" for none."""
-    from ko_tui.config import BadConfig, config_path
+    from ko_tui.config import ConfigError, config_path, load
 
     path = Path(file) if file else config_path()
     try:
-        return load_kubeconfig(path).central_contexts.get(context, "") if path.exists() else ""
-    except BadConfig:  # the screen reports it; a command needs no other setting
+        return load(path).central_contexts.get(context, "") if path.exists() else ""
+    except ConfigError:  # the screen reports it; a command needs no other setting
         return ""

@@ -197,7 +197,7 @@ class Node(Cluster):
     live = False  # its daemons are not asked
 
     def __init__(self, printed: dict[str, str]) -> None:
-        self.printed, self.answers = printed, TtlCache()
+        self.printed, self.cache = printed, TtlCache()
 
     def ovs(self, node: str, **_: Any) -> PodRef:
         return PodRef("kube-system", node, "openvswitch")

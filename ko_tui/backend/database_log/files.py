@@ -43,7 +43,8 @@ def fetch_log(
 ) -> tuple[str, bytes]:
     """Return the name of a member's pod, and the file of its database, compressed.
 
-    Of the file that was read before only what is new is read. Above ASK_MB ``cluster.confirm_large_read`` is asked; above a
+    Of the file that was read before only what is new is read. Above ASK_MB ``cluster.confirm_large_read`` is asked;
+    above a
     ``limit`` in MB nothing is read. Raises ClusterError kinds and LargeLog.
     """
     pod = member_with_longest_log(cluster, database)

@@ -174,7 +174,8 @@ def read_drop_counters(
 ) -> DropReport:
     """Read the drop counters of every node, or ``only`` of some; with ``before``, the last look, also their growth.
 
-    A node that cannot be read is listed in ``failed``. Raises NotInSnapshotError for a saved cluster without flows, and the
+    A node that cannot be read is listed in ``failed``. Raises NotInSnapshotError for a saved cluster without flows,
+    and the
     errors of listing the pods.
     """
     nodes = sorted(only or {node_of(pod) for pod in cluster.app_pods(*OVS_LABELS)} - {""})

@@ -45,7 +45,7 @@ from ko_tui.backend.source import (
     UnauthorizedError,
 )
 from ko_tui.catalog import text_for
-from ko_tui.errors import ClusterError, KoError, hidden
+from ko_tui.errors import ClusterError, KoError, hide_secrets
 from ko_tui.i18n import N_, encode_phrase, tr
 from ko_tui.util.clock import now
 from ko_tui.util.regex import regex
@@ -525,7 +525,7 @@ def too_large(what: str, limit: int) -> ApiUnavailableError:
 
 def status_of(body: bytes) -> StatusBody:
     """Return the ``v1.Status`` in the body of a refusal. Plain text, which a kubelet sends, becomes its message."""
-    text = hidden(body.decode("utf-8", "replace"))
+    text = hide_secrets(body.decode("utf-8", "replace"))
     try:
         return msgspec.json.decode(text, type=StatusBody)
     except UNREADABLE:
