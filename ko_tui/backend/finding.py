@@ -54,6 +54,10 @@ class Finding(Struct, frozen=True):
     cause: ObjectRef | None = None
     verdict: Verdict | None = None
 
+    def __hash__(self) -> int:
+        """Hash without ``facts`` and ``cause``, which are not hashable."""
+        return hash((self.key, self.object, self.title, self.evidence))
+
 
 def make_finding(key: str, /, *cases: str, about: str = "", **facts: object) -> Finding:
     """Return the finding ``key``, with its texts from texts/checks.toml and its severity from severities.toml.

@@ -16,8 +16,8 @@ from ko_tui.cli.options import ONE_OF, Options, opened, refuse_read_only, refuse
 from ko_tui.cli.output import exit_status, layout_width, print_lines
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
-from ko_tui.render.report import member_lines
-from ko_tui.render.status.health import finding_lines
+from ko_tui.render.finding import finding_lines
+from ko_tui.render.members import member_lines
 from ko_tui.util.escaping import visible
 from ko_tui.util.files import output_path
 
@@ -115,13 +115,13 @@ def _is_well(member: Member) -> bool | None:
 def _raft_findings(session: Session, members: dict[Database, list[Member]]) -> list[Finding]:
     """Return what is wrong with these databases as ``ko-tui status`` finds it, such as a lost quorum."""
     from ko_tui.backend.cluster.pods import CENTRAL
-    from ko_tui.backend.status.findings_databases import raft
+    from ko_tui.backend.status.findings_databases import check_raft
     from ko_tui.backend.status.model import Health
 
     health = Health(time.time(), session.namespace, members=members)
     health.central_namespace = next((pod.namespace for pod in session.app_pods(CENTRAL)), session.namespace)
     aimed = session.options.aimed_within
-    return [replace(finding, next_step=aimed(finding.next_step)) for finding in raft(health)]
+    return [replace(finding, next_step=aimed(finding.next_step)) for finding in check_raft(health)]
 
 
 def _backup(session: Session, database: Database, args: argparse.Namespace) -> int:

@@ -25,7 +25,7 @@ OPTIONS = {
 
 
 def run(args: argparse.Namespace) -> int:
-    from ko_tui.backend.status.diagnose import check_targets, diagnose, diagnose_creating, plan_probe
+    from ko_tui.backend.status.diagnose import check_targets, diagnose, diagnose_with_probes, plan_probe
 
     if args.scope != "all" and not args.target:
         raise UsageError(
@@ -41,7 +41,7 @@ def run(args: argparse.Namespace) -> int:
             plan = plan_probe(session, args.scope, args.target)
             confirm(plan.effect.replace("\n", "\n  "), target=plan.target, given=args.yes)
             with cancelled_by_signals("stopping; what was made is being removed") as cancel:
-                report = diagnose_creating(session, plan, on_text=note, cancel=cancel)
+                report = diagnose_with_probes(session, plan, on_text=note, cancel=cancel)
         else:
             with looking() as (on_checks, cancel):
                 report = diagnose(

@@ -116,7 +116,7 @@ def print_report(
         if not in_order:  # else the title is the result
             summary = tr("{name}: {text}", name=summary, text=tr(report.summary) or tr("no checks ran"))
         width = terminal_size()[0] or UNFOLDED
-        lines = report_lines(report.checks, width, well=everything, in_order=in_order)
+        lines = report_lines(report.checks, width, show_passed=everything, in_order=in_order)
         print_lines([[(summary, "strong")], *lines])
     if report.worst in (Severity.CRITICAL, Severity.WARNING):
         return 1

@@ -13,7 +13,7 @@ from ko_tui.cli.output import print_result
 from ko_tui.cli.signals import cancelled_by_signals
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
-from ko_tui.render.report import result_lines
+from ko_tui.render.perf import result_lines
 
 SUMMARY = """Measure latency and throughput between two nodes. Creates pods and a Service, and removes them afterwards.
 The network between the nodes is busy meanwhile. --kill-leaders also deletes the leader pods. Nothing starts before you

@@ -28,7 +28,7 @@ def run(args: argparse.Namespace) -> int:
     from msgspec.structs import asdict
 
     from ko_tui.backend.finding import PASSED, Finding, Severity
-    from ko_tui.backend.inventory.port_states import groups_of, read_states
+    from ko_tui.backend.inventory.port_states import group_pods, read_states
     from ko_tui.cli.output import exit_status, print_result
     from ko_tui.render.endpoint import state_lines, state_rank
 
@@ -49,7 +49,7 @@ def run(args: argparse.Namespace) -> int:
             ({"namespace": end.namespace, "name": end.short_name, "ip": address, "node": end.node}, state)
         )
     if args.by != "pod":
-        groups = map(asdict, groups_of(found, by_workload=args.by == "workload"))
+        groups = map(asdict, group_pods(found, by_workload=args.by == "workload"))
         rows = [(group, group.pop("worst")) for group in groups]
 
     def as_json() -> list[dict[str, object]]:

@@ -75,7 +75,7 @@ def _to_one(args: argparse.Namespace) -> int:
     from ko_tui.backend.trace.lookup import find_destination
     from ko_tui.backend.trace.request import check_request, parse_words
     from ko_tui.cli.output import exit_status, print_result
-    from ko_tui.render.report import reach_lines
+    from ko_tui.render.reach import reach_lines
 
     sources = pattern("--from", args.sources)
     request = check_request(parse_words(["everybody", *args.words]))

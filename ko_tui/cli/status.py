@@ -27,12 +27,12 @@ OPTIONS = {
 
 
 def run(args: argparse.Namespace) -> int:
-    from ko_tui.backend.status.collect import collect
+    from ko_tui.backend.status.collect import collect_health
 
     with opened(args) as session:
         while True:
             try:
-                health = collect(session, deep=not args.shallow)
+                health = collect_health(session, deep=not args.shallow)
             except KoError as error:
                 if not args.watch:
                     raise

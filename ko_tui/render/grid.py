@@ -12,7 +12,7 @@ from rich.cells import cell_len
 
 from ko_tui.i18n import tr
 from ko_tui.render.lines import BLANK, Line, Piece, Tone, cut, named, padded, plain, warnings
-from ko_tui.render.report import reach_groups, reach_reason, reach_state
+from ko_tui.render.reach import reach_groups, reach_reason, reach_state
 from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:

@@ -12,33 +12,33 @@ from ko_tui.render.lines import BLANK, LEAST, Line, Piece, cut, fold, glyphs, pa
 from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.inventory.network_map import Entry
+    from ko_tui.backend.inventory.network_map import MapEntry
 
 MOST_NAME = 30
 WIDE = 110  # columns from which on both addresses of a dual-stack subnet are shown
 
 
-class Row(NamedTuple):
+class MapRow(NamedTuple):
     """A line of the map and the entry that it is about; None for an empty line."""
 
     line: Line
-    entry: Entry | None
+    entry: MapEntry | None
 
 
 def map_rows(
-    entries: Sequence[Entry],
+    entries: Sequence[MapEntry],
     width: int,
     *,
     closed: Collection[str] = (),
     test: Callable[[str], object] | None = None,
-) -> list[Row]:
+) -> list[MapRow]:
     """Return the map for ``width`` cells.
 
     ``closed`` are keys (``entry_key``) of first-level entries that show one line. ``test`` selects by the words of an
     entry; what is around it stays, and everything below it.
     """
     shown = [entry for entry in entries if test is None or _fits(entry, test)]
-    every: list[tuple[str, Entry, str]] = []
+    every: list[tuple[str, MapEntry, str]] = []
     for entry in shown:
         inside = [] if test is None and entry_key(entry) in closed else entry.entries
         every += [("", entry, "  "), *_branches(inside, "", _for_entries(entry, test))]
@@ -48,37 +48,37 @@ def map_rows(
         max((cell_len(_address(entry, width)) for _, entry in subnets), default=0),
         max((cell_len(_ports(entry)) for _, entry in subnets), default=0),
     )
-    rows: list[Row] = []
+    rows: list[MapRow] = []
     for prefix, entry, below in every:
         is_closed = not prefix and test is None and entry_key(entry) in closed
         if not prefix and rows and not is_closed:
-            rows.append(Row(BLANK, None))
+            rows.append(MapRow(BLANK, None))
         line = _subnet(prefix, entry, widths, width) if entry.kind == "subnet" else _line(prefix, entry)
         if is_closed:
             line.append(_hidden(entry))
-        rows.append(Row(line, entry))
+        rows.append(MapRow(line, entry))
         for problem in entry.problems:
             if is_closed and not problem.serious:
                 continue
             sign, tone = (glyphs().bad, "bad") if problem.serious else (glyphs().warn, "warn")
             pieces: list[Piece] = [(below, "dim"), (f"{sign} {visible(tr(problem.text))}", tone)]  # type: ignore[list-item]
-            rows.append(Row(pieces, entry))
+            rows.append(MapRow(pieces, entry))
     return rows
 
 
-def wrapped_rows(rows: Sequence[Row], width: int) -> list[Row]:
+def wrapped_rows(rows: Sequence[MapRow], width: int) -> list[MapRow]:
     """Return the rows with long lines wrapped to ``width`` cells; the branches of the tree go on beside them."""
     g = glyphs()
     below = str.maketrans({g.tee: g.down, g.corner: " "})
     wrapped = []
     for (branches, *rest), entry in rows:
         first, *more = fold(rest, max(LEAST, width - cell_len(branches[0])))
-        wrapped.append(Row([branches, *first], entry))
-        wrapped += [Row([(branches[0].translate(below), "dim"), *line], entry) for line in more]
+        wrapped.append(MapRow([branches, *first], entry))
+        wrapped += [MapRow([(branches[0].translate(below), "dim"), *line], entry) for line in more]
     return wrapped
 
 
-def map_lines(entries: Sequence[Entry], width: int) -> list[Line]:
+def map_lines(entries: Sequence[MapEntry], width: int) -> list[Line]:
     """Return the whole map, and how many problems it shows."""
     problems = [problem.serious for entry in entries for each in entry.walk() for problem in each.problems]
     last = plural(len(problems), "{count} problem", "{count} problems", none="No problems.")
@@ -86,23 +86,23 @@ def map_lines(entries: Sequence[Entry], width: int) -> list[Line]:
     return [*rows, BLANK, [(tr(last), "bad" if any(problems) else "warn" if problems else "good")]]
 
 
-def entry_key(entry: Entry) -> str:
+def entry_key(entry: MapEntry) -> str:
     """Return what tells an entry of the first level apart."""
     return f"{entry.kind} {entry.name}"
 
 
-def _fits(entry: Entry, test: Callable[[str], object]) -> bool:
+def _fits(entry: MapEntry, test: Callable[[str], object]) -> bool:
     return any(test(_words(each)) for each in entry.walk())
 
 
-def _words(entry: Entry) -> str:
+def _words(entry: MapEntry) -> str:
     texts = (*entry.details, *(problem.text for problem in entry.problems))
     return " ".join((_title(entry), entry.name, entry.address, *map(tr, texts)))
 
 
 def _branches(
-    entries: Sequence[Entry], indent: str, test: Callable[[str], object] | None
-) -> Iterator[tuple[str, Entry, str]]:
+    entries: Sequence[MapEntry], indent: str, test: Callable[[str], object] | None
+) -> Iterator[tuple[str, MapEntry, str]]:
     """Yield each entry with what is drawn before it, and before its problems."""
     g = glyphs()
     shown = [entry for entry in entries if test is None or _fits(entry, test)]
@@ -114,12 +114,12 @@ def _branches(
         yield from _branches(entry.entries, further, _for_entries(entry, test))
 
 
-def _for_entries(entry: Entry, test: Callable[[str], object] | None) -> Callable[[str], object] | None:
+def _for_entries(entry: MapEntry, test: Callable[[str], object] | None) -> Callable[[str], object] | None:
     """Return the test for what is below an entry: none where the entry itself was meant."""
     return None if test is None or test(_words(entry)) else test
 
 
-def _title(entry: Entry) -> str:
+def _title(entry: MapEntry) -> str:
     titles = {
         "vpc": tr("VPC {name}", name=entry.name),
         "gateway": tr("gateway {name}", name=entry.name),
@@ -129,20 +129,20 @@ def _title(entry: Entry) -> str:
     return visible(tr(titles.get(entry.kind, entry.name)))
 
 
-def _address(entry: Entry, width: int) -> str:
+def _address(entry: MapEntry, width: int) -> str:
     first, _, more = entry.address.partition(",")
     return entry.address.replace(",", " ") if width >= WIDE or not more else f"{first} +IPv6"
 
 
-def _ports(entry: Entry) -> str:
+def _ports(entry: MapEntry) -> str:
     return "" if entry.ports is None else tr(plural(entry.ports, "{count:,} port", "{count:,} ports"))
 
 
-def _details(entry: Entry) -> str:
+def _details(entry: MapEntry) -> str:
     return ", ".join(visible(tr(detail)) for detail in entry.details)
 
 
-def _subnet(prefix: str, entry: Entry, widths: tuple[int, int, int], width: int) -> list[Piece]:
+def _subnet(prefix: str, entry: MapEntry, widths: tuple[int, int, int], width: int) -> list[Piece]:
     """Return a subnet's line, with its parts in columns."""
     name, address, ports = widths
     room = name - cell_len(prefix)
@@ -155,7 +155,7 @@ def _subnet(prefix: str, entry: Entry, widths: tuple[int, int, int], width: int)
     ]
 
 
-def _line(prefix: str, entry: Entry) -> list[Piece]:
+def _line(prefix: str, entry: MapEntry) -> list[Piece]:
     """Return the line of anything else: its name, address and details one after the other."""
     if entry.kind == "nat":
         return [(prefix, "dim"), (visible(entry.address), "name"), (f"  {_details(entry)}", "")]
@@ -164,7 +164,7 @@ def _line(prefix: str, entry: Entry) -> list[Piece]:
     return [(prefix, "dim"), title, (f"  {words}" if words else "", "")]
 
 
-def _hidden(entry: Entry) -> Piece:
+def _hidden(entry: MapEntry) -> Piece:
     """Return what a closed entry tells of those below it."""
     problems = sum(p.serious for below in entry.entries for each in below.walk() for p in each.problems)
     g = glyphs()

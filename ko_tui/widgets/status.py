@@ -13,7 +13,7 @@ from textual.strip import Strip
 from textual.widget import Widget
 
 from ko_tui.render.lines import Line, in_use
-from ko_tui.render.status.banner import WORDS, Headline, banner_rows
+from ko_tui.render.status.banner import STATE_LABELS, Headline, banner_rows
 from ko_tui.widgets.line_view import TextView
 
 
@@ -28,7 +28,7 @@ class StatusBanner(Widget):
         """Show another state."""
         if headline != self.headline:
             self.headline = headline
-            self.update_classes({f"-{state}": state == headline.state for state in WORDS})
+            self.update_classes({f"-{state}": state == headline.state for state in STATE_LABELS})
             self.refresh()
 
     def render_line(self, y: int) -> Strip:

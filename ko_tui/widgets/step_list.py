@@ -10,7 +10,7 @@ from msgspec import Struct
 from ko_tui.i18n import N_, tr
 from ko_tui.render.highlight import highlight
 from ko_tui.render.lines import Line, Piece, Tone, glyphs
-from ko_tui.render.status.health import sparkline
+from ko_tui.render.sparkline import sparkline
 from ko_tui.util.escaping import one_line, visible
 from ko_tui.widgets.commands import Command, bindings
 from ko_tui.widgets.line_view import MOVES, LineView

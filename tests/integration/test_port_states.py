@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from ko_tui.backend.finding import Finding
-from ko_tui.backend.inventory.port_states import Known, read_connections, read_findings, read_ports
+from ko_tui.backend.inventory.port_states import NetworkFacts, read_connections, read_findings, read_ports
 from ko_tui.backend.session import Session
 from ko_tui.cli import main
 from tests.changed_demo import NO_NODE, changed_demo
@@ -19,7 +19,7 @@ __all__ = ["demo"]
 
 def look(session: Session) -> list[dict[str, Finding]]:
     """Return the states after each part of what decides them."""
-    known = Known()
+    known = NetworkFacts()
     return [
         states for read in (read_ports, read_findings, read_connections) for states in read(session, known)
     ]

@@ -18,7 +18,7 @@ from ko_tui.backend.operations.logs import collect as collect_logs
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.snapshot.save import save_snapshot
 from ko_tui.backend.source import PODS, Forbidden, PodRef, Resource, program
-from ko_tui.backend.status.collect import collect as collect_health
+from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.status.diagnose import diagnose
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.errors import PolicyRefusal

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.backend.session import Session
-from ko_tui.backend.status.collect import collect
+from ko_tui.backend.status.collect import collect_health
 from ko_tui.render.status.health import health_lines
 from tests.integration.source_lab import opened
 from tests.lab.running import RunningLab
@@ -19,7 +19,7 @@ def test_a_slow_leader(running_lab: RunningLab) -> None:
         pod = session.leader("sb").pod.name
         session.forget_leader("sb")
         with running_lab.faults.active("latency", path=f"/{pod}/exec", seconds=2.5):
-            health = collect(session, deep=False)
+            health = collect_health(session, deep=False)
         leader = session.leader("sb")
         session.close()
     assert leader.certain

@@ -18,7 +18,7 @@ from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.snapshot.save import save_snapshot
 from ko_tui.backend.snapshot.source import LOGS, open_snapshot
 from ko_tui.backend.source import PODS
-from ko_tui.backend.status.collect import collect
+from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.ovn.simulate.simulator import without_flow
@@ -93,7 +93,7 @@ def test_a_redacted_snapshot_is_still_a_kube_ovn_cluster(
     try:
         one, other = (Counter(e.kind for e in s.inventory().endpoints) for s in (plain, redacted))
         assert one == other and len(one) > 3
-        one_health, other_health = collect(plain), collect(redacted)
+        one_health, other_health = collect_health(plain), collect_health(redacted)
         assert [f.key for f in other_health.findings] == [f.key for f in one_health.findings]
         assert [c.name for c in other_health.components] == [c.name for c in one_health.components]
         assert other_health.partial == one_health.partial

@@ -22,7 +22,7 @@ from ko_tui.backend.snapshot.save import save_snapshot
 from ko_tui.backend.snapshot.source import open_snapshot
 from ko_tui.backend.status import components as leases
 from ko_tui.backend.status import findings
-from ko_tui.backend.status.collect import collect
+from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.status.diagnose import diagnose
 from ko_tui.backend.status.model import Health
 from ko_tui.cli import main
@@ -53,7 +53,7 @@ def health_when(lab: RunningLab, condition: Callable[[Health], bool]) -> Health:
     def look() -> bool:
         session = opened(lab)
         try:
-            found[:] = [collect(session)]
+            found[:] = [collect_health(session)]
         finally:
             session.close()
         return condition(found[0])
@@ -69,14 +69,14 @@ def keys(health: Health) -> set[str]:
 def test_a_well_cluster_is_well_in_strict_mode(running_lab: RunningLab) -> None:
     options = SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin", mode="strict")
     session = open_session(options)
-    health = collect(session)
+    health = collect_health(session)
     session.close()
     assert health.severity is None, health.findings
 
 
 def test_a_well_cluster(running_lab: RunningLab) -> None:
     session = opened(running_lab)
-    health = collect(session)
+    health = collect_health(session)
     session.close()
     assert health.severity is None, health.findings
     assert not health.partial and health.exit_code == 0
@@ -100,7 +100,7 @@ def test_a_well_cluster(running_lab: RunningLab) -> None:
 def test_the_commands_that_were_run_can_be_run_by_hand(running_lab: RunningLab) -> None:
     """One of a kind is: they differ by pod and database alone."""
     session = opened(running_lab)
-    listed = collect(session).commands
+    listed = collect_health(session).commands
     session.close()
     assert len([c for c in listed if "cluster/status" in c]) == 6
     assert len([c for c in listed if "dump-aggregate br-int" in c]) == 3
@@ -154,7 +154,7 @@ def test_pods_that_cannot_be_asked_are_not_called_dead(
     path = f"/ovn-central-(?!.*{asked}).*/exec"
     with running_lab.faults.active("http_status", path=path, code=500, message=DIALS):
         session = opened(running_lab)
-        health = collect(session)
+        health = collect_health(session)
         session.close()
     (finding,) = health.findings
     severity = Severity.UNKNOWN if status == 3 else Severity.WARNING
@@ -166,7 +166,7 @@ def test_pods_that_cannot_be_asked_are_not_called_dead(
 def test_a_proxy_that_cuts_every_stream_is_no_dead_database(running_lab: RunningLab) -> None:
     with running_lab.faults.active("cut_stream"):
         session = opened(running_lab)
-        health = collect(session)
+        health = collect_health(session)
         session.close()
     assert keys(health) == {"node.unreached"} and health.exit_code == 3
     assert "proxy" in health.findings[0].next_step
@@ -248,7 +248,7 @@ def test_northd_paused_and_gone(broken: RunningLab, tmp_path: Path) -> None:
     save_snapshot(live, tmp_path / "broken.kosnap")
     live.close()
     saved = open_session(SessionOptions(snapshot=str(tmp_path / "broken.kosnap")))
-    again = collect(saved)
+    again = collect_health(saved)
     saved.close()
     assert [(f.severity, f.title, f.evidence) for f in again.findings] == [
         (f.severity, f.title, f.evidence) for f in health.findings
@@ -378,7 +378,7 @@ def test_a_saved_cluster_has_the_findings_of_its_nodes(broken: RunningLab, tmp_p
     session = opened(broken)
     save_snapshot(session, tmp_path / "lab.kosnap")
     session.close()
-    assert keys(collect(Session(open_snapshot(tmp_path / "lab.kosnap")))) == {"node.interface"}
+    assert keys(collect_health(Session(open_snapshot(tmp_path / "lab.kosnap")))) == {"node.interface"}
     place.run("ip", "link", "set", "eth1", "up")
     health_when(broken, lambda h: not keys(h))
 
@@ -507,7 +507,7 @@ def test_a_chassis_without_a_node(broken: RunningLab) -> None:
 
 def test_what_was_counted_is_kept(running_lab: RunningLab) -> None:
     session = opened(running_lab)
-    first, second = collect(session), collect(session)
+    first, second = collect_health(session), collect_health(session)
     session.close()
     assert len(first.series["logical_flows"]) == 1 and len(second.series["logical_flows"]) == 2
     assert {name for name in second.series if name.startswith("openflow/")} == {

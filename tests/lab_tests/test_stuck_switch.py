@@ -8,7 +8,7 @@ import pytest
 
 from ko_tui.backend.cluster.connection import ToolFailed, check
 from ko_tui.backend.session import Session, SessionOptions, open_session
-from ko_tui.backend.status.collect import collect
+from ko_tui.backend.status.collect import collect_health
 from tests.lab.running import RunningLab
 
 NODE = "kube-ovn-worker"
@@ -35,6 +35,6 @@ def test_it_is_told_as_one_that_is_stuck(session: Session) -> None:
     assert caught.value.title == "No response in time"
     assert caught.value.what.startswith("ovs-vswitchd did not respond to ovs-ofctl in kube-system/ovs-ovn-")
     assert "stuck" in caught.value.what and run.kubectl() in caught.value.next_step
-    silent = [f for f in collect(session).findings if f.key == "chassis.silent"]
+    silent = [f for f in collect_health(session).findings if f.key == "chassis.silent"]
     assert [f.title for f in silent] == [f"Node {NODE} does not respond"]
     assert "stuck" in silent[0].evidence and "New ones may fail" in silent[0].effect

@@ -9,7 +9,7 @@ import pytest
 
 from ko_tui.backend.inventory.network_map import network_map
 from ko_tui.backend.session import Session
-from ko_tui.backend.status.collect import collect
+from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.trace.request import parse_line
 from tests.unit.made_faults import Fault, demo_with
 
@@ -63,7 +63,7 @@ def test_other_packets_are_not_concerned(cluster: Session, line: str) -> None:
 
 
 def test_status_and_the_map_name_each(cluster: Session) -> None:
-    status = "\n".join(f"{one.title} {one.evidence}" for one in collect(cluster).findings)
+    status = "\n".join(f"{one.title} {one.evidence}" for one in collect_health(cluster).findings)
     entries = [entry for top in network_map(cluster) for entry in top.walk()]
     for place, cause in (
         ("ovn-cluster", "198.51.100.0/28 → 100.10.0.1: no network"),

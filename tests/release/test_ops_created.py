@@ -29,7 +29,7 @@ from ko_tui.backend.operations.temporary_objects import (
 )
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.source import Cancel
-from ko_tui.backend.status.diagnose import TCP, UDP, diagnose_creating, plan_probe
+from ko_tui.backend.status.diagnose import TCP, UDP, diagnose_with_probes, plan_probe
 from ko_tui.cli import main
 from tests.e2e.terminal import PROGRAM, Terminal, why_unavailable
 from tests.integration.test_preflight import RBAC
@@ -249,7 +249,7 @@ def test_diagnose_tries_servers_in_the_subnet_and_a_node_port(lab: RunningLab) -
                 )
 
     asked = len(lab.audit)
-    report = diagnose_creating(
+    report = diagnose_with_probes(
         session, plan_probe(session, "subnet", "ovn-default"), on_checks=look, cancel=Cancel()
     )
     session.close()

@@ -17,7 +17,7 @@ from ko_tui.backend.operations.backup import backup
 from ko_tui.backend.operations.restore_journal import STEPS, RestoreJournal, load
 from ko_tui.backend.operations.temporary_objects import find_leftovers
 from ko_tui.backend.session import Session, SessionOptions, open_session
-from ko_tui.backend.status.collect import collect
+from ko_tui.backend.status.collect import collect_health
 from ko_tui.cli import main
 from tests.integration.test_preflight import RBAC
 from tests.lab.api import execution
@@ -201,12 +201,12 @@ def test_it_goes_on_after_sigkill_in_every_step(
         assert "--resume" in capsys.readouterr().out
         if step == "prepare":
             session = opened(lab)
-            first, second = collect(session, deep=False).findings[:2]
+            first, second = collect_health(session, deep=False).findings[:2]
             assert (first.key, second.key) == ("restore.stopped", "central.stopped")
             assert "'prepare'" in first.title and "--resume" in first.next_step
             with monkeypatch.context() as elsewhere:
                 elsewhere.setenv("XDG_STATE_HOME", str(state / "of-another-machine"))
-                assert "restore.under_way" in [f.key for f in collect(session, deep=False).findings]
+                assert "restore.under_way" in [f.key for f in collect_health(session, deep=False).findings]
             assert main(["explain", "--match", "ip4", "--check"]) == 0
             assert "stopped at 'prepare'" in capsys.readouterr().err, "every command tells of it"
             left = [found for found in find_leftovers(session) if found.operation == "restore"]

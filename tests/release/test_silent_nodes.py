@@ -151,11 +151,11 @@ def test_logs(session: Session, tmp_path: Path, monkeypatch: pytest.MonkeyPatch)
 
 
 def test_status(session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
-    health = collect.collect(session)
+    health = collect.collect_health(session)
     assert {c.node for c in health.chassis if "did not begin" in c.problem} == NAMES
     assert {c.node for c in health.chassis if c.flows} == OTHERS
     monkeypatch.setattr(collect, "NODES_ASKED", 10)
-    (words,) = collect.collect(session).partial
+    (words,) = collect.collect_health(session).partial
     assert f"{len(OTHERS | NAMES)} nodes themselves" in words and "env-check" in words
 
 

@@ -14,13 +14,14 @@ from msgspec.structs import replace
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.operations.members import Member
 from ko_tui.backend.source import ApiUnavailable
-from ko_tui.backend.status.collect import collect
+from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.status.model import ChassisHealth, ComponentHealth, Health, NorthdHealth
 from ko_tui.config import Settings
 from ko_tui.errors import KoError
 from ko_tui.ovn.output.cluster_status import RaftStatus
 from ko_tui.render.lines import plain
-from ko_tui.render.status.health import health_lines, sparkline
+from ko_tui.render.sparkline import sparkline
+from ko_tui.render.status.health import health_lines
 from ko_tui.screens.status.dashboard import StatusScreen
 from ko_tui.screens.worker import TaskResult
 from ko_tui.terminal.shown_cells import ShownCells
@@ -163,9 +164,9 @@ def _looked(monkeypatch: pytest.MonkeyPatch) -> None:
     """Let a session of ``Looked`` answer itself."""
 
     def ask(session: Any, *, cancel: Any) -> Health:
-        return session.told() if hasattr(session, "told") else collect(session, cancel=cancel)
+        return session.told() if hasattr(session, "told") else collect_health(session, cancel=cancel)
 
-    monkeypatch.setattr("ko_tui.backend.status.overview.collect", ask)
+    monkeypatch.setattr("ko_tui.backend.status.overview.collect_health", ask)
 
 
 async def at_status(driven: Driven) -> StatusScreen:

@@ -15,8 +15,8 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.pods import NO_OVS, Database
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.operations.members import Member
-from ko_tui.backend.status.components import History
-from ko_tui.backend.status.findings import find
+from ko_tui.backend.status.components import HealthTrends
+from ko_tui.backend.status.findings import evaluate_health
 from ko_tui.backend.status.findings_databases import CUT_OFF, is_unknown
 from ko_tui.backend.status.model import (
     ChassisHealth,
@@ -62,7 +62,7 @@ def cluster(release: int, situation: str, database: Database = "nb") -> Health:
 
 
 def keys(health: Health) -> list[str]:
-    return [f.key for f in find(health)]
+    return [f.key for f in evaluate_health(health)]
 
 
 @pytest.mark.parametrize("release", RELEASES)
@@ -73,7 +73,7 @@ def test_recorded_raft_clusters(release: int, database: Database) -> None:
     assert keys(cluster(release, "-follower-resumed", database)) == []
     assert keys(cluster(release, "-leader-killed-1s", database)) == ["raft.no_leader"]
     assert keys(cluster(release, "-leader-killed-9s", database)) == ["raft.stale_member"]
-    lost = find(cluster(release, "-no-quorum-25s", database))
+    lost = evaluate_health(cluster(release, "-no-quorum-25s", database))
     assert [f.key for f in lost] == ["raft.no_quorum"]
     assert (
         lost[0].severity is Severity.CRITICAL and "1 of 3 members respond, 2 are needed" in lost[0].evidence
@@ -87,18 +87,18 @@ def alone(name: str, *more: Member) -> Health:
 
 
 def test_recorded_members_in_trouble() -> None:
-    full = find(alone("raftedge-cluster-status-storage-full"))
+    full = evaluate_health(alone("raftedge-cluster-status-storage-full"))
     assert [(f.key, f.severity) for f in full] == [
         ("raft.no_leader", Severity.CRITICAL),
         ("raft.status", Severity.CRITICAL),
     ]
     kicked = recorded(1)["raftedge-cluster-status-kicked-member-restarted"]
-    found = find(alone("raftedge-cluster-status-member-kicked", kicked))
+    found = evaluate_health(alone("raftedge-cluster-status-member-kicked", kicked))
     stranger = next(f for f in found if f.key == "raft.not_a_member")
     assert kicked.pod in stranger.evidence and "database file" in stranger.next_step
-    dead = next(f for f in find(alone("raftedge-cluster-status-member-dead")) if "cc35" in f.title)
+    dead = next(f for f in evaluate_health(alone("raftedge-cluster-status-member-dead")) if "cc35" in f.title)
     assert "ko-tui --allow-write nb kick cc35" in dead.next_step and "last heard 4 s ago" in dead.evidence
-    joining = find(
+    joining = evaluate_health(
         alone(
             "raftedge-cluster-status-member-kicked",
             recorded(1)["raftedge-cluster-status-joining-unreachable"],
@@ -109,7 +109,7 @@ def test_recorded_members_in_trouble() -> None:
 
 
 def test_a_member_that_waits_for_its_pod_is_not_to_be_kicked() -> None:
-    finding = find(cluster(1, "-follower-stopped"))[0]
+    finding = evaluate_health(cluster(1, "-follower-stopped"))[0]
     assert "kick" not in finding.next_step
 
 
@@ -131,7 +131,7 @@ def healthy() -> Health:
 
 def test_nothing_is_wrong_with_a_well_cluster() -> None:
     health = healthy()
-    health.findings = find(health)
+    health.findings = evaluate_health(health)
     assert (
         not health.findings
         and health.severity is None
@@ -271,15 +271,15 @@ def test_what_stopped_ovn_central_is_said_first_and_alone() -> None:
     scale_to_0(health, "ovn-central")
     health.members, health.labels, health.northd = {}, {}, []
     health.endpoints = [LeaderEndpoint("ovn-nb", ())]
-    assert [f.key for f in find(health)] == ["restore.stopped", "central.stopped"]
-    assert find(health)[0].next_step == "the way on"
+    assert [f.key for f in evaluate_health(health)] == ["restore.stopped", "central.stopped"]
+    assert evaluate_health(health)[0].next_step == "the way on"
 
 
 def test_a_service_without_anybody_to_lead_it_is_no_finding_of_its_own() -> None:
     health = cluster(1, "-no-quorum-25s")
     health.endpoints = [LeaderEndpoint("ovn-nb", ()), LeaderEndpoint("ovn-northd", ())]
     set_northd(health, "paused", "paused")
-    assert [f.key for f in find(health)] == ["raft.no_quorum", "northd.paused"]
+    assert [f.key for f in evaluate_health(health)] == ["raft.no_quorum", "northd.paused"]
 
 
 def test_an_ovn_controller_that_hangs_is_not_called_disconnected() -> None:
@@ -287,7 +287,7 @@ def test_an_ovn_controller_that_hangs_is_not_called_disconnected() -> None:
     health.chassis.append(
         ChassisHealth("n", True, "", 0, f"no answer in time: {STUCK}", 900, pod="ovs-ovn-x")
     )
-    (finding,) = find(health)
+    (finding,) = evaluate_health(health)
     assert finding.title == "ovn-controller on n does not respond"
     assert "kubectl logs -n kube-system ovs-ovn-x" in finding.next_step
 
@@ -301,7 +301,7 @@ def test_many_nodes_with_one_trouble_are_one_finding() -> None:
             ChassisHealth(f"s{node}", True, problem="timed out" if number else "no ovs pod")
         )
         health.chassis.append(ChassisHealth(f"f{node}", True, "", 3 + number, "connected", 0))
-    found = {f.key: f for f in find(health)}
+    found = {f.key: f for f in evaluate_health(health)}
     assert list(found) == ["chassis.no_flows", "chassis.silent", "chassis.disconnected", "chassis.lag"]
     titles = [f.title for f in found.values()]
     assert titles == [
@@ -323,7 +323,7 @@ def test_many_nodes_with_one_trouble_are_one_finding() -> None:
 def test_each_rule(key: str, severity: Severity, break_it: Callable[[Health], object]) -> None:
     health = healthy()
     break_it(health)
-    found = find(health)
+    found = evaluate_health(health)
     finding = next((f for f in found if f.key == key), None)
     assert finding is not None, [f.key for f in found]
     assert finding.severity is severity
@@ -338,20 +338,20 @@ def test_each_rule(key: str, severity: Severity, break_it: Callable[[Health], ob
 def test_a_blind_controller_is_told_from_a_dead_database() -> None:
     health = healthy()
     health.waiting = [WaitingPod("prod/x", "n1", 3240.0), WaitingPod("prod/new", "n1", 5.0)]
-    finding = find(health)[0]
+    finding = evaluate_health(health)[0]
     assert (finding.key, finding.title) == (
         "controller.pods_wait",
         "1 pod without an address, one for 54 min",
     )
     assert "renews its lease, the databases are healthy" in finding.evidence
     health.members["nb"] = cluster(1, "-no-quorum-25s").members["nb"]
-    waiting = next(f for f in find(health) if f.key == "controller.pods_wait")
+    waiting = next(f for f in evaluate_health(health) if f.key == "controller.pods_wait")
     assert "renews" not in waiting.evidence
 
 
-def looks(*states: tuple[float, int, int, int]) -> tuple[list[Finding], History]:
+def looks(*states: tuple[float, int, int, int]) -> tuple[list[Finding], HealthTrends]:
     """Findings after several looks: (time, MAC bindings, logical flows, raft term)."""
-    history = History(5)
+    history = HealthTrends(5)
     found: list[Finding] = []
     for at, bindings, flows, term in states:
         health = healthy()
@@ -360,7 +360,7 @@ def looks(*states: tuple[float, int, int, int]) -> tuple[list[Finding], History]
             of = health.members["sb"]
             of[member] = replace(of[member], status=replace(of[member].status, term=term))
         history.note(health, at)
-        found = find(health, history)
+        found = evaluate_health(health, history)
         history.note_findings(len(found))
     return found, history
 
@@ -380,12 +380,12 @@ def test_what_grows_and_what_does_not() -> None:
 def test_terms_in_which_nobody_was_elected_are_no_elections() -> None:
     """A member that is cut off raises its term with each attempt, and the cluster takes that over when it is back."""
     assert looks((0, 1, 1, 3), (90, 1, 1, 19))[0] == []
-    history = History()
+    history = HealthTrends()
     for at, term in enumerate((3, 5, 8, 12)):
         health = healthy()
         changed_member(health, role="candidate", leader="unknown", term=term, status=CUT_OFF[1])
         history.note(health, float(at))
-        found = find(health, history)
+        found = evaluate_health(health, history)
         assert [f.key for f in found] == ["raft.cut_off"]
 
 
@@ -396,7 +396,7 @@ def test_a_pod_that_is_cut_off_from_both_clusters_is_one_finding() -> None:
         index = next(i for i, m in enumerate(members) if not m.status.is_leader)
         status = replace(members[index].status, role="candidate", leader="unknown", status=CUT_OFF[1])
         members[index] = replace(members[index], pod="ovn-central-x", status=status)
-    finding, *others = find(health)
+    finding, *others = evaluate_health(health)
     assert not others and finding.title.startswith("ovn-central-x is cut off")
     assert "OVN_Northbound and OVN_Southbound" in finding.evidence and "6643 and 6644" in finding.next_step
 
@@ -411,12 +411,12 @@ def test_an_ovn_central_that_is_down_as_a_whole_is_one_finding() -> None:
         ]
     health.labels, health.endpoints = {}, []
     set_northd(health, "", "", "")
-    finding, *others = find(health)
+    finding, *others = evaluate_health(health)
     assert not others and finding.title == "No server of OVN_Northbound or OVN_Southbound responds"
     assert finding.evidence == "p0, p1, p2: not running (Connection refused)"
     health.chassis.append(ChassisHealth("n2", True, "", 0, "not connected", 900))
     health.chassis.append(ChassisHealth("n3", True, "", 0, "not running: no pid", 900))
-    assert [f.evidence for f in find(health)][1:] == ["not running: no pid"], (
+    assert [f.evidence for f in evaluate_health(health)][1:] == ["not running: no pid"], (
         "the others wait for the database"
     )
 
@@ -426,17 +426,17 @@ def test_a_restore_is_only_advised_when_the_members_are_proven_down() -> None:
     stuck: dict[str, Any] = {"status": RaftStatus("silent"), "problem": "no answer in time"}
     for database in ("nb", "sb"):
         health.members[database] = [replace(m, **stuck) for m in health.members[database]]
-    assert "nb restore" not in find(health)[0].next_step, "they run, and their files may be intact"
+    assert "nb restore" not in evaluate_health(health)[0].next_step, "they run, and their files may be intact"
     for database in ("nb", "sb"):
         health.members[database] = [replace(m, ended=True) for m in health.members[database]]
-    assert "nb restore" in find(health)[0].next_step
+    assert "nb restore" in evaluate_health(health)[0].next_step
     for members in health.members.values():
         members[0] = replace(members[0], unreached="Check the proxy.", ended=False)
-    finding = find(health)[0]
+    finding = evaluate_health(health)[0]
     assert finding.key == "database.silent" and "nb restore" not in finding.next_step
     for members in health.members.values():
         members[1] = replace(members[1], unreached="Check the proxy.")
-    assert all(f.severity is not Severity.CRITICAL for f in find(health)), (
+    assert all(f.severity is not Severity.CRITICAL for f in evaluate_health(health)), (
         "two that were not asked may be well"
     )
 
@@ -450,7 +450,7 @@ def test_one_member_that_is_cut_off_does_not_speak_for_two_that_are_silent() -> 
         silent: dict[str, Any] = {"status": RaftStatus("silent"), "unreached": "Check the proxy."}
         health.members[database] = [replace(first, status=lost), *(replace(m, **silent) for m in others)]
     health.blind = all(map(is_unknown, health.members.values()))
-    health.findings = find(health)
+    health.findings = evaluate_health(health)
     assert [finding.key for finding in health.findings] == ["node.unreached"]
     assert health.headline == "unknown: 2 of 3 members did not respond" and health.exit_code == 3
 
@@ -458,7 +458,7 @@ def test_one_member_that_is_cut_off_does_not_speak_for_two_that_are_silent() -> 
 def test_one_damaged_member_is_replaced_not_the_whole_database() -> None:
     health = healthy()
     storage(health)
-    (finding,) = find(health)
+    (finding,) = evaluate_health(health)
     assert "sb kick" in finding.next_step and "nb restore" not in finding.next_step
 
 
@@ -468,14 +468,14 @@ def test_a_dead_pod_with_the_leader_labels_is_one_finding() -> None:
     names = ("ovn-nb-leader", "ovn-sb-leader", "ovn-northd-leader")
     health.labels = {name: [("dead", False)] for name in names}
     health.endpoints = [LeaderEndpoint(name.removesuffix("-leader"), ()) for name in names]
-    finding, *others = find(health)
+    finding, *others = evaluate_health(health)
     assert not others and finding.severity is Severity.CRITICAL
     assert "Services ovn-nb, ovn-sb, ovn-northd have no endpoints" in finding.effect
     assert finding.next_step.endswith("dead ovn-nb-leader- ovn-sb-leader- ovn-northd-leader-")
     leader = next(m.pod for m in health.members["nb"] if m.status.is_leader)
     health.labels = {"ovn-nb-leader": [("dead", False), (leader, True)]}
     health.endpoints = [LeaderEndpoint("ovn-nb", ("172.18.0.2",))]
-    assert [(f.key, f.severity) for f in find(health)] == [("label.dead_pod", Severity.WARNING)]
+    assert [(f.key, f.severity) for f in evaluate_health(health)] == [("label.dead_pod", Severity.WARNING)]
 
 
 def test_a_node_whose_ovn_controller_is_down_is_not_well() -> None:
@@ -485,7 +485,7 @@ def test_a_node_whose_ovn_controller_is_down_is_not_well() -> None:
     health = healthy()
     assert health.chassis[0].well
     health.chassis.append(node)
-    finding = find(health)[0]
+    finding = evaluate_health(health)[0]
     assert finding.title == "ovn-controller on n2 is not running"
     assert finding.next_step.startswith("kubectl logs -n kube-system ovs-ovn-x ")
 
@@ -553,7 +553,7 @@ def test_the_next_step_can_be_pasted() -> None:
         *(m for m in members if m is not last),
         replace(last, status=RaftStatus("silent"), problem="not running"),
     ]
-    found = {finding.key: finding for finding in find(health)}
+    found = {finding.key: finding for finding in evaluate_health(health)}
     assert found["northd.paused"].next_step == "kubectl exec -n ovn p1 -- ovn-appctl -t ovn-northd resume"
     assert found["northd.silent"].next_step == "kubectl logs -n ovn p2"
     stale = found["raft.stale_member"]
@@ -565,7 +565,7 @@ def test_services_that_lead_nowhere_are_one_finding() -> None:
     health = healthy()
     health.endpoints = [LeaderEndpoint(name, ()) for name in ("ovn-nb", "ovn-sb", "ovn-northd")]
     health.labels = {}
-    finding, *others = find(health)
+    finding, *others = evaluate_health(health)
     assert not others and finding.title == "Services ovn-nb, ovn-sb, ovn-northd have no endpoints"
     assert "-L ovn-nb-leader -L ovn-sb-leader -L ovn-northd-leader" in finding.next_step
 
@@ -581,7 +581,7 @@ def test_a_node_that_is_lost_is_one_finding() -> None:
     health.chassis.append(ChassisHealth("n2", True, problem="No Open vSwitch pod is ready there."))
     health.components = [ComponentHealth("ovn-central", "Deployment", 3, 2, 3, 0)]
     health.not_ready = {"n2": "Kubelet stopped posting node status"}
-    finding, *others = find(health)
+    finding, *others = evaluate_health(health)
     assert not others and finding.title == "Node n2 is not ready"
     assert finding.evidence == "Kubelet stopped posting node status; no command reaches the pods there"
     assert "One more failure and OVN_Northbound and OVN_Southbound may lose quorum" in finding.effect
@@ -591,7 +591,7 @@ def test_a_node_without_its_network_plugin_leads_to_kube_ovn_cni() -> None:
     health = healthy()
     why = "container runtime network not ready: NetworkReady=false reason:NetworkPluginNotReady"
     health.not_ready = {"n1": why}
-    (finding,) = find(health)
+    (finding,) = evaluate_health(health)
     assert "kube-ovn-cni" in finding.next_step and "spec.nodeName=n1" in finding.next_step
 
 
@@ -600,18 +600,18 @@ def test_a_part_that_crashes_is_told_once_with_its_log() -> None:
     down = ("ovs-ovn-x", "CrashLoopBackOff after 7 restarts, on n2")
     health.components = [ComponentHealth("ovs-ovn", "DaemonSet", 2, 1, 2, 7, down=down)]
     health.chassis.append(ChassisHealth("n2", True, problem=f"{NO_OVS} n2: ovs-ovn-x is not ready."))
-    finding, *others = find(health)
+    finding, *others = evaluate_health(health)
     assert (
         not others and "CrashLoopBackOff" in finding.evidence and "ovs-ovn-x --previous" in finding.next_step
     )
     health = healthy()
     health.components.append(ComponentHealth("kube-ovn-controller", "Deployment", 3, 0, 3, 9))
     health.leases = [LeaseHealth("kube-ovn-controller", "c", 900.0)]
-    assert [f.key for f in find(health)] == ["component.kube-ovn-controller"]
+    assert [f.key for f in evaluate_health(health)] == ["component.kube-ovn-controller"]
 
 
 def test_a_node_without_room() -> None:
     health = healthy()
     health.node_pressure = {"DiskPressure": ["n1"]}
-    (finding,) = find(health)
+    (finding,) = evaluate_health(health)
     assert finding.title == "DiskPressure on n1" and "databases stop" in finding.effect

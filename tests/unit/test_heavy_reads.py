@@ -15,7 +15,7 @@ from ko_tui.backend.flows.openflow import dump_flows
 from ko_tui.backend.inventory import port_states
 from ko_tui.backend.session import Session
 from ko_tui.backend.source import ExecInterrupted, ExecResult, ExecTimeout
-from ko_tui.backend.status.collect import collect
+from ko_tui.backend.status.collect import collect_health
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.screens.worker import may_retry
 from tests.screens.recorded import NODES
@@ -41,7 +41,7 @@ def read(session: Session) -> None:
 
 def test_status_estimates_the_flows() -> None:
     session, source = with_cells(LARGE)
-    health = collect(session, deep=False)
+    health = collect_health(session, deep=False)
     assert source.count("count-flows") == 0
     assert health.logical_flows == 140_000
     assert health.flows_estimated
@@ -58,7 +58,7 @@ def test_flows_of_a_large_cluster_are_not_counted() -> None:
 @pytest.mark.parametrize(("cells", "copies"), [(LARGE, 0), (SMALL, 1)])
 def test_pods_copies_only_a_small_database_and_pauses_after_an_error(cells: int, copies: int) -> None:
     session, source = with_cells(cells)  # the copy is empty, which is an error
-    known = port_states.Known()
+    known = port_states.NetworkFacts()
     list(port_states.read_ports(session, known))
     list(port_states.read_connections(session, known))
     list(port_states.read_connections(session, known))

@@ -10,8 +10,8 @@ import pytest
 
 from ko_tui.backend.session import SessionOptions, open_session
 from ko_tui.backend.snapshot.source import SnapshotSource
-from ko_tui.backend.status.collect import collect
-from ko_tui.backend.status.components import present
+from ko_tui.backend.status.collect import collect_health
+from ko_tui.backend.status.components import cluster_now
 from ko_tui.catalog import read_texts
 from ko_tui.cli import main
 from ko_tui.i18n import LANGUAGES, set_language
@@ -137,7 +137,7 @@ def test_status_finds_a_critical_message_repeated_in_the_last_hour(
     minutes: tuple[int, ...], keys: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     session = open_session(SessionOptions(demo=True))
-    times = [utc_time(present(session) - 60 * ago) for ago in minutes]
+    times = [utc_time(cluster_now(session) - 60 * ago) for ago in minutes]
     said = (
         "patch|WARN|Bridge 'br-a' not found for network 'a'",
         "timeval|WARN|Unreasonably long 9ms poll interval",
@@ -145,7 +145,7 @@ def test_status_finds_a_critical_message_repeated_in_the_last_hour(
     log = "".join(f"{time} {time}|00001|{text}\n" for time in times for text in said).encode()
     pod = session.ovs("kube-ovn-worker").name
     monkeypatch.setattr(SnapshotSource, "logs", lambda _, of, **__: log if of.name == pod else b"")
-    found = [finding for finding in collect(session).findings if finding.key.startswith("log.")]
+    found = [finding for finding in collect_health(session).findings if finding.key.startswith("log.")]
     session.close()
     assert [finding.key for finding in found] == keys
     for finding in found:

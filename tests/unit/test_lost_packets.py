@@ -48,7 +48,7 @@ def session() -> Iterator[Session]:
 
 @pytest.fixture(autouse=True)
 def no_status(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(loss, "collect", lambda *_, **__: Health(0.0))
+    monkeypatch.setattr(loss, "collect_health", lambda *_, **__: Health(0.0))
 
 
 def way(session: Session, packet: str, *places: Place) -> Followed:

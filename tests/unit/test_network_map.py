@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.inventory.network_map import Entry, network_map
+from ko_tui.backend.inventory.network_map import MapEntry, network_map
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.source import Resource
 from ko_tui.cli import main
@@ -24,12 +24,12 @@ def made(name: str, spec: dict[str, Any], **status: Any) -> KubeObject:
 
 
 @pytest.fixture(scope="module")
-def demo() -> list[Entry]:
+def demo() -> list[MapEntry]:
     return network_map(changed_demo())
 
 
 @pytest.fixture(scope="module")
-def broken() -> list[Entry]:
+def broken() -> list[MapEntry]:
     """Another VPC that wants to be a peer, a subnet that overlaps, and a gateway that no node hosts."""
     more = {
         "vpcs": [made("vpc3", {"vpcPeerings": [{"remoteVpc": "vpc2", "localConnectIP": "169.254.0.1/30"}]})],
@@ -56,11 +56,11 @@ def broken() -> list[Entry]:
     return network_map(session)
 
 
-def text(entries: list[Entry], width: int = 80) -> str:
+def text(entries: list[MapEntry], width: int = 80) -> str:
     return "\n".join(plain(line) for line in map_lines(entries, width))
 
 
-def test_the_whole_network_in_80_columns(demo: list[Entry]) -> None:
+def test_the_whole_network_in_80_columns(demo: list[MapEntry]) -> None:
     shown = text(demo)
     assert max(map(len, shown.splitlines())) <= 80 and len(shown.splitlines()) <= 24
     assert "gateway ovn-external  203.0.113.254, active on kube-ovn-worker2" in shown
@@ -69,7 +69,7 @@ def test_the_whole_network_in_80_columns(demo: list[Entry]) -> None:
     assert shown.endswith("2 problems")
 
 
-def test_in_chinese(demo: list[Entry]) -> None:
+def test_in_chinese(demo: list[MapEntry]) -> None:
     set_language("zh")
     try:
         shown = text(demo)
@@ -78,7 +78,7 @@ def test_in_chinese(demo: list[Entry]) -> None:
     assert "网关 ovn-external" in shown and "{" not in shown
 
 
-def test_what_is_wrong_has_a_sentence(broken: list[Entry]) -> None:
+def test_what_is_wrong_has_a_sentence(broken: list[MapEntry]) -> None:
     shown = text(broken)
     assert "not active on any node" in shown and "No node hosts it: external connections fail" in shown
     assert "Overlaps vpc2-net in the same VPC: routes are ambiguous" in shown
@@ -88,7 +88,7 @@ def test_what_is_wrong_has_a_sentence(broken: list[Entry]) -> None:
     assert "IptablesDnatRule is not ready" in shown
 
 
-def test_closed_entries_and_a_filter(broken: list[Entry]) -> None:
+def test_closed_entries_and_a_filter(broken: list[MapEntry]) -> None:
     closed = {entry_key(entry) for entry in broken}
     rows = (row.entry for row in map_rows(broken, 80, closed=closed) if row.entry is not None)
     assert [entry for entry, _ in groupby(rows)] == broken  # those that are not ready have a line more

@@ -11,7 +11,7 @@ from ko_tui.backend.inventory.network_map import network_map
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.snapshot.source import SnapshotSource
 from ko_tui.backend.source import Listing, Resource
-from ko_tui.backend.status.collect import collect
+from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.status.custom_resources import read_objects
 from ko_tui.backend.status.diagnose import diagnose
 from ko_tui.backend.status.model import Health
@@ -32,7 +32,7 @@ def found(monkeypatch: pytest.MonkeyPatch, **objects: dict[str, Any]) -> list[Fi
         return saved(self, resource, **options)
 
     monkeypatch.setattr(SnapshotSource, "list", listed)
-    return collect(changed_demo()).findings
+    return collect_health(changed_demo()).findings
 
 
 def test_an_eip_without_its_gateway_stops_its_rules_too(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -144,7 +144,9 @@ GONE = {"name": "gone", "external_ids": ["map", []]}
 )
 def test_an_object_without_a_row_is_missing(table: str, row: str, title: str, effect: str) -> None:
     missing = [
-        f for f in collect(changed_demo(("nb", table, row, GONE))).findings if f.key == "object.missing"
+        f
+        for f in collect_health(changed_demo(("nb", table, row, GONE))).findings
+        if f.key == "object.missing"
     ]
     assert [(f.title, f.effect) for f in missing] == [(f"{title} is incomplete in OVN", effect)]
 
@@ -183,7 +185,7 @@ def test_the_status_and_the_map_name_what_connects_no_subnet(
         (row,) = session.rows("nb", table, ("_uuid",), where=("ip_prefix=0.0.0.0/0",)).value
         record = str(row["_uuid"])
     session = changed_demo(("nb", table, record, columns))
-    (finding,) = collect(session).findings
+    (finding,) = collect_health(session).findings
     assert finding.evidence == evidence
     (problem,) = (
         one.text
@@ -201,7 +203,7 @@ def test_nat_rules_without_their_row() -> None:
     rows = session.rows("nb", "NAT", ("_uuid",)).value
     other = {"external_ip": "203.0.113.99"}
     changes = [("nb", "NAT", str(row["_uuid"]), other) for row in rows]
-    findings = collect(changed_demo(*changes)).findings  # type: ignore[arg-type]
+    findings = collect_health(changed_demo(*changes)).findings  # type: ignore[arg-type]
     assert {f.title for f in findings} == {
         "OvnFip fip1 is incomplete in OVN",
         "OvnSnatRule snat1 is incomplete in OVN",
@@ -227,7 +229,7 @@ def test_gateways_and_vpcs_that_do_not_work(monkeypatch: pytest.MonkeyPatch) -> 
 def test_a_default_router_without_policies() -> None:
     """The status and diagnose tell it once."""
     session = changed_demo(("nb", "Logical_Router", "ovn-cluster", {"policies": ["set", []]}))
-    for checks in (collect(session).findings, diagnose(session).checks):
+    for checks in (collect_health(session).findings, diagnose(session).checks):
         (found,) = [check for check in checks if check.key == "router.policies"]
         assert found.evidence == "0 policies, 4 routes" and found.severity is Severity.WARNING
 
@@ -238,7 +240,7 @@ def test_a_node_without_a_bridge_to_a_physical_network() -> None:
     rows = session.rows("sb", "Chassis", ("_uuid",)).value
     unmapped = {"other_config": ["map", [["ovn-bridge-mappings", "provider:br-provider"]]]}
     changes = [("sb", "Chassis", str(row["_uuid"]), unmapped) for row in rows]
-    (finding,) = collect(changed_demo(*changes)).findings  # type: ignore[arg-type]
+    (finding,) = collect_health(changed_demo(*changes)).findings  # type: ignore[arg-type]
     assert finding.title == "Node kube-ovn-worker2 is not connected to a physical network"
     assert finding.evidence == "ovn-bridge-mappings lacks external"
 
@@ -248,4 +250,4 @@ def test_policies_that_kube_ovn_ignores_are_not_missing() -> None:
     nodes = ("control.plane", "worker", "worker2")
     groups = [("nb", "Port_Group", f"node.kube.ovn.{node}", {"acls": ["set", []]}) for node in nodes]
     session = changed_demo(("nb", "Port_Group", "np1.prod", GONE), *groups)  # type: ignore[arg-type]
-    assert not collect(session).findings
+    assert not collect_health(session).findings

@@ -24,7 +24,7 @@ from ko_tui.cli import main
 from ko_tui.cli.perf import parts_of, sizes_of
 from ko_tui.errors import UsageError
 from ko_tui.render.lines import plain
-from ko_tui.render.report import result_lines
+from ko_tui.render.perf import result_lines
 
 RECORDED = Path(__file__).parent.parent / "fixtures" / "perf"
 

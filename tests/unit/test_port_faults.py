@@ -27,7 +27,7 @@ from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.session import Session, SessionOptions
 from ko_tui.backend.snapshot.source import SnapshotSource
 from ko_tui.backend.source import SUBNETS, Listing, NotInSnapshot, Resource
-from ko_tui.backend.status.collect import collect
+from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.status.diagnose import diagnose
 from ko_tui.backend.status.ports import interface_faults
 from ko_tui.backend.trace.model import TraceResult
@@ -99,7 +99,7 @@ def test_a_database_without_any_bound_port_is_no_cluster_without_network() -> No
 
 
 def test_the_status_names_unbound_ports() -> None:
-    health = collect(changed_demo(("sb", "Port_Binding", "server.default", NO_NODE)))
+    health = collect_health(changed_demo(("sb", "Port_Binding", "server.default", NO_NODE)))
     (finding,) = health.findings
     assert finding.key == "port.unbound" and "default/server" in finding.title
     assert health.exit_code == 1 and "default/server" in [one["name"] for one in health.to_json()["faults"]]
@@ -108,7 +108,7 @@ def test_the_status_names_unbound_ports() -> None:
 def test_diagnose_has_the_findings_of_the_status() -> None:
     session = changed_demo(("sb", "Port_Binding", "server.default", NO_NODE))
     report = diagnose(session)
-    assert [check for check in report.checks if check.severity is Severity.WARNING] == collect(
+    assert [check for check in report.checks if check.severity is Severity.WARNING] == collect_health(
         session
     ).findings
     elsewhere = diagnose(session, "node", "kube-ovn-worker2").checks
@@ -137,7 +137,7 @@ def test_what_a_snapshot_lacks_is_unknown(monkeypatch: pytest.MonkeyPatch) -> No
         return listed(self, resource, **options)
 
     monkeypatch.setattr(SnapshotSource, "list", without_subnets)
-    health = collect(changed_demo())
+    health = collect_health(changed_demo())
     assert not health.findings and health.exit_code == 3 and health.to_json()["severity"] == "unknown"
     assert health.headline == "unknown: Kube-OVN objects: It does not hold subnets."
     assert plain(health_lines(health, 80)[0]).startswith(" ? Unknown: Kube-OVN objects")
@@ -151,13 +151,13 @@ def test_what_a_snapshot_lacks_is_unknown(monkeypatch: pytest.MonkeyPatch) -> No
     ],
 )
 def test_the_status_names_disabled_ports(table: str, port: str, command: str) -> None:
-    (finding,) = collect(changed_demo(("nb", table, port, {"enabled": False}))).findings
+    (finding,) = collect_health(changed_demo(("nb", table, port, {"enabled": False}))).findings
     assert finding.title == f"Port {port} is disabled" and finding.evidence == "enabled=false"
     assert finding.next_step.endswith(f"{command} {port} enabled")
 
 
 def test_the_status_names_unbound_gateways() -> None:
-    (finding,) = collect(changed_demo(("sb", "Port_Binding", GATEWAY, NO_NODE))).findings
+    (finding,) = collect_health(changed_demo(("sb", "Port_Binding", GATEWAY, NO_NODE))).findings
     assert finding.key == "port.gateway" and GATEWAY in finding.title
 
 
@@ -258,14 +258,16 @@ def test_nothing_leaves_by_a_bridge_whose_nics_are_down(
 
 
 def test_the_status_names_shared_addresses() -> None:
-    (finding,) = collect(changed_demo(("nb", "Logical_Switch_Port", "web-0.default", SHARED))).findings
+    (finding,) = collect_health(changed_demo(("nb", "Logical_Switch_Port", "web-0.default", SHARED))).findings
     assert finding.key == "port.shared_address"
     assert finding.evidence == "10.16.0.11: default/server, default/web-0"
 
 
 def test_a_pod_may_not_have_the_address_of_its_gateway() -> None:
     columns = {"addresses": "00:00:00:e6:ef:c8 10.16.0.1"}
-    (finding,) = collect(changed_demo(("nb", "Logical_Switch_Port", "web-0.default", columns))).findings
+    (finding,) = collect_health(
+        changed_demo(("nb", "Logical_Switch_Port", "web-0.default", columns))
+    ).findings
     assert "ovn-cluster-ovn-default" in finding.evidence and "default/web-0" in finding.evidence
 
 
@@ -273,7 +275,7 @@ def test_a_pod_may_not_have_the_address_of_its_gateway() -> None:
 def test_the_status_names_a_mac_address_of_two_ports(server: str, owner: str) -> None:
     """That of the router's port too: packets to other networks may then go to the pod."""
     session = changed_demo(("sb", "Port_Binding", "web-0.default", {"mac": f"{server} 10.16.0.12"}))
-    (finding,) = collect(session).findings
+    (finding,) = collect_health(session).findings
     owners = ", ".join(sorted(("default/web-0", owner)))
     assert finding.key == "port.shared_address" and finding.evidence == f"{server}: {owners}"
     line = "default/web-1 8.8.8.8 icmp" if owner == ROUTER_PORT else "default/client default/server icmp"
@@ -284,7 +286,7 @@ def test_the_status_names_the_node_that_may_claim_a_port_which_is_on_another() -
     """A migration that failed leaves it so."""
     elsewhere = {"options": ["map", [["requested-chassis", "kube-ovn-control-plane"]]], **NO_NODE}
     session = changed_demo(("sb", "Port_Binding", "vm1.default", elsewhere))
-    (finding,) = collect(session).findings
+    (finding,) = collect_health(session).findings
     assert finding.evidence.endswith("(kube-ovn-worker2; requested-chassis is kube-ovn-control-plane)")
     assert finding.next_step.endswith("vm1.default options:requested-chassis=kube-ovn-worker2")
     explained = traced(session, "default/client default/vm1 tcp 22").explained
@@ -331,7 +333,9 @@ def test_the_status_names_services_with_old_endpoints() -> None:
     """10.16.0.99 is no pod's address; 192.0.2.1 is outside of all subnets, as endpoints made by hand may be."""
     vips = {"10.96.0.100:80": "10.16.0.10:8080,10.16.0.99:8080,192.0.2.1:80"}
     columns = {"vips": ["map", [list(pair) for pair in vips.items()]]}
-    (finding,) = collect(changed_demo(("nb", "Load_Balancer", "cluster-tcp-loadbalancer", columns))).findings
+    (finding,) = collect_health(
+        changed_demo(("nb", "Load_Balancer", "cluster-tcp-loadbalancer", columns))
+    ).findings
     assert finding.title == "OVN has old endpoints for Service default/web"
     assert finding.evidence == "default/web: 10.16.0.99"
 
@@ -339,7 +343,7 @@ def test_the_status_names_services_with_old_endpoints() -> None:
 def test_two_vpcs_may_have_the_same_address() -> None:
     """vpc2/tenant-b has 10.16.0.11 too."""
     session = changed_demo(options=SessionOptions(demo=True))
-    assert "port.shared_address" not in {one.key for one in collect(session).faults}
+    assert "port.shared_address" not in {one.key for one in collect_health(session).faults}
     assert not traced(session, "default/client default/server tcp 80").explained.notes
 
 

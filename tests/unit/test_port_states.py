@@ -6,7 +6,7 @@ import pytest
 
 from ko_tui.backend.cluster.port_bindings import port_bindings
 from ko_tui.backend.history.connection_history import session_at
-from ko_tui.backend.inventory.port_states import Known, aged, port_states, read_states
+from ko_tui.backend.inventory.port_states import NetworkFacts, port_states, read_states, with_age
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.status.dns_check import last_dns_check
 from ko_tui.backend.status.model import ChassisHealth, Fault, Health
@@ -31,7 +31,7 @@ def demo() -> Session:
 def test_a_finding_concerns_the_endpoints_of_its_object(
     demo: Session, fault: Fault, end: str, severity: str, reason: str
 ) -> None:
-    known = Known(port_bindings(demo), Health(0.0, faults=[fault]), judged=True, basis=[demo])
+    known = NetworkFacts(port_bindings(demo), Health(0.0, faults=[fault]), judged=True, basis=[demo])
     state = port_states(demo.inventory().endpoints, known)[end]
     assert state.severity == severity and state.title.startswith(reason)
 
@@ -39,7 +39,7 @@ def test_a_finding_concerns_the_endpoints_of_its_object(
 def test_what_a_silent_node_has_is_unknown(demo: Session) -> None:
     silent = ChassisHealth("kube-ovn-worker", True, problem="no response")
     states = port_states(
-        demo.inventory().endpoints, Known(port_bindings(demo), Health(0.0, chassis=[silent]))
+        demo.inventory().endpoints, NetworkFacts(port_bindings(demo), Health(0.0, chassis=[silent]))
     )
     assert states["default/client"].severity == "unknown"
     assert states["default/web-0"].severity == "ok"
@@ -47,27 +47,29 @@ def test_what_a_silent_node_has_is_unknown(demo: Session) -> None:
 
 def test_what_cannot_be_read_is_unknown(demo: Session) -> None:
     ends = demo.inventory().endpoints
-    assert "default/client" not in port_states(ends, Known())
-    unread = Known(port_bindings(demo), Health(0.0, unread={"ports": "timeout"}), complete=True)
-    for known in (Known(complete=True), unread):
+    assert "default/client" not in port_states(ends, NetworkFacts())
+    unread = NetworkFacts(port_bindings(demo), Health(0.0, unread={"ports": "timeout"}), complete=True)
+    for known in (NetworkFacts(complete=True), unread):
         assert port_states(ends, known)["default/client"].title == "could not be read"
 
 
 def test_no_tick_until_the_connections_are_judged(demo: Session) -> None:
-    state = port_states(demo.inventory().endpoints, Known(port_bindings(demo), Health(0.0)))["default/client"]
+    state = port_states(demo.inventory().endpoints, NetworkFacts(port_bindings(demo), Health(0.0)))[
+        "default/client"
+    ]
     assert state_piece(state, brief=False) == ("… checking connections", "dim")
 
 
 def test_an_old_state_has_its_age_in_place_of_the_tick(demo: Session) -> None:
-    known = Known(port_bindings(demo), Health(0.0), judged=True, basis=[demo])
-    states = aged(port_states(demo.inventory().endpoints, known), "3 min ago")
+    known = NetworkFacts(port_bindings(demo), Health(0.0), judged=True, basis=[demo])
+    states = with_age(port_states(demo.inventory().endpoints, known), "3 min ago")
     assert state_piece(states["default/client"]) == ("· OK 3 min ago", "dim")
     assert states["vpc2/tenant-b"].key == "network.port.unbound"
 
 
 def test_a_node_that_a_snapshot_lacks_is_not_recorded(demo: Session) -> None:
     lacking = ChassisHealth("kube-ovn-worker", True, problem="not in the file", unreached="save it again")
-    known = Known(port_bindings(demo), Health(0.0, chassis=[lacking]), is_saved=True)
+    known = NetworkFacts(port_bindings(demo), Health(0.0, chassis=[lacking]), is_saved=True)
     assert port_states(demo.inventory().endpoints, known)["default/client"].key == "network.unrecorded"
 
 

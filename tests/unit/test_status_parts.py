@@ -18,8 +18,8 @@ from ko_tui.ovn.explain.changes import ObjectChange
 from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.output.cluster_status import RaftStatus
 from ko_tui.render.lines import plain, use_glyphs
-from ko_tui.render.status.banner import WORDS, Headline, banner_rows
-from ko_tui.render.status.health import sparkline
+from ko_tui.render.sparkline import sparkline
+from ko_tui.render.status.banner import STATE_LABELS, Headline, banner_rows
 from ko_tui.render.status.last_hour import LABEL, MARGIN
 from ko_tui.render.status.model import StatusModel
 from ko_tui.render.status.tiles import node_map
@@ -176,7 +176,7 @@ def test_details_take_only_the_rows_that_are_free(height: int) -> None:
     assert max(map(cell_len, lines)) <= 76
 
 
-@pytest.mark.parametrize("state", WORDS)
+@pytest.mark.parametrize("state", STATE_LABELS)
 @pytest.mark.parametrize(("width", "height"), [(20, 1), (80, 3), (80, 5), (160, 5)])
 def test_the_banner_fits(state: str, width: int, height: int) -> None:
     rows = banner_rows(Headline(state, "a long reason " * 30, "since 06:18"), width, height)

@@ -11,7 +11,7 @@ import pytest
 from ko_tui.backend.cluster.connection import Answers
 from ko_tui.backend.operations.members import Member
 from ko_tui.backend.status.components import DAY, MOST, extended, remember
-from ko_tui.backend.status.model import ChassisHealth, Health, Lag, Leader, Timeline
+from ko_tui.backend.status.model import ChassisHealth, Health, LagPeriod, LeaderTerm, Timeline
 from ko_tui.ovn.output.cluster_status import RaftStatus
 from ko_tui.render.lines import plain
 from ko_tui.render.status.health import timeline_lines
@@ -61,7 +61,10 @@ def test_an_election_is_noted_once_with_its_own_time() -> None:
         query(120, leader="8hq4z", term=3, won_ms=40_000),
         query(135, leader="8hq4z", term=3),
     )
-    assert timeline.leaders["nb"] == [Leader(START, POD + "2kx7p", 2), Leader(START + 80, POD + "8hq4z", 3)]
+    assert timeline.leaders["nb"] == [
+        LeaderTerm(START, POD + "2kx7p", 2),
+        LeaderTerm(START + 80, POD + "8hq4z", 3),
+    ]
 
 
 def test_a_database_without_a_leader_has_none_since_then() -> None:
@@ -80,9 +83,9 @@ def test_equal_lags_are_one_entry_and_gaps_stay_unknown() -> None:
         *(query(at) for at in range(0, 600, 15)), query(600, lag=7), query(615, lag=3), query(9000)
     )
     assert timeline.lags == [
-        Lag(START, START + 585, 0, ""),
-        Lag(START + 600, START + 615, 7, "n2"),
-        Lag(START + 9000, START + 9000, 0, ""),
+        LagPeriod(START, START + 585, 0, ""),
+        LagPeriod(START + 600, START + 615, 7, "n2"),
+        LagPeriod(START + 9000, START + 9000, 0, ""),
     ]
 
 
@@ -114,8 +117,8 @@ def test_without_a_file_the_history_lasts_as_long_as_the_process(file: Path) -> 
 def test_the_lines_on_a_screen() -> None:
     timeline = Timeline(
         START,
-        {"nb": [Leader(START - 900, POD + "2kx7p", 2), Leader(START + 1800, POD + "8hq4z", 3)]},
-        [Lag(START, START + 1000, 0, ""), Lag(START + 1800, START + 3600, 14, "worker2")],
+        {"nb": [LeaderTerm(START - 900, POD + "2kx7p", 2), LeaderTerm(START + 1800, POD + "8hq4z", 3)]},
+        [LagPeriod(START, START + 1000, 0, ""), LagPeriod(START + 1800, START + 3600, 14, "worker2")],
     )
     leader, lag = ("".join(text for text, _ in line) for line in timeline_lines(timeline, START + 3600, 80))
     assert (

@@ -23,7 +23,7 @@ from ko_tui.backend.follow.counts import addresses_of, server_ports
 from ko_tui.backend.follow.kernel import Kernel, KernelDrops, stale_mac, wrong_inside, wrong_settings
 from ko_tui.backend.follow.model import ANY_MAC, Cause, Followed, Loss, Mark, Place, cause
 from ko_tui.backend.follow.segments import is_stalled, missing_packets
-from ko_tui.backend.status.collect import collect
+from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.status.model import Health, UnreadyObject
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.next_hop import NoDestinationMac
@@ -104,7 +104,7 @@ def unknown_hop(result: TraceResult) -> str:
 def status_of(cluster: Connection, nodes: Collection[str]) -> Health:
     """Return Status of these nodes, an empty one when it cannot be read. It is read while packets are counted."""
     with suppress(KoError):
-        return cluster.answers.get(STATUS, lambda: collect(cluster, nodes=nodes, packets=True)).value
+        return cluster.answers.get(STATUS, lambda: collect_health(cluster, nodes=nodes, packets=True)).value
     return Health(time.time())
 
 

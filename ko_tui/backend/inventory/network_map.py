@@ -45,7 +45,7 @@ class Problem(Struct, frozen=True):
     serious: bool = True
 
 
-class Entry(Struct):
+class MapEntry(Struct):
     """One thing on the map. ``address`` is a CIDR or an IP address, ``ports`` the number of pods, VMs and nodes.
 
     ``sender`` is an endpoint behind it that a packet can be traced from, "" for none.
@@ -57,11 +57,11 @@ class Entry(Struct):
     ports: int | None = None
     details: tuple[str, ...] = ()
     problems: list[Problem] = field(default_factory=list)
-    entries: list[Entry] = field(default_factory=list)
+    entries: list[MapEntry] = field(default_factory=list)
     thing: ObjectRef | None = None
     sender: str = ""
 
-    def walk(self) -> Iterator[Entry]:
+    def walk(self) -> Iterator[MapEntry]:
         """Yield the entry and all below it."""
         yield self
         for entry in self.entries:
@@ -79,7 +79,7 @@ class Entry(Struct):
         return found
 
 
-def network_map(cluster: Connection, *, cancel: Cancel | None = None) -> list[Entry]:
+def network_map(cluster: Connection, *, cancel: Cancel | None = None) -> list[MapEntry]:
     """Return the VPCs, then the physical networks. Raises ClusterError kinds."""
     return _Map(cluster, cancel).entries()
 
@@ -134,17 +134,17 @@ class _Map:
     def _named(self, kind: str) -> dict[str, KubeObject]:
         return {thing.name: thing for thing in self._objects[kind]}
 
-    def entries(self) -> list[Entry]:
+    def entries(self) -> list[MapEntry]:
         """Return all entries of the first level."""
         vpcs = {vpc.name: self._vpc(vpc) for vpc in self._objects["Vpc"]}
-        subnets: list[tuple[str, Entry]] = []
+        subnets: list[tuple[str, MapEntry]] = []
         for subnet in self._objects["Subnet"]:
             name = str(subnet.spec.get("vpc") or DEFAULT_VPC)
-            vpc = vpcs.setdefault(name, Entry("vpc", name))
+            vpc = vpcs.setdefault(name, MapEntry("vpc", name))
             subnets.append((name, self._subnet(subnet)))
             vpc.entries.append(subnets[-1][1])
         for router, gateway in self._gateways():
-            vpcs.setdefault(router, Entry("vpc", router)).entries.append(gateway)
+            vpcs.setdefault(router, MapEntry("vpc", router)).entries.append(gateway)
         for name, vpc in vpcs.items():
             vpc.entries += self._nat_gateways(name)
             vpc.entries += self._peerings(name)
@@ -158,21 +158,21 @@ class _Map:
         ordered = sorted(vpcs.values(), key=lambda vpc: (vpc.name != DEFAULT_VPC, vpc.name))
         return [*ordered, *self._providers()]
 
-    def _entry(self, kind: str, thing: KubeObject, of: str, address: str = "", *details: str) -> Entry:
+    def _entry(self, kind: str, thing: KubeObject, of: str, address: str = "", *details: str) -> MapEntry:
         """Return the entry of an object, with what its status says is wrong."""
-        made = Entry(of, thing.name, address, details=details, thing=ObjectRef(kind, thing.name))
+        made = MapEntry(of, thing.name, address, details=details, thing=ObjectRef(kind, thing.name))
         if (reason := self._unready.get((kind, thing.name))) is not None:
             text = tr("{kind} is not ready: {reason}", kind=kind, reason=reason)
             made.problems.append(Problem(text if reason else tr("{kind} is not ready", kind=kind)))
         made.problems += self._wrong[kind, thing.name]
         return made
 
-    def _vpc(self, vpc: KubeObject) -> Entry:
+    def _vpc(self, vpc: KubeObject) -> MapEntry:
         return self._entry("Vpc", vpc, "vpc")
 
     # -- subnets --
 
-    def _subnet(self, subnet: KubeObject) -> Entry:
+    def _subnet(self, subnet: KubeObject) -> MapEntry:
         spec = subnet.spec
         details: list[str] = []
         if vlan := self._named("Vlan").get(str(spec.get("vlan") or "")):
@@ -207,7 +207,7 @@ class _Map:
 
     # -- gateways and NAT --
 
-    def _gateways(self) -> Iterator[tuple[str, Entry]]:
+    def _gateways(self) -> Iterator[tuple[str, MapEntry]]:
         """Yield the routers' gateways with the node where each is active, and their NAT rules."""
         columns = ("logical_port", "chassis", "mac", "options")
         where = ("type=chassisredirect",)
@@ -228,7 +228,9 @@ class _Map:
             words = " ".join(str(text) for text in many(row["mac"])).split()
             address = next((word.partition("/")[0] for word in words if "/" in word), "")
             active = tr("active on {node}", node=node) if node else tr("not active on any node")
-            made = Entry("gateway", external, address, details=(active,), thing=ObjectRef("Subnet", external))
+            made = MapEntry(
+                "gateway", external, address, details=(active,), thing=ObjectRef("Subnet", external)
+            )
             if not node:
                 made.problems.append(Problem(tr("No node hosts it: external connections fail")))
             made.problems += self._node_problems([node])
@@ -237,7 +239,7 @@ class _Map:
             )
             yield router, made
 
-    def _nat_gateways(self, vpc: str) -> Iterator[Entry]:
+    def _nat_gateways(self, vpc: str) -> Iterator[MapEntry]:
         """Yield the gateway pods of a VPC, with their NAT rules."""
         for gateway in self._objects["VpcNatGateway"]:
             if str(gateway.spec.get("vpc") or "") == vpc:
@@ -248,7 +250,7 @@ class _Map:
                 )
                 yield made
 
-    def _rules(self, kind: str, is_here: Any, vpc: str) -> Iterator[Entry]:
+    def _rules(self, kind: str, is_here: Any, vpc: str) -> Iterator[MapEntry]:
         """Yield the NAT rules of the EIPs for which ``is_here`` holds."""
         eips = {eip.name: eip for eip in self._objects[kind] if is_here(eip.spec)}
         used: set[str] = set()
@@ -263,7 +265,7 @@ class _Map:
             if idle.name not in used and idle.spec.get("type") in (None, "", "nat"):
                 yield self._entry(kind, idle, "nat", own_address(kind, idle), tr("EIP without a rule"))
 
-    def _rule(self, kind: str, rule: KubeObject, address: str) -> Entry:
+    def _rule(self, kind: str, rule: KubeObject, address: str) -> MapEntry:
         spec = rule.spec
         inside = next(iter(rule.values(FIELDS[kind].inner)), "?")
         pod = next((end for ends in self._senders.values() for end in ends if inside in end.ips), None)
@@ -288,12 +290,12 @@ class _Map:
         made.sender = pod.key if pod is not None else ""
         return made
 
-    def _peerings(self, name: str) -> Iterator[Entry]:
+    def _peerings(self, name: str) -> Iterator[MapEntry]:
         vpc = self._named("Vpc").get(name)
         for peering in (vpc.spec.get("vpcPeerings") if vpc is not None else None) or ():
             remote = str(peering.get("remoteVpc") or "")
             address = str(peering.get("localConnectIP") or "")
-            made = Entry("peering", remote, address, thing=ObjectRef("Vpc", name))
+            made = MapEntry("peering", remote, address, thing=ObjectRef("Vpc", name))
             other = self._named("Vpc").get(remote)
             back = (other.spec.get("vpcPeerings") if other is not None else None) or ()
             if other is None:
@@ -306,7 +308,7 @@ class _Map:
 
     # -- the physical networks --
 
-    def _providers(self) -> Iterator[Entry]:
+    def _providers(self) -> Iterator[MapEntry]:
         for provider in self._objects["ProviderNetwork"]:
             interface = str(provider.spec.get("defaultInterface") or "")
             ready = provider.status.get("readyNodes") or ()
@@ -343,7 +345,7 @@ def _tag(vlan: Mapping[str, Any]) -> str:
     return tr("VLAN {id} on {provider}", id=vlan["id"], provider=provider)
 
 
-def _note_overlaps(subnets: Sequence[tuple[str, Entry]], vpcs: Mapping[str, Entry]) -> None:
+def _note_overlaps(subnets: Sequence[tuple[str, MapEntry]], vpcs: Mapping[str, MapEntry]) -> None:
     """Note subnets with common addresses in one VPC, and VPCs with common addresses."""
     ranges = sorted(
         (int(net.network_address), int(net.broadcast_address), net.version, index)

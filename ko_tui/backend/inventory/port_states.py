@@ -25,7 +25,7 @@ from ko_tui.backend.cluster.unasked import unasked
 from ko_tui.backend.finding import PASSED, RANK, Finding, Report, Severity, make_finding
 from ko_tui.backend.reach.reachability import Reach, Reachability, place_of, senders
 from ko_tui.backend.source import PODS, Cancel
-from ko_tui.backend.status.collect import collect
+from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.status.components import scheduled_seconds
 from ko_tui.backend.status.dns_check import DnsCheck, keep_dns_check, last_dns_check
 from ko_tui.backend.status.model import Health
@@ -56,7 +56,7 @@ _GROUP = regex(r"[@$][A-Za-z_][\w.]*")
 ELSEWHERE = frozenset({"other_vpc", "not_balanced", "nic_sends"})  # why packets are not meant to arrive
 
 
-class Known(Struct):
+class NetworkFacts(Struct):
     """What the states are judged by. What is None was not read yet, or with ``complete`` could not be read."""
 
     bindings: PortBindings | None = None
@@ -78,7 +78,7 @@ class Known(Struct):
     read_at: dict[str, float] = {}  # "ports", "findings", "connections" -> when last confirmed, by clock.now
 
 
-def port_states(ends: Iterable[Endpoint], known: Known) -> dict[str, Finding]:
+def port_states(ends: Iterable[Endpoint], known: NetworkFacts) -> dict[str, Finding]:
     """Return the state of each endpoint with a network, by its key; none for those whose state is not known yet."""
     wrong = dict(_faults(known))
     bindings = known.bindings
@@ -109,7 +109,7 @@ def port_states(ends: Iterable[Endpoint], known: Known) -> dict[str, Finding]:
     return states
 
 
-def _state_without_faults(known: Known) -> Finding | None:
+def _state_without_faults(known: NetworkFacts) -> Finding | None:
     """Return the state of an endpoint for which no fault was found; None while the first reads are under way."""
     if known.is_past and known.bindings is not None:
         return make_finding("network.unrecorded")
@@ -121,20 +121,20 @@ def _state_without_faults(known: Known) -> Finding | None:
     return make_finding("network.well" if known.basis else "network.untraced")
 
 
-def _unrecorded_nodes(known: Known) -> set[str]:
+def _unrecorded_nodes(known: NetworkFacts) -> set[str]:
     """Return the nodes of a saved cluster whose answers are not in its file."""
     if not known.is_saved or known.health is None or known.bindings is None:
         return set()
     return {node.node for node in known.health.chassis if node.unreached}
 
 
-def aged(states: Mapping[str, Finding], age: str) -> dict[str, Finding]:
+def with_age(states: Mapping[str, Finding], age: str) -> dict[str, Finding]:
     """Return the states with ``age`` in place of "no known problem", which may not be true any more."""
     old = make_finding("connection.old", age=age)
     return {key: old if state.key == "network.well" else state for key, state in states.items()}
 
 
-def _without_port(end: Endpoint, known: Known) -> Finding:
+def _without_port(end: Endpoint, known: NetworkFacts) -> Finding:
     """Return the state of an endpoint whose port is not in the bindings: it may be newer than they are."""
     if known.is_past:
         return make_finding("network.port.absent")
@@ -142,7 +142,7 @@ def _without_port(end: Endpoint, known: Known) -> Finding:
     return make_finding("network.unread" if is_new else "network.port.missing")
 
 
-def _faults(known: Known) -> Iterator[tuple[tuple[str, str], Finding]]:
+def _faults(known: NetworkFacts) -> Iterator[tuple[tuple[str, str], Finding]]:
     """Yield what is wrong, with the kind and the name of what it concerns."""
     bindings = known.bindings or PortBindings({})
     health = known.health or Health(0.0)
@@ -160,7 +160,7 @@ def _faults(known: Known) -> Iterator[tuple[tuple[str, str], Finding]]:
 
 
 def read_ports(
-    cluster: Connection, known: Known, cancel: Cancel | None = None
+    cluster: Connection, known: NetworkFacts, cancel: Cancel | None = None
 ) -> Iterator[dict[str, Finding]]:
     """Read where the ports are bound, then what endpoints without a network lack; yield the states that have changed.
 
@@ -179,7 +179,7 @@ def read_ports(
     if before[0] is ends and before[1] is known.bindings and not known.lacking:
         return
     yield port_states(ends, known)
-    plain = port_states(ends, Known(known.bindings, is_past=known.is_past))
+    plain = port_states(ends, NetworkFacts(known.bindings, is_past=known.is_past))
     without = [end for end in ends if end.key in plain and plain[end.key].key in UNEXPLAINED]
     known.lacking = bool(without)
     steps = known.steps
@@ -189,7 +189,9 @@ def read_ports(
 
 
 @unasked()
-def _read_bindings(cluster: Connection, known: Known, ends: Sequence[Endpoint], *, large: bool) -> None:
+def _read_bindings(
+    cluster: Connection, known: NetworkFacts, ends: Sequence[Endpoint], *, large: bool
+) -> None:
     contents = simulator(cluster).value.southbound.database if is_followed(cluster) else None
     table = contents.table("Port_Binding") if contents is not None else None
     if table is not None and table is known.table:
@@ -223,12 +225,12 @@ def _steps(cluster: Connection, ends: Iterable[Endpoint]) -> Iterator[tuple[str,
 
 
 def read_findings(
-    cluster: Connection, known: Known, cancel: Cancel | None = None
+    cluster: Connection, known: NetworkFacts, cancel: Cancel | None = None
 ) -> Iterator[dict[str, Finding]]:
     """Read the findings of Status, which an earlier time does not have; yield the states."""
     if not cluster.is_past:
         with suppress(KoError):
-            ask = partial(collect, cluster, cancel=cancel)
+            ask = partial(collect_health, cluster, cancel=cancel)
             answer = cluster.answers.get("health", ask, max_age=HEALTH_AGE)
             known.health = answer.value
             known.read_at["findings"] = answer.taken_at
@@ -237,7 +239,7 @@ def read_findings(
 
 
 def read_connections(
-    cluster: Connection, known: Known, cancel: Cancel | None = None
+    cluster: Connection, known: NetworkFacts, cancel: Cancel | None = None
 ) -> Iterator[dict[str, Finding]]:
     """Trace who resolves names, then whom policies keep from others, if something has changed; yield the states.
 
@@ -257,7 +259,7 @@ def read_connections(
         yield port_states(known.ends, known)
 
 
-def _is_due(cluster: Connection, known: Known) -> bool:
+def _is_due(cluster: Connection, known: NetworkFacts) -> bool:
     count = len(known.bindings.ports) if known.bindings is not None else 0
     if not 0 < count <= MOST_PORTS or time.monotonic() < known.pause_until:
         return False
@@ -265,7 +267,7 @@ def _is_due(cluster: Connection, known: Known) -> bool:
 
 
 def _read_connections(
-    cluster: Connection, known: Known, cancel: Cancel | None
+    cluster: Connection, known: NetworkFacts, cancel: Cancel | None
 ) -> Iterator[dict[str, Finding]]:
     with unasked():
         flows = simulator(cluster, cancel=cancel)
@@ -357,7 +359,7 @@ def _blocked(
 
 def read_states(cluster: Connection, cancel: Cancel | None = None) -> dict[str, Finding]:
     """Return the state of each endpoint, judged by all that can be read."""
-    known = Known()
+    known = NetworkFacts()
     states = dict[str, Finding]()
     for read in (read_ports, read_findings, read_connections):
         *_, states = states, *read(cluster, known, cancel)
@@ -388,7 +390,7 @@ def explain_network(cluster: Connection, end: Endpoint, cancel: Cancel | None = 
     return report
 
 
-class Group(Struct, frozen=True):
+class PodGroup(Struct, frozen=True):
     """The pods of a workload, or of a namespace: how many, how many have a problem, and the worst state."""
 
     namespace: str
@@ -398,7 +400,7 @@ class Group(Struct, frozen=True):
     worst: Finding
 
 
-def groups_of(states: Iterable[tuple[Endpoint, Finding]], *, by_workload: bool) -> list[Group]:
+def group_pods(states: Iterable[tuple[Endpoint, Finding]], *, by_workload: bool) -> list[PodGroup]:
     """Return the groups of all endpoints but nodes, the worst first."""
     members = defaultdict[tuple[str, str], list[tuple[Endpoint, Finding]]](list)
     for end, state in states:
@@ -409,5 +411,5 @@ def groups_of(states: Iterable[tuple[Endpoint, Finding]], *, by_workload: bool) 
         pods = {end.name for end, _ in pairs if end.kind != "service"}  # one with several NICs counts once
         problems = {end.name for end, state in pairs if RANK[state.severity] <= RANK[Severity.WARNING]}
         worst = min((state for _, state in pairs), key=lambda state: RANK[state.severity])
-        groups.append(Group(*name, len(pods), len(problems), worst))
+        groups.append(PodGroup(*name, len(pods), len(problems), worst))
     return sorted(groups, key=lambda group: (RANK[group.worst.severity], group.namespace, group.workload))

@@ -60,7 +60,7 @@ from ko_tui.backend.source import (
     Resource,
     Source,
 )
-from ko_tui.backend.status.collect import collect
+from ko_tui.backend.status.collect import collect_health
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import tr
 from ko_tui.util.escaping import utc_time
@@ -208,7 +208,7 @@ class _Saver(Struct):
         return jobs
 
     def _save_health(self) -> None:
-        health = collect(self.inner, logs=self.with_logs, cancel=self.cancel)
+        health = collect_health(self.inner, logs=self.with_logs, cancel=self.cancel)
         for database, members in health.members.items():
             if silent := silent_members(members):
                 self.writer.failed.append(Failure(f"status of {SCHEMA[database]}", silent))

@@ -40,9 +40,16 @@ from ko_tui.backend.source import (
     advice_for_inconclusive,
     is_inconclusive,
 )
-from ko_tui.backend.status.components import History, components, leases, present, remember, scheduled_seconds
+from ko_tui.backend.status.components import (
+    HealthTrends,
+    cluster_now,
+    components,
+    leases,
+    remember,
+    scheduled_seconds,
+)
 from ko_tui.backend.status.custom_resources import missing_rows, read_objects
-from ko_tui.backend.status.findings import WAITING_LONG, find
+from ko_tui.backend.status.findings import WAITING_LONG, evaluate_health
 from ko_tui.backend.status.findings_databases import is_unknown
 from ko_tui.backend.status.model import (
     ChassisHealth,
@@ -92,7 +99,7 @@ LEADER_LABELS = ("ovn-nb-leader", "ovn-sb-leader", "ovn-northd-leader")
 
 
 @unasked()
-def collect(
+def collect_health(
     cluster: Connection,
     *,
     deep: bool = True,
@@ -164,15 +171,15 @@ def collect(
     health.blind = "chassis" in health.unread or any(not members or is_unknown(members) for members in both)
     health.commands = recorder.commands()
     health.put_in_order()
-    history = History()
+    history = HealthTrends()
     if nodes:
         health.keep(nodes, subnet)
     else:
-        history = cluster.answers.get("health-history", History, max_age=math.inf).value
+        history = cluster.answers.get("health-history", HealthTrends, max_age=math.inf).value
         health.timeline = remember(cluster, health) if cluster.live else None
     history.note(health)
     aimed = cluster.options.aimed_within
-    health.findings = [replace(f, next_step=aimed(f.next_step)) for f in find(health, history)]
+    health.findings = [replace(f, next_step=aimed(f.next_step)) for f in evaluate_health(health, history)]
     history.note_findings(len(health.findings))
     health.series = history.all_series()
     return health
@@ -257,7 +264,7 @@ def chassis(
         int(row["nb_cfg_timestamp"] or 0) for row in tables["Chassis_Private"] if row["nb_cfg"] == newest
     ]
     # For how long the first node has had the newest configuration; the column is in ms.
-    age = max(0.0, present(cluster) - min(applied) / 1000) if all(applied) and applied else 0.0
+    age = max(0.0, cluster_now(cluster) - min(applied) / 1000) if all(applied) and applied else 0.0
     chassis_states = []
     for name in names:
         node = answers.get(name, ChassisHealth(name, True))
@@ -477,7 +484,7 @@ def node_messages(cluster: Connection, node: str) -> list[LogMessage]:
 
     def read() -> list[LogMessage]:
         tail = ""
-        since = utc_time(present(cluster) - LOG_SECONDS)
+        since = utc_time(cluster_now(cluster) - LOG_SECONDS)
         with suppress(NotInSnapshot, PolicyRefusal):  # first: its time limit ends the wait for a silent node
             tail = cluster.run(cluster.ovs(node), _SWITCH_LOG, timeout=SECONDS).stdout
         lines = [LogLine(text, "ovs-vswitchd", text) for text in tail.splitlines()]
@@ -490,7 +497,7 @@ def node_messages(cluster: Connection, node: str) -> list[LogMessage]:
 def repeated_messages(cluster: Connection, nodes: Collection[str], cancel: Cancel | None) -> Iterator[Fault]:
     """Yield the critical messages that nodes logged repeatedly; unreadable logs are skipped."""
     names = nodes or [n.name for n in _nodes(cluster)]
-    lately = utc_time(present(cluster) - 600)
+    lately = utc_time(cluster_now(cluster) - 600)
     asked = names if len(names) <= NODES_ASKED else ()
     for node, found in ask_all(asked, lambda node: node_messages(cluster, node), cancel=cancel):
         for one in () if isinstance(found, KoError) else found:

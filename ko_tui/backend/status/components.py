@@ -19,8 +19,8 @@ from ko_tui.backend.cluster.pods import CENTRAL, OVS_LABELS, node_of, restarts, 
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.operations.rollout import rollout_of
 from ko_tui.backend.source import DAEMONSETS, DEPLOYMENTS, LEASES, Cancel, NotFound, Resource
-from ko_tui.backend.status.findings_databases import is_led, leads
-from ko_tui.backend.status.model import ComponentHealth, Health, Lag, Leader, LeaseHealth, Timeline
+from ko_tui.backend.status.findings_databases import has_leader, leads
+from ko_tui.backend.status.model import ComponentHealth, Health, LagPeriod, LeaderTerm, LeaseHealth, Timeline
 from ko_tui.i18n import tr
 from ko_tui.util.clock import now
 from ko_tui.util.files import locked, replace_file, state_path
@@ -112,7 +112,7 @@ def _goes_on(cluster: Connection, name: str, renewed: str, cancel: Cancel | None
     return False
 
 
-def present(cluster: Connection) -> float:
+def cluster_now(cluster: Connection) -> float:
     """Return the time by the API server's clock, in time.time() seconds; of a saved cluster when it was saved."""
     if cluster.live or not cluster.info.taken_at:
         return now() + cluster.source.clock_ahead
@@ -121,7 +121,7 @@ def present(cluster: Connection) -> float:
 
 def seconds_since(cluster: Connection, text: str) -> float:
     """Return the age of an RFC 3339 time in seconds."""
-    return max(0.0, present(cluster) - datetime.datetime.fromisoformat(text).timestamp())
+    return max(0.0, cluster_now(cluster) - datetime.datetime.fromisoformat(text).timestamp())
 
 
 def scheduled_seconds(cluster: Connection, pod: KubeObject) -> float:
@@ -132,7 +132,7 @@ def scheduled_seconds(cluster: Connection, pod: KubeObject) -> float:
     return seconds_since(cluster, str(since)) if since else 0.0
 
 
-class Change(Struct, frozen=True):
+class Trend(Struct, frozen=True):
     """A value at the first look that is remembered and at the last one, ``seconds`` apart; ``rises`` is at how many
     looks it was more than at the one before."""
 
@@ -142,7 +142,7 @@ class Change(Struct, frozen=True):
     rises: int = 0
 
 
-class History:
+class HealthTrends:
     """The last looks, oldest first. Names: ``mac_bindings``, ``logical_flows``, ``findings``, ``nb_term``, ``sb_term``,
     ``disconnections``, and ``openflow/NODE``."""
 
@@ -164,13 +164,13 @@ class History:
         """Return the known values, oldest first."""
         return tuple(values[name] for _, values in list(self._looks) if name in values)
 
-    def change(self, name: str) -> Change | None:
+    def change(self, name: str) -> Trend | None:
         """Return the change from the first look to the last; None with fewer than two."""
         known = [(at, values[name]) for at, values in list(self._looks) if name in values]
         if len(known) < 2:
             return None
         rises = sum(after > before for (_, before), (_, after) in itertools.pairwise(known))
-        return Change(known[0][1], known[-1][1], known[-1][0] - known[0][0], rises)
+        return Trend(known[0][1], known[-1][1], known[-1][0] - known[0][0], rises)
 
     def all_series(self) -> dict[str, tuple[float, ...]]:
         """Return the values by name."""
@@ -254,11 +254,11 @@ def extended(timeline: Timeline | None, health: Health) -> Timeline:
     leaders = dict(timeline.leaders)
     for database, members in health.members.items():
         before = leaders.get(database, ())
-        new = Leader(now, "", 0)
+        new = LeaderTerm(now, "", 0)
         if leader := next((m for m in members if leads(m)), None):
             won = leader.status.election_won_ms or 0
-            new = Leader(now - won / 1000, leader.pod, leader.status.term)
-        elif is_led(health, database):  # by one that did not respond
+            new = LeaderTerm(now - won / 1000, leader.pod, leader.status.term)
+        elif has_leader(health, database):  # by one that did not respond
             continue
         if not before or (before[-1].pod, before[-1].term) != (new.pod, new.term):
             before = [*before, new]
@@ -273,14 +273,14 @@ def extended(timeline: Timeline | None, health: Health) -> Timeline:
     return Timeline(max(timeline.began, now - DAY), leaders, lags)
 
 
-def _with_lag(lags: list[Lag], now: float, lag: int, node: str) -> list[Lag]:
+def _with_lag(lags: list[LagPeriod], now: float, lag: int, node: str) -> list[LagPeriod]:
     last = lags[-1] if lags else None
     if last is None or now - last.until > GAP:
-        return [*lags, Lag(now, now, lag, node)]
+        return [*lags, LagPeriod(now, now, lag, node)]
     until = max(now, last.until)
     if (last.lag, last.node) == (lag, node):
-        return [*lags[:-1], Lag(last.since, until, lag, node)]
+        return [*lags[:-1], LagPeriod(last.since, until, lag, node)]
     if now - last.since < STEP:
         worst = (lag, node) if lag > last.lag else (last.lag, last.node)
-        return [*lags[:-1], Lag(last.since, until, *worst)]
-    return [*lags, Lag(now, now, lag, node)]
+        return [*lags[:-1], LagPeriod(last.since, until, *worst)]
+    return [*lags, LagPeriod(now, now, lag, node)]

@@ -42,7 +42,7 @@ from ko_tui.backend.source import (
     Resource,
 )
 from ko_tui.backend.status.check_groups import CheckGroup, run_groups
-from ko_tui.backend.status.collect import collect, node_messages
+from ko_tui.backend.status.collect import collect_health, node_messages
 from ko_tui.backend.status.findings import passed
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import join, tr
@@ -51,7 +51,7 @@ from ko_tui.util.files import fill_manifests
 from ko_tui.util.regex import regex
 
 NAMESPACE = "kube-system"
-Scope = Literal["all", "node", "subnet", "IPPorts"]
+DiagnoseScope = Literal["all", "node", "subnet", "IPPorts"]
 _TITLES = {"node": tr("Diagnosis of node"), "subnet": tr("Diagnosis of subnet")}
 SERVICE_ACCOUNTS = Resource("", "v1", "serviceaccounts")
 CLUSTER_ROLES = Resource("rbac.authorization.k8s.io", "v1", "clusterroles", False)
@@ -61,7 +61,7 @@ _ERROR_LINE = regex(r"^E\d{4} ")  # klog: severity, then month and day
 
 def diagnose(
     cluster: Connection,
-    scope: Scope = "all",
+    scope: DiagnoseScope = "all",
     target: str = "",
     *,
     probes: bool = True,
@@ -93,7 +93,9 @@ def diagnose(
         take([subnet(find_subnet(cluster, target))])  # first: without the subnet nothing else is checked
 
     def status() -> list[Finding]:
-        health = collect(cluster, nodes=nodes, subnet=target if scope == "subnet" else "", cancel=cancel)
+        health = collect_health(
+            cluster, nodes=nodes, subnet=target if scope == "subnet" else "", cancel=cancel
+        )
         for node in health.chassis:
             if node.unreached:
                 silent.add(node.node, node.problem)
@@ -127,7 +129,7 @@ def diagnose(
     return report
 
 
-def find_nodes(cluster: Connection, scope: Scope, target: str) -> list[str]:
+def find_nodes(cluster: Connection, scope: DiagnoseScope, target: str) -> list[str]:
     """Return the names of all nodes, or that of the target. Raises UsageError."""
     names = [n.name for n in cluster.source.list(NODES).items]
     if scope != "node":
@@ -315,7 +317,7 @@ MOST_NODES = 50  # whose addresses go into one command line
 class ProbePlan(Struct, frozen=True):
     """What will be made. ``target`` is what a person types to agree; ``pinger`` the DaemonSet whose image is used."""
 
-    scope: Scope
+    scope: DiagnoseScope
     argument: str
     namespace: str
     image: str
@@ -346,7 +348,7 @@ class ProbePlan(Struct, frozen=True):
         return "\n".join(lines)
 
 
-def plan_probe(cluster: Connection, scope: Scope, argument: str = "") -> ProbePlan:
+def plan_probe(cluster: Connection, scope: DiagnoseScope, argument: str = "") -> ProbePlan:
     """Check what can be checked before. Raises UsageError when there is no such node, subnet or pinger."""
     if scope == "node":
         find_nodes(cluster, scope, argument)
@@ -385,7 +387,7 @@ def plan_probe(cluster: Connection, scope: Scope, argument: str = "") -> ProbePl
     )
 
 
-def diagnose_creating(
+def diagnose_with_probes(
     cluster: Connection,
     plan: ProbePlan,
     *,

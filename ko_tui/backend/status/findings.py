@@ -7,9 +7,9 @@ from collections.abc import Callable, Iterator, Sequence
 from ko_tui.backend.cluster.pods import CENTRAL, CONTROLLER, NO_OVS, SCHEMA
 from ko_tui.backend.finding import RANK, Finding, Severity, make_finding
 from ko_tui.backend.status import findings_databases as databases
-from ko_tui.backend.status.components import History
+from ko_tui.backend.status.components import HealthTrends
 from ko_tui.backend.status.custom_resources import custom_resources
-from ko_tui.backend.status.findings_databases import all_silent, is_led, lost_with_nodes, missed_members
+from ko_tui.backend.status.findings_databases import all_silent, has_leader, lost_with_nodes, missed_members
 from ko_tui.backend.status.model import CONNECTED, ChassisHealth, Fault, Health, listed
 from ko_tui.catalog import has_text
 from ko_tui.i18n import tr
@@ -25,7 +25,7 @@ GROWN_BY = {"mac_bindings": 1_000, "logical_flows": 10_000}  # ... when it is al
 ELECTIONS_MANY = 3
 
 
-def find(health: Health, history: History | None = None) -> list[Finding]:
+def evaluate_health(health: Health, history: HealthTrends | None = None) -> list[Finding]:
     """Return all findings, the most serious first; ``history`` includes the present state."""
     findings = [finding for rule in RULES for finding in rule(health)]
     if history is not None:
@@ -64,7 +64,7 @@ def passed(health: Health) -> Iterator[Finding]:
 
 
 def controllers(health: Health) -> Iterator[Finding]:
-    ill = any(finding.severity is Severity.CRITICAL for finding in databases.raft(health))
+    ill = any(finding.severity is Severity.CRITICAL for finding in databases.check_raft(health))
     healthy = "databases_healthy" if health.members and not ill else ""
     gone = [c.name for c in health.components if c.short and not c.available]  # that is told
     for lease in health.leases:
@@ -122,7 +122,7 @@ def _estimated(health: Health) -> str:
     return "estimated" if health.flows_estimated else ""
 
 
-def changes(health: Health, history: History) -> Iterator[Finding]:
+def changes(health: Health, history: HealthTrends) -> Iterator[Finding]:
     """Find what grew or changed since the first remembered look."""
     for name, least in GROWN_BY.items():
         grown = history.change(name)
@@ -202,7 +202,7 @@ def chassis(health: Health) -> Iterator[Finding]:
     ]
     answering = [c for c in health.chassis if not c.problem]
     cut_off = [(c.node, c.controller) for c in answering if c.controller not in ("", CONNECTED)]
-    if not is_led(health, "sb"):  # then nobody is connected to it, and that is told
+    if not has_leader(health, "sb"):  # then nobody is connected to it, and that is told
         cut_off = [(node, state) for node, state in cut_off if state.startswith(NOT_RUNNING)]
     down = all(state.startswith(NOT_RUNNING) for _, state in cut_off)
     hangs = all(state.endswith(HANGS) for _, state in cut_off)
@@ -358,7 +358,7 @@ def seen(nodes: Sequence[tuple[str, str]]) -> str:
 RULES: tuple[Callable[[Health], Iterator[Finding]], ...] = (
     databases.restore,
     databases.stopped,
-    databases.raft,
+    databases.check_raft,
     nodes,
     databases.labels,
     databases.northd,

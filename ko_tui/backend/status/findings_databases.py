@@ -46,7 +46,7 @@ def stopped(health: Health) -> Iterator[Finding]:
         yield make_finding("central.stopped", restoring, namespace=health.central_namespace)
 
 
-def raft(health: Health) -> Iterator[Finding]:
+def check_raft(health: Health) -> Iterator[Finding]:
     yield from _silent(health)
     yield from _no_leader(health)
     yield from _stale_members(health)
@@ -60,7 +60,7 @@ def raft(health: Health) -> Iterator[Finding]:
 
 
 def northd(health: Health) -> Iterator[Finding]:
-    led = bool(health.northd) and is_led(health, "nb") and is_led(health, "sb")  # else that is told
+    led = bool(health.northd) and has_leader(health, "nb") and has_leader(health, "sb")  # else that is told
     states = ", ".join(f"{n.pod} {n.state or n.problem or 'silent'}" for n in health.northd)
     active = [n for n in health.northd if n.state == "active"]
     paused = [n for n in health.northd if n.state == "paused"]
@@ -165,7 +165,7 @@ def _no_leader(health: Health) -> Iterator[Finding]:
     lost: dict[tuple[int, int], list[Database]] = {}
     for database, members in health.members.items():
         clustered = [m for m in members if m.status.kind == "clustered"]
-        if clustered and not is_led(health, database):
+        if clustered and not has_leader(health, database):
             size = max(len(m.status.servers) for m in clustered)
             lost.setdefault((len(clustered), size), []).append(database)
     for (answering, size), databases in lost.items():
@@ -236,7 +236,7 @@ def leads(member: Member) -> bool:
     return member.status.is_leader and member.status.status not in CUT_OFF
 
 
-def is_led(health: Health, database: Database) -> bool:
+def has_leader(health: Health, database: Database) -> bool:
     """Return whether a database accepts writes; True when that is not known."""
     members = health.members.get(database, [])
     return not members or is_unknown(members) or _seems_led(members)

@@ -155,7 +155,7 @@ class RestoreHealth(Struct, frozen=True):
     pods: tuple[str, ...] = ()
 
 
-class Leader(msgspec.Struct, frozen=True, array_like=True):
+class LeaderTerm(msgspec.Struct, frozen=True, array_like=True):
     """The leader of a database from ``since`` (time.time() seconds) on, in a Raft ``term``; no ``pod``: none led."""
 
     since: float
@@ -163,7 +163,7 @@ class Leader(msgspec.Struct, frozen=True, array_like=True):
     term: int
 
 
-class Lag(msgspec.Struct, frozen=True, array_like=True):
+class LagPeriod(msgspec.Struct, frozen=True, array_like=True):
     """The largest ``nb_cfg`` lag of all nodes from ``since`` to ``until``, and the node that has it; "" for none."""
 
     since: float
@@ -176,8 +176,8 @@ class Timeline(msgspec.Struct, frozen=True):
     """The history of one cluster, oldest first. ``began`` is its first query within the last day."""
 
     began: float
-    leaders: Mapping[Database, Sequence[Leader]] = {}
-    lags: Sequence[Lag] = ()
+    leaders: Mapping[Database, Sequence[LeaderTerm]] = {}
+    lags: Sequence[LagPeriod] = ()
 
     def to_json(self) -> dict[str, Any]:
         """Return it with UTC times."""

@@ -11,7 +11,7 @@ from ko_tui.backend.cluster.connection import Connection
 from ko_tui.backend.cluster.southbound import AHEAD_MB
 from ko_tui.backend.history.database_log import changes_since, present
 from ko_tui.backend.source import Cancel
-from ko_tui.backend.status.collect import collect
+from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.status.dns_check import DnsCheck, last_dns_check
 from ko_tui.backend.status.model import Health
 from ko_tui.ovn.explain.changes import ObjectChange
@@ -37,7 +37,7 @@ class RecentChanges(Struct, frozen=True):
 
 def read_overview(cluster: Connection, cancel: Cancel | None = None) -> Overview:
     """Return the state of a cluster, by the reads of ``status`` alone. Raises when the cluster is unreachable."""
-    health = None if cluster.is_past else collect(cluster, cancel=cancel)
+    health = None if cluster.is_past else collect_health(cluster, cancel=cancel)
     return Overview(present(cluster), health, last_dns_check(cluster))
 
 

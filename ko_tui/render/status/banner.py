@@ -12,7 +12,7 @@ from ko_tui.render.lines import UNICODE, cut, glyphs, padded, wrapped
 from ko_tui.render.status.signs import sign
 from ko_tui.util.escaping import one_line
 
-WORDS = {
+STATE_LABELS = {
     "ok": tr("HEALTHY"),
     "warning": tr("WARNING"),
     "critical": tr("CRITICAL"),
@@ -50,7 +50,7 @@ class Headline(NamedTuple):
 
 def banner_rows(headline: Headline, width: int, height: int) -> list[str]:
     """Return ``height`` rows of at most ``width`` cells."""
-    word = tr(WORDS[headline.state])
+    word = tr(STATE_LABELS[headline.state])
     title = _large(word, width) if height >= LARGE_HEIGHT else []
     title = title or [f"{sign(headline.state)[0]} {word}"]
     left = len(MARGIN) * 2 + cell_len(title[0]) + len(title) // 2 * 2

@@ -9,13 +9,14 @@ from typing import TYPE_CHECKING
 from rich.cells import cell_len
 
 from ko_tui.i18n import N_, plural, tr
-from ko_tui.render.lines import BLANK, Line, Piece, Tone, cut, glyphs, padded, section, wrapped
+from ko_tui.render.finding import finding_lines
+from ko_tui.render.lines import Line, Piece, Tone, cut, glyphs, padded, section, wrapped
+from ko_tui.render.sparkline import sparkline
 from ko_tui.util.escaping import one_line, visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.finding import Finding
     from ko_tui.backend.operations.members import Member
-    from ko_tui.backend.status.model import Health, Lag, Leader, NorthdHealth, Timeline
+    from ko_tui.backend.status.model import Health, LagPeriod, LeaderTerm, NorthdHealth, Timeline
 
 # -- Below the tables: what had no room in them, and what their columns mean --
 
@@ -29,36 +30,6 @@ COLUMNS = (
     (N_("FLOWS"), N_("OpenFlow flows in the node's br-int")),
 )
 _SEVERITIES = {"critical": N_("CRITICAL"), "warning": N_("WARNING"), "unknown": N_("UNKNOWN"), "info": "INFO"}
-
-
-def _severity(finding: Finding) -> str:
-    return tr(_SEVERITIES.get(finding.severity, finding.severity.upper()))
-
-
-def finding_parts(finding: Finding) -> list[tuple[str, str]]:
-    """Return the label and the text of each part that a finding has."""
-    parts = (
-        (tr("details"), finding.evidence),
-        (tr("effect"), finding.effect),
-        (tr("next"), finding.next_step),
-    )
-    return [(label, one_line(tr(text))) for label, text in parts if text]
-
-
-def finding_text(finding: Finding) -> str:
-    """A finding as text for somebody else, nothing folded: a command in it can be pasted."""
-    told = [tr("{label}: {text}", label=tr(label), text=text) for label, text in finding_parts(finding)]
-    head = f"{_severity(finding)} {one_line(tr(finding.title))}"
-    return "\n".join([head, *told]) + "\n"
-
-
-def finding_page(finding: Finding) -> list[Line]:
-    """Return a finding with a heading above each part, not folded."""
-    tone = _TONES.get(str(finding.severity), "warn")
-    lines: list[Line] = [[(_severity(finding), tone), (f" {one_line(tr(finding.title))}", "strong")]]
-    for name, text in finding_parts(finding):
-        lines += section(tr(name), [[(text, "")]])
-    return lines
 
 
 def heads(*columns: Column) -> str:
@@ -184,18 +155,6 @@ def _unread(words: str, width: int) -> list[Line]:
     return [[(f" {' ' if number else glyphs().unknown} {row}", "warn")] for number, row in enumerate(rows)]
 
 
-def finding_lines(finding: Finding, width: int, where: str = "") -> list[Line]:
-    """Return a finding after an empty line: severity, title and ``where``, what was seen, effect and next step."""
-    tone = _TONES.get(str(finding.severity), "warn")
-    severity = padded(_severity(finding), 9)
-    lines: list[Line] = [BLANK, [(f" {severity}", tone), (one_line(tr(finding.title) + where), "strong")]]
-    for name, text in finding_parts(finding):
-        for number, row in enumerate(wrapped(text, max(20, width - 20))):
-            label = padded("" if number else tr(name), 7)
-            lines.append([(f"          {label} ", "head" if name == "next" else "dim"), (row, "")])
-    return lines
-
-
 def _wrapped(text: str, width: int) -> list[str]:
     return wrapped(one_line(text), width)
 
@@ -278,7 +237,7 @@ def _member(member: Member | None, columns: Sequence[Column], agreed: bool) -> l
 
 def _summary(health: Health, width: int) -> Line:
     """Everything in a line, so that it is in sight however many findings there are."""
-    from ko_tui.backend.status.findings_databases import is_led
+    from ko_tui.backend.status.findings_databases import has_leader
 
     pieces: list[Piece] = []
 
@@ -295,7 +254,7 @@ def _summary(health: Health, width: int) -> Line:
         note = ""
         if leads != 1 and clustered:
             note = plural(leads, ", {count} leader", ", {count} leaders", none=", no leader")
-        if not leads and is_led(health, database):
+        if not leads and has_leader(health, database):
             note = tr(" reachable") if clustered or not alive else ""  # the leader is among the others
         add(database.upper(), f"{alive}/{len(members)}" + note, well)
     if health.northd:
@@ -304,7 +263,7 @@ def _summary(health: Health, width: int) -> Line:
         add(
             "northd",
             tr("not queried")
-            if not active and any(one.unreached for one in health.northd) and is_led(health, "sb")
+            if not active and any(one.unreached for one in health.northd) and has_leader(health, "sb")
             else tr("{active} active", active=active)
             + (tr(", {paused} paused", paused=paused) if paused else ""),
             active == 1 and not paused,
@@ -400,16 +359,6 @@ def _counts(health: Health) -> list[Line]:
     return section(tr(" COUNTS"), lines)
 
 
-def sparkline(values: Sequence[float], most: int = 30) -> str:
-    """Return the last ``most`` values as little bars that start at zero. A steady value has half the height."""
-    steps = glyphs().spark
-    recent = list(values)[-min(most, 30) :] if most > 1 else []
-    if len(recent) < 2:
-        return ""
-    top = max(*recent, 2 * min(recent)) or 1
-    return "".join(steps[int(max(0, value) / top * (len(steps) - 1))] for value in recent)
-
-
 # -- The history of the databases as bars: who led them since when, and how far the nodes were behind --
 
 
@@ -448,7 +397,7 @@ def timeline_lines(timeline: Timeline | None, now: float, width: int) -> list[Li
     ]
 
 
-def _since(leaders: Sequence[Leader], began: float, now: float) -> str:
+def _since(leaders: Sequence[LeaderTerm], began: float, now: float) -> str:
     last = leaders[-1]
     elections = sum(one.since > began for one in leaders if one.pod)
     name = short_name(last.pod)
@@ -460,7 +409,7 @@ def _since(leaders: Sequence[Leader], began: float, now: float) -> str:
     return tr(plural(elections, one, many, name=name, time=at))
 
 
-def _led(leaders: Sequence[Leader], began: float, now: float, room: int) -> str:
+def _led(leaders: Sequence[LeaderTerm], began: float, now: float, room: int) -> str:
     """Return a line with a mark at each election, and the names of the earlier leaders where there is room."""
     starts = [int(max(0.0, one.since - began) / (now - began) * (room - 1)) for one in leaders]
     bar = ""
@@ -472,7 +421,7 @@ def _led(leaders: Sequence[Leader], began: float, now: float, room: int) -> str:
     return bar
 
 
-def _worst(lags: Sequence[Lag], now: float) -> str:
+def _worst(lags: Sequence[LagPeriod], now: float) -> str:
     worst = max(lags, key=lambda one: one.lag)
     if not worst.lag:
         return "0"
@@ -481,7 +430,7 @@ def _worst(lags: Sequence[Lag], now: float) -> str:
     )
 
 
-def _behind(lags: Sequence[Lag], began: float, now: float, room: int) -> str:
+def _behind(lags: Sequence[LagPeriod], began: float, now: float, room: int) -> str:
     """Return little bars, blank where nobody asked. A lag of one or two is normal and stays low."""
     slots: list[int | None] = [None] * room
     for one in lags:

@@ -11,9 +11,10 @@ from rich.cells import cell_len
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.i18n import plural, tr
 from ko_tui.render.connectivity import NAMED, summary, told
+from ko_tui.render.finding import finding_parts
 from ko_tui.render.lines import BLANK, Line, Piece, named, padded, wrapped
 from ko_tui.render.status.banner import Headline
-from ko_tui.render.status.health import finding_parts, since
+from ko_tui.render.status.health import since
 from ko_tui.render.status.signs import RANKS, fitted, sign, worst
 from ko_tui.render.status.watch import HOUR, Watch
 from ko_tui.util.escaping import one_line
@@ -151,7 +152,7 @@ def _dns(dns: DnsCheck, age: str) -> Iterator[ListedProblem]:
     yield ListedProblem(check, command=f"trace {pods[0]} {dns.service} udp 53")
 
 
-def tests_check(results: Sequence[ConnectivityResult]) -> Finding:
+def network_tests_finding(results: Sequence[ConnectivityResult]) -> Finding:
     """Return the results of the network tests as one check."""
     severities = {False: Severity.WARNING, None: Severity.UNKNOWN, True: Severity.OK}
     severity = Severity(worst(severities[result.passed] for result in results))
@@ -164,7 +165,7 @@ def tests_check(results: Sequence[ConnectivityResult]) -> Finding:
     return Finding(severity, TESTS, title, " ".join(broken[:NAMED]))
 
 
-def failed_tests_check(error: KoError) -> Finding:
+def network_tests_error(error: KoError) -> Finding:
     """Return the check of network tests that could not be run."""
     title = tr("Network tests: {text}", text=error.what)
     return Finding(Severity.UNKNOWN, TESTS, title, next_step=error.next_step)

@@ -13,10 +13,11 @@ from typing import TYPE_CHECKING, NamedTuple
 from rich.cells import cell_len
 
 from ko_tui.backend.status.findings import NB_CFG_LAG
-from ko_tui.backend.status.findings_databases import is_led, is_unknown, leads
+from ko_tui.backend.status.findings_databases import has_leader, is_unknown, leads
 from ko_tui.i18n import plural, tr
 from ko_tui.render.lines import BLANK, Line, Piece, cut, glyphs, padded
-from ko_tui.render.status.health import DAY, counts, short_name, since, sparkline
+from ko_tui.render.sparkline import sparkline
+from ko_tui.render.status.health import DAY, counts, short_name, since
 from ko_tui.render.status.problems import DNS, EMPTY, TESTS, Assessment, clock, dns_state, empty_services
 from ko_tui.render.status.signs import RANKS, fitted, sign, signed, worst
 from ko_tui.util.escaping import one_line
@@ -101,7 +102,7 @@ def _database(health: Health, database: Database) -> Line:
     name = database.upper()
     if not members or is_unknown(members):
         return signed("unknown", tr("{name} unknown", name=name))
-    if not is_led(health, database):
+    if not has_leader(health, database):
         return signed("critical", tr("{name} no leader", name=name))
     leaders = [short_name(member.pod) for member in members if leads(member)]
     if len(leaders) > 1:

@@ -21,7 +21,7 @@ from ko_tui.render.drops import (
     since_text,
     top_rule,
 )
-from ko_tui.render.status.health import sparkline
+from ko_tui.render.sparkline import sparkline
 from ko_tui.screens.command_words import read_words
 from ko_tui.screens.links import flow_object
 from ko_tui.screens.table import DetailsScreen, Row, filter_command

@@ -11,7 +11,7 @@ from textual.widget import Widget
 
 from ko_tui.i18n import N_, plural, tr
 from ko_tui.render.lines import Line
-from ko_tui.render.network_map import Row, entry_key, map_rows, wrapped_rows
+from ko_tui.render.network_map import MapRow, entry_key, map_rows, wrapped_rows
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.table import filter_command
 from ko_tui.util.escaping import json_text
@@ -21,7 +21,7 @@ from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.search import Filter, read_filter
 
 if TYPE_CHECKING:
-    from ko_tui.backend.inventory.network_map import Entry
+    from ko_tui.backend.inventory.network_map import MapEntry
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
     from ko_tui.screens.links import ObjectLookup
@@ -36,12 +36,12 @@ class MapView(LineView):
     def __init__(self, *, id: str | None = None) -> None:
         super().__init__(id=id)
         self.empty = N_("Reading VPCs and subnets.")
-        self.entries: Sequence[Entry] = ()
+        self.entries: Sequence[MapEntry] = ()
         self.closed: set[str] = set()
-        self._rows: list[Row] = []
+        self._rows: list[MapRow] = []
         self._width = 0
 
-    def show(self, entries: Sequence[Entry]) -> None:
+    def show(self, entries: Sequence[MapEntry]) -> None:
         """Show another map. A large one begins with one line for each VPC."""
         if not self.entries and sum(1 for entry in entries for _ in entry.walk()) > MANY:
             self.closed = {entry_key(entry) for entry in entries}
@@ -60,7 +60,7 @@ class MapView(LineView):
         super().on_resize(event)
 
     @property
-    def current(self) -> Entry | None:
+    def current(self) -> MapEntry | None:
         return self._rows[self.cursor].entry if self.cursor < len(self._rows) else None
 
     @property
@@ -123,7 +123,7 @@ class MapScreen(BaseScreen):
 
     def __init__(self) -> None:
         super().__init__()
-        self.entries: list[Entry] = []
+        self.entries: list[MapEntry] = []
 
     def body(self) -> Iterable[Widget]:
         yield ListPanel(MapView(id="map"), title=tr("VPCs, subnets and physical networks"))
@@ -132,12 +132,12 @@ class MapScreen(BaseScreen):
     def map(self) -> MapView:
         return self.query_one(MapView)
 
-    def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> list[Entry]:
+    def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> list[MapEntry]:
         from ko_tui.backend.inventory.network_map import network_map
 
         return network_map(session, cancel=cancel)
 
-    def arrived(self, entries: list[Entry]) -> None:
+    def arrived(self, entries: list[MapEntry]) -> None:
         self.entries = entries
         self.map.show(entries)
         found = [p.serious for top in entries for entry in top.walk() for p in entry.problems]

@@ -18,12 +18,12 @@ from ko_tui.widgets.panel import ListPanel
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.endpoints import Endpoint
     from ko_tui.backend.finding import Finding
-    from ko_tui.backend.inventory.port_states import Group
+    from ko_tui.backend.inventory.port_states import PodGroup
 
 SECONDS = 1.0  # between two looks at the states
 
 
-class PodGroupsScreen(TableScreen["Group"]):
+class PodGroupsScreen(TableScreen["PodGroup"]):
     """The groups of the pods that the screen below shows, the worst first; Enter lists the pods of one."""
 
     mode = "pods"
@@ -43,7 +43,7 @@ class PodGroupsScreen(TableScreen["Group"]):
         self.by_workload = by_workload
 
     def body(self) -> Iterable[Widget]:
-        columns: list[Column[Group]] = [
+        columns: list[Column[PodGroup]] = [
             Column(N_("NAMESPACE"), lambda g: g.namespace, "dim", 11, 24),
             Column(N_("WORKLOAD"), lambda g: g.workload, "", 16, 52, middle=True),
             Column(N_("PODS"), lambda g: str(g.pods), "", 5, 6, right=True, key=lambda g: g.pods),
@@ -78,9 +78,9 @@ class PodGroupsScreen(TableScreen["Group"]):
         self.set_interval(SECONDS, self.load)
 
     def load(self, *, fresh: bool = False) -> None:
-        from ko_tui.backend.inventory.port_states import groups_of
+        from ko_tui.backend.inventory.port_states import group_pods
 
-        groups = groups_of(self._states(), by_workload=self.by_workload)
+        groups = group_pods(self._states(), by_workload=self.by_workload)
         if groups != self.table.rows:
             self.table.show(groups)
             self.had(tr("{count:,} items", count=len(groups)))
@@ -92,5 +92,5 @@ class PodGroupsScreen(TableScreen["Group"]):
         else:
             await self.app.pop_screen()
 
-    def open_row(self, row: Group) -> None:
+    def open_row(self, row: PodGroup) -> None:
         self.begin_visit("pods", f"/-n {shlex.quote(row.namespace)} {row.workload}".rstrip())

@@ -14,7 +14,7 @@ from ko_tui.widgets.bars import age_words
 
 if TYPE_CHECKING:
     from ko_tui.backend.finding import Finding
-    from ko_tui.backend.inventory.port_states import Known
+    from ko_tui.backend.inventory.port_states import NetworkFacts
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
 
@@ -29,7 +29,7 @@ class StateReader:
     def __init__(self, screen: WorkerScreen, show: Callable[[dict[str, Finding]], None]) -> None:
         self.screen = screen
         self.show = show
-        self.known: Known | None = None
+        self.known: NetworkFacts | None = None
         self.parts_read: set[str] = set()
         self._states: dict[str, Finding] = {}
         self._age = ""  # of the states that are shown; "" while they are current
@@ -43,7 +43,7 @@ class StateReader:
         def question(session: Session, cancel: Cancel) -> None:
             from ko_tui.backend.inventory import port_states
 
-            known = self.known = self.known or port_states.Known()
+            known = self.known = self.known or port_states.NetworkFacts()
             with short_switch_interval():
                 for states in getattr(port_states, f"read_{part}")(session, known, cancel):
                     self.screen.report_progress(cancel, states)
@@ -85,9 +85,9 @@ class StateReader:
             self._show()
 
     def _show(self) -> None:
-        from ko_tui.backend.inventory.port_states import aged
+        from ko_tui.backend.inventory.port_states import with_age
 
-        self.show(aged(self._states, self._age) if self._age else self._states)
+        self.show(with_age(self._states, self._age) if self._age else self._states)
 
     def facts(self) -> list[Piece]:
         """Return the age of old states, for the title line."""

@@ -91,7 +91,7 @@ def part_lines(part: str, endpoint: Endpoint, session: Session, _cancel: Cancel)
         from ko_tui.render.report import report_lines
 
         checks = pod_network(session, endpoint).checks
-        return report_lines(checks, UNFOLDED, well=True, in_order=True)
+        return report_lines(checks, UNFOLDED, show_passed=True, in_order=True)
     if part == "detail-backends":
         backends = policies.backends_of(session, endpoint)
         return related_lines(backends, N_("No backends: connections are refused."))

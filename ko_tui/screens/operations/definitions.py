@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.operations.perf import PerfRow, PerfSection
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
-    from ko_tui.backend.status.diagnose import Scope
+    from ko_tui.backend.status.diagnose import DiagnoseScope
 
 Needs = Literal["", "node", "subnet", "targets", "file", "member", "image"]
 
@@ -160,7 +160,7 @@ def _perf(session: Session, argument: str, *, kill_leaders: bool = False) -> Pro
     """Propose a measurement; ``argument`` is an image or "". With ``kill_leaders`` only the recovery is timed."""
     from ko_tui.backend.operations.perf import PARTS, cells, plan_perf, run_perf
     from ko_tui.render.lines import plain
-    from ko_tui.render.report import result_lines
+    from ko_tui.render.perf import result_lines
 
     parts = () if kill_leaders else tuple(PARTS)
     plan = plan_perf(session, image=argument, parts=parts, kill_leaders=kill_leaders)
@@ -175,14 +175,14 @@ def _perf(session: Session, argument: str, *, kill_leaders: bool = False) -> Pro
     return Proposal(plan.effect, plan.target, change)
 
 
-def _probe(session: Session, argument: str, *, scope: Scope = "all") -> Proposal:
+def _probe(session: Session, argument: str, *, scope: DiagnoseScope = "all") -> Proposal:
     """Propose a diagnosis with temporary objects in the cluster."""
-    from ko_tui.backend.status.diagnose import diagnose_creating, plan_probe
+    from ko_tui.backend.status.diagnose import diagnose_with_probes, plan_probe
 
     plan = plan_probe(session, scope, argument)
 
     def change(run: Run) -> Report | str:
-        return diagnose_creating(
+        return diagnose_with_probes(
             run.session, plan, on_checks=run.checks, on_text=run.words, cancel=run.cancel
         )
 

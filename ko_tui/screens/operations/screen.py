@@ -268,7 +268,7 @@ class OperationsScreen(TableScreen["Operation"]):
         lines: list[Line] = [
             [(visible(tr(row)), "strong")] for text in self.words for row in text.split("\n")
         ]
-        lines += report_lines(self.checks, view.size.width, well=self.well, keys=True)
+        lines += report_lines(self.checks, view.size.width, show_passed=self.well, keys=True)
         view.show_lines(lines or [[(tr("Working") + glyphs().ellipsis, "dim")]], stay=True, fold=True)
         if at_end and not self.checks:  # follow the steps, unless one has scrolled back
             view.lines_changed(cursor=view.line_count() - 1)

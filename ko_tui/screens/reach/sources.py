@@ -14,7 +14,7 @@ from ko_tui.i18n import N_, tr
 from ko_tui.render.columns import node_column
 from ko_tui.render.connectivity import path_reason, state, summary
 from ko_tui.render.lines import Piece
-from ko_tui.render.report import reach_groups, reach_reason, reach_state, reach_summary
+from ko_tui.render.reach import reach_groups, reach_reason, reach_state, reach_summary
 from ko_tui.screens.age import taken_below
 from ko_tui.screens.command_words import NO_WORDS, GivenWords
 from ko_tui.screens.links import object_of_endpoint

@@ -10,8 +10,9 @@ from textual.widget import Widget
 
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, plural, tr
+from ko_tui.render.finding import finding_page, finding_text
 from ko_tui.render.lines import plain
-from ko_tui.render.status.health import finding_page, finding_text, health_lines
+from ko_tui.render.status.health import health_lines
 from ko_tui.screens.age import is_old
 from ko_tui.screens.links import object_named_in
 from ko_tui.screens.status.board import CHECKING, Board
@@ -80,12 +81,12 @@ class StatusScreen(OverviewScreen):
             self.run_task("changes", _read_changes, self._changes_arrived)
 
     def _run_tests(self, session: Session, cancel: Cancel) -> Finding:
-        from ko_tui.render.status.problems import failed_tests_check, tests_check
+        from ko_tui.render.status.problems import network_tests_error, network_tests_finding
 
         try:
-            return tests_check(session.network_tests(self.ko.settings.network_tests, cancel=cancel))
+            return network_tests_finding(session.network_tests(self.ko.settings.network_tests, cancel=cancel))
         except KoError as error:
-            return failed_tests_check(error)
+            return network_tests_error(error)
 
     def _tests_arrived(self, check: Finding) -> None:
         self._tests = check

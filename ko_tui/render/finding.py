@@ -1,0 +1,63 @@
+"""Render one finding: its severity, title, evidence, effect and next step."""
+
+from __future__ import annotations
+
+from ko_tui.backend.finding import Finding, Severity
+from ko_tui.i18n import N_, tr
+from ko_tui.render.lines import BLANK, Line, Tone, padded, section, wrapped
+from ko_tui.util.escaping import one_line
+
+_LABELS = {
+    Severity.CRITICAL: N_("CRITICAL"),
+    Severity.WARNING: N_("WARNING"),
+    Severity.UNKNOWN: N_("UNKNOWN"),
+}
+_TONES: dict[Severity, Tone] = {Severity.CRITICAL: "bad", Severity.INFO: "accent"}
+
+
+def finding_parts(finding: Finding) -> list[tuple[str, str]]:
+    """Return the label and the text of the evidence, the effect and the next step, without those that are empty."""
+    parts = (
+        (tr("details"), finding.evidence),
+        (tr("effect"), finding.effect),
+        (tr("next"), finding.next_step),
+    )
+    return [(label, one_line(text)) for label, text in parts if text]
+
+
+def finding_lines(finding: Finding, width: int, location: str = "") -> list[Line]:
+    """Return an empty line and the finding, wrapped to ``width``. ``location`` is appended to the title."""
+    severity = padded(_severity_label(finding), 9)
+    title = one_line(finding.title + location)
+    lines: list[Line] = [BLANK, [(f" {severity}", _tone(finding)), (title, "strong")]]
+    parts = finding_parts(finding)
+    for number, (label, text) in enumerate(parts, 1):
+        is_next_step = bool(finding.next_step) and number == len(parts)
+        tone: Tone = "head" if is_next_step else "dim"
+        for index, row in enumerate(wrapped(text, max(20, width - 20))):
+            lines.append([(f"          {padded('' if index else label, 7)} ", tone), (row, "")])
+    return lines
+
+
+def finding_page(finding: Finding) -> list[Line]:
+    """Return the finding with a heading above each part, not wrapped."""
+    title = one_line(finding.title)
+    lines: list[Line] = [[(_severity_label(finding), _tone(finding)), (f" {title}", "strong")]]
+    for label, text in finding_parts(finding):
+        lines += section(label, [[(text, "")]])
+    return lines
+
+
+def finding_text(finding: Finding) -> str:
+    """Return the finding as plain text to copy. It is not wrapped, so that its commands can be pasted."""
+    heading = f"{_severity_label(finding)} {one_line(finding.title)}"
+    parts = [tr("{label}: {text}", label=label, text=text) for label, text in finding_parts(finding)]
+    return "\n".join([heading, *parts]) + "\n"
+
+
+def _severity_label(finding: Finding) -> str:
+    return tr(_LABELS.get(finding.severity, finding.severity.upper()))
+
+
+def _tone(finding: Finding) -> Tone:
+    return _TONES.get(finding.severity, "warn")

@@ -1,0 +1,69 @@
+"""Render the members of one OVN database as a table, so that their differences stand out."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from ko_tui.backend.cluster.pods import SCHEMA, Database
+from ko_tui.backend.operations.members import Member, missing_servers, silent_members
+from ko_tui.i18n import tr
+from ko_tui.render.lines import Line, table_lines, text_lines
+
+FULL_NAMES_WIDTH = 120  # names are shortened in a narrower terminal
+_HEADINGS = ("node", "pod", "id", "role", "term", "leader", "log", "behind", "storage", "state")
+
+
+def member_lines(database: Database, members: Sequence[Member], width: int) -> list[Line]:
+    """Return a table of the members for ``width`` columns, followed by their problems."""
+    unreached = silent_members(members)
+    title: Line = [(SCHEMA[database], "strong"), (f"  {unreached}" if unreached else "", "warn")]
+    rows = [_cells(member, full_names=width >= FULL_NAMES_WIDTH) for member in members]
+    table = table_lines([tr(heading) for heading in _HEADINGS], rows, gap=1)
+    return [title, *table, *text_lines(*_problems(members), tone="warn", indent="  ")]
+
+
+def _problems(members: Sequence[Member]) -> list[str]:
+    pods_by_problem: dict[str, list[str]] = {}
+    for member in members:
+        if not member.well:
+            problem = member.problem or tr(member.status.status or member.status.kind)
+            pods_by_problem.setdefault(problem, []).append(member.pod)
+    problems = [f"{', '.join(pods)}: {problem}" for problem, pods in pods_by_problem.items()]
+    # A server that seems to be missing may belong to a pod that was not reached.
+    if not any(member.unreached for member in members):
+        for nick, address in missing_servers(members).items():
+            problems.append(tr("server {nick} at {at} does not respond", nick=nick, at=address))
+    return problems
+
+
+def _cells(member: Member, *, full_names: bool) -> tuple[str, ...]:
+    status = member.status
+    return (
+        member.node if full_names else member.node[:18],
+        member.pod if full_names else f"…{member.pod[-5:]}",
+        status.nick,
+        _role(member),
+        str(status.term or ""),
+        status.leader_nick,
+        f"{status.log_first}-{status.log_next}" if status.log_next else "",
+        str(status.not_applied + status.not_committed) if status.kind == "clustered" else "",
+        member.storage,
+        _state(member),
+    )
+
+
+def _role(member: Member) -> str:
+    status = member.status
+    if status.role:
+        return status.role
+    if status.kind == "unknown cluster" and member.problem:
+        return "removed"
+    if member.unreached:
+        return "unknown"
+    return tr("no reply") if status.kind == "silent" else status.kind
+
+
+def _state(member: Member) -> str:
+    if member.well:
+        return tr("ok")
+    return "?" if member.unreached else tr("bad")

@@ -1,0 +1,77 @@
+"""Render which sources can connect to a destination: each source, and all of them grouped by reason."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING
+
+from ko_tui.i18n import tr
+from ko_tui.ovn.packet import split_port
+from ko_tui.render.lines import BLANK, Line, Piece, glyphs, with_unknown
+from ko_tui.util.escaping import visible
+
+if TYPE_CHECKING:
+    from ko_tui.backend.reach.reachability import Reach
+
+
+def reach_state(result: Reach) -> Piece:
+    """Return whether one source reaches the destination: yes, partly, no or unknown."""
+    signs = glyphs()
+    if result.reached:
+        return f"{signs.ok} {tr('yes')}", "good"
+    if result.reached is None:
+        return f"{signs.unknown} {tr('unknown')}", "warn"
+    if result.partly:
+        return f"{signs.warn} {tr('partly')}", "warn"
+    return f"{signs.bad} {tr('no')}", "bad"
+
+
+def reach_reason(result: Reach) -> str:
+    """Return why a source cannot connect, with the endpoints that it misses if it reaches others; "" if it can."""
+    if not result.missed or not result.partly:
+        return tr(result.why)
+    missed = [
+        tr("itself") if split_port(endpoint)[0] in result.source.ips else endpoint
+        for endpoint in result.missed
+    ]
+    return tr("not to {missed}: {why}", missed=", ".join(missed), why=result.why)
+
+
+def reach_summary(results: Sequence[Reach], *, brief: bool = False) -> str:
+    """Return how many sources can connect. With ``brief``, unknown results are mentioned only if all are unknown."""
+    reached = sum(result.reached is True for result in results)
+    unknown = sum(result.reached is None for result in results)
+    partly = sum(result.partly for result in results)
+    summary = tr("{count:,} of {total:,} can connect", count=reached, total=len(results))
+    if partly and not brief:
+        summary = tr("{text}, {count:,} partly", text=summary, count=partly)
+    if brief and unknown < len(results):
+        return summary
+    return with_unknown(summary, unknown, len(results))
+
+
+def reach_groups(results: Sequence[Reach]) -> list[list[Reach]]:
+    """Return the results in groups with the same state and reason."""
+    groups: dict[tuple[Piece, str], list[Reach]] = {}
+    for result in results:
+        groups.setdefault((reach_state(result), reach_reason(result)), []).append(result)
+    return list(groups.values())
+
+
+def reach_lines(results: Sequence[Reach], max_names: int) -> list[Line]:
+    """Return the summary, then each group with the names of up to ``max_names`` sources."""
+    all_reached = all(result.reached for result in results)
+    lines: list[Line] = [[(_sentence(reach_summary(results)), "good" if all_reached else "strong")]]
+    for group in reach_groups(results):
+        reason = visible(_sentence(reach_reason(group[0])))
+        names = ", ".join(result.source.short_key for result in group[:max_names])
+        omitted = len(group) - max_names
+        more = tr(" and {count} more (--all)", count=omitted) if omitted > 0 else ""
+        lines += [BLANK, [reach_state(group[0]), (f"  {len(group):,}  ", "strong"), (reason, "")]]
+        lines.append([(f"  {visible(names)}{more}", "")])
+    return lines
+
+
+def _sentence(text: str) -> str:
+    """Return a text that ends with a full stop."""
+    return text if not text or text.endswith((".", "。")) else tr("{text}.", text=text)
