@@ -6,13 +6,12 @@ import re
 import time
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import closing, contextmanager
-from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from ko_tui.cli.messages import agreed, note
 from ko_tui.errors import PolicyRefusal, UsageError
 from ko_tui.i18n import N_, current_language, tr
-from ko_tui.util.data_files import load_toml
+from ko_tui.queries import QUERIES
 from ko_tui.util.regex import regex
 
 if TYPE_CHECKING:
@@ -174,14 +173,17 @@ def opened(args: argparse.Namespace) -> Iterator[Session]:
     try:
         with interruptible(session):
             if getattr(args, "at", ""):
-                from ko_tui.backend.history.connection_history import session_at
-                from ko_tui.backend.history.database_log import both_pasts, present
-                from ko_tui.render.changes import clock_notes, moment_text
+                from ko_tui.backend.database_log.log import read_database_logs
+                from ko_tui.backend.database_log.times import cluster_time
+                from ko_tui.backend.history.past_state import cluster_at
+                from ko_tui.render.history import clock_notes, moment_text
 
-                with closing(session_at(session, args.at)) as earlier:
+                with closing(cluster_at(session, args.at)) as earlier:
                     text = N_("--at {time}: OVN databases of that time, Kubernetes objects of now")
-                    note(tr(text, time=moment_text(present(earlier), time.time())))
-                    for doubt in {text: None for past in both_pasts(earlier) for text in clock_notes(past)}:
+                    note(tr(text, time=moment_text(cluster_time(earlier), time.time())))
+                    for doubt in {
+                        text: None for past in read_database_logs(earlier) for text in clock_notes(past)
+                    }:
                         note(doubt)
                     yield earlier
             else:
@@ -224,10 +226,7 @@ def refuse_saved(args: argparse.Namespace, what: str) -> None:
         )
 
 
-WORDS: dict[str, tuple[str, str]] = {
-    word: (f"ko_tui.cli.{module}", summary)
-    for word, (module, summary) in load_toml(Path(__file__).with_name("words.toml")).items()
-}
+WORDS = {word: (command.query, command.summary) for word, command in QUERIES.items()}
 """The commands: word -> module and summary."""
 PASS_THROUGH = frozenset(word for word, (module, _) in WORDS.items() if module.endswith(".tool"))
 """Those that hand on all words that follow."""
@@ -250,9 +249,9 @@ NAMESPACED = frozenset(
 """Those that use ``-n``."""
 
 
-def note_unused_namespace(args: argparse.Namespace) -> None:
+def note_unused_namespace(args: argparse.Namespace, used: bool) -> None:
     """Print a note if ``-n`` was given to a command that covers the whole cluster."""
-    if args.namespace and args.word not in NAMESPACED:
+    if args.namespace and not used:
         note(
             tr(
                 "-n has no effect on {word}. To name the namespace of Kube-OVN, use --kube-ovn-namespace.",
