@@ -25,7 +25,7 @@ from ko_tui.backend.follow.counts import addresses_of, server_ports
 from ko_tui.backend.follow.kernel import Kernel, KernelDrops, stale_mac, wrong_inside, wrong_settings
 from ko_tui.backend.follow.model import ANY_MAC, CapturePoint, Cause, Loss, PacketId, PathCapture, cause
 from ko_tui.backend.follow.segments import is_stalled, missing_packets
-from ko_tui.backend.status.collect import collect
+from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.status.model import Health, UnreadyObject
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.next_hop import NoDestinationMac
@@ -106,7 +106,7 @@ def unknown_hop(result: TraceResult) -> str:
 def status_of(cluster: Cluster, nodes: Collection[str]) -> Health:
     """Return Status of these nodes, an empty one when it cannot be read. It is read while packets are counted."""
     with suppress(KoError):
-        return cluster.cache.get(STATUS, lambda: collect(cluster, nodes=nodes, packets=True)).value
+        return cluster.cache.get(STATUS, lambda: collect_health(cluster, nodes=nodes, packets=True)).value
     return Health(time.time())
 
 

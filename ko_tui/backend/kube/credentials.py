@@ -23,10 +23,7 @@ from typing import IO, Any
 
 from msgspec import Struct, field
 
-from ko_tui.backend.kube.kubeconfig import KubeconfigError
-from ko_tui.backend.kube.kubeconfig import ConfigEntry
-from ko_tui.backend.kube.kubeconfig import ContextConfig
-from ko_tui.backend.kube.kubeconfig import texts
+from ko_tui.backend.kube.kubeconfig import ConfigEntry, ContextConfig, KubeconfigError, texts
 from ko_tui.backend.source import UnauthorizedError
 from ko_tui.errors import reason_of, register_secrets
 from ko_tui.i18n import tr

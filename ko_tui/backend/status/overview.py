@@ -12,7 +12,7 @@ from ko_tui.backend.cluster.southbound import AHEAD_MB
 from ko_tui.backend.database_log.changes import changes_since
 from ko_tui.backend.database_log.times import cluster_time
 from ko_tui.backend.source import Cancel
-from ko_tui.backend.status.collect import collect
+from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.status.dns_check import DnsCheck, last_dns_check
 from ko_tui.backend.status.model import Health
 from ko_tui.ovn.explain.changes import ObjectChange
@@ -38,7 +38,7 @@ class RecentChanges(Struct, frozen=True):
 
 def read_overview(cluster: Cluster, cancel: Cancel | None = None) -> Overview:
     """Return the state of a cluster, by the reads of ``status`` alone. Raises when the cluster is unreachable."""
-    health = None if cluster.is_past else collect(cluster, cancel=cancel)
+    health = None if cluster.is_past else collect_health(cluster, cancel=cancel)
     return Overview(cluster_time(cluster), health, last_dns_check(cluster))
 
 
