@@ -4,9 +4,7 @@ from __future__ import annotations
 
 import shlex
 
-from ko_tui.backend.guard.rbac import (
-    SEPARATOR,
-)
+from ko_tui.backend.guard.expressions import SEPARATOR
 from tests.lab.api.admission import Admission
 from tests.unit.test_rbac import ALLOWED, OTHER, QUERY, READER, REFUSED, policies
 

@@ -11,7 +11,8 @@ from urllib.parse import parse_qsl
 import pytest
 import yaml
 
-from ko_tui.backend.guard.rbac import SEPARATOR, rbac_objects, read_only_lines
+from ko_tui.backend.guard.expressions import SEPARATOR, read_only_patterns
+from ko_tui.backend.guard.rbac import rbac_objects
 from ko_tui.backend.kube.client import open_live
 from ko_tui.backend.operations.env_check import env_check
 from ko_tui.backend.operations.logs import collect as collect_logs
@@ -72,7 +73,7 @@ def test_reading_works_and_stays_within_the_admission_policy(
         if request.user == "on-call" and request.path.endswith("/exec")
     ]
     assert len(ran) > 30 and len({program_name(words) for words in ran}) > 8
-    lines = [re.compile(line.expression) for line in read_only_lines()]
+    lines = [re.compile(line.expression) for line in read_only_patterns()]
     assert [w for w in ran if not any(e.search(SEPARATOR.join(w)) for e in lines)] == []
     forbidden = [r for r in running_lab.audit if r.user == "on-call" and r.code == 403]
     assert [(r.verb, r.path) for r in forbidden] == []

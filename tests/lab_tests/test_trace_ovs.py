@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.switch_ports import switch_ports
 from ko_tui.backend.diagnosis.endpoints import reason_key
-from ko_tui.backend.guard.rbac import SEPARATOR, read_only_lines
+from ko_tui.backend.guard.expressions import SEPARATOR, read_only_patterns
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.ofproto import NoDatapathTrace
@@ -162,7 +162,7 @@ def test_what_runs_passes_the_policy_that_a_cluster_can_enforce(session: Session
     counted = live_counts(session, result.datapath)
     runs = [*result.datapath.commands, *counted.runs]
     assert {run.tool for run in runs} == {"ovs-vsctl", "ovs-appctl", "ovs-ofctl"}
-    lines = [re.compile(line.expression) for line in read_only_lines()]
+    lines = [re.compile(line.expression) for line in read_only_patterns()]
     for run in runs:
         assert any(line.match(SEPARATOR.join(run.argv)) for line in lines), run.argv
 

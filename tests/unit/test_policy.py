@@ -11,7 +11,9 @@ from hypothesis import strategies as st
 
 from ko_tui.backend.capture.tcpdump import CaptureRequest
 from ko_tui.backend.follow.kernel import COUNTERS
-from ko_tui.backend.guard.check import TOOLS, check, check_argv, guard_for, tables
+from ko_tui.backend.guard import tables
+from ko_tui.backend.guard.check import check, check_argv, guard_for
+from ko_tui.backend.guard.checkers import CHECKERS
 from ko_tui.backend.guard.modes import ALLOW_WRITE, STRICT
 from ko_tui.backend.guard.tables import DROPPING, FIXED, find_fixed
 from ko_tui.errors import PolicyRefusal
@@ -427,10 +429,15 @@ def test_whatever_a_ctl_tool_may_run_is_a_chain_of_listed_commands(tool: str, wo
 
 
 @given(
-    st.sampled_from(sorted(TOOLS)),
+    st.sampled_from(sorted(CHECKERS)),
     st.lists(st.one_of(st.sampled_from(VOCABULARY), st.text(max_size=12)), max_size=6),
 )
 def test_no_argv_breaks_the_policy(tool: str, words: list[str]) -> None:
     for mode in ("read-only", "allow-write", "strict"):
         decision = check(tool, words, mode=mode, capture=True)  # type: ignore[arg-type]
         assert decision.allowed or "read-only" in decision.reason
+
+
+def test_a_refusal_for_every_mode_is_not_lifted_by_allow_write() -> None:
+    decision = check("ovsdb-tool", ["db-name", "not-a-database"], mode=ALLOW_WRITE)
+    assert not decision.allowed

@@ -16,22 +16,14 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from ko_tui.backend.guard.check import check_argv
-from ko_tui.backend.guard.rbac import (
-    PROFILES,
-    SEPARATOR,
-    Profile,
-    capture_line,
-    cel_string,
-    rbac_objects,
-    rbac_yaml,
-    read_only_lines,
-)
+from ko_tui.backend.guard.expressions import SEPARATOR, capture_pattern, read_only_patterns
+from ko_tui.backend.guard.rbac import PROFILES, Profile, cel_string, rbac_objects, rbac_yaml
 from ko_tui.cli import main
 from tests.lab.api.admission import Admission
 
 CORPUS = Path(__file__).parent.parent / "fixtures" / "policy"
-LINES = [re2.compile(line.expression) for line in read_only_lines()]
-CAPTURE = re2.compile(capture_line().expression)
+LINES = [re2.compile(line.expression) for line in read_only_patterns()]
+CAPTURE = re2.compile(capture_pattern().expression)
 
 
 def corpus(name: str) -> list[tuple[str, ...]]:

@@ -13,7 +13,7 @@ from operator import itemgetter
 from typing import Any
 
 from ko_tui.backend.cluster.saved_lflows import lflow_list
-from ko_tui.backend.guard.check import options_first
+from ko_tui.backend.guard.arguments import options_first
 from ko_tui.backend.guard.tables import OPTIONS
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr

@@ -8,7 +8,8 @@ from typing import TYPE_CHECKING, Literal
 
 from msgspec import Struct
 
-from ko_tui.backend.guard.check import Decision, check, options_anywhere
+from ko_tui.backend.guard.arguments import options_anywhere
+from ko_tui.backend.guard.check import Decision, check
 from ko_tui.backend.guard.modes import ALLOW_WRITE, READ_ONLY, Mode
 from ko_tui.backend.guard.tables import COMMANDS, OPTIONS
 from ko_tui.errors import PolicyRefusal, UsageError

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Unpack
 
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.cluster.tool_calls import ToolCall, appctl_target
-from ko_tui.backend.guard.check import RefusedError
+from ko_tui.backend.guard.arguments import RefusedError
 from ko_tui.backend.source import ExecError, ExecOptions, PodRef
 from ko_tui.i18n import tr
 from ko_tui.util.regex import regex

@@ -1,4 +1,4 @@
-"""Modes."""
+"""The modes of the guard: the default, ``--read-only-strict`` and ``--allow-write``."""
 
 from __future__ import annotations
 

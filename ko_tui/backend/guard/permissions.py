@@ -1,4 +1,4 @@
-"""Permissions."""
+"""The permissions of the current user, as the API server reports them."""
 
 from __future__ import annotations
 
@@ -19,11 +19,9 @@ from ko_tui.backend.source import (
 )
 from ko_tui.errors import KoError
 
-# -- The permissions of the current user, as the API server reports them --
-
 
 class Permission(Struct, frozen=True):
-    """One permission. ``feature`` is what needs it; ``needed`` is False when only writing actions use it."""
+    """A permission and the ``feature`` that uses it. ``needed`` is False if only actions that write use it."""
 
     feature: str
     verb: str
@@ -60,7 +58,7 @@ PERMISSIONS: tuple[Permission, ...] = (
 
 
 class PermissionCheck(Struct, frozen=True):
-    """Whether a permission is granted. ``allowed`` is None when that is unknown; ``problem`` is then the reason."""
+    """Whether a permission is granted. ``allowed`` is None if the check failed; ``problem`` is then the reason."""
 
     permission: Permission
     allowed: bool | None
@@ -68,17 +66,17 @@ class PermissionCheck(Struct, frozen=True):
 
 
 def check_permissions(source: Source, namespace: str) -> list[PermissionCheck]:
-    """Return the answer for each of PERMISSIONS, requested concurrently. An error becomes the answer's ``problem``."""
+    """Check all of PERMISSIONS concurrently. ``namespace`` is that of Kube-OVN."""
 
-    def ask(permission: Permission) -> PermissionCheck:
-        where = namespace if permission.in_namespace else ""
+    def check(permission: Permission) -> PermissionCheck:
+        scope = namespace if permission.in_namespace else ""
         try:
             allowed = source.may(
-                permission.verb, permission.resource, namespace=where, subresource=permission.subresource
+                permission.verb, permission.resource, namespace=scope, subresource=permission.subresource
             )
         except KoError as error:
             return PermissionCheck(permission, None, f"{error.title}: {error.what}")
         return PermissionCheck(permission, allowed)
 
     with ThreadPoolExecutor(8, thread_name_prefix="preflight") as pool:
-        return list(pool.map(ask, PERMISSIONS))
+        return list(pool.map(check, PERMISSIONS))
