@@ -12,8 +12,8 @@ import sys
 INTERRUPTED = frozenset(128 + number for number in (_signal.SIGHUP, _signal.SIGINT, _signal.SIGTERM))
 
 
-LAST_SECONDS = 15.0
-"""For threads that still clean up in the cluster; then the process ends whatever they wait for."""
+SHUTDOWN_SECONDS = 15.0
+"""How long threads may still clean up in the cluster before the process exits."""
 
 
 def _clean_python_path() -> bool:
@@ -47,16 +47,16 @@ def ignore_working_directory() -> None:
 def main() -> None:
     """Run the command line and end the process with its exit status."""
     ignore_working_directory()
-    from ko_tui.cli import main as run
+    from ko_tui.cli import main as run  # only now is the search path safe
 
     status = run()
-    if status not in INTERRUPTED:  # then a thread may wait for a lock that the interrupted code held
-        import threading
-
-        end = threading.Timer(LAST_SECONDS, os._exit, (status,))
-        end.daemon = True
-        end.start()
-        threading._shutdown()  # type: ignore[attr-defined]  # waits for threads, as Python does before it exits
+    threading = sys.modules.get("threading")  # not loaded: there are no threads
+    # After a signal, a thread may wait for a lock that the interrupted code held.
+    if threading and status not in INTERRUPTED:
+        deadline = threading.Timer(SHUTDOWN_SECONDS, os._exit, (status,))
+        deadline.daemon = True
+        deadline.start()
+        threading._shutdown()  # waits for threads, as Python does before it exits
     for stream in (sys.stdout, sys.stderr):
         try:
             stream.flush()

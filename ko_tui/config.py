@@ -1,4 +1,4 @@
-"""The configuration file: TOML in the XDG configuration directory. Each setting's comment is its documentation."""
+"""The configuration file: TOML in the XDG configuration directory. Each setting is annotated with its help."""
 
 from __future__ import annotations
 
@@ -17,11 +17,11 @@ ANSI = "ansi-dark"
 FEW_COLOURS = frozenset(
     {"linux", "vt100", "vt102", "vt220", "ansi", "dumb", "xterm", "screen", "rxvt", "cygwin"}
 )
-_KIND_WORDS = {bool: "true or false", int: "a number", str: "text in quotes", dict: "a table"}
+_TYPE_NAMES = {bool: "true or false", int: "a number", str: "text in quotes", dict: "a table"}
 
 
 class ConfigError(UsageError):
-    """The configuration file does not say what it must."""
+    """The configuration file is missing, unreadable or invalid."""
 
     title = N_("Invalid configuration file")
 
@@ -83,13 +83,13 @@ class Settings(SimpleNamespace):
 
 
 def config_path() -> Path:
-    """Return where the file is: KO_TUI_CONFIG, else in the XDG configuration directory."""
-    named = os.environ.get("KO_TUI_CONFIG")
-    return Path(named) if named else xdg_path("XDG_CONFIG_HOME", ".config") / "config.toml"
+    """Return the path of the file: KO_TUI_CONFIG, else in the XDG configuration directory."""
+    configured = os.environ.get("KO_TUI_CONFIG")
+    return Path(configured) if configured else xdg_path("XDG_CONFIG_HOME", ".config") / "config.toml"
 
 
 def load(path: Path | None = None) -> Settings:
-    """Return the settings of a file; without the default file the defaults. Raises BadConfig."""
+    """Return the settings in a file, or the defaults if there is no default file. Raises BadConfig."""
     chosen = path or config_path()
     try:
         text = chosen.read_text(encoding="utf-8")
@@ -103,7 +103,7 @@ def load(path: Path | None = None) -> Settings:
         raise ConfigError(
             tr("{chosen} cannot be read: {error}.", chosen=chosen, error=reason_of(error))
         ) from error
-    import tomllib  # a first paint without a file does not wait for it
+    import tomllib  # slow to import, and most users have no file
 
     try:
         values = check_nesting_depth(tomllib.loads(text))
@@ -116,70 +116,72 @@ def load(path: Path | None = None) -> Settings:
 
 
 def setting_docs() -> dict[str, tuple[str, list[str]]]:
-    """Return the words and the possible values of each setting."""
+    """Return the description and the possible values of each setting."""
     hints = get_type_hints(Settings, include_extras=True)
     metadata = {name: get_args(hint)[1:] for name, hint in hints.items()}
-    return {name: (words, " ".join(choices).split()) for name, (words, *choices) in metadata.items()}
+    return {name: (text, " ".join(choices).split()) for name, (text, *choices) in metadata.items()}
 
 
 def parse_settings(values: Mapping[str, Any], origin: str) -> Settings:
     """Return settings from plain values, each checked. Raises BadConfig that names ``origin`` and the setting."""
-    known = setting_docs()
-    settings = Settings()
+    docs = setting_docs()
     for name, value in values.items():
-        if name not in known:
+        if name not in docs:
             raise ConfigError(
                 tr("{origin}: unknown setting {name!r}.", origin=origin, name=name),
-                tr("The settings are {known}.", known=", ".join(known)),
+                tr("The settings are {known}.", known=", ".join(docs)),
             )
-        kind = type(getattr(settings, name))
-        if type(value) is not kind:
-            raise ConfigError(
-                tr(
-                    "{origin}: {name} must be {kind_words}, not {value!r}.",
-                    origin=origin,
-                    name=name,
-                    kind_words=_KIND_WORDS[kind],
-                    value=value,
-                )
+        _check_value(name, value, docs[name][1], origin)
+    return Settings(**values)
+
+
+def _check_value(name: str, value: Any, choices: list[str], origin: str) -> None:
+    """Raise ConfigError if a value is not valid for a setting."""
+    kind = type(getattr(Settings, name))
+    if type(value) is not kind:
+        raise ConfigError(
+            tr(
+                "{origin}: {name} must be {kind_words}, not {value!r}.",
+                origin=origin,
+                name=name,
+                kind_words=_TYPE_NAMES[kind],
+                value=value,
             )
-        choices = known[name][1]
-        if choices and value not in choices:
-            raise ConfigError(
-                tr("{origin}: {name} = {value!r} is not possible.", origin=origin, name=name, value=value),
-                tr("Choose from {choices}.", choices=", ".join(choices)),
-            )
-        if kind is int and value < 0:
-            raise ConfigError(tr("{origin}: {name} must not be negative.", origin=origin, name=name))
-        if kind is dict and not all(isinstance(v, str) for v in value.values()):
-            raise ConfigError(
-                tr("{origin}: every value in [{name}] must be text in quotes.", origin=origin, name=name)
-            )
-        setattr(settings, name, value)
-    return settings
+        )
+    if choices and value not in choices:
+        raise ConfigError(
+            tr("{origin}: {name} = {value!r} is not possible.", origin=origin, name=name, value=value),
+            tr("Choose from {choices}.", choices=", ".join(choices)),
+        )
+    if kind is int and value < 0:
+        raise ConfigError(tr("{origin}: {name} must not be negative.", origin=origin, name=name))
+    if kind is dict and not all(isinstance(item, str) for item in value.values()):
+        raise ConfigError(
+            tr("{origin}: every value in [{name}] must be text in quotes.", origin=origin, name=name)
+        )
 
 
 def format_settings(settings: Settings | None = None) -> str:
     """Return the configuration file for these settings (default: the defaults), each with its documentation."""
     current = settings or Settings()
     lines = [f"# Configuration of ko-tui: {config_path()}", ""]
-    for name, (words, choices) in setting_docs().items():
+    for name, (description, choices) in setting_docs().items():
         value = getattr(current, name)
-        lines.append(f"# {words}")
+        lines.append(f"# {description}")
         if choices:
             lines.append(f"# One of: {', '.join(choices)}")
         if isinstance(value, dict):
             lines.append(f"[{name}]")
-            lines += [f"{_text(key)} = {_text(keys)}" for key, keys in value.items()]
+            lines += [f"{_toml_string(key)} = {_toml_string(text)}" for key, text in value.items()]
         elif isinstance(value, str):
-            lines.append(f"{name} = {_text(value)}")
+            lines.append(f"{name} = {_toml_string(value)}")
         else:
             lines.append(f"{name} = {str(value).lower()}")
         lines.append("")
     return "\n".join(lines)
 
 
-def _text(value: str) -> str:
+def _toml_string(value: str) -> str:
     escaped = value.replace("\\", "\\\\").replace('"', '\\"')
     return f'"{escaped}"'
 

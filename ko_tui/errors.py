@@ -1,4 +1,4 @@
-"""Expected errors: each says what happened and what to do next."""
+"""Expected errors. Each has a description of what happened, and a next step."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from ko_tui.i18n import N_, Phrase, tr
 
 
 def reason_of(error: BaseException) -> str:
-    """Return why something failed, for a message: Python's words on types, keys and codecs do not help a user."""
+    """Return the reason for a failure, for a message. Python's messages on types, keys and codecs are replaced."""
     if isinstance(error, OSError) and error.strerror:
         return error.strerror.partition(" (_ssl.c")[0]
     if isinstance(error, UnicodeError):
@@ -20,7 +20,7 @@ def reason_of(error: BaseException) -> str:
 
 _secrets: set[str] = set()
 MIN_SECRET_LENGTH = 6
-"""Characters of a secret that is hidden: shorter ones are words of many texts."""
+"""Shorter secrets are not hidden, because they also occur in ordinary words."""
 
 
 def register_secrets(*texts: str) -> None:
@@ -29,19 +29,19 @@ def register_secrets(*texts: str) -> None:
 
 
 def hide_secrets(text: str) -> str:
-    """Return ``text`` with ``***`` for the person's own credentials, also in the values of a phrase."""
-    found = sorted((secret for secret in _secrets if secret in text), key=len, reverse=True)
-    if not found:
-        return text
-    if isinstance(text, Phrase) and text.values:
-        values = dict(text.values)
-        for name, shown in {name: str(value) for name, value in values.items()}.items():
-            if any(secret in shown for secret in found):
-                values[name] = hide_secrets(values[name] if isinstance(values[name], str) else shown)
-        return text.with_values(values)
-    for secret in found:
+    """Return ``text`` with ``***`` in place of every registered secret, also in the values of a phrase."""
+    secrets = sorted((secret for secret in _secrets if secret in text), key=len, reverse=True)
+    if secrets and isinstance(text, Phrase) and text.values:
+        return text.with_values({name: _hide_in_value(value) for name, value in text.values.items()})
+    for secret in secrets:
         text = text.replace(secret, "***")
     return text
+
+
+def _hide_in_value(value: object) -> object:
+    """Return a value of a phrase unchanged, or as a string if it contains a secret."""
+    text = value if isinstance(value, str) else str(value)
+    return hide_secrets(text) if any(secret in text for secret in _secrets) else value
 
 
 class KoError(Exception):
@@ -51,12 +51,12 @@ class KoError(Exception):
     ``next_step`` what the user can do about it; both may be templates, filled with ``values``:
     ``KoError("No node {node}.", node=name)``. ``exit_code`` is the status of the command line (2 usage, 3 cluster or
     exec failure).
-    Texts may hold hostile characters from the cluster: whoever shows them must not read them as markup.
+    The texts may contain hostile characters from the cluster, so they must never be read as markup.
     """
 
     title: str = N_("Error")
     exit_code: int = 3
-    reason: str = ""  # of an error that tells why a packet cannot arrive: a stable key, as of a trace
+    reason: str = ""  # a stable key, if the error is the reason why a packet cannot arrive
 
     def __init__(
         self,
@@ -84,7 +84,7 @@ class KoError(Exception):
 
 
 class UsageError(KoError):
-    """The request itself is wrong; no cluster was asked."""
+    """The request is invalid, whatever the state of the cluster."""
 
     title = N_("Invalid request")
     exit_code = 2
@@ -97,7 +97,7 @@ class NotConfirmed(UsageError):
 
 
 class PolicyRefusal(KoError):
-    """The read-only policy does not let this run. The message holds the words "read-only"."""
+    """The guard blocked a command. The message contains the words "read-only"."""
 
     title = N_("Blocked (read-only mode)")
     exit_code = 2
@@ -105,6 +105,6 @@ class PolicyRefusal(KoError):
 
 
 class ClusterError(KoError):
-    """The cluster, its API or a pod of it did not answer as needed."""
+    """The API server or a pod did not respond, or responded with an error."""
 
     title = N_("No response from the cluster")

@@ -1,4 +1,4 @@
-"""Reading the data files of the package: TOML, kept in the form that Python reads fastest."""
+"""Read the TOML files of the package, with a cache on disk."""
 
 from __future__ import annotations
 
@@ -13,23 +13,23 @@ from typing import Any
 def load_toml(path: Path) -> dict[str, Any]:
     """Return a TOML file of the package.
 
-    Its content is kept beside it in ``__pycache__``, as Python keeps compiled modules: parsing takes longer than all
-    else that a short command does.
+    The parsed content is cached in ``__pycache__``, as compiled modules are: parsing would take longer than the rest
+    of a short command.
     """
     status = path.stat()
     stamp = (status.st_mtime_ns, status.st_size)
-    kept = path.parent / "__pycache__" / f"{path.name}.{sys.implementation.cache_tag}"
+    cached = path.parent / "__pycache__" / f"{path.name}.{sys.implementation.cache_tag}"
     with suppress(OSError, ValueError, EOFError, TypeError):
-        found, content = marshal.loads(kept.read_bytes())
-        if found == stamp:
+        cached_stamp, content = marshal.loads(cached.read_bytes())
+        if cached_stamp == stamp:
             return dict(content)
-    import tomllib
+    import tomllib  # slow to import, and not needed with a cache
 
     content = tomllib.loads(path.read_text(encoding="utf-8"))
     if not sys.dont_write_bytecode:
         with suppress(OSError):
-            kept.parent.mkdir(exist_ok=True)
-            part = kept.with_name(f"{kept.name}.{os.getpid()}")
+            cached.parent.mkdir(exist_ok=True)
+            part = cached.with_name(f"{cached.name}.{os.getpid()}")
             part.write_bytes(marshal.dumps((stamp, content)))
-            part.replace(kept)
+            part.replace(cached)
     return content

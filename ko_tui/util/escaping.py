@@ -1,55 +1,59 @@
-"""Text from a cluster, safe for a terminal: control characters are shown, not obeyed."""
+"""Make text from a cluster safe for a terminal, by escaping its control characters."""
 
 from __future__ import annotations
 
+import json
 import time
 import unicodedata
+from collections.abc import Iterable
 from typing import TypeVar
 
 from ko_tui.i18n import english
 
 T = TypeVar("T")
+MAX_DEPTH = 100
 _KEEP = "\n\t"
 
 
 def visible(text: str) -> str:
-    """Control, bidirectional-override and unassigned characters become ``\\x1b``-like escapes."""
+    """Return text with control, bidirectional-override and unassigned characters as escapes such as ``\\x1b``."""
     if text.isascii() and text.isprintable():
         return text
-    return "".join(_shown(c) for c in text)
+    return "".join(_escape(c) for c in text)
 
 
 def one_line(text: str) -> str:
-    """The same on one line: line ends and tabs are shown as escapes too."""
+    """Return text as :func:`visible` does, with line ends and tabs escaped too."""
     if text.isprintable():
         return text
     return visible(text).replace("\n", "\\n").replace("\t", "\\t")
 
 
 def utc_time(seconds: float) -> str:
-    """Return a time.time() as JSON has it here: ``2026-12-22T02:53:52Z``."""
+    """Return a ``time.time()`` value in RFC 3339 form: ``2026-12-22T02:53:52Z``."""
     return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(seconds))
 
 
 def check_nesting_depth(value: T) -> T:
-    """Return what was read from a file. Raises RecursionError where it is nested deeper than 100."""
+    """Return a parsed value unchanged. Raises RecursionError if it is nested deeper than MAX_DEPTH."""
     level: list[object] = [value]
-    for _ in range(100):
+    for _ in range(MAX_DEPTH):
         level = [
-            part
-            for each in level
-            if isinstance(each, dict | list)
-            for part in (each.values() if isinstance(each, dict) else each)
+            child for parent in level for child in _children(parent)
         ]
         if not level:
             return value
     raise RecursionError
 
 
-def json_text(value: object, *, indent: int | None = None) -> str:
-    """Return ``value`` as JSON. Non-ASCII letters stay; characters that a terminal obeys are escaped, as U+009B."""
-    import json
+def _children(value: object) -> Iterable[object]:
+    if isinstance(value, dict):
+        return value.values()
+    return value if isinstance(value, list) else ()
 
+
+def json_text(value: object, *, indent: int | None = None) -> str:
+    """Return ``value`` as JSON. Non-ASCII letters stay; control characters, such as U+009B, are escaped."""
     text = json.dumps(_in_english(value), ensure_ascii=False, indent=indent)
     if text.isprintable():
         return text
@@ -57,7 +61,7 @@ def json_text(value: object, *, indent: int | None = None) -> str:
 
 
 def _in_english(value: object) -> object:
-    """Return a value of JSON with each phrase in English."""
+    """Return a JSON value with each phrase in English."""
     if isinstance(value, str):
         return english(value)
     if isinstance(value, dict):
@@ -65,7 +69,7 @@ def _in_english(value: object) -> object:
     return [_in_english(item) for item in value] if isinstance(value, list | tuple) else value
 
 
-def _shown(character: str) -> str:
+def _escape(character: str) -> str:
     if character in _KEEP or character.isprintable():
         return character
     if unicodedata.category(character) == "Zs":

@@ -1,4 +1,4 @@
-"""Files on this machine that are complete or absent, and readable by their owner only."""
+"""Local files: XDG paths, atomic writes, private folders and locks."""
 
 from __future__ import annotations
 
@@ -34,14 +34,14 @@ def own_program() -> list[str]:
 
 def state_path() -> Path:
     """Return the folder of ko-tui's state: ``$KO_TUI_STATE``, else the XDG one. It may not exist yet."""
-    named = os.environ.get("KO_TUI_STATE")
-    return Path(named) if named else xdg_path("XDG_STATE_HOME", ".local/state")
+    configured = os.environ.get("KO_TUI_STATE")
+    return Path(configured) if configured else xdg_path("XDG_STATE_HOME", ".local/state")
 
 
-def xdg_path(variable: str, usual: str) -> Path:
-    """Return ko-tui's folder in an XDG base directory; that of a relative path is ignored, as the standard wants it."""
+def xdg_path(variable: str, default: str) -> Path:
+    """Return ko-tui's folder in an XDG base directory. A relative path is ignored, as the standard requires."""
     given = os.environ.get(variable, "")
-    return (Path(given) if given.startswith("/") else Path.home() / usual) / "ko-tui"
+    return (Path(given) if given.startswith("/") else Path.home() / default) / "ko-tui"
 
 
 def check_free(
@@ -49,19 +49,19 @@ def check_free(
 ) -> None:
     """Check that ``path`` may be written: it is new, or a regular file and ``force`` is given. Raises UsageError.
 
-    A device or pipe would be replaced by a file of its name.
+    A device or pipe is refused, because writing would replace it with a file.
     """
-    exists = os.path.exists(path)  # noqa: PTH110  # False for a name that is too long: writing it tells that
+    exists = os.path.exists(path)  # noqa: PTH110  # Path.exists raises for a name that is too long
     if exists and not force:
-        raise UsageError(tr("{path} exists already."), advice, path=path)
+        raise UsageError(tr("{path} exists already.", path=path), tr(advice, path=path))
     if exists and not path.is_file():
         raise UsageError(tr("{path} is not a regular file.", path=path), tr("Choose another name."))
 
 
 def output_path(given: str, name: str | Path) -> Path:
-    """Return where to write: the file that is named, or ``name`` in a directory; "" is the present one.
+    """Return where to write: the file that is named, or ``name`` in a directory; "" is the current one.
 
-    Raises UsageError for a directory that is not there.
+    Raises UsageError for a directory that does not exist.
     """
     path = Path(given)
     if os.path.isdir(path):  # noqa: PTH112  # as above
@@ -88,7 +88,7 @@ class NewFile:
     """A file that is written beside ``path`` and takes its place with :meth:`finish`; until then the old file stays.
 
     The mode and owner of an old file are kept; a new one gets ``mode`` less the umask. A symbolic link stays one.
-    Used with ``with``; its methods raise OSError.
+    Use it as a context manager; its methods raise OSError.
     """
 
     def __init__(self, path: Path, *, mode: int = 0o600) -> None:
@@ -101,7 +101,7 @@ class NewFile:
             os.fchmod(self.out.fileno(), old.st_mode & 0o777)
 
     def finish(self, *, lasting: bool = True) -> None:
-        """Give the file its name; ``out`` can still be written. ``lasting`` syncs the content to the disk before."""
+        """Rename the file into place; ``out`` can still be written. ``lasting`` first syncs it to the disk."""
         self.out.flush()
         if lasting:
             os.fsync(self.out.fileno())  # some disks report only now that they are full
@@ -111,7 +111,7 @@ class NewFile:
         return self
 
     def __exit__(self, *_: object) -> None:
-        with contextlib.suppress(OSError):  # what could not be written was reported before
+        with contextlib.suppress(OSError):  # a failed write has raised already
             self.out.close()
         with contextlib.suppress(OSError):
             self.part.unlink()
@@ -134,30 +134,30 @@ def write_file(path: Path, content: bytes, *, mode: int = 0o666, lasting: bool =
 
 
 def replace_file(path: Path, content: bytes, *, lasting: bool = False) -> None:
-    """Write a file of ko-tui's own, with mode 0600, and create missing folders. Raises OSError."""
+    """Write a private file with mode 0600, and create missing folders. Raises OSError."""
     private_folder(path.parent)
     write_file(path, content, mode=0o600, lasting=lasting)
 
 
 @contextlib.contextmanager
 def locked(path: Path, *, wait: bool = False) -> Iterator[bool]:
-    """Lock ``path`` against other processes, through ``NAME.lock`` beside it; yields False when another has the lock.
+    """Lock ``path`` against other processes, through ``NAME.lock`` beside it; yield whether it was locked.
 
-    With ``wait`` it waits for the other one, LOCK_SECONDS at most: a stopped process must not stop this one too.
+    With ``wait`` it waits for at most LOCK_SECONDS, so that a suspended process cannot block this one.
     The kernel releases the lock when the process ends, however it ends. Raises OSError.
     """
     private_folder(path.parent)
     lock = os.open(path.with_suffix(".lock"), os.O_RDWR | os.O_CREAT, 0o600)
     try:
         deadline = time.monotonic() + (LOCK_SECONDS if wait else 0.0)
-        while not (free := _take(lock)) and time.monotonic() < deadline:
+        while not (is_locked := _try_lock(lock)) and time.monotonic() < deadline:
             time.sleep(0.002)
-        yield free
+        yield is_locked
     finally:
         os.close(lock)
 
 
-def _take(lock: int) -> bool:
+def _try_lock(lock: int) -> bool:
     try:
         fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:
@@ -166,13 +166,13 @@ def _take(lock: int) -> bool:
 
 
 def short_path(path: Path) -> str:
-    """Return a path as people write it: ``~`` for the home directory."""
+    """Return a path with ``~`` for the home directory."""
     home = Path.home()
     return f"~/{path.relative_to(home)}" if path.is_relative_to(home) else str(path)
 
 
 def has_journal() -> bool:
-    """Return whether any journal exists. Most starts end here, having imported nothing."""
+    """Return whether a journal of created objects or of a restore exists, without reading any."""
     for name in ("created", "restore"):
         with contextlib.suppress(OSError):
             if any(entry.suffix == ".json" for entry in (state_path() / name).iterdir()):
@@ -188,13 +188,13 @@ def writable(path: Path, next_step: str = N_("Free disk space or choose another 
     except OSError as error:
         reason = error.strerror or error
         raise UsageError(
-            tr("{path} cannot be written: {strerror}."), next_step, path=path, strerror=reason
+            tr("{path} cannot be written: {strerror}.", path=path, strerror=reason), tr(next_step, path=path)
         ) from error
 
 
 def fill_manifests(path: Path, **values: object) -> list[Any]:
     """Return the documents of a YAML file of the package, with each ``$name`` replaced by its value."""
-    from ko_tui.util.yaml_reader import read_yaml
+    from ko_tui.util.yaml_reader import read_yaml  # yaml is slow to import
 
     text = Template(path.read_text(encoding="utf-8"))
     return read_yaml(text.substitute({name: json.dumps(value) for name, value in values.items()}), path)

@@ -114,7 +114,7 @@ def test_it_ends_though_a_thread_waits_forever() -> None:
     waiting = (
         "import threading\n"
         "from ko_tui import __main__, cli\n"
-        "__main__.LAST_SECONDS = 0.1\n"
+        "__main__.SHUTDOWN_SECONDS = 0.1\n"
         "cli.main = lambda: threading.Thread(target=threading.Event().wait).start() or 1\n"
         "__main__.main()\n"
     )

@@ -1,10 +1,11 @@
-"""The options of a session. A module of its own, so that a refusal before any cluster imports nothing of one."""
+"""The options of a session. This module imports little, so that a refused command ends quickly."""
 
 from __future__ import annotations
 
 import os
 import re
 import shlex
+from collections.abc import Iterable
 from functools import partial
 from typing import TYPE_CHECKING, Literal
 
@@ -18,9 +19,9 @@ if TYPE_CHECKING:
 
 Mode = Literal["read-only", "strict", "allow-write"]
 _CENTRAL = regex(r"(?:(?!kubectl ).)*?\bovn-central\b")  # the rest of a command on ovn-central
-_BEGINS = regex(r"^(?:kubectl|ko-tui)(?= )")
-# "kubectl ko" and "ko-tui" alone are also spoken of in sentences.
-_NAMED = regex(
+_PROGRAM_AT_START = regex(r"^(?:kubectl|ko-tui)(?= )")
+# Commands within a sentence; "kubectl ko" and "ko-tui" alone are only names there.
+_PROGRAM_IN_SENTENCE = regex(
     r"\bkubectl(?= (?:delete|describe|edit|exec|get|label|logs|rollout|scale) )"
     r"|\bko-tui(?= (?:--allow-write|changes|diagnose|drops|env-check|fix|follow|[ns]b(?:ctl)?|reach|status"
     r"|tcpdump|trace|whois|why)\b)"
@@ -44,36 +45,35 @@ class SessionOptions(Struct, frozen=True):
     as_groups: tuple[str, ...] = ()
     as_uid: str = ""
     config: str = ""  # the configuration file, if not the default one
-    stays: bool = False  # a screen's: its southbound contents are kept current
+    stays: bool = False  # the session belongs to a screen, so its southbound contents are kept current
 
     def add_cluster_flags(self, line: str) -> str:
         """Return ``kubectl ...`` or ``ko-tui ...`` with the options that select this session's cluster and user."""
-        return _BEGINS.sub(self._with_cluster, line)
+        return _PROGRAM_AT_START.sub(self._with_cluster, line)
 
     def add_cluster_flags_in(self, sentence: str) -> str:
         """Return a sentence with these options in every command that it names."""
         if isinstance(sentence, Phrase):
-            return sentence.edited(partial(_NAMED.sub, self._with_cluster))
-        return _NAMED.sub(self._with_cluster, sentence)
+            return sentence.edited(partial(_PROGRAM_IN_SENTENCE.sub, self._with_cluster))
+        return _PROGRAM_IN_SENTENCE.sub(self._with_cluster, sentence)
 
     def _with_cluster(self, program: re.Match[str]) -> str:
         context = self.context
         central = self.central_context
         if central and program[0] == "kubectl" and _CENTRAL.match(program.string, program.end()):
             context = central
-        where = {
+        values = {
             "--kubeconfig": self.kubeconfig,
             "--context": context,
             "--as": self.as_user,
             "--as-uid": self.as_uid,
         }
-        words = [word for name, value in where.items() if value for word in (name, value)]
-        words += [word for group in self.as_groups for word in ("--as-group", group)]
+        words = _as_words([*values.items(), *(("--as-group", group) for group in self.as_groups)])
         if program[0] == "ko-tui":
-            words += self._own_options()
-        return " ".join([program[0], *([shlex.join(words)] if words else [])])
+            words += self._ko_tui_options()
+        return shlex.join([program[0], *words])
 
-    def _own_options(self) -> list[str]:
+    def _ko_tui_options(self) -> list[str]:
         """Return the options that select this session's cluster and that kubectl does not get."""
         values = {
             "--central-context": self.central_context,
@@ -81,10 +81,15 @@ class SessionOptions(Struct, frozen=True):
             "--namespace": self.namespace,
             "--snapshot": self.snapshot,
         }
-        words = [word for name, value in values.items() if value for word in (name, value)]
+        words = _as_words(values.items())
         if self.demo and not self.snapshot:
             words.append("--demo")
-        return words + [word for file in self.history for word in ("--history", file)]
+        return words + _as_words(("--history", file) for file in self.history)
+
+
+def _as_words(options: Iterable[tuple[str, str]]) -> list[str]:
+    """Return the name and the value of each option that has a value."""
+    return [word for name, value in options if value for word in (name, value)]
 
 
 def kube_ovn_namespace(args: argparse.Namespace) -> str:

@@ -18,7 +18,6 @@ from msgspec import Struct, field
 
 from ko_tui.errors import UsageError, reason_of
 from ko_tui.i18n import N_, tr
-from ko_tui.util.regex import compiled_later
 
 SERVICE_ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
 IN_CLUSTER = "in-cluster"
@@ -224,8 +223,7 @@ def _files(kubeconfig: str | None, env: Mapping[str, str]) -> list[Path]:
 
 
 def _read(path: Path) -> dict[str, Any] | None:
-    with compiled_later():
-        from ko_tui.util.yaml_reader import YAMLError, read_yaml
+    from ko_tui.util.yaml_reader import YAMLError, read_yaml  # yaml is slow to import
 
     try:
         text = path.read_text(encoding="utf-8")
