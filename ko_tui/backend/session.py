@@ -18,9 +18,9 @@ from ko_tui.backend.source import Cancel, Source
 if TYPE_CHECKING:
     from ko_tui.backend.flows.logical import DatapathInfo
     from ko_tui.backend.reach.connectivity import ConnectivityResult
-    from ko_tui.backend.trace.model import TracePlan, TraceResult, WayBack
+    from ko_tui.backend.trace.model import ReturnPath, TracePlan, TraceResult
     from ko_tui.backend.trace.ofproto_model import DatapathTrace
-    from ko_tui.backend.trace.request import TraceRequest, View
+    from ko_tui.backend.trace.request import OutputForm, TraceRequest
     from ko_tui.ovn.explain.model import ObjectRef
     from ko_tui.ovn.output.lflow_list import FlowStore
     from ko_tui.ovn.simulate.packet_state import Tracker
@@ -76,24 +76,26 @@ class Session(Cluster):
         return trace_datapath(self, result, cancel=cancel)
 
     def trace_reply(
-        self, result: TraceResult, *, views: tuple[View, ...] = (), cancel: Cancel | None = None
+        self, result: TraceResult, *, views: tuple[OutputForm, ...] = (), cancel: Cancel | None = None
     ) -> TraceResult:
         """Trace the reply of a delivered packet. Raises UsageError when there is none."""
-        from ko_tui.backend.trace.run import reply_request, trace_reply
+        from ko_tui.backend.trace.other_cluster import trace_reply_between
+        from ko_tui.backend.trace.return_path import reply_request
 
         if self.other is None or not any(part.cluster for part in result.parts):
             plan = self.plan(replace(reply_request(self, result), views=views))
             # Only ovn-trace prints views, and it takes the reply of any request as that of a known connection.
             return self.trace(plan, cancel=cancel, connections=None if views else result.connections)
-        return trace_reply(self, self.other, result, views=views, cancel=cancel)
+        return trace_reply_between(self, self.other, result, views=views, cancel=cancel)
 
-    def way_back(self, result: TraceResult, *, cancel: Cancel | None = None) -> WayBack | None:
+    def return_path(self, result: TraceResult, *, cancel: Cancel | None = None) -> ReturnPath | None:
         """Trace the reply of a delivered packet; return None where it cannot be judged."""
-        from ko_tui.backend.trace.run import trace_way_back, way_back_between
+        from ko_tui.backend.trace.other_cluster import trace_return_path_between
+        from ko_tui.backend.trace.return_path import trace_return_path
 
         if self.other is not None and any(part.cluster for part in result.parts):
-            return way_back_between(self, self.other, result, cancel=cancel)
-        return trace_way_back(self, result, cancel=cancel)
+            return trace_return_path_between(self, self.other, result, cancel=cancel)
+        return trace_return_path(self, result, cancel=cancel)
 
     def objects(self, uuids: Sequence[str], *, cancel: Cancel | None = None) -> dict[str, ObjectRef]:
         """Return the object behind each logical flow that has one, by the flow's UUID (first eight digits)."""

@@ -27,7 +27,7 @@ OPTIONS: Options = {
 
 
 def run(args: argparse.Namespace) -> int:
-    from ko_tui.backend.trace.lookup import find_destination
+    from ko_tui.backend.cluster.lookup import find_destination
     from ko_tui.backend.trace.request import check_request, parse_line
     from ko_tui.backend.what_if.repairs import find_repairs, repairs_json
     from ko_tui.cli.output import print_json, print_lines

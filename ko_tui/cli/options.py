@@ -263,7 +263,7 @@ def note_unused_namespace(args: argparse.Namespace, used: bool) -> None:
 def note_ping(session: Session, request: TraceRequest, end: Endpoint) -> None:
     """Tell that a ping is traced because no port was given, and how to give one: the first that ``end`` serves."""
     if request.any_protocol and end.kind != "service":
-        from ko_tui.backend.trace.lookup import allowed_ports, first_port
+        from ko_tui.backend.cluster.lookup import allowed_ports, first_port
 
         found = first_port(end, {}) or first_port(end, allowed_ports(session) if end.lsp else {})
         port = " ".join(map(str, found or ("tcp", 80)))

@@ -71,8 +71,8 @@ def _to_all(args: argparse.Namespace) -> int:
 
 
 def _to_one(args: argparse.Namespace) -> int:
+    from ko_tui.backend.cluster.lookup import find_destination
     from ko_tui.backend.reach.reachability import reach, reach_json
-    from ko_tui.backend.trace.lookup import find_destination
     from ko_tui.backend.trace.request import check_request, parse_words
     from ko_tui.cli.output import exit_status, print_result
     from ko_tui.render.reach import reach_lines

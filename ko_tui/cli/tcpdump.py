@@ -223,7 +223,7 @@ OPTIONS: Options = {
 
 
 def run(args: argparse.Namespace) -> int:
-    from ko_tui.backend.trace.lookup import find_endpoint
+    from ko_tui.backend.cluster.lookup import find_endpoint
 
     refuse_saved(args, "tcpdump")
     refuse_strict(args, "A capture reads the payload of packets")

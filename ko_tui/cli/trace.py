@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from ko_tui.backend.trace.request import SETTINGS, VIEWS
+from ko_tui.backend.trace.request import OUTPUT_FORMS, SETTINGS
 from ko_tui.cli.options import AT, CONTINUE_IN, Options, note_ping, opened
 from ko_tui.errors import ClusterError, KoError, UsageError
 from ko_tui.i18n import tr
@@ -19,9 +19,9 @@ from ko_tui.util.escaping import visible
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.connection import Cluster
     from ko_tui.backend.session import Session
-    from ko_tui.backend.trace.model import TracePlan, TraceResult, WayBack
+    from ko_tui.backend.trace.model import ReturnPath, TracePlan, TraceResult
     from ko_tui.backend.trace.ofproto_model import DatapathTrace
-    from ko_tui.backend.trace.request import Setting, TraceRequest
+    from ko_tui.backend.trace.request import PacketSetting, TraceRequest
 
 
 SUMMARY = """Trace a packet through OVN and explain every stage.
@@ -38,7 +38,7 @@ LATER = (
 """Modules that are imported while the cluster responds."""
 
 
-def _setting(setting: Setting) -> str:
+def _setting(setting: PacketSetting) -> str:
     """Return how the option of a packet's setting is written."""
     names = f"{setting.name} --{setting.option}" + (" --lb-dst" if setting.name == "backend" else "")
     value = f"{{{','.join(setting.choices)}}}" if setting.choices else "VALUE"
@@ -80,7 +80,9 @@ OPTIONS: Options = {
 
 def run(args: argparse.Namespace) -> int:
     offline = args.batch or args.microflow is not None
-    views = tuple(view for view in VIEWS if args.all or getattr(args, view))  # as ovn-trace prints them
+    views = tuple(
+        view for view in OUTPUT_FORMS if args.all or getattr(args, view)
+    )  # as ovn-trace prints them
     option = "all" if args.all else "".join(views[-1:])
     if views and (args.json or args.compare):
         raise UsageError(
@@ -170,17 +172,17 @@ def _by_nodes(datapath: DatapathTrace, result: TraceResult) -> DatapathTrace:
 
 def _decided(session: Session, result: TraceResult) -> tuple[Cluster, TraceResult]:
     """Return the last packet of a result: that of the reply where only this one is lost."""
-    back = result.way_back
+    back = result.return_path
     return session.places(back.result if back is not None and back.why else result)[-1]
 
 
-def _way_back(args: argparse.Namespace, session: Session, result: TraceResult) -> WayBack | None:
+def _way_back(args: argparse.Namespace, session: Session, result: TraceResult) -> ReturnPath | None:
     """Whether the answer comes back is looked at unasked where that takes little; an error there takes nothing away."""
 
     if args.reply or args.one_way or not result.is_cheap:
         return None
     try:
-        return session.way_back(result)
+        return session.return_path(result)
     except KoError:
         return None
 
@@ -243,12 +245,12 @@ def show(args: argparse.Namespace, session: Session, result: TraceResult) -> int
     elif args.json or args.format == "json":
         from ko_tui.backend.trace.to_json import trace_json
 
-        result = replace(result, way_back=_way_back(args, session, result))
+        result = replace(result, return_path=_way_back(args, session, result))
         made = trace_json(result, session.info, time.time())
         if args.why_not:
-            from ko_tui.backend.trace.local import replayed, why_not_json
+            from ko_tui.backend.trace.replay import replay_trace, why_not_json
 
-            with replayed(*_decided(session, result)) as replay:
+            with replay_trace(*_decided(session, result)) as replay:
                 made["why_not"] = why_not_json(replay)
         print_json(made)
     else:
@@ -276,7 +278,7 @@ def _print(args: argparse.Namespace, session: Session, result: TraceResult) -> T
     from ko_tui.render.trace.verdict import entry_point_lines, note_lines, return_path_piece, verdict_line
 
     explained = result.whole
-    result = replace(result, way_back=(back := _way_back(args, session, result)))
+    result = replace(result, return_path=(back := _way_back(args, session, result)))
     print_lines([verdict_line(explained, back), *([[return_path_piece(back)]] if back else [])])
     is_long = args.verbose or args.objects
     path = path_lines(explained, layout_width(), verbose=is_long)
@@ -290,9 +292,9 @@ def _print(args: argparse.Namespace, session: Session, result: TraceResult) -> T
         more = tr("-v also prints the {count} stages and the commands.", count=len(explained.stages))
         print_lines([[(more, "dim")]])
     if args.why_not:
-        from ko_tui.backend.trace.local import replayed
+        from ko_tui.backend.trace.replay import replay_trace
         from ko_tui.render.trace.why_not import why_not_lines
 
-        with replayed(*_decided(session, result)) as replay:
+        with replay_trace(*_decided(session, result)) as replay:
             print_lines([BLANK, *why_not_lines(replay)])
     return result

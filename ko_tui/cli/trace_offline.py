@@ -78,7 +78,8 @@ def _one(simulator: Simulator, args: argparse.Namespace, options: Options, north
     if made.failed:
         raise UsageError(made.text.strip(), tr("Write the packet as ovn-trace(8) takes it."))
 
-    from ko_tui.backend.trace.local import Replay, correction_notes, equal_priority_notes, why_not_json
+    from ko_tui.backend.trace.local import correction_notes, equal_priority_notes
+    from ko_tui.backend.trace.replay import Replay, why_not_json
     from ko_tui.cli.output import layout_width, print_result
     from ko_tui.ovn.explain.model import to_json
     from ko_tui.ovn.explain.trace import explain_trace

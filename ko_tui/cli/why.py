@@ -14,8 +14,8 @@ OPTIONS = {"pod": "NAMESPACE/POD, or NAMESPACE/POD@NETWORK for another NIC", "--
 
 
 def run(args: argparse.Namespace) -> int:
+    from ko_tui.backend.cluster.lookup import find_destination
     from ko_tui.backend.inventory.port_states import explain_network
-    from ko_tui.backend.trace.lookup import find_destination
     from ko_tui.cli.output import print_report
 
     with opened(args) as session, cancelled_by_signals("stopping") as cancel:

@@ -295,3 +295,12 @@ def _own_name(name: str, protocol: str) -> str:
     if protocol == "icmp6":
         return name.replace("icmp_", "icmpv6_")
     return name.replace("tp_", f"{protocol.removesuffix('6')}_")
+
+
+def is_address(text: str) -> bool:
+    """Return whether a text is an IP address, in brackets or not."""
+    try:
+        ipaddress.ip_address(text.strip("[]"))
+    except ValueError:
+        return False
+    return True

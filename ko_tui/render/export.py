@@ -62,7 +62,7 @@ def head_lines(result: TraceResult) -> list[str]:
     explained = result.whole
     said = " ".join(filter(None, verdict_sentences(explained)))
     decided = filter(None, (explained.cause, explained.decided))
-    back = (return_path_piece(result.way_back)[0],) if result.way_back is not None else ()
+    back = (return_path_piece(result.return_path)[0],) if result.return_path is not None else ()
     notes = (f"! {note}" for note in (*explained.notes, *result.differences))
     steps = (f"> {step}" for step in explained.next_steps if not (explained.why and "--why-not" in step))
     return [visible(line) for line in (result.plan.request.line(), said, *back, *decided, *notes, *steps)]

@@ -9,8 +9,8 @@ from rich.cells import cell_len
 
 from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.follow.segments import arrived_count
-from ko_tui.backend.trace.request import is_address
 from ko_tui.i18n import tr
+from ko_tui.ovn.packet import is_address
 from ko_tui.render.lines import BLANK, Line, Piece, glyphs, padded, spaced, text_lines, warnings
 from ko_tui.util.escaping import one_line, visible
 

@@ -205,7 +205,7 @@ class CaptureScreen(FormScreen):
         def question(session: Session, cancel: Cancel) -> list[str]:
             from ko_tui.backend.capture.merger import PacketMerger
             from ko_tui.backend.capture.tcpdump import CaptureRequest, capture, check_filter
-            from ko_tui.backend.trace.lookup import find_endpoint
+            from ko_tui.backend.cluster.lookup import find_endpoint
             from ko_tui.util.files import check_free
 
             if values["file"]:

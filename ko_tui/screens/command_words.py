@@ -6,9 +6,10 @@ import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from ko_tui.backend.trace.request import SETTINGS, is_address
+from ko_tui.backend.trace.request import SETTINGS
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
+from ko_tui.ovn.packet import is_address
 from ko_tui.util.regex import regex
 
 

@@ -10,8 +10,8 @@ from pathlib import Path
 from subprocess import DEVNULL, PIPE, STDOUT, Popen
 from typing import TYPE_CHECKING
 
+from ko_tui.backend.cluster.lookup import service_ports
 from ko_tui.backend.cluster.tool_calls import TOOLS
-from ko_tui.backend.trace.lookup import service_ports
 from ko_tui.catalog import read_texts
 from ko_tui.i18n import N_, current_language, tr
 from ko_tui.ovn.packet import TRANSPORTS

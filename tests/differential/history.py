@@ -47,7 +47,7 @@ def works(session: Session, copy: OvnCopy, request: TraceRequest) -> bool:
     now = cluster_with_databases(session, copy.databases())
     try:
         result = now.trace(now.plan(request))
-        back = now.way_back(result) if result.explained.arrives else None
+        back = now.return_path(result) if result.explained.arrives else None
         return result.whole.arrives and not (back and back.why)
     except KoError:
         return False

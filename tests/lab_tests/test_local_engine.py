@@ -13,8 +13,8 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.southbound import fetch_southbound
 from ko_tui.backend.session import Session, SessionOptions, open_session
-from ko_tui.backend.trace.local import borrowed, log_position, simulator
 from ko_tui.backend.trace.request import parse_line
+from ko_tui.backend.trace.simulator_cache import load_simulator, lock_simulator, log_position
 from ko_tui.cli import main
 from ko_tui.errors import PolicyRefusal
 from ko_tui.ovn.output.trace_model import Verdict
@@ -37,17 +37,17 @@ def test_contents_are_fetched_again_only_when_something_was_written(
 ) -> None:
     def twice() -> bool:
         before = log_position(session)
-        first = simulator(session, max_age=0.0).value
-        again = simulator(session, max_age=0.0).value
+        first = load_simulator(session, max_age=0.0).value
+        again = load_simulator(session, max_age=0.0).value
         assert before
         return first is again
 
     until(twice, what="a moment in which nothing is written")
-    with borrowed(session) as kept:
+    with lock_simulator(session) as kept:
         pass
     running_lab.cluster.nbctl("set", "Logical_Switch", "ovn-default", "other_config:vlan-passthru=true")
     try:
-        until(lambda: simulator(session, max_age=0.0).value is not kept, what="new contents")
+        until(lambda: load_simulator(session, max_age=0.0).value is not kept, what="new contents")
     finally:
         running_lab.cluster.nbctl("remove", "Logical_Switch", "ovn-default", "other_config", "vlan-passthru")
 
@@ -63,7 +63,7 @@ def test_a_session_that_stays_gets_what_is_written_and_nothing_else(running_lab:
         return session.trace(session.plan(request)).explained.verdict
 
     def same() -> bool:
-        mine = simulator(session, max_age=0.0).value.southbound.database
+        mine = load_simulator(session, max_age=0.0).value.southbound.database
         whole = fetch_southbound(session)
         return all(
             sorted(map(repr, mine.table(name).rows())) == sorted(map(repr, whole.table(name).rows()))
@@ -76,10 +76,10 @@ def test_a_session_that_stays_gets_what_is_written_and_nothing_else(running_lab:
         assert verdict() is Verdict.DELIVERED
         follower = session.southbound_follower
         assert follower is not None and follower.follows
-        first, asked = simulator(session).value, len(running_lab.audit)
+        first, asked = load_simulator(session).value, len(running_lab.audit)
         nbctl("--wait=sb", "acl-add", *acl, "drop")
         until(lambda: verdict() is Verdict.DROPPED, "the new ACL to be seen")
-        assert simulator(session).value is not first
+        assert load_simulator(session).value is not first
         nbctl("--wait=sb", "acl-del", *acl, "--", "set", "Logical_Switch", "ovn-default", vlan)
         until(lambda: verdict() is Verdict.DELIVERED, "the ACL to be gone")
         fetched = [r for r in running_lab.audit[asked:] if "command=backup" in r.query]
@@ -97,7 +97,7 @@ def test_a_follower_that_is_cut_off_is_begun_anew(running_lab: RunningLab) -> No
     options = SessionOptions(kubeconfig=str(running_lab.kubeconfig), context="admin", stays=True)
     session = open_session(options)
     try:
-        first = simulator(session).value
+        first = load_simulator(session).value
         follower = session.southbound_follower
         assert follower is not None
         (pid,) = monitors(running_lab)
@@ -106,7 +106,7 @@ def test_a_follower_that_is_cut_off_is_begun_anew(running_lab: RunningLab) -> No
         assert follower.take() is None
         running_lab.cluster.nbctl("--wait=sb", "set", "Logical_Switch", "ovn-default", "other_config:x=y")
         running_lab.cluster.nbctl("--wait=sb", "remove", "Logical_Switch", "ovn-default", "other_config", "x")
-        assert simulator(session, max_age=0.0).value is not first
+        assert load_simulator(session, max_age=0.0).value is not first
         again = session.southbound_follower
         assert again is not None and again is not follower and again.follows
     finally:
@@ -118,7 +118,7 @@ def test_strict_mode_and_single_traces_follow_nothing(running_lab: RunningLab) -
     for options in ({"stays": True, "mode": "strict"}, {"stays": False}):
         session = open_session(SessionOptions(str(running_lab.kubeconfig), "admin", **options))  # type: ignore[arg-type]
         with suppress(PolicyRefusal):
-            simulator(session)
+            load_simulator(session)
         assert session.southbound_follower is None
         session.close()
     assert not monitors(running_lab)

@@ -10,7 +10,7 @@ from ko_tui.backend import source as interface
 from ko_tui.backend.cluster import southbound
 from ko_tui.backend.cluster.southbound import read_ahead
 from ko_tui.backend.session import Session, SessionOptions, open_session
-from ko_tui.backend.trace import run as trace_module
+from ko_tui.backend.trace import ovn_trace
 from ko_tui.backend.trace.model import TraceFailed
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.cli import main
@@ -72,8 +72,8 @@ def test_one_cut_stream_is_asked_again(running_lab: RunningLab, session: Session
 def test_a_frozen_ovn_trace_is_ended(
     running_lab: RunningLab, session: Session, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(trace_module, "TRACE_SECONDS", 2)
-    monkeypatch.setattr(trace_module, "MARGIN", 3)
+    monkeypatch.setattr(ovn_trace, "TRACE_SECONDS", 2)
+    monkeypatch.setattr(ovn_trace, "MARGIN", 3)
     with (
         running_lab.faults.active("freeze_program", command="ovn-trace"),
         pytest.raises(KoError) as caught,

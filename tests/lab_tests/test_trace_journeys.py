@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.trace.request import parse_line
-from ko_tui.backend.trace.run import reply_request
+from ko_tui.backend.trace.return_path import reply_request
 from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.ovn.output.trace_model import Verdict
 from tests.lab.places import until
@@ -157,7 +157,7 @@ def test_the_reply_of_a_service_connection(session: Session) -> None:
     ],
 )
 def test_whether_the_answer_comes_back(session: Session, line: str, why: str | None) -> None:
-    found = session.way_back(session.trace(session.plan(parse_line(line))))
+    found = session.return_path(session.trace(session.plan(parse_line(line))))
     if why is None:
         assert found is None
     else:

@@ -55,7 +55,7 @@ def traced(session: Session, line: str) -> str:
         return error.what
     if there.explained.verdict is not Verdict.DELIVERED:
         return there.explained.headline
-    back = session.way_back(
+    back = session.return_path(
         there
     )  # None for a hairpin: its reply is told by learned flows, which ovn-trace lacks
     return back.why if back is not None else ""

@@ -172,7 +172,7 @@ def test_the_same_is_told(running_lab: RunningLab, name: str) -> None:
         session = open_session(options)
         try:
             result = session.trace(session.plan(parse_line(state.packet)))
-            back = session.way_back(result)
+            back = session.return_path(result)
             (one,) = reach(session, parse_words(["all", *words]), is_source=lambda end: end.key == source)
             followed = "\n".join(map(plain, follow_lines(follow(session, result, probe=True))))
         finally:

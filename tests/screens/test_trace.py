@@ -456,7 +456,7 @@ async def test_whether_the_answer_comes_back_is_told_unasked(running: Running) -
     async with running(open_session=open_demo) as driven:
         first = await driven.traced("default/client default/server icmp")
         await driven.sees("Delivered to default/server", "Return path OK.")
-        assert first.result.way_back is not None
+        assert first.result.return_path is not None
         await driven.press("b")
         await driven.until(lambda: driven.app.screen is not first, "the answer's own trace")
         await driven.sees("Delivered to default/client", "reply")
@@ -484,12 +484,12 @@ async def test_a_command_typed_into_a_field_is_one(running: Running) -> None:
 async def test_an_answer_belongs_to_the_trace_that_it_was_asked_for(running: Running) -> None:
     async with running(open_session=open_demo) as driven:
         screen = await driven.traced("default/client default/server icmp")
-        await driven.until(lambda: screen.result.way_back)
+        await driven.until(lambda: screen.result.return_path)
         asked = screen.result
         await driven.press("a")
         await driven.until(lambda: screen.result.explained is not asked.explained, "traced again")
-        await driven.until(lambda: screen.result.way_back, "its own answer")
-        assert screen.result.way_back is not asked.way_back
+        await driven.until(lambda: screen.result.return_path, "its own answer")
+        assert screen.result.return_path is not asked.return_path
 
 
 async def test_the_demo_leads_to_four_faults_in_few_keys_each(running: Running) -> None:

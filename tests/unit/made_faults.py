@@ -15,10 +15,10 @@ import yaml
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.copied_source import ChangedObjects, CopiedSource
 from ko_tui.backend.cluster.kinds import KINDS
+from ko_tui.backend.cluster.lookup import list_or_empty
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.source import ENDPOINT_SLICES, Resource
-from ko_tui.backend.trace.lookup import listed
 from ko_tui.backend.what_if.manifests import read_manifests
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.what_if.trial import prepare_change
@@ -102,7 +102,7 @@ def _changed(demo: Session, text: str) -> ChangedObjects:
     found: dict[tuple[Resource, str], KubeObject | None] = {}
     for item in yaml.safe_load(text) or ():
         new, kind = msgspec.convert(item, KubeObject), KINDS.get(item["kind"], ENDPOINT_SLICES)
-        old = next((each for each in listed(demo, kind) if each.key == new.key), new)
+        old = next((each for each in list_or_empty(demo, kind) if each.key == new.key), new)
         whole = msgspec.convert(overlaid(msgspec.to_builtins(old), item), KubeObject)
         found[kind, new.key] = None if item.get("deleted") else whole
     return found

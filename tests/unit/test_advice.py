@@ -7,7 +7,7 @@ from collections.abc import Iterator
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.diagnosis.cause import next_steps
+from ko_tui.backend.diagnosis.next_steps import next_steps
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.request import parse_line
@@ -65,10 +65,10 @@ def test_where_to_look_now(demo: Session, line: str, words: list[str]) -> None:
 
 def test_nobody_replies_to_all(demo: Session) -> None:
     group = traced(demo, "default/client 224.0.0.5 udp 99")
-    assert group.explained.arrives and demo.way_back(group) is None
+    assert group.explained.arrives and demo.return_path(group) is None
     request = traced(demo, "default/client 255.255.255.255 udp 67")
     assert request.explained.headline == "OVN does not answer DHCP requests of this port."
-    assert request.explained.verdict is Verdict.UNKNOWN and demo.way_back(request) is None
+    assert request.explained.verdict is Verdict.UNKNOWN and demo.return_path(request) is None
 
 
 def test_port_security_names_the_annotation_of_the_nic(demo: Session) -> None:

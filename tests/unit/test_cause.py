@@ -8,10 +8,10 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.diagnosis.cause import (
+from ko_tui.backend.diagnosis.cause import _with_endpoint
+from ko_tui.backend.diagnosis.policy_rules import (
     NAMESPACE_NAME,
     Peer,
-    _with_endpoint,
     denying_rule,
     failed_rule,
     group_rules,

@@ -7,13 +7,13 @@ from typing import Any, NoReturn
 
 import pytest
 
+from ko_tui.backend.cluster.lookup import find_endpoint
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.cluster.pods import ComponentNotFoundError, OvsNotReadyError
 from ko_tui.backend.finding import Severity
 from ko_tui.backend.flows.owners import flow_objects
 from ko_tui.backend.inventory import port_states
 from ko_tui.backend.status.pod_network import pod_network
-from ko_tui.backend.trace.lookup import find_endpoint
 from ko_tui.cli import main
 from ko_tui.errors import ClusterError
 from tests.changed_demo import changed_demo
@@ -97,7 +97,7 @@ def test_pods_whose_connections_cannot_be_traced_are_unknown(monkeypatch: pytest
     def fail(*_: object, **__: object) -> NoReturn:
         raise ClusterError("No answer.")
 
-    monkeypatch.setattr(port_states, "simulator", fail)
+    monkeypatch.setattr(port_states, "load_simulator", fail)
     states = port_states.read_states(changed_demo())
     assert states["prod/api-6b9f7"].key == "network.unread"
 

@@ -12,7 +12,7 @@ from ko_tui.backend.cluster.cache import TtlCache
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.source import PodRef, ProgramStartError
-from ko_tui.backend.trace.nat_gateway import rules_of
+from ko_tui.backend.trace.nat_gateway import read_nat_rules
 from ko_tui.ovn.output.nat_rules import Flow, read_rules, read_shared_rules, translating_rule
 from ko_tui.ovn.packet import split_port
 
@@ -103,7 +103,7 @@ def test_the_rules_of_a_gateway(shared: str) -> None:
 
     with ThreadPoolExecutor(2) as pool:
         cluster: Any = SimpleNamespace(live=True, pool=pool, run=run, cache=TtlCache())
-        rules = rules_of(cluster, KubeObject(Metadata(name="gateway")))
+        rules = read_nat_rules(cluster, KubeObject(Metadata(name="gateway")))
     own = len(read_rules(SAVED))
     assert len(rules) == (own + (shared == SHARED))
 

@@ -85,7 +85,7 @@ def test_a_pod_whose_gateway_has_changed_cannot_leave_its_subnet() -> None:
         "default/dhcp-pod uses gateway 10.17.0.1, but the gateway of subnet dhcp-net is 10.17.0.254."
     )
     answered = session.trace(session.plan(parse_line("default/client default/dhcp-pod tcp 80")))
-    back = session.way_back(answered)
+    back = session.return_path(answered)
     assert back is not None and back.why == caught.value.what, "it cannot reply either"
     found = {
         one.source.key: one for one in reach(session, parse_words(["all", "default/dhcp-pod", "tcp", "80"]))

@@ -7,10 +7,10 @@ import json
 import pytest
 from msgspec.structs import replace
 
+from ko_tui.backend.cluster.lookup import find_endpoint
 from ko_tui.backend.finding import PASSED
 from ko_tui.backend.inventory.port_states import explain_network
 from ko_tui.backend.status.pod_network import pod_network
-from ko_tui.backend.trace.lookup import find_endpoint
 from ko_tui.cli import main
 from ko_tui.ovn.explain.state.outputs import explain_state
 from tests.changed_demo import NO_NODE, Change, changed_demo

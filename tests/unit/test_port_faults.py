@@ -70,7 +70,7 @@ def test_no_packet_goes_by_a_port_without_a_node(port: str, line: str, owner: st
     assert result.explained.verdict is Verdict.DROPPED
     assert result.explained.headline == f"Dropped: port {owner} is not bound to any node."
     assert result.explained.hops[-1].name == port
-    assert result.explained.next_steps and session.way_back(result) is None
+    assert result.explained.next_steps and session.return_path(result) is None
     document = json.loads(json.dumps(trace_json(result, session.info, 0.0)))
     assert document["verdict"] == "dropped"
 
@@ -185,7 +185,7 @@ def test_whether_a_packet_reaches_an_address_of_two_ports_is_unknown(
     explained = result.explained
     owners = f"{address} is assigned to several ports: Pod default/server, Pod default/web-0"
     assert explained.verdict is Verdict.UNKNOWN and explained.headline.startswith(owners)
-    assert f"grep -w {address}" in explained.next_steps[0] and session.way_back(result) is None
+    assert f"grep -w {address}" in explained.next_steps[0] and session.return_path(result) is None
     source, *words = line.split()
     (one,) = reach(session, parse_words(["all", *words]), is_source=lambda end: end.key == source)
     assert (one.reached, one.why, one.key) == (None, explained.headline, "shared_address")

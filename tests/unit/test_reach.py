@@ -162,7 +162,7 @@ def test_a_gateway_may_translate_only_some(demo: Session, monkeypatch: pytest.Mo
     pod = demo.source.get(PODS, "default", "client")
     rules = [NatRule("POSTROUTING", {"-s": "10.16.0.0/28"}, "SNAT", ("203.0.113.9",))]
     monkeypatch.setattr(nat_gateway, "gateway_behind", lambda *_: ("VpcNatGateway", pod))
-    monkeypatch.setattr(nat_gateway, "rules_of", lambda *_: rules)
+    monkeypatch.setattr(nat_gateway, "read_nat_rules", lambda *_: rules)
     each = reached(demo, "8.8.8.8 icmp")
     assert (
         each["default/server"].key == "leaves" and "no SNAT rule for 10.16.0.20" in each["prod/api-6b9f7"].why

@@ -8,10 +8,10 @@ from typing import Any
 import msgspec
 import pytest
 
+from ko_tui.backend.cluster.lookup import NotTraceable
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.source import Resource
-from ko_tui.backend.trace.lookup import NotTraceable
 from ko_tui.backend.trace.request import parse_line
 
 EIP = "198.51.100.5"

@@ -13,7 +13,8 @@ from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.session import Session
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.request import parse_line, parse_words
-from ko_tui.backend.trace.run import reply_request, run_trace
+from ko_tui.backend.trace.return_path import reply_request
+from ko_tui.backend.trace.run import run_trace
 from ko_tui.cli import main
 from ko_tui.ovn.output.trace_model import Verdict
 from tests.changed_demo import changed_demo, demo_in_kernel
@@ -104,7 +105,7 @@ def test_the_reply_of_a_ping_is_an_echo_reply(
 ) -> None:
     result = traced(demo, f"default/client default/server icmp family={family}")
     assert request_type in result.plan.packet.microflow()
-    back = demo.way_back(result)
+    back = demo.return_path(result)
     assert back is not None and not back.why
     assert reply_type in back.result.plan.packet.microflow()
     assert reply_type in demo.plan(reply_request(demo, result)).packet.microflow()
@@ -113,7 +114,7 @@ def test_the_reply_of_a_ping_is_an_echo_reply(
 def test_a_reply_that_waits_for_a_next_hop_is_not_lost(demo: Session) -> None:
     """The router asks for the MAC address of the sender outside first."""
     result = traced(demo, "203.0.113.1 203.0.113.10 tcp 8080")
-    assert result.explained.verdict is Verdict.DELIVERED and demo.way_back(result) is None
+    assert result.explained.verdict is Verdict.DELIVERED and demo.return_path(result) is None
 
 
 def test_the_sender_as_its_own_endpoint_is_named(demo: Session) -> None:

@@ -9,9 +9,10 @@ import pytest
 from msgspec.structs import replace
 
 from ko_tui.backend.session import Session, SessionOptions, open_session
-from ko_tui.backend.trace.local import borrowed, replayed, why_not_json
 from ko_tui.backend.trace.model import TraceResult
+from ko_tui.backend.trace.replay import replay_trace, why_not_json
 from ko_tui.backend.trace.request import parse_line
+from ko_tui.backend.trace.simulator_cache import lock_simulator
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.ovn.simulate import Options
@@ -39,7 +40,7 @@ def traced(session: Session, choice: int) -> TraceResult:
     """The result of an ``ovn-trace`` that chose this endpoint of the Service."""
     plan = session.plan(parse_line("default/server svc/default/web tcp 80"))
     result, packet = session.trace(plan), plan.packet
-    with borrowed(session) as simulator:
+    with lock_simulator(session) as simulator:
         made = simulator.run(packet.datapath, packet.microflow(), Options(packet.ct, picks=(choice,)))
     return replace(result, plan=plan, explained=explain_trace(made.trace()))
 
@@ -47,20 +48,20 @@ def traced(session: Session, choice: int) -> TraceResult:
 def test_the_endpoint_that_was_traced_is_explained(session: Session) -> None:
     refused = traced(session, 1)
     assert refused.explained.verdict is Verdict.DROPPED
-    with replayed(session, refused) as replay:
+    with replay_trace(session, refused) as replay:
         said = "\n".join(map(plain, why_not_lines(replay)))
         assert "No rule of NetworkPolicy prod/np1 allows TCP 8080" in said
         assert why_not_json(replay)["drops"]
     allowed = traced(session, 0)
     assert allowed.explained.verdict is Verdict.DELIVERED
-    with replayed(session, allowed) as replay:
+    with replay_trace(session, allowed) as replay:
         assert [plain(line) for line in why_not_lines(replay)] == ["No flow drops this packet."]
 
 
 def test_a_drop_that_has_gone_since_is_told(session: Session) -> None:
     allowed = traced(session, 0)
     allowed.explained.verdict = Verdict.DROPPED
-    with replayed(session, allowed) as replay:
+    with replay_trace(session, allowed) as replay:
         (line,) = why_not_lines(replay)
     assert plain(line).startswith("The cluster has changed since the trace")
 
@@ -83,7 +84,7 @@ def test_a_packet_that_no_flow_drops(line: str, headline: str) -> None:
     demo = open_session(SessionOptions(demo=True))
     result = demo.trace(demo.plan(parse_line(line)))
     assert result.explained.headline == headline
-    with replayed(demo, result) as replay:
+    with replay_trace(demo, result) as replay:
         assert [plain(each) for each in why_not_lines(replay)] == ["No flow drops this packet."]
         assert plain(stage_why_not_lines(replay, "ls_out_apply_port_sec")[0]).endswith(headline)
     demo.close()

@@ -15,6 +15,7 @@ from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.chassis import bridge_mappings, in_userspace, node_names, tunnel_types
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.lookup import known_names, receiver
 from ko_tui.backend.cluster.node_state import (
     MAX_RECIRCULATIONS,
     allowed_recirculations,
@@ -25,7 +26,6 @@ from ko_tui.backend.cluster.node_state import (
 )
 from ko_tui.backend.cluster.port_bindings import MAX_AGE, PortBindings, port_bindings
 from ko_tui.backend.cluster.services import host_of, load_balancer_backends
-from ko_tui.backend.trace.lookup import known_names, receiver
 from ko_tui.backend.trace.model import TracePlan
 from ko_tui.catalog import text_for
 from ko_tui.errors import KoError

@@ -11,6 +11,7 @@ from ko_tui.backend.cluster.addresses import in_networks, parse_networks
 from ko_tui.backend.cluster.chassis import in_userspace
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.lookup import list_or_empty, receiver, service_ports
 from ko_tui.backend.cluster.node_state import device_to, lacks_ovn0
 from ko_tui.backend.cluster.pods import node_is_ready
 from ko_tui.backend.cluster.port_bindings import PortBindings
@@ -23,9 +24,7 @@ from ko_tui.backend.cluster.services import (
 from ko_tui.backend.diagnosis.bindings import diagnose_ports, faulty_node
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import NODES, SUBNETS
-from ko_tui.backend.trace.lookup import listed, receiver, service_ports
 from ko_tui.backend.trace.model import TracePlan
-from ko_tui.backend.trace.request import is_address
 from ko_tui.backend.views import DEFAULT_VPC
 from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
@@ -35,7 +34,7 @@ from ko_tui.ovn.explain.priorities import policy_purpose
 from ko_tui.ovn.explain.verdict import main_outcome, next_hop
 from ko_tui.ovn.output.trace_model import Stage, Trace, Verdict
 from ko_tui.ovn.ovsdb.rows import many
-from ko_tui.ovn.packet import IP_PROTOCOLS, PORT_PROTOCOLS, Protocol, split_port
+from ko_tui.ovn.packet import IP_PROTOCOLS, PORT_PROTOCOLS, Protocol, is_address, split_port
 
 BGP = "ovn.kubernetes.io/bgp"  # annotation of a subnet that routers outside know
 LOST_REPLY = "reply_lost"  # the reason key of a packet that arrives, and whose reply does not
@@ -334,7 +333,7 @@ def meant_for_node(explained: ExplainedTrace) -> bool:
 
 
 def _subnets(cluster: Cluster) -> Sequence[KubeObject]:
-    return cluster.cache.get("listed-subnets", lambda: listed(cluster, SUBNETS), max_age=10.0).value
+    return cluster.cache.get("listed-subnets", lambda: list_or_empty(cluster, SUBNETS), max_age=10.0).value
 
 
 def _node_has_route(cluster: Cluster, node: str, address: str) -> bool | None:

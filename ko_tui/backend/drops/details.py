@@ -8,7 +8,7 @@ from itertools import chain
 from msgspec import Struct
 
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.diagnosis.cause import rules_in_words
+from ko_tui.backend.diagnosis.policy_rules import describe_rules
 from ko_tui.backend.drops.counters import (
     ADDRESS_MATCH,
     KNOWN,
@@ -57,7 +57,7 @@ def drop_details(cluster: Cluster, cookie: str, owner: ObjectRef | None) -> Drop
         return DropDetails(flow, match)
     found = cluster.source.get(NETWORK_POLICIES, policy.namespace, policy.name)
     direction = "ingress" if stage.startswith("ls_out") else "egress"
-    rules = rules_in_words(found.spec.get(direction) or [], policy.namespace, direction)
+    rules = describe_rules(found.spec.get(direction) or [], policy.namespace, direction)
     return DropDetails(flow, match, tuple(rules), tuple(selected_pods(cluster, policy)))
 
 

@@ -19,7 +19,8 @@ from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.node_state import unresponsive_controllers, vswitchd_problem
 from ko_tui.backend.cluster.services import host_of
 from ko_tui.backend.cluster.switch_ports import BRIDGE, switch_ports
-from ko_tui.backend.diagnosis.cause import acl_match, gateway_node
+from ko_tui.backend.diagnosis.next_steps import gateway_node
+from ko_tui.backend.diagnosis.policy_rules import acl_match
 from ko_tui.backend.drops.counters import OWN, DropReport, RuleDrops, read_drop_counters
 from ko_tui.backend.follow.counts import addresses_of, server_ports
 from ko_tui.backend.follow.kernel import Kernel, KernelDrops, stale_mac, wrong_inside, wrong_settings
@@ -31,7 +32,8 @@ from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.next_hop import NoDestinationMac
 from ko_tui.backend.trace.ofproto import trace_datapath
 from ko_tui.backend.trace.plan import make_plan
-from ko_tui.backend.trace.run import run_trace, trace_way_back
+from ko_tui.backend.trace.return_path import trace_return_path
+from ko_tui.backend.trace.run import run_trace
 from ko_tui.errors import KoError
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.explain.verdict import main_outcome, next_hop
@@ -278,7 +280,7 @@ class _Leg(Struct, frozen=True):
         """Return why OVN takes replies elsewhere, such as a route; None when it does not."""
         with suppress(KoError):
             one = replace(self.way.result, explained=replace(self.way.result.explained, endpoints={}))
-            back = trace_way_back(self.cluster, one)
+            back = trace_return_path(self.cluster, one)
             end = main_outcome(back.result.explained.trace) if back is not None and back.why else None
             if back and end and (end.verdict is not Verdict.DROPPED or end.reason in NOT_IN_TEXT):
                 return cause("lost_reply", why=back.why)

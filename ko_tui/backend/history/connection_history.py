@@ -19,11 +19,12 @@ from ko_tui.backend.history.past_state import (
     TICK,
     cluster_with_databases,
 )
-from ko_tui.backend.trace.local import judge_local, use_simulator
+from ko_tui.backend.trace.local import simulate_verdict
 from ko_tui.backend.trace.model import TracePlan, TraceResult
 from ko_tui.backend.trace.plan import make_plan
 from ko_tui.backend.trace.request import TraceRequest
-from ko_tui.backend.trace.run import trace_way_back
+from ko_tui.backend.trace.return_path import trace_return_path
+from ko_tui.backend.trace.simulator_cache import use_simulator
 from ko_tui.errors import KoError
 from ko_tui.ovn.explain.changes import MERGE_SECONDS, ObjectChange, find_changes
 from ko_tui.ovn.explain.model import ObjectRef
@@ -171,11 +172,11 @@ def _traced(
     names = {text for end in (plan.source, plan.destination) for text in (end.lsp, end.mac, *end.ips)}
     try:
         result = session.trace(session.plan(plan.request))
-        back = session.way_back(result) if result.explained.arrives else None
+        back = session.return_path(result) if result.explained.arrives else None
         made = [*result.parts, *([back.result] if back else ())]
         for endpoint in result.explained.endpoints:  # each decides on the verdict
-            other = judge_local(session, session.plan(replace(plan.request, backend=endpoint)))
-            reply = trace_way_back(session, other, run=judge_local)
+            other = simulate_verdict(session, session.plan(replace(plan.request, backend=endpoint)))
+            reply = trace_return_path(session, other, run=simulate_verdict)
             made += [other, reply.result] if reply else [other]
     except KoError as error:
         works = (
@@ -190,7 +191,7 @@ def _traced(
     names |= {found.strip('"') for flow in hit.values() for found in _NAMES.findall(flow.actions_text)}
     return _Traced(
         StateChange(
-            0.0, replace(result, way_back=back).works, (back and back.why) or result.whole.headline, result
+            0.0, replace(result, return_path=back).works, (back and back.why) or result.whole.headline, result
         ),
         _encoded(names),
         tables_passed(runs),

@@ -21,6 +21,7 @@ from ko_tui.backend.cluster.background import background_work
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.database_size import is_large
 from ko_tui.backend.cluster.endpoints import NODE_PORT, Endpoint
+from ko_tui.backend.cluster.lookup import allowed_ports, first_port
 from ko_tui.backend.cluster.port_bindings import MAX_AGE, PortBindings, port_bindings
 from ko_tui.backend.finding import PASSED, RANK, Finding, Report, Severity, make_finding
 from ko_tui.backend.reach.reachability import Reach, Reachability, place_of, senders
@@ -31,9 +32,8 @@ from ko_tui.backend.status.dns_check import DnsCheck, keep_dns_check, last_dns_c
 from ko_tui.backend.status.model import Health
 from ko_tui.backend.status.pod_network import pod_network
 from ko_tui.backend.status.ports import ENDED
-from ko_tui.backend.trace.local import at_hand, is_followed, simulator
-from ko_tui.backend.trace.lookup import allowed_ports, first_port
 from ko_tui.backend.trace.request import TraceRequest
+from ko_tui.backend.trace.simulator_cache import is_followed, load_simulator, southbound_is_cached
 from ko_tui.catalog import has_text
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import tr
@@ -190,7 +190,7 @@ def read_ports(
 
 @background_work()
 def _read_bindings(cluster: Cluster, known: NetworkFacts, ends: Sequence[Endpoint], *, large: bool) -> None:
-    contents = simulator(cluster).value.southbound.database if is_followed(cluster) else None
+    contents = load_simulator(cluster).value.southbound.database if is_followed(cluster) else None
     table = contents.table("Port_Binding") if contents is not None else None
     if table is not None and table is known.table:
         return
@@ -261,14 +261,14 @@ def _is_due(cluster: Cluster, known: NetworkFacts) -> bool:
     count = len(known.bindings.ports) if known.bindings is not None else 0
     if not 0 < count <= MOST_PORTS or time.monotonic() < known.pause_until:
         return False
-    return at_hand(cluster) or not is_large(cluster)
+    return southbound_is_cached(cluster) or not is_large(cluster)
 
 
 def _read_connections(
     cluster: Cluster, known: NetworkFacts, cancel: Cancel | None
 ) -> Iterator[dict[str, Finding]]:
     with background_work():
-        flows = simulator(cluster, cancel=cancel)
+        flows = load_simulator(cluster, cancel=cancel)
     contents = flows.value.southbound.database
     basis = (known.ends, *map(contents.table, ("Logical_Flow", "Port_Group", "Address_Set")))
     if known.basis and all(map(is_, basis, known.basis)):

@@ -21,7 +21,7 @@ from ko_tui.backend.cluster.endpoints import Endpoint, by_address
 from ko_tui.backend.cluster.kinds import CLUSTER_POLICY_KINDS, KINDS, list_optional
 from ko_tui.backend.cluster.policies import describe_subnet_rules, policy_applies
 from ko_tui.backend.cluster.related_objects import RelatedObject
-from ko_tui.backend.diagnosis.cause import policy_words
+from ko_tui.backend.diagnosis.policy_rules import describe_policy
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.query import Frontend, Query, Result, argument
 from ko_tui.backend.source import PODS, Cancel, NotFoundError, NotInSnapshotError
@@ -179,7 +179,7 @@ def _of_endpoint(end: Endpoint) -> Iterator[Owner]:
 
 
 def _of_policy(kind: str, policy: KubeObject, ends: Mapping[str, Sequence[Endpoint]]) -> Owner:
-    selected, rules = policy_words(kind, policy.spec, policy.namespace)
+    selected, rules = describe_policy(kind, policy.spec, policy.namespace)
     if kind == "SecurityGroup":
         named = {end.key for found in ends.values() for end in found if policy.name in end.security_groups}
         selected = ", ".join(sorted(named))
@@ -230,7 +230,7 @@ def policies_of(cluster: Cluster, endpoint: Endpoint) -> list[RelatedObject]:
     """Return the policies of every kind that apply to a pod, with their rules. Raises ClusterError kinds."""
     pod = cluster.source.get(PODS, endpoint.namespace, endpoint.name)
     found = [
-        RelatedObject(kind, policy.key, "; ".join(policy_words(kind, policy.spec, policy.namespace)[1]))
+        RelatedObject(kind, policy.key, "; ".join(describe_policy(kind, policy.spec, policy.namespace)[1]))
         for kind in POLICIES
         for policy in list_optional(
             cluster, KINDS[kind], endpoint.namespace if KINDS[kind].namespaced else None

@@ -11,11 +11,11 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.kinds import KINDS
+from ko_tui.backend.cluster.lookup import list_or_empty, service_ports
 from ko_tui.backend.reach.connectivity import ConnectivityTest, destination_text, endpoint_addresses
 from ko_tui.backend.reach.reachability import Reach, Reachability
 from ko_tui.backend.reach.selection import ALL, Selection, grouped
 from ko_tui.backend.source import NETWORK_POLICIES, Cancel
-from ko_tui.backend.trace.lookup import listed, service_ports
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
@@ -104,12 +104,12 @@ def _protected(cluster: Cluster, selection: Selection) -> Iterator[tuple[str, li
     """Yield the workloads that a NetworkPolicy or SecurityGroup protects, with each port of its rules, and a ping."""
     # with protocol and port of each rule
     protected: list[tuple[list[Endpoint], Iterable[tuple[object, object]]]] = []
-    for policy in listed(cluster, NETWORK_POLICIES):
+    for policy in list_or_empty(cluster, NETWORK_POLICIES):
         if "Ingress" in (policy.spec.get("policyTypes") or ["Ingress"]):
             pods = selection.matching(policy.namespace, policy.spec.get("podSelector") or {})
             named = [each for rule in policy.spec.get("ingress") or [] for each in rule.get("ports") or []]
             protected.append((pods, [(each.get("protocol") or "TCP", each.get("port")) for each in named]))
-    for group in listed(cluster, KINDS["SecurityGroup"]):
+    for group in list_or_empty(cluster, KINDS["SecurityGroup"]):
         pods = [end for end in selection.pods if group.name in end.security_groups]
         rules = group.spec.get("ingressRules") or []
         protected.append((pods, [(rule.get("protocol"), rule.get("portRangeMin")) for rule in rules]))

@@ -18,17 +18,19 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.background import background_work
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.lookup import find_destination, service_ports
 from ko_tui.backend.cluster.services import host_of
 from ko_tui.backend.diagnosis.cause import allowing_rule
 from ko_tui.backend.reach.reachability import Reach, Reachability
 from ko_tui.backend.reach.selection import Exactness, Selection
 from ko_tui.backend.source import Cancel, NotFoundError
-from ko_tui.backend.trace.local import borrowed, judge_local, simulator
-from ko_tui.backend.trace.lookup import find_destination, service_ports
+from ko_tui.backend.trace.local import simulate_verdict
 from ko_tui.backend.trace.plan import plan_between
-from ko_tui.backend.trace.request import TraceRequest, check_request, is_address, parse_words
+from ko_tui.backend.trace.request import TraceRequest, check_request, parse_words
+from ko_tui.backend.trace.simulator_cache import load_simulator, lock_simulator
 from ko_tui.errors import KoError, UsageError, reason_of
 from ko_tui.i18n import N_, tr
+from ko_tui.ovn.packet import is_address
 from ko_tui.util.escaping import check_nesting_depth
 from ko_tui.util.regex import regex
 
@@ -197,7 +199,7 @@ class _Checker:
                 cluster, request.destination, ""
             )
             plan = plan_between(cluster, check_request(request), path.reached.source, destination)
-            return allowing_rule(cluster, plan, judge_local(cluster, plan).explained).text
+            return allowing_rule(cluster, plan, simulate_verdict(cluster, plan).explained).text
         return ""
 
 
@@ -279,7 +281,7 @@ def _service_requests(selection: Selection, text: str, request: TraceRequest) ->
 def endpoint_addresses(cluster: Cluster, *, cancel: Cancel | None = None) -> dict[str, set[str]]:
     """Return address of a Service -> the addresses that OVN's load balancers send its connections to."""
     behind: dict[str, set[str]] = {}
-    with borrowed(cluster, cancel=cancel) as ready:
+    with lock_simulator(cluster, cancel=cancel) as ready:
         for row in ready.southbound.database.table("Load_Balancer").rows():
             for vip, endpoints in row["vips"].items():
                 found = {host_of(text) for text in endpoints.split(",") if text}
@@ -306,7 +308,7 @@ class WatchedTests:
         """
         tests = read_tests(self._path)
         endpoints = cluster.inventory(cancel=cancel).endpoints
-        seen = (tests, endpoints, weakref.ref(simulator(cluster, cancel=cancel).value))
+        seen = (tests, endpoints, weakref.ref(load_simulator(cluster, cancel=cancel).value))
         other_tests = not self._seen or tests != self._seen[0]
         if seen != self._seen and (other_tests or time.monotonic() >= self._pause_until):
             started = time.thread_time()

@@ -11,9 +11,9 @@ from msgspec import Struct
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.lookup import service_ports
 from ko_tui.backend.reach.reachability import Reach, Reachability
 from ko_tui.backend.source import Cancel
-from ko_tui.backend.trace.lookup import service_ports
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.errors import ClusterError, UsageError
 

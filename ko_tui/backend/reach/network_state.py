@@ -12,10 +12,10 @@ from ko_tui.backend.cluster.copied_source import ChangedObjects, CopiedSource
 from ko_tui.backend.cluster.endpoints import Endpoint, by_address
 from ko_tui.backend.cluster.inventory import Inventory
 from ko_tui.backend.cluster.kinds import KINDS
-from ko_tui.backend.trace.local import use_simulator
-from ko_tui.backend.trace.lookup import listed
+from ko_tui.backend.cluster.lookup import list_or_empty
 from ko_tui.backend.trace.next_hop import choose_mac
 from ko_tui.backend.trace.request import TraceRequest
+from ko_tui.backend.trace.simulator_cache import use_simulator
 from ko_tui.errors import KoError
 from ko_tui.ovn.ovsdb.file import Database
 from ko_tui.ovn.ovsdb.rows import many
@@ -242,8 +242,8 @@ def _actions(sent: Simulation) -> str:
 
 def _translations(cluster: Cluster, northbound: Database) -> Iterator[tuple[str, str, str, str]]:
     """Yield what routers and NAT gateways translate: external and internal address, router, and ports if any."""
-    vpcs = {one.name: str(one.spec.get("vpc")) for one in listed(cluster, KINDS["VpcNatGateway"])}
-    for rule in (one for kind in GATEWAY_RULES if vpcs for one in listed(cluster, KINDS[kind])):
+    vpcs = {one.name: str(one.spec.get("vpc")) for one in list_or_empty(cluster, KINDS["VpcNatGateway"])}
+    for rule in (one for kind in GATEWAY_RULES if vpcs for one in list_or_empty(cluster, KINDS[kind])):
         if rule.status.get("ready") and (vpc := vpcs.get(rule.status.get("natGwDp", ""))):
             inside = rule.values("internalIp internalCIDR")
             ports = rule.values("protocol externalPort internalPort")

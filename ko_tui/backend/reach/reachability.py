@@ -14,6 +14,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint, by_address
+from ko_tui.backend.cluster.lookup import NotTraceable, find_destination
 from ko_tui.backend.cluster.node_state import (
     interfaces_down,
     node_fault,
@@ -22,17 +23,19 @@ from ko_tui.backend.cluster.node_state import (
 )
 from ko_tui.backend.cluster.pods import ComponentNotFoundError
 from ko_tui.backend.cluster.services import stale_endpoints
-from ko_tui.backend.diagnosis.cause import Cause, Peer, cause, service_endpoints
+from ko_tui.backend.diagnosis.cause import Cause, cause, service_endpoints
 from ko_tui.backend.diagnosis.endpoints import LOST_REPLY, ended, on_lost_node, reason_key
+from ko_tui.backend.diagnosis.policy_rules import Peer
 from ko_tui.backend.source import Cancel, ExecTimeoutError, PodUnreachableError
-from ko_tui.backend.trace.local import borrowed, judge_local
-from ko_tui.backend.trace.lookup import NotTraceable, find_destination
+from ko_tui.backend.trace.deciding_packet import trace_deciding_packet, trace_worst_next_hop
+from ko_tui.backend.trace.local import simulate_verdict
 from ko_tui.backend.trace.model import TraceFailed, TracePlan, TraceResult
-from ko_tui.backend.trace.nat_gateway import Passed, pass_gateway, treats_alike
+from ko_tui.backend.trace.nat_gateway import GatewayPass, pass_gateway, treats_alike
 from ko_tui.backend.trace.next_hop import NoDestinationMac, ProbeNotAllowed
 from ko_tui.backend.trace.plan import plan_between
 from ko_tui.backend.trace.request import TraceRequest, check_request
-from ko_tui.backend.trace.run import by_all_hops, plan_reply, settled, trace_way_back
+from ko_tui.backend.trace.return_path import plan_reply, trace_return_path
+from ko_tui.backend.trace.simulator_cache import lock_simulator
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import Phrase, tr
 from ko_tui.ovn.explain.model import Diagnosis, ObjectRef
@@ -227,7 +230,7 @@ class Reachability:
 
     def current_likeness(self) -> Likeness:
         """Return what compares the ports of the cluster, for its current contents."""
-        with borrowed(self._cluster, cancel=self._cancel) as simulator:
+        with lock_simulator(self._cluster, cancel=self._cancel) as simulator:
             if self._likeness is None or self._simulator is not simulator:
                 ends = (end for end in self._endpoints.values() if end.lsp)
                 addresses = {end.lsp: (*end.ips, end.mac) if end.mac else end.ips for end in ends}
@@ -334,7 +337,7 @@ class Tracer(Struct):
     cause: Cause = Cause()  # of the first of its packets that is lost
     lost: TraceResult | None = None  # the last of them
     keys: dict[str, str] = field(default_factory=dict)  # why an endpoint is not reached -> its stable key
-    gateways: list[Passed] = field(default_factory=list)  # of a VPC, that they reach
+    gateways: list[GatewayPass] = field(default_factory=list)  # of a VPC, that they reach
     steps: list[Sequence[Step]] = field(default_factory=list)  # of each trace
     later: Diagnosis | None = None  # why only later connections arrive
 
@@ -360,9 +363,9 @@ class Tracer(Struct):
         return frozenset().union(*(self.likeness.depended_on(end.lsp, steps) for steps in self.steps[since:]))
 
     def _run(self, plan: TracePlan, connections: Tracker | None = None) -> TraceResult:
-        result = judge_local(self.cluster, plan, cancel=self.cancel, connections=connections)
+        result = simulate_verdict(self.cluster, plan, cancel=self.cancel, connections=connections)
         self.steps += result.steps
-        result = by_all_hops(result, self._run) if connections is None else result
+        result = trace_worst_next_hop(result, self._run) if connections is None else result
         if result.explained.verdict is Verdict.PARTLY:
             self.later = result.explained.end
         return result
@@ -511,7 +514,7 @@ class Tracer(Struct):
 
     def _why_not(self, result: TraceResult) -> str:
         """Return why there is no connection; "" when the packet arrives and the reply comes back."""
-        result = settled(result, self._run)
+        result = trace_deciding_packet(result, self._run)
         passed = pass_gateway(self.cluster, result, cancel=self.cancel)
         self.gateways += [passed] if passed is not None else []
         if why := self._why_not_delivered(result):
@@ -527,7 +530,7 @@ class Tracer(Struct):
         end = result.explained.end
         if passed is not None or (end is not None and end.verdict is Verdict.LEFT):
             return ""  # what replies there is unknown, or replies through the gateway
-        back = trace_way_back(self.cluster, result, known=self.endpoints, run=self._run_reply)
+        back = trace_return_path(self.cluster, result, known=self.endpoints, run=self._run_reply)
         return (
             tr("Delivered, but the reply is lost: {reason}", reason=back.why)
             if back is not None and back.why

@@ -17,6 +17,7 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.cache import Cached
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.leader import role_command
+from ko_tui.backend.cluster.lookup import check_port, known_names, missing_port
 from ko_tui.backend.cluster.port_bindings import PortBindings
 from ko_tui.backend.cluster.southbound import fetch_from_leader, fetch_southbound
 from ko_tui.backend.cluster.southbound_monitor import SouthboundMonitor
@@ -24,8 +25,8 @@ from ko_tui.backend.diagnosis.bindings import read_bindings, stop_outside_of_flo
 from ko_tui.backend.diagnosis.endpoints import is_translated, judge_ends
 from ko_tui.backend.flows.owners import NorthboundRows
 from ko_tui.backend.source import Cancel
-from ko_tui.backend.trace.lookup import check_port, known_names, missing_port
 from ko_tui.backend.trace.model import TraceFailed, TracePlan, TraceResult
+from ko_tui.backend.trace.simulator_cache import _KEY, _lock, is_followed, load_simulator, lock_simulator
 from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
@@ -44,122 +45,6 @@ from ko_tui.ovn.simulate.simulator import closest, in_network, without_flow
 from ko_tui.ovn.simulate.southbound import READ
 from ko_tui.util.regex import regex
 
-FOLLOW_START_SECONDS = 20.0
-MAX_AGE = 300.0
-"""Seconds for which a live cluster's southbound contents are used; the result says how old they are."""
-_KEY = "simulator"
-_lock = threading.Lock()  # a simulator makes one trace at a time
-
-
-class _Loaded(Struct, frozen=True):
-    """A simulator and its contents.
-
-    ``position`` is where the southbound log stood before they were fetched, ``doubt`` why they may be out of date.
-    """
-
-    simulator: Simulator
-    database: Database
-    position: str = ""
-    doubt: str = ""
-
-
-def simulator(
-    cluster: Cluster, *, cancel: Cancel | None = None, max_age: float = MAX_AGE
-) -> Cached[Simulator]:
-    """Return the simulator of a cluster, with the age of its contents.
-
-    A connection that stays follows the database: changes are applied to what was fetched once. Otherwise contents
-    older than ``max_age`` seconds are fetched again, unless the database's log shows that nothing was written since.
-    """
-
-    def load() -> _Loaded:
-        cached = cluster.cache.peek(_KEY)
-        loaded: _Loaded | None = cached.value if cached is not None else None
-        if loaded is not None and (updated := _updated(cluster, loaded)) is not None:
-            return updated
-        ahead = cluster.read_ahead.result() if cluster.read_ahead and loaded is None else None
-        if ahead or not cluster.live:
-            database = ahead or fetch_southbound(cluster, cancel=cancel)
-            return _Loaded(Simulator(database), database)
-        position = log_position(cluster)
-        if loaded is not None and position and loaded.position == position:
-            return loaded
-        _follow(cluster)
-        database, doubt = fetch_from_leader(cluster, cancel=cancel)
-        return _Loaded(Simulator(database), database, "" if doubt else position, doubt)
-
-    age = float("inf") if not cluster.live else 0.0 if is_followed(cluster) else max_age
-    loaded = cluster.cache.get(_KEY, load, max_age=age)
-    return Cached(loaded.value.simulator, loaded.taken_at)
-
-
-def use_simulator(cluster: Cluster, ready: Simulator, database: Database) -> None:
-    """Trace on these contents from now on."""
-    cluster.cache.get(_KEY, lambda: _Loaded(ready, database))
-
-
-def at_hand(cluster: Cluster) -> bool:
-    """Return whether the southbound contents are here already, so that a trace costs the cluster nothing."""
-    cached = cluster.cache.peek(_KEY)
-    if cached is None and cluster.read_ahead:
-        return cluster.read_ahead.result() is not None
-    return not cluster.live or (cached is not None and (is_followed(cluster) or cached.age < MAX_AGE))
-
-
-@contextmanager
-def borrowed(
-    cluster: Cluster, *, cancel: Cancel | None = None, max_age: float = MAX_AGE
-) -> Iterator[Simulator]:
-    """Lend the cluster's simulator to one thread; others wait for it."""
-    ready = simulator(cluster, cancel=cancel, max_age=max_age)
-    with _lock:
-        yield ready.value
-
-
-def is_followed(cluster: Cluster) -> bool:
-    """Return whether the simulator's contents are kept current by what the cluster sends."""
-    return cluster.southbound_follower is not None and cluster.southbound_follower.follows
-
-
-def _follow(cluster: Cluster) -> None:
-    """Begin to follow the southbound database, if this connection may and stays open."""
-    if not cluster.options.stays or cluster.options.mode == "strict":
-        return
-    if cluster.southbound_follower is not None:
-        cluster.southbound_follower.stop()
-    follower = SouthboundMonitor(cluster)
-    cluster.southbound_follower = follower if follower.start(FOLLOW_START_SECONDS) else None
-
-
-def _updated(cluster: Cluster, loaded: _Loaded) -> _Loaded | None:
-    """Return the contents with all changes since; None when some may be missing."""
-    follower = cluster.southbound_follower
-    changes = follower.take() if follower is not None and not loaded.doubt else None
-    if changes is None:
-        return None
-    if not changes:
-        return loaded
-    database = loaded.database.changed(changes)
-    rows = [(table, uuid) for table, uuid, _ in changes if table in READ]
-    with _lock:  # the old simulator cannot be used after this
-        return _Loaded(loaded.simulator.updated(database, rows), database)
-
-
-def log_position(cluster: Cluster) -> str:
-    """Return how far the southbound Raft log goes (ovsdb-server(1), ``cluster/status``); "" when unknown.
-
-    It is read before contents are fetched, so that what is written meanwhile counts as newer. A standalone database
-    has no such log.
-    """
-    try:
-        leader = cluster.leader("sb")
-        status = parse_status(cluster.run(leader.pod, role_command("sb"), timeout=8).stdout)
-    except KoError:
-        return ""
-    if not leader.certain or not status.is_leader or not status.cluster_id or not status.log_next:
-        return ""
-    return f"{status.cluster_id} {status.log_next} {status.not_committed}"
-
 
 def run_local(
     cluster: Cluster,
@@ -176,7 +61,7 @@ def run_local(
     for the output of ovn-trace.
     """
     started = time.monotonic()
-    ready = simulator(cluster, cancel=cancel).value
+    ready = load_simulator(cluster, cancel=cancel).value
     packet = _packet(plan, connections)
     with _lock:
         printed = ready.run(*packet)
@@ -210,7 +95,7 @@ def run_local(
     )
 
 
-def judge_local(
+def simulate_verdict(
     cluster: Cluster, plan: TracePlan, *, cancel: Cancel | None = None, connections: Tracker | None = None
 ) -> TraceResult:
     """Simulate a plan once, as the network treats the packet, for its verdict: without text, notes and explanations.
@@ -218,7 +103,7 @@ def judge_local(
     Raises as ``run_local`` does.
     """
     packet = plan.packet
-    ready = simulator(cluster, cancel=cancel).value
+    ready = load_simulator(cluster, cancel=cancel).value
     port = ready.southbound.ports.get(packet.inport)
     is_new = set(packet.ct) <= {"new"}
     if port is None:
@@ -304,12 +189,6 @@ def simulated_alike(
     return None
 
 
-def _again(simulator: Simulator, plan: TracePlan, text: str) -> tuple[Simulation, Simulation | None]:
-    """Simulate a plan with the random choices of its trace, and as the network treats it, None if that is the same."""
-    plain = closest(simulator, *_packet(plan), text, flow_line=False)
-    return plain, in_network(simulator, plain, begins=not plan.request.ct)
-
-
 def is_doubtful(trace: Trace, plan: TracePlan) -> bool:
     """Return whether a trace has met what ovn-trace is known to get wrong."""
     misjudged = any(end.reason == "port_security" for end in trace.outcomes)
@@ -336,7 +215,7 @@ def compare_with_local(cluster: Cluster, result: TraceResult, *, cancel: Cancel 
     """Return the result with the differences to a simulated trace on current contents."""
     plan = result.plan
     real = result.explained.trace
-    current = simulator(cluster, cancel=cancel, max_age=0.0).value
+    current = load_simulator(cluster, cancel=cancel, max_age=0.0).value
     with _lock:  # random choices are made as ovn-trace made them
         local = closest(current, *_packet(plan), real.text, flow_line=False)
     return replace(result, engine="both", differences=differences(real, local.trace()))
@@ -422,70 +301,3 @@ def _choice(flow: Flow) -> str:
 
 
 # -- Why a packet was dropped: the flows that came nearest to letting it pass --
-
-FRESH = 30.0  # seconds: an explanation after a change must use the contents of now
-
-
-class Replay(Struct, frozen=True):
-    """A traced packet in the simulator. ``dropped`` is whether the trace itself ended in a drop, ``by_flow`` whether a
-    flow did that, and ``cause`` what it named as the cause, in Kubernetes terms."""
-
-    simulator: Simulator
-    simulation: Simulation
-    names: FlowNames
-    dropped: bool = False
-    by_flow: bool = True
-    headline: str = ""
-    cause: str = ""
-
-    def drops(self) -> Iterator[Drop]:
-        """Explain each drop, in the order of the trace."""
-        return map(self.explain, lost(self.simulation))
-
-    def explain(self, end: Lost) -> Drop:
-        """Explain one of the drops of the simulation."""
-        return explain_drop(self.simulator, end, name_of=self.names)
-
-
-@contextmanager
-def replayed(
-    cluster: Cluster, result: TraceResult, *, cancel: Cancel | None = None, max_age: float = FRESH
-) -> Iterator[Replay]:
-    """Simulate the packet of a trace on the cluster's flows, with the random choices that ``ovn-trace`` made."""
-    explained = result.explained
-    with borrowed(cluster, cancel=cancel, max_age=max_age) as simulator:
-        plain, corrected = _again(simulator, result.plan, explained.trace.text)
-        names = FlowNames(NorthboundRows(cluster))
-        dropped = explained.verdict is Verdict.DROPPED
-        outcome = main_outcome(explained.trace)
-        end = explained.end
-        by_flow = (outcome is None or outcome.reason not in NOT_IN_TEXT) and (
-            end is None or end.verdict is None
-        )
-        simulation = corrected or plain
-        yield Replay(simulator, simulation, names, dropped, by_flow, explained.headline, explained.cause)
-
-
-def why_not_json(replay: Replay) -> dict[str, Any]:
-    """``{"drops": [...]}`` (docs/trace-json.md)."""
-    return {"drops": [_drop_json(drop, replay.names) for drop in replay.drops()]}
-
-
-def _drop_json(drop: Drop, names: FlowNames) -> dict[str, Any]:
-    return {
-        "reason": drop.reason,
-        "sentence": drop.sentence,
-        "datapath": drop.step.datapath.friendly,
-        "pipeline": drop.step.pipeline,
-        "table": drop.step.table,
-        "nearest": [
-            {
-                **fields_of(miss.flow, "uuid priority match"),
-                "actions": miss.flow.actions_text,
-                "object": names(miss.flow),
-                "outranked": miss.outranked,
-                "clauses": [clause_json(c) for c in miss.clauses],
-            }
-            for miss in drop.nearest
-        ],
-    }

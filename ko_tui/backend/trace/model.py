@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.runner import CommandRun
-from ko_tui.backend.trace.request import VIEWS, Engine, TraceRequest
+from ko_tui.backend.trace.request import OUTPUT_FORMS, Engine, TraceRequest
 from ko_tui.errors import ClusterError
 from ko_tui.i18n import N_
 from ko_tui.ovn.packet import Packet, split_port
@@ -24,7 +24,7 @@ from ko_tui.backend.trace.ofproto_model import DatapathTrace
 QUICK_MS = 3000.0  # the longest run of ovn-trace that is followed by others unasked
 
 
-class Reason(Struct, frozen=True):
+class FieldReason(Struct, frozen=True):
     """Why a part of the packet is what it is: ``field`` as shown (``dst MAC``), ``value``, ``why`` a sentence."""
 
     field: str
@@ -39,7 +39,7 @@ class TracePlan(Struct, frozen=True):
     packet: Packet
     source: Endpoint
     destination: Endpoint
-    reasons: tuple[Reason, ...] = ()
+    reasons: tuple[FieldReason, ...] = ()
     warnings: tuple[str, ...] = ()
     commands: tuple[CommandRun, ...] = ()  # what ran to resolve it
     lb_dst: str = ""  # --lb-dst
@@ -53,7 +53,7 @@ class TracePlan(Struct, frozen=True):
         views = self.request.views
         select_id = self.request.select_id
         # Without an option ovn-trace prints a detailed trace, which is always needed here.
-        options = [f"--{view}" for view in VIEWS if views and (view == "detailed" or view in views)]
+        options = [f"--{view}" for view in OUTPUT_FORMS if views and (view == "detailed" or view in views)]
         options += (f"--ct={state}" for state in self.packet.ct)
         options += [f"--lb-dst={self.lb_dst}"] if self.lb_dst else []
         options += [f"--select-id={select_id}"] if select_id else []
@@ -80,7 +80,7 @@ class TraceResult(Struct, frozen=True):
     printed: str = ""  # by ovn-trace, in the views of the request
     differences: tuple[str, ...] = ()  # engine "both": where the two disagree
     datapath: DatapathTrace | None = None  # the same packet through the nodes' OpenFlow, if traced
-    way_back: WayBack | None = None  # the reply, if traced
+    return_path: ReturnPath | None = None  # the reply, if traced
     cluster: str = ""  # context or file of the other cluster, if traced there
     connections: Tracker | None = None  # that the packet left in conntrack, where that was simulated
     steps: tuple[Sequence[SimulatedStep], ...] = ()  # the tables visited, of each simulation that was made
@@ -112,7 +112,7 @@ class TraceResult(Struct, frozen=True):
         """Whether the packet arrives, and its reply where that was traced; None when the trace does not tell."""
         whole = self.whole
         if whole.verdict in ("delivered", "left", "replied"):
-            return not (self.way_back and self.way_back.why)
+            return not (self.return_path and self.return_path.why)
         # Whether a next hop responds is not known, unless a route for other destinations is to blame.
         blamed = whole.cause_object is not None and self.plan.destination.kind != "address"
         return None if whole.verdict == "unknown" or (whole.verdict == "controller" and not blamed) else False
@@ -156,7 +156,7 @@ class Continuation(Struct, frozen=True):
     result: TraceResult
 
 
-class WayBack(Struct, frozen=True):
+class ReturnPath(Struct, frozen=True):
     """The trace of a packet's reply. ``why`` it does not come back is the end of a sentence, "" when it does."""
 
     result: TraceResult

@@ -13,6 +13,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.lookup import list_or_empty
 from ko_tui.backend.cluster.pods import tool_container
 from ko_tui.backend.cluster.routes import route_to
 from ko_tui.backend.cluster.runner import CommandRun
@@ -20,7 +21,6 @@ from ko_tui.backend.cluster.tool_errors import require_success
 from ko_tui.backend.diagnosis.bindings import read_bindings
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import PODS, Cancel, ProgramStartError, kube_ovn
-from ko_tui.backend.trace.lookup import listed
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.catalog import text_for
@@ -57,7 +57,7 @@ def _run(cluster: Cluster, pod: KubeObject, cancel: Cancel | None, *argv: str) -
     return cluster.run(tool_container(pod), argv, timeout=15, cancel=cancel)
 
 
-def rules_of(
+def read_nat_rules(
     cluster: Cluster, pod: KubeObject, family: int = 4, cancel: Cancel | None = None
 ) -> list[NatRule]:
     """Return the NAT rules in a gateway's pod; of a saved cluster, those that its objects ask for.
@@ -120,7 +120,7 @@ def _rules_of_objects(cluster: Cluster, pod: KubeObject) -> list[NatRule]:
     return rules
 
 
-class Passed(Struct, frozen=True):
+class GatewayPass(Struct, frozen=True):
     """A gateway that got a packet, and what it does with it, if its rules could be read.
 
     ``inward`` and ``outward`` are the DNAT and the SNAT rule that translate it, ``interface`` is the one by which it
@@ -137,22 +137,22 @@ class Passed(Struct, frozen=True):
     back: tuple[TraceRequest, ...] = ()
 
 
-def _pass(cluster: Cluster, pod: KubeObject, flow: Flow, cancel: Cancel | None) -> Passed:
+def _pass(cluster: Cluster, pod: KubeObject, flow: Flow, cancel: Cancel | None) -> GatewayPass:
     """Return what a gateway does with a packet from its VPC. Raises ClusterError kinds."""
     family = 6 if ":" in flow.destination else 4
     cluster.pool.submit(interface_to, cluster, pod, flow.destination, cancel)  # while the rules are read
     forwards = cluster.pool.submit(_forwards, cluster, pod, family, cancel)
-    rules = rules_of(cluster, pod, family, cancel)
+    rules = read_nat_rules(cluster, pod, family, cancel)
     inward = translating_rule(rules, "PREROUTING", flow)
     translated = flow
     if inward is not None:
         translated = replace(flow, destination=split_port(inward.to[0])[0], asked=flow.destination)
     interface = interface_to(cluster, pod, translated.destination, cancel)
     outward = translating_rule(rules, "POSTROUTING", replace(translated, interface=interface or ""))
-    return Passed(pod, flow, True, inward, outward, interface, forwards.result())
+    return GatewayPass(pod, flow, True, inward, outward, interface, forwards.result())
 
 
-def treats_alike(cluster: Cluster, passed: Passed, source: str) -> bool:
+def treats_alike(cluster: Cluster, passed: GatewayPass, source: str) -> bool:
     """Return whether the same packet from another address passes the gateway, or is lost there, in the same way."""
     if not passed.is_known:
         return True
@@ -164,7 +164,9 @@ def treats_alike(cluster: Cluster, passed: Passed, source: str) -> bool:
     return ends[0] == ends[1]
 
 
-def pass_gateway(cluster: Cluster, result: TraceResult, *, cancel: Cancel | None = None) -> Passed | None:
+def pass_gateway(
+    cluster: Cluster, result: TraceResult, *, cancel: Cancel | None = None
+) -> GatewayPass | None:
     """Go on through the gateway pod where a trace ended; return None when it ended elsewhere.
 
     The headline then tells how the packet leaves the cluster, or that no answer comes back.
@@ -192,7 +194,7 @@ def pass_gateway(cluster: Cluster, result: TraceResult, *, cancel: Cancel | None
         explained.notes.append(
             tr("The NAT rules of gateway {gateway} could not be read: {why}", gateway=pod.key, why=error.what)
         )
-        return Passed(pod, flow)
+        return GatewayPass(pod, flow)
     if lost is not None:
         explained.verdict = Verdict.DROPPED
         explained.headline = explained.reason = lost[0]
@@ -240,7 +242,7 @@ def pass_gateway(cluster: Cluster, result: TraceResult, *, cancel: Cancel | None
     return way
 
 
-def _why_lost(cluster: Cluster, kind: str, way: Passed) -> tuple[str, str] | None:
+def _why_lost(cluster: Cluster, kind: str, way: GatewayPass) -> tuple[str, str] | None:
     """Return why a packet or its answer is lost at a gateway, and what to do; None when it passes."""
     flow = way.flow
     gateway = way.pod.key
@@ -337,14 +339,14 @@ def _forwards(cluster: Cluster, pod: KubeObject, family: int, cancel: Cancel | N
 
 def object_of_dnat(cluster: Cluster, flow: Flow) -> tuple[str, str] | None:
     """Return kind and name of the object that asks for a DNAT rule for a packet; None when there is none."""
-    eips = listed(cluster, kube_ovn("iptables-eips"))
+    eips = list_or_empty(cluster, kube_ovn("iptables-eips"))
     names = {eip.name for eip in eips if flow.destination in eip.values("ip v4ip")}
     port = (flow.protocol, str(flow.port))
     for kind, plural in (
         ("IptablesDnatRule", "iptables-dnat-rules"),
         ("IptablesFIPRule", "iptables-fip-rules"),
     ):
-        for item in listed(cluster, kube_ovn(plural)):
+        for item in list_or_empty(cluster, kube_ovn(plural)):
             own = (str(item.spec.get("protocol")).lower(), str(item.spec.get("externalPort")))
             if item.spec.get("eip") in names and (kind == "IptablesFIPRule" or own == port):
                 return kind, item.name
@@ -353,7 +355,7 @@ def object_of_dnat(cluster: Cluster, flow: Flow) -> tuple[str, str] | None:
 
 def _missing_rule(cluster: Cluster, source: str) -> str:
     """Return what to do about a missing SNAT rule: an object that has one already is repaired."""
-    ask = partial(listed, cluster, kube_ovn("iptables-snat-rules"))
+    ask = partial(list_or_empty, cluster, kube_ovn("iptables-snat-rules"))
     for item in cluster.cache.get("snat objects", ask, max_age=MAX_AGE).value:
         cidr = str(item.spec.get("internalCIDR") or "")
         if cidr and ipaddress.ip_address(source) in ipaddress.ip_network(cidr, strict=False):

@@ -11,8 +11,9 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.diagnosis.bindings import nodes_passed, read_bindings
 from ko_tui.backend.source import Cancel
-from ko_tui.backend.trace.local import at_hand, run_local
+from ko_tui.backend.trace.local import run_local
 from ko_tui.backend.trace.model import TraceResult
+from ko_tui.backend.trace.simulator_cache import southbound_is_cached
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace
@@ -30,7 +31,12 @@ def add_path_after_reply(cluster: Cluster, result: TraceResult, *, cancel: Cance
     """
     explained = result.explained
     waiting = main_outcome(explained.trace)
-    if result.works is not None or waiting is None or waiting.reason != "resolve" or not at_hand(cluster):
+    if (
+        result.works is not None
+        or waiting is None
+        or waiting.reason != "resolve"
+        or not southbound_is_cached(cluster)
+    ):
         return
     resumed = _trace_with_reply(cluster, result, cancel)
     end = main_outcome(resumed.trace) if resumed is not None else None

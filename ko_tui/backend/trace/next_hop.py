@@ -17,12 +17,12 @@ from ko_tui.backend.cluster.addresses import in_networks, parse_networks
 from ko_tui.backend.cluster.background import is_background_work
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint, is_routed
+from ko_tui.backend.cluster.lookup import owner_of_address
 from ko_tui.backend.cluster.port_bindings import current_bindings, port_bindings
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.cluster.switch_ports import switch_ports
 from ko_tui.backend.diagnosis.bindings import cut_off, read_bindings
 from ko_tui.backend.source import SUBNETS, NotInSnapshotError
-from ko_tui.backend.trace.lookup import owner_of_address
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.catalog import text_for
 from ko_tui.errors import ClusterError, KoError

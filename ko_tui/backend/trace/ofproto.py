@@ -26,7 +26,6 @@ from ko_tui.backend.trace.ofproto_comparison import (
     compare,
 )
 from ko_tui.backend.trace.ofproto_model import DatapathTrace, NodePass, TableLookup
-from ko_tui.backend.trace.request import is_address
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.catalogue import meaning_of
@@ -37,7 +36,7 @@ from ko_tui.ovn.explain.openflow_tables import openflow_table
 from ko_tui.ovn.output.cluster_status import STUCK, gave_up
 from ko_tui.ovn.output.ofproto_trace import OfBlock, OfTrace, OfVerdict, Sent, parse, sent
 from ko_tui.ovn.output.trace_model import MISROUTED, UNBOUND, UNCONNECTED, Verdict
-from ko_tui.ovn.packet import IP_PROTOCOLS, PORT_PROTOCOLS, Packet, split_port
+from ko_tui.ovn.packet import IP_PROTOCOLS, PORT_PROTOCOLS, Packet, is_address, split_port
 from ko_tui.ovn.versions import DEFAULT, KNOWN
 from ko_tui.util.regex import regex
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.lookup import allowed_ports, first_port
 from ko_tui.backend.query import Frontend
-from ko_tui.backend.trace.lookup import allowed_ports, first_port
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.i18n import tr
 

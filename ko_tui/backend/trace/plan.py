@@ -14,6 +14,15 @@ from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.database_size import max_flows
 from ko_tui.backend.cluster.endpoints import Endpoint, node_endpoint, pod_endpoints, service_endpoint
+from ko_tui.backend.cluster.lookup import (
+    NotTraceable,
+    find_destination,
+    find_endpoint,
+    find_source,
+    list_or_empty,
+    pods_of,
+    service_ports,
+)
 from ko_tui.backend.cluster.node_state import prefetch_node_state, unresponsive_controllers
 from ko_tui.backend.cluster.pods import node_is_ready
 from ko_tui.backend.cluster.port_bindings import PortBindings, port_bindings
@@ -21,19 +30,10 @@ from ko_tui.backend.cluster.services import backend_nodes
 from ko_tui.backend.diagnosis.endpoints import decided_by_ends
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import ENDPOINT_SLICES, NODES, PODS, SERVICES, kube_ovn
-from ko_tui.backend.trace.lookup import (
-    NotTraceable,
-    find_destination,
-    find_endpoint,
-    find_source,
-    listed,
-    pods_of,
-    service_ports,
-)
-from ko_tui.backend.trace.model import Reason, TracePlan
-from ko_tui.backend.trace.nat_gateway import object_of_dnat, rules_of
+from ko_tui.backend.trace.model import FieldReason, TracePlan
+from ko_tui.backend.trace.nat_gateway import object_of_dnat, read_nat_rules
 from ko_tui.backend.trace.next_hop import ChosenMac, NoDestinationMac, choose_mac
-from ko_tui.backend.trace.request import Engine, TraceRequest, check_request, is_address
+from ko_tui.backend.trace.request import Engine, TraceRequest, check_request
 from ko_tui.catalog import text_for
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import N_, tr
@@ -45,6 +45,7 @@ from ko_tui.ovn.packet import (
     PORT_PROTOCOLS,
     Packet,
     Protocol,
+    is_address,
     link_local,
     split_port,
     with_port,
@@ -125,12 +126,12 @@ class _Planner:
         self.request = request
         self.source = source
         self.destination = destination
-        self.reasons: list[Reason] = []
+        self.reasons: list[FieldReason] = []
         self.warnings: list[str] = []
 
     def because(self, field: str, value: object, why: str, /, **values: object) -> None:
         """Note why a field has its value."""
-        self.reasons.append(Reason(field, str(value), text_for(why, **values)))
+        self.reasons.append(FieldReason(field, str(value), text_for(why, **values)))
 
     def warn(self, key: str, **values: object) -> None:
         self.warnings.append(text_for(key, **values))
@@ -152,8 +153,8 @@ class _Planner:
         except NoDestinationMac as error:
             unknown = error
             chosen = ChosenMac(UNKNOWN_MAC, error.what)
-        self.reasons.append(Reason(N_("dst MAC"), chosen.mac, chosen.why))
-        self.reasons.insert(0, Reason(N_("inport"), source.lsp, _about_port(source, request)))
+        self.reasons.append(FieldReason(N_("dst MAC"), chosen.mac, chosen.why))
+        self.reasons.insert(0, FieldReason(N_("inport"), source.lsp, _about_port(source, request)))
         if request.src_mac and request.src_mac != source.mac:
             self.warn("note.source_mac", mac=request.src_mac, end=source.key, own=source.mac)
         backend = self._backend(dst_ip, port) if request.backend and self._is_balanced(port) else ""
@@ -206,7 +207,7 @@ class _Planner:
             dst_port=entrance.port or request.dst_port,
             backend="" if taken else request.backend,
         )
-        self.reasons.append(Reason(N_("way in"), self.source.lsp, entrance.why))
+        self.reasons.append(FieldReason(N_("way in"), self.source.lsp, entrance.why))
 
     def _family(self) -> int:
         request = self.request
@@ -339,35 +340,6 @@ def _about_port(source: Endpoint, request: TraceRequest) -> str:
 # -- The engine: ovn-trace in the pod that leads, or the simulator here --
 
 
-class Proposal(NamedTuple):
-    engine: Engine
-    flows: int | None  # rows of Logical_Flow at most, None when that is not known
-    why: str  # a sentence
-
-
-def propose_engine(cluster: Cluster, threshold: int) -> Proposal:
-    """Return the engine that suits the size of the cluster: ovn-trace reads the whole southbound database each time.
-
-    ``threshold`` in logical flows, 0 for ovn-trace always. Never raises.
-    """
-    if not cluster.live:
-        return Proposal("local", None, tr("Snapshots are always traced by ko-tui."))
-    try:
-        flows = max_flows(cluster)
-    except KoError:
-        flows = None
-    if flows is None:
-        return Proposal("ovn-trace", None, tr("The size of the southbound database is not known."))
-    size = tr("The southbound database has at most {flows:,} logical flows", flows=flows)
-    if not threshold or flows <= threshold:
-        return Proposal("ovn-trace", flows, tr("{size}.", size=size))
-    return Proposal(
-        "local",
-        flows,
-        tr("{size}; ovn-trace would read them all each time, in the pod that leads.", size=size),
-    )
-
-
 # -- Where a packet from outside of the cluster enters OVN: through the physical network, a NAT gateway or a node --
 
 STRANGER = "0a:00:00:00:00:01"  # the MAC address of a sender that OVN does not know
@@ -472,7 +444,7 @@ class _Outside(Struct, frozen=True):
         """Yield the ways through the NAT gateway of a VPC, by the rules in its pod."""
         cluster = self.cluster
         request = self.request
-        for eip in listed(cluster, kube_ovn("iptables-eips")):
+        for eip in list_or_empty(cluster, kube_ovn("iptables-eips")):
             address = next(iter(eip.values("ip v4ip")), "")
             if (six := str(eip.spec.get("v6ip") or "")) and six in wanted:
                 raise NotTraceable(
@@ -488,7 +460,7 @@ class _Outside(Struct, frozen=True):
             pods = cluster.source.list(PODS, label_selector=of_gateway).items if address in wanted else ()
             for pod in pods[:1]:
                 flow = Flow(self.source.ips[0], address, str(request.protocol), request.dst_port)
-                rule = translating_rule(rules_of(cluster, pod), "PREROUTING", flow)
+                rule = translating_rule(read_nat_rules(cluster, pod), "PREROUTING", flow)
                 if rule is None:
                     step = tr("Add an IptablesFIPRule or IptablesDnatRule.")
                     if asking := object_of_dnat(cluster, flow):

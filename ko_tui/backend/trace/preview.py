@@ -6,17 +6,17 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
+from ko_tui.backend.cluster.lookup import check_port, known_names
 from ko_tui.backend.diagnosis.bindings import stop_at_unbound_ports
 from ko_tui.backend.diagnosis.endpoints import conclude, verdict_of_ends
-from ko_tui.backend.trace.local import at_hand, borrowed
-from ko_tui.backend.trace.lookup import check_port, known_names
+from ko_tui.backend.trace.deciding_packet import trace_deciding_packet, trace_worst_next_hop
 from ko_tui.backend.trace.model import TraceFailed, TracePlan, TraceResult
 from ko_tui.backend.trace.plan import UNKNOWN_MAC, plan_between
-from ko_tui.backend.trace.request import TraceRequest, is_address
-from ko_tui.backend.trace.run import by_all_hops, settled
+from ko_tui.backend.trace.request import TraceRequest
+from ko_tui.backend.trace.simulator_cache import lock_simulator, southbound_is_cached
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.trace import explain_trace
-from ko_tui.ovn.packet import IP_PROTOCOLS
+from ko_tui.ovn.packet import IP_PROTOCOLS, is_address
 from ko_tui.ovn.simulate import Options
 from ko_tui.ovn.simulate.simulator import in_network
 
@@ -51,13 +51,13 @@ def trace_by_flows(cluster: Cluster, plan: TracePlan) -> TraceResult | None:
     Raises as ``run_local`` does.
     """
     loaded = cluster.cache.peek("simulator")
-    if loaded is None or loaded.value.doubt or not at_hand(cluster):
+    if loaded is None or loaded.value.doubt or not southbound_is_cached(cluster):
         return None
 
     def simulate(plan: TracePlan, connections: Tracker | None = None) -> TraceResult:
         return _simulate(cluster, plan, connections)
 
-    result = settled(by_all_hops(simulate(plan), simulate), simulate)
+    result = trace_deciding_packet(trace_worst_next_hop(simulate(plan), simulate), simulate)
     conclude(result.explained, verdict_of_ends(plan))
     return result
 
@@ -67,7 +67,7 @@ def _simulate(cluster: Cluster, plan: TracePlan, connections: Tracker | None) ->
     options = Options(plan.packet.ct, plan.lb_dst, plan.request.select_id)
     if connections is not None:
         options = replace(options, ct=(), lb_dst="", tracker=connections)
-    with borrowed(cluster) as simulator:
+    with lock_simulator(cluster) as simulator:
         simulation = simulator.run(None, plan.packet.microflow(), options)
         if connections is None:
             simulation = in_network(simulator, simulation, begins=not plan.request.ct) or simulation

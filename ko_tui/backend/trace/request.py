@@ -32,8 +32,8 @@ from ko_tui.ovn.packet import (
 
 Engine = Literal["ovn-trace", "local", "both"]
 ENGINES: tuple[Engine, ...] = get_args(Engine)
-View = Literal["detailed", "summary", "minimal"]  # the forms in which ovn-trace(8) prints a trace
-VIEWS: tuple[View, ...] = get_args(View)
+OutputForm = Literal["detailed", "summary", "minimal"]  # the forms in which ovn-trace(8) prints a trace
+OUTPUT_FORMS: tuple[OutputForm, ...] = get_args(OutputForm)
 GRAMMAR = "SOURCE [->] DESTINATION[:PORT] [MAC] [icmp|tcp|udp|sctp|nd|arp request|arp reply] [PORT] [SETTING=VALUE ...]"
 _EXAMPLE = tr("For example: default/client svc/kube-system/kube-dns udp 53.")
 _PROTOCOL_ALIASES = {"icmp6": "icmp", "ping": "icmp", "nd": "nd-ns", "nd_ns": "nd-ns", "ns": "nd-ns"}
@@ -63,7 +63,7 @@ class TraceRequest(Struct, frozen=True):
     namespace: str = "default"  # for names without one
     engine: Engine = "ovn-trace"
     select_id: int = 0  # the member that select() takes (ECMP); 0: as ovn-trace chooses
-    views: tuple[View, ...] = ()  # the forms in which ovn-trace prints it; none: detailed
+    views: tuple[OutputForm, ...] = ()  # the forms in which ovn-trace prints it; none: detailed
     any_protocol: bool = False  # none was named: a Service's first port decides
 
     def line(self) -> str:
@@ -81,7 +81,7 @@ class TraceRequest(Struct, frozen=True):
 # -- What a packet may have beside its ends, protocol and port --
 
 
-class Setting(Struct, frozen=True):
+class PacketSetting(Struct, frozen=True):
     """A part of a request that has a name: ``ttl=1`` in a line, ``--ttl 1``, and a field of the form.
 
     Its texts are ``tracing.setting.NAME``: ``label``, ``hint`` (what an empty field stands for) and ``help`` of the
@@ -135,21 +135,21 @@ class Setting(Struct, frozen=True):
 _DEFAULTS = TraceRequest("", "")
 PORTS = range(1, 1 << 16)
 SETTINGS = (
-    Setting("family", choices=("4", "6"), read=int),
-    Setting("src_port", numbers=PORTS),
-    Setting("ttl", numbers=range(1, 256)),
-    Setting("dst_mac", read=parse_mac),
-    Setting("tcp_flags", read=parse_tcp_flags, write=hex),
-    Setting(
+    PacketSetting("family", choices=("4", "6"), read=int),
+    PacketSetting("src_port", numbers=PORTS),
+    PacketSetting("ttl", numbers=range(1, 256)),
+    PacketSetting("dst_mac", read=parse_mac),
+    PacketSetting("tcp_flags", read=parse_tcp_flags, write=hex),
+    PacketSetting(
         "ct",
         read=lambda text: tuple(parse_ct(state) for state in text.split(";") if state.strip()),
         write=";".join,
     ),
-    Setting("backend"),
-    Setting("src_ip"),
-    Setting("src_mac", read=parse_mac),
-    Setting("select_id", numbers=PORTS),
-    Setting("engine", choices=ENGINES),
+    PacketSetting("backend"),
+    PacketSetting("src_ip"),
+    PacketSetting("src_mac", read=parse_mac),
+    PacketSetting("select_id", numbers=PORTS),
+    PacketSetting("engine", choices=ENGINES),
 )
 
 
@@ -231,15 +231,6 @@ def parse_words(words: Sequence[str], *, namespace: str = "default") -> TraceReq
         namespace=namespace,
     )
     return with_settings(request, dict(_setting(name, value) for name, value in settings.items()))
-
-
-def is_address(text: str) -> bool:
-    """Return whether a text is an IP address, in brackets or not."""
-    try:
-        ipaddress.ip_address(text.strip("[]"))
-    except ValueError:
-        return False
-    return True
 
 
 def _setting(name: str, value: str) -> tuple[str, str]:

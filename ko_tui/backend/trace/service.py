@@ -9,17 +9,19 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.lookup import owner_of_address, pods_of
 from ko_tui.backend.cluster.services import backend_pods, host_of
 from ko_tui.backend.diagnosis.cause import service_endpoints
 from ko_tui.backend.diagnosis.endpoints import on_lost_node
 from ko_tui.backend.reach.reachability import Tracer
 from ko_tui.backend.source import Cancel
-from ko_tui.backend.trace.local import at_hand, judge_local
-from ko_tui.backend.trace.lookup import owner_of_address, pods_of
+from ko_tui.backend.trace.local import simulate_verdict
 from ko_tui.backend.trace.model import ServiceEndpoint, TracePlan, TraceResult
 from ko_tui.backend.trace.plan import make_plan
 from ko_tui.backend.trace.request import TraceRequest
-from ko_tui.backend.trace.run import run_trace, trace_way_back
+from ko_tui.backend.trace.return_path import trace_return_path
+from ko_tui.backend.trace.run import run_trace
+from ko_tui.backend.trace.simulator_cache import southbound_is_cached
 from ko_tui.catalog import text_for
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import tr
@@ -88,7 +90,7 @@ def _judge_endpoints(
     cluster: Cluster, result: TraceResult, endpoints: Sequence[str], cancel: Cancel | None
 ) -> dict[str, str]:
     """Return endpoint -> why it does not respond, "" when it does; empty where tracing them costs too much."""
-    if at_hand(cluster):
+    if southbound_is_cached(cluster):
         return _simulated(cluster, result, endpoints, cancel)
     return _traced(cluster, result, endpoints[:MOST], cancel) if result.is_cheap else {}
 
@@ -203,7 +205,7 @@ def _simulated(
     tracer = Tracer(cluster, replace(plan.request, engine="local"), plan.destination, known, cancel)
     try:
         if result.balanced:  # the packet of the result went to the endpoint itself
-            result = judge_local(cluster, make_plan(cluster, plan.request), cancel=cancel)
+            result = simulate_verdict(cluster, make_plan(cluster, plan.request), cancel=cancel)
         judged = replace(result, explained=replace(result.explained, next_steps=[]))
         reasons, unknown = tracer.why_not_backends(judged, endpoints)
         return {endpoint: why for endpoint, why in reasons.items() if endpoint not in unknown}
@@ -224,7 +226,7 @@ def _traced(
             owner = owner_of_address(cluster, host_of(endpoint))
             if owner is not None and (lost := on_lost_node(cluster, owner)):
                 return lost.text()
-            back = trace_way_back(cluster, one, cancel=cancel)
+            back = trace_return_path(cluster, one, cancel=cancel)
             return back.why if back is not None else None
         except KoError:
             return None

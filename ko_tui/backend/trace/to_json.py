@@ -20,11 +20,11 @@ def trace_json(result: TraceResult, info: SourceInfo | None, taken_at: float) ->
 
     ``taken_at`` is in time.time() seconds; ``info`` describes the cluster.
     """
-    way_back = result.way_back
-    back = way_back.result.parts if way_back is not None else ()
+    return_path = result.return_path
+    back = return_path.result.parts if return_path is not None else ()
     runs = [run for part in (*result.parts, *back) for run in part.commands]
     document = to_json(result.whole, commands=_commands(runs))
-    lost = way_back is not None and way_back.why
+    lost = return_path is not None and return_path.why
     of_endpoint = LOST_REPLY if any(result.explained.endpoints.values()) else ""
     document["reason"] = LOST_REPLY if lost else reason_key(result.parts[-1].explained) or of_endpoint
     document["flow"] = result.explained.trace.flow
@@ -45,13 +45,13 @@ def trace_json(result: TraceResult, info: SourceInfo | None, taken_at: float) ->
             "datapath": packet.datapath,
             "microflow": packet.microflow(),
         }
-    if way_back is not None:
+    if return_path is not None:
         if lost:
             document["headline"] = tr("Delivered, but the reply is lost: {reason}", reason=lost)
         document["answer"] = {
-            "comes_back": not way_back.why,
-            "why": way_back.why,
-            "line": way_back.result.plan.request.line(),
+            "comes_back": not return_path.why,
+            "why": return_path.why,
+            "line": return_path.result.plan.request.line(),
         }
     if result.datapath is not None:
         document["openflow"] = datapath_json(result.datapath)

@@ -6,7 +6,8 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.model import TracePlan, TraceResult
 from ko_tui.backend.trace.neighbour import add_path_after_reply
-from ko_tui.backend.trace.run import continue_trace, run_trace
+from ko_tui.backend.trace.other_cluster import continue_trace
+from ko_tui.backend.trace.run import run_trace
 from ko_tui.backend.trace.service import with_endpoints
 from ko_tui.ovn.simulate.packet_state import Tracker
 

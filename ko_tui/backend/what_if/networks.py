@@ -18,9 +18,9 @@ from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.kinds import KINDS, LAST_APPLIED
+from ko_tui.backend.cluster.lookup import list_or_empty
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import SUBNETS, NotFoundError, Resource
-from ko_tui.backend.trace.lookup import listed
 from ko_tui.backend.views import DEFAULT_VPC
 from ko_tui.backend.what_if.manifests import ObjectManifest, UnsupportedChangeError, cannot_apply
 from ko_tui.backend.what_if.northbound import (
@@ -403,7 +403,7 @@ GATEWAY_RULES = ("IptablesFIPRule", "IptablesSnatRule", "IptablesDnatRule")  # o
 
 def with_eip(cluster: Cluster, rule: ObjectManifest) -> ObjectManifest:
     """Return a rule of a VpcNatGateway with the status that its IptablesEIP gives it."""
-    eips = (one for one in listed(cluster, KINDS["IptablesEIP"]) if one.name == rule.spec.get("eip"))
+    eips = (one for one in list_or_empty(cluster, KINDS["IptablesEIP"]) if one.name == rule.spec.get("eip"))
     eip = next(eips, KubeObject())
     status = {
         "ready": eip.status.get("ready"),
@@ -415,7 +415,9 @@ def with_eip(cluster: Cluster, rule: ObjectManifest) -> ObjectManifest:
 
 def _note_translated(cluster: Cluster, rule: ObjectManifest, to: NorthboundTransaction) -> None:
     """Note which pods a rule of a VpcNatGateway is for, and that its EIP is not ready."""
-    gateways = (one for one in listed(cluster, KINDS["VpcNatGateway"]) if one.name == rule.status["natGwDp"])
+    gateways = (
+        one for one in list_or_empty(cluster, KINDS["VpcNatGateway"]) if one.name == rule.status["natGwDp"]
+    )
     vpc = next(gateways, KubeObject()).spec.get("vpc")
     inside = rule.spec.get("internalIp") or rule.spec["internalCIDR"]
     ends = [

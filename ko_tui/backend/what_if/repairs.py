@@ -16,9 +16,18 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.kinds import CLUSTER_POLICY_KINDS, KINDS
 from ko_tui.backend.cluster.label_selectors import selector_matches
+from ko_tui.backend.cluster.lookup import find_destination, find_source, list_or_empty, owner_of_address
 from ko_tui.backend.cluster.manifests import manifest_of
 from ko_tui.backend.cluster.services import slice_addresses
-from ko_tui.backend.diagnosis.cause import NAMESPACE_NAME, SIDES, Cause, Peer, Spec, is_peer, is_port
+from ko_tui.backend.diagnosis.cause import Cause
+from ko_tui.backend.diagnosis.policy_rules import (
+    NAMESPACE_NAME,
+    SIDES,
+    Peer,
+    Spec,
+    matches_peer,
+    matches_port,
+)
 from ko_tui.backend.inventory.whois import whose
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.reach.comparison import (
@@ -33,7 +42,6 @@ from ko_tui.backend.reach.connectivity import endpoint_addresses
 from ko_tui.backend.reach.network_state import NetworkState, Traffic
 from ko_tui.backend.reach.reachability import Reach, judge
 from ko_tui.backend.source import ENDPOINT_SLICES, PODS
-from ko_tui.backend.trace.lookup import find_destination, find_source, listed, owner_of_address
 from ko_tui.backend.trace.plan import make_plan
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.backend.trace.whole import trace_whole_path
@@ -255,7 +263,7 @@ class Case(Struct, frozen=True):
 
     def all(self, kind: str) -> dict[str, KubeObject]:
         """Return the objects of a kind by their key; none where they cannot be listed."""
-        return {each.key: each for each in listed(self.state.cluster, KINDS[kind])}
+        return {each.key: each for each in list_or_empty(self.state.cluster, KINDS[kind])}
 
 
 def ways(case: Case) -> Iterator[Sequence[Edit]]:
@@ -431,11 +439,11 @@ def _labels(cluster: Cluster, policy: KubeObject, cause: Cause) -> Iterator[Edit
     peer = cause.peer
     side = SIDES[cause.direction]
     for rule in policy.spec.get(cause.direction) or ():
-        if rule.get("ports") and not any(is_port(each, peer) for each in rule["ports"]):
+        if rule.get("ports") and not any(matches_port(each, peer) for each in rule["ports"]):
             continue
         for each in rule.get(side) or ():
             asked = (each.get("podSelector") or {}).get("matchLabels")
-            if asked and is_peer({**each, "podSelector": {}}, peer, policy.namespace):
+            if asked and matches_peer({**each, "podSelector": {}}, peer, policy.namespace):
                 pod = cluster.source.get(PODS, peer.namespace, peer.name.partition("/")[2].partition("@")[0])
                 yield _pod_edit(pod, labels={**pod.labels, **asked})
 
@@ -454,9 +462,9 @@ def _network_policy(cluster: Cluster, policy: KubeObject, cause: Cause) -> Itera
     for number, rule in enumerate(rules):
         peers = rule.get(side) or []
         ports = rule.get("ports") or []
-        if not ports or any(is_port(each, peer) for each in ports):
+        if not ports or any(matches_port(each, peer) for each in ports):
             changed = {**rule, side: [*peers, own]}
-        elif port and (not peers or any(is_peer(each, peer, policy.namespace) for each in peers)):
+        elif port and (not peers or any(matches_peer(each, peer, policy.namespace) for each in peers)):
             changed = {**rule, "ports": [*ports, port]}
         else:
             continue
@@ -573,7 +581,7 @@ def _service(cluster: Cluster, service: KubeObject, cause: Cause) -> Iterator[Sp
     peer = cause.peer
     chosen = [pod for pod in pods if selector_matches({"matchLabels": selector}, pod.labels)]
     if not selector and not slice_addresses(
-        listed(cluster, ENDPOINT_SLICES, namespace=service.namespace), service.name
+        list_or_empty(cluster, ENDPOINT_SLICES, namespace=service.namespace), service.name
     ):
         named = {name for pod in pods for name, value in pod.labels.items() if value == service.name}
         yield from ({"selector": {name: service.name}} for name in sorted(named)[:2])
@@ -585,10 +593,12 @@ def _service(cluster: Cluster, service: KubeObject, cause: Cause) -> Iterator[Sp
             yield {"selector": others | dict([known[near]])}
         yield from [{"selector": others}] if others else ()
     names = Workloads(cluster).named_ports(service.namespace)
-    for wrong in (port for port in ports if isinstance(port.get("targetPort"), str) and is_port(port, peer)):
+    for wrong in (
+        port for port in ports if isinstance(port.get("targetPort"), str) and matches_port(port, peer)
+    ):
         for near in {*get_close_matches(wrong["targetPort"], [*names], 1)} - {wrong["targetPort"]}:
             yield {"ports": [port | {"targetPort": near} if port is wrong else port for port in ports]}
-    if ports and peer.port and not any(is_port(each, peer) for each in ports):
+    if ports and peer.port and not any(matches_port(each, peer) for each in ports):
         port = {"name": f"port-{peer.port}", "protocol": peer.protocol, "port": int(peer.port)}
         old = [{"name": f"port-{each['port']}", **each} for each in ports]  # of several, each needs a name
         yield {"ports": [*old, {**port, "targetPort": ports[0].get("targetPort", ports[0]["port"])}]}

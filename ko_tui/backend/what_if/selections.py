@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from ko_tui.backend.cluster.addresses import parse_networks
 from ko_tui.backend.cluster.kinds import CLUSTER_POLICY_KINDS
 from ko_tui.backend.cluster.label_selectors import format_selector
-from ko_tui.backend.diagnosis.cause import SIDES, Spec, policy_words
+from ko_tui.backend.diagnosis.policy_rules import SIDES, Spec, describe_policy
 from ko_tui.backend.what_if.edits import Edit
 from ko_tui.i18n import tr
 
@@ -23,7 +23,7 @@ def _policy(edit: Edit) -> Iterator[str]:
     for direction, side in SIDES.items():
         for rule in _new_permissions(edit.thing.spec.get(direction) or [], spec.get(direction) or [], side):
             if len(rule[side]) != 1 or not _is_one_workload(rule[side][0]):
-                words = policy_words(
+                words = describe_policy(
                     edit.kind, {direction: [rule], "policyTypes": [direction]}, edit.thing.namespace
                 )
                 yield tr(
@@ -40,7 +40,7 @@ def _subject(edit: Edit) -> Iterator[str]:
     if _is_one_workload(spec.get("subject") or spec):
         return
     if "subject" in spec or format_selector(spec.get("podSelector")):
-        pods = policy_words(edit.kind, spec, edit.thing.namespace)[0].strip()
+        pods = describe_policy(edit.kind, spec, edit.thing.namespace)[0].strip()
         yield tr("{name} applies to {pods}, including future pods.", name=str(edit), pods=pods)
     else:
         yield tr("{name} applies to all pods in its namespace, including future pods.", name=str(edit))

@@ -11,8 +11,8 @@ from ko_tui.backend.cluster.addresses import split_addresses
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import pod_endpoints
 from ko_tui.backend.cluster.kinds import KINDS, PORT_SETTINGS
+from ko_tui.backend.cluster.lookup import list_or_empty
 from ko_tui.backend.cluster.services import host_of
-from ko_tui.backend.trace.lookup import listed
 from ko_tui.backend.views import DEFAULT_VPC
 from ko_tui.backend.what_if.manifests import ObjectManifest, cannot_apply
 from ko_tui.backend.what_if.networks import missing
@@ -84,7 +84,9 @@ def affected_by(cluster: Cluster, pod: ObjectManifest) -> Iterator[ObjectManifes
         {g for end in pod_endpoints(one) for g in end.security_groups} for one in (pod.old, pod.as_object())
     )
     for kind in (*POLICIES, "Service", "SecurityGroup"):
-        for each in listed(cluster, KINDS[kind], namespace=pod.namespace if kind == "Service" else None):
+        for each in list_or_empty(
+            cluster, KINDS[kind], namespace=pod.namespace if kind == "Service" else None
+        ):
             named = any(
                 repr(name) in str(each.spec.get("selector", "") if kind == "Service" else each.spec)
                 for name in names

@@ -25,7 +25,7 @@ def command_lines(result: TraceResult, *, next_steps: bool = True, commands: boo
     Without ``next_steps`` those that advise ``--why-not`` are left out. Where only the
     reply is lost, they are about it.
     """
-    back = result.way_back
+    back = result.return_path
     decided = back.result if back is not None and back.why else result
     steps = [step for step in decided.whole.next_steps if next_steps or "--why-not" not in step]
     return [
@@ -40,7 +40,7 @@ _KO_TRACE = (Protocol.ICMP, Protocol.TCP, Protocol.UDP)  # what kubectl ko trace
 
 def shell_commands(result: TraceResult) -> list[str]:
     """Return lines for a shell: one that traces the same packet, then every command that ran."""
-    back = result.way_back.result.parts if result.way_back is not None else ()
+    back = result.return_path.result.parts if result.return_path is not None else ()
     runs = [run for part in (*result.parts, *back) for run in part.commands]
     runs += result.datapath.commands if result.datapath is not None else ()
     simulated = [shlex.join(part.plan.ovn_trace) for part in result.parts]

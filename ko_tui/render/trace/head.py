@@ -46,7 +46,7 @@ def head_lines(result: TraceResult, width: int, rows: int, keys: Mapping[str, st
 
 def _verdict_lines(result: TraceResult) -> list[Line]:
     explained = result.whole
-    back = result.way_back
+    back = result.return_path
     lines: list[Line] = [[(" ", ""), *verdict_line(explained, back)]]
     if back is not None and back.why:
         lines.append([(" ", ""), return_path_piece(back)])

@@ -19,8 +19,8 @@ from ko_tui.render.lines import (
 from ko_tui.util.escaping import one_line, visible
 
 if TYPE_CHECKING:
+    from ko_tui.backend.trace.engine import EngineProposal
     from ko_tui.backend.trace.model import TracePlan
-    from ko_tui.backend.trace.plan import Proposal
     from ko_tui.backend.trace.request import Engine
 
 
@@ -57,7 +57,7 @@ _ENGINES = {
 }
 
 
-def engine_lines(engine: Engine, proposal: Proposal | None, key: str, *, chosen: bool) -> list[Line]:
+def engine_lines(engine: Engine, proposal: EngineProposal | None, key: str, *, chosen: bool) -> list[Line]:
     """By what it will be traced, why, and the key that changes it."""
     line: list[Piece] = [(padded(tr("traced by"), 12), "dim"), (f"{tr(_ENGINES[engine])}  ", "strong")]
     if key:

@@ -23,7 +23,7 @@ def preview_lines(result: TraceResult | None, width: int, *, flows_alone: bool) 
     if result is None:
         return text_lines(NO_PREVIEW, tone="dim")
     explained = result.whole
-    back = result.way_back
+    back = result.return_path
     lines = [verdict_line(explained, back)]
     if back is not None and back.why:
         lines.append([return_path_piece(back)])

@@ -22,7 +22,7 @@ from ko_tui.util.escaping import visible
 from ko_tui.util.regex import regex
 
 if TYPE_CHECKING:
-    from ko_tui.backend.trace.model import TraceResult, WayBack
+    from ko_tui.backend.trace.model import ReturnPath, TraceResult
     from ko_tui.ovn.explain.model import ExplainedTrace
 
 
@@ -78,7 +78,7 @@ def replace_options_with_keys(text: str, keys: Mapping[str, str]) -> str:
 _TONES: dict[str, Tone] = {"delivered": "good", "replied": "good", "dropped": "bad", "left": "accent"}
 
 
-def verdict_line(explained: ExplainedTrace, back: WayBack | None = None) -> Line:
+def verdict_line(explained: ExplainedTrace, back: ReturnPath | None = None) -> Line:
     """The verdict as a sign and a sentence, and more about a drop where more is known. A lost reply is a warning."""
     g = glyphs()
     partly = explained.verdict == "partly" or bool(back and back.why)
@@ -103,7 +103,7 @@ def verdict_sentences(explained: ExplainedTrace) -> tuple[str, str]:
     return headline, ""
 
 
-def return_path_piece(found: WayBack) -> Piece:
+def return_path_piece(found: ReturnPath) -> Piece:
     """What became of the answer."""
     g = glyphs()
     if found.why:

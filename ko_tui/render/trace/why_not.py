@@ -11,7 +11,7 @@ from ko_tui.render.lines import BLANK, Line, Piece, Tone, glyphs, text_lines
 from ko_tui.util.escaping import one_line, visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.trace.local import Replay
+    from ko_tui.backend.trace.replay import Replay
     from ko_tui.ovn.simulate.drop_reason import NearMiss
 
 

@@ -762,7 +762,7 @@ class PodsScreen(EndpointListScreen):
             return
 
         def question(session: Session, _cancel: Cancel) -> str:
-            from ko_tui.backend.trace.lookup import allowed_ports, first_port
+            from ko_tui.backend.cluster.lookup import allowed_ports, first_port
 
             found = first_port(endpoint, {}) or first_port(endpoint, allowed_ports(session))
             return " ".join(map(str, found or ()))

@@ -10,10 +10,10 @@ from textual.containers import Container, Grid, Vertical
 from textual.widget import Widget
 from textual.widgets import Input
 
-from ko_tui.backend.trace.lookup import AllowedPorts, allowed_ports, first_port
-from ko_tui.backend.trace.request import is_address
+from ko_tui.backend.cluster.lookup import AllowedPorts, allowed_ports, first_port
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
+from ko_tui.ovn.packet import is_address
 from ko_tui.render.lines import BLANK, Line
 from ko_tui.render.trace.commands import trace_command
 from ko_tui.render.trace.plan import engine_lines, plan_lines, problem_lines, waiting_lines
@@ -45,8 +45,8 @@ if TYPE_CHECKING:
     from ko_tui.backend.cluster.inventory import Inventory
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
+    from ko_tui.backend.trace.engine import EngineProposal
     from ko_tui.backend.trace.model import TraceResult
-    from ko_tui.backend.trace.plan import Proposal
     from ko_tui.backend.trace.request import Engine, TraceRequest
 
 
@@ -161,7 +161,9 @@ class BuilderScreen(FormScreen):
         self.edited = edited
         self.crumb = self.crumb if edited is None else tr("edit trace")
         self.previewer = Previewer(self, self._show_preview, self._show_packet)
-        self.proposal: Proposal | None = None  # the engine that suits the cluster, once its size is known
+        self.proposal: EngineProposal | None = (
+            None  # the engine that suits the cluster, once its size is known
+        )
         self._left: FieldInput | None = None  # where the cursor was when the trace began
         self._incomplete = False  # a message says which field is missing
         self._served = ""  # what To held when protocol and port were filled in
@@ -234,8 +236,8 @@ class BuilderScreen(FormScreen):
         super().load(fresh=fresh)
         threshold = self.ko.settings.local_trace_flows
 
-        def engine(session: Session, _cancel: Cancel) -> Proposal:
-            from ko_tui.backend.trace.plan import propose_engine
+        def engine(session: Session, _cancel: Cancel) -> EngineProposal:
+            from ko_tui.backend.trace.engine import propose_engine
 
             return propose_engine(session, threshold)
 
@@ -457,7 +459,7 @@ class BuilderScreen(FormScreen):
 
     # -- the engine -------------------------------------------------------------------------------------------
 
-    def _engine_proposed(self, proposal: Proposal) -> None:
+    def _engine_proposed(self, proposal: EngineProposal) -> None:
         """Show by which engine the packet will be traced; resolve it again when that is another."""
         before = self.auto_engine()
         self.proposal = proposal

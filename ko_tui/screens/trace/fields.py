@@ -7,17 +7,10 @@ from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
-from ko_tui.backend.trace.request import (
-    SETTINGS,
-    Engine,
-    TraceRequest,
-    check_request,
-    is_address,
-    with_settings,
-)
+from ko_tui.backend.trace.request import SETTINGS, Engine, TraceRequest, check_request, with_settings
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import N_, tr
-from ko_tui.ovn.packet import TRANSPORTS, Protocol
+from ko_tui.ovn.packet import TRANSPORTS, Protocol, is_address
 from ko_tui.util.clock import from_recorded
 from ko_tui.widgets.bars import age_words
 from ko_tui.widgets.form import MOST, ChoiceItem, Field

@@ -25,7 +25,7 @@ from ko_tui.widgets.side_pane import Words
 if TYPE_CHECKING:
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
-    from ko_tui.backend.trace.model import TraceResult, WayBack
+    from ko_tui.backend.trace.model import ReturnPath, TraceResult
     from ko_tui.backend.trace.ofproto_model import DatapathTrace
 
 TALL = 30  # rows of a terminal that has room for more than the verdict and its cause
@@ -45,27 +45,28 @@ class TracedPacketScreen(CountingScreen):
         if not result.is_cheap:
             return
 
-        def arrived(found: WayBack | None) -> None:
-            self.result = replace(self.result, way_back=found)
+        def arrived(found: ReturnPath | None) -> None:
+            self.result = replace(self.result, return_path=found)
             if found is not None and found.why:
                 self.note_trace(result.plan.request, N_("reply lost"))
             self.show_head()
 
-        self.run_task("way-back", lambda session, cancel: session.way_back(result, cancel=cancel), arrived)
+        self.run_task("way-back", lambda session, cancel: session.return_path(result, cancel=cancel), arrived)
 
     def explain_drop(self) -> None:
         """Name the drop that the verdict rests on, where the southbound contents are at hand."""
         result = self.result
 
         def question(session: Session, cancel: Cancel) -> str:
-            from ko_tui.backend.trace.local import MAX_AGE, at_hand, replayed
+            from ko_tui.backend.trace.replay import replay_trace
+            from ko_tui.backend.trace.simulator_cache import MAX_AGE, southbound_is_cached
             from ko_tui.ovn.explain.verdict import main_outcome
             from ko_tui.ovn.simulate.drop_reason import lost
 
             outcome = main_outcome(result.explained.trace)
-            if outcome is None or outcome.stage is None or not at_hand(session):
+            if outcome is None or outcome.stage is None or not southbound_is_cached(session):
                 return ""
-            with replayed(session, result, cancel=cancel, max_age=MAX_AGE) as replay:
+            with replay_trace(session, result, cancel=cancel, max_age=MAX_AGE) as replay:
                 ends = lost(replay.simulation)
                 end = next((end for end in ends if end.end.visited.name == outcome.stage.name), None)
                 return replay.explain(end).sentence if end else ""
@@ -99,8 +100,8 @@ class TracedPacketScreen(CountingScreen):
         if self._began_elsewhere():
             return
         result = self.result
-        if result.way_back is not None:
-            self._show_reply(result.way_back.result)
+        if result.return_path is not None:
+            self._show_reply(result.return_path.result)
             return
 
         self.run_task("trace", lambda session, cancel: session.trace_reply(result, cancel=cancel), self._show_reply,

@@ -112,4 +112,4 @@ def _trace(session: Session, plan: TracePlan, cancel: Cancel) -> TraceResult | N
         return trace_by_flows(session, plan)
     result = session.trace(plan, cancel=cancel)
     has_replies = bool(result.explained.endpoints)  # the verdict on a Service includes them
-    return result if has_replies else replace(result, way_back=session.way_back(result, cancel=cancel))
+    return result if has_replies else replace(result, return_path=session.return_path(result, cancel=cancel))

@@ -249,11 +249,11 @@ class TraceScreen(TracedPacketScreen):
         stage = result.whole.stages[number].stage.name
 
         def question(session: Session, cancel: Cancel) -> list[Line]:
-            from ko_tui.backend.trace.local import replayed
+            from ko_tui.backend.trace.replay import replay_trace
             from ko_tui.render.trace.why_not import stage_why_not_lines
 
             where, part = session.places(result)[number >= len(result.explained.stages)]
-            with replayed(where, part, cancel=cancel) as replay:
+            with replay_trace(where, part, cancel=cancel) as replay:
                 return stage_why_not_lines(replay, stage)
 
         def arrived(lines: list[Line]) -> None:

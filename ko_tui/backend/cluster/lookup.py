@@ -16,12 +16,11 @@ from ko_tui.backend.cluster.port_bindings import port_bindings
 from ko_tui.backend.cluster.trace_names import trace_names
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import NODES, PODS, SERVICES, NotFoundError, NotInSnapshotError, Resource
-from ko_tui.backend.trace.request import is_address
 from ko_tui.errors import ClusterError, KoError, UsageError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.objects import ObjectNames, port_object
 from ko_tui.ovn.ovsdb.rows import many
-from ko_tui.ovn.packet import Protocol
+from ko_tui.ovn.packet import Protocol, is_address
 from ko_tui.util.regex import regex
 
 # Meant as an address, though it is none: no pod is called so.
@@ -98,7 +97,7 @@ def check_port(printed: str) -> None:
 def pods_of(cluster: Cluster, namespace: str) -> list[Endpoint]:
     """Return the NICs of the pods in a namespace, or in all for ""."""
     pods = cluster.cache.get(
-        ("pods of", namespace), lambda: listed(cluster, PODS, namespace=namespace or None)
+        ("pods of", namespace), lambda: list_or_empty(cluster, PODS, namespace=namespace or None)
     )
     return [end for pod in pods.value for end in pod_endpoints(pod) if end.lsp]
 
@@ -197,7 +196,7 @@ def find_destination(cluster: Cluster, text: str, namespace: str) -> Endpoint:
     owner = owner_of_address(cluster, found.name)
     if owner is not None:
         return found if owner.host_network else replace(owner, ips=found.ips)
-    services = map(service_endpoint, listed(cluster, SERVICES))
+    services = map(service_endpoint, list_or_empty(cluster, SERVICES))
     service = next((service for service in services if found.name in service.ips), found)
     return replace(service, ips=found.ips)
 
@@ -290,7 +289,9 @@ def _pod_of_owner(cluster: Cluster, namespace: str, name: str) -> list[Endpoint]
 
     Raises UsageError when there are several.
     """
-    pods = (pod for pod in listed(cluster, PODS, namespace=namespace) if pod.name.startswith(f"{name}-"))
+    pods = (
+        pod for pod in list_or_empty(cluster, PODS, namespace=namespace) if pod.name.startswith(f"{name}-")
+    )
     ends = (_main_nic(nics) for pod in pods if (nics := list(pod_endpoints(pod))))
     running = [end for end in ends if not end.traceable]
     if len(running) > 1:
@@ -317,12 +318,12 @@ def _suggestion(cluster: Cluster, namespace: str, name: str) -> str:
     with suppress(KoError):
         cluster.source.get(NODES, "", name)
         return tr("There is a node of that name: write {written}.", written=f"node//{name}")
-    elsewhere = [each for each in listed(cluster, SERVICES) if each.name == name]
+    elsewhere = [each for each in list_or_empty(cluster, SERVICES) if each.name == name]
     if len(elsewhere) == 1:
         return tr(of_service, written=f"svc/{elsewhere[0].key}")
-    if named := listed(cluster, PODS, field_selector=f"metadata.name={name}"):
+    if named := list_or_empty(cluster, PODS, field_selector=f"metadata.name={name}"):
         return tr("Did you mean {near}?", near=named[0].key)
-    pods = [pod.name for pod in listed(cluster, PODS, namespace=namespace)]
+    pods = [pod.name for pod in list_or_empty(cluster, PODS, namespace=namespace)]
     import difflib  # seldom needed
 
     # A pod of a Deployment is also found by the name without its random ending.
@@ -337,7 +338,7 @@ def _suggestion(cluster: Cluster, namespace: str, name: str) -> str:
 
 def _pod_of_vm(cluster: Cluster, namespace: str, name: str) -> list[Endpoint] | None:
     """Return the NICs of a KubeVirt VM, those of its virt-launcher pod that runs, or else starts; None without one."""
-    pods = listed(cluster, PODS, namespace=namespace, label_selector=f"vm.kubevirt.io/name={name}")
+    pods = list_or_empty(cluster, PODS, namespace=namespace, label_selector=f"vm.kubevirt.io/name={name}")
     those = (pod for phase in ("Running", "Pending") for pod in pods if pod.status.get("phase") == phase)
     return next((list(pod_endpoints(pod)) for pod in those), None)
 
@@ -355,7 +356,7 @@ def owner_of_address(cluster: Cluster, address: str) -> Endpoint | None:
 
     The field selector ``status.podIP`` finds pods by their first address only, which is an IPv4 address as a rule.
     """
-    pods = listed(cluster, PODS, field_selector=f"status.podIP={address}")
+    pods = list_or_empty(cluster, PODS, field_selector=f"status.podIP={address}")
     ends = [end for pod in pods for end in pod_endpoints(pod)]
     if not ends and ":" in address:
         with suppress(KoError):
@@ -364,7 +365,7 @@ def owner_of_address(cluster: Cluster, address: str) -> Endpoint | None:
     return next((end for end in ends if address in end.ips and not end.traceable), None)
 
 
-def listed(cluster: Cluster, resource: Resource, **selectors: Any) -> Sequence[KubeObject]:
+def list_or_empty(cluster: Cluster, resource: Resource, **selectors: Any) -> Sequence[KubeObject]:
     """Return the objects of a kind; none when they cannot be listed."""
     with suppress(KoError):
         return cluster.source.list(resource, **selectors).items
