@@ -2,38 +2,19 @@
 
 from __future__ import annotations
 
-import shlex
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from operator import itemgetter
 from types import MappingProxyType
 from typing import Any
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from ko_tui.backend.cluster.addresses import in_networks
-from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.kinds import CLUSTER_POLICY_KINDS, KINDS, kubernetes_owner
 from ko_tui.backend.cluster.label_selectors import format_selector, selector_matches
-from ko_tui.backend.cluster.lookup import endpoint_of_port, known_names, owner_of_address
-from ko_tui.backend.cluster.policies import namespace_labels
-from ko_tui.backend.cluster.services import host_of, load_balancer_backends
-from ko_tui.backend.cluster.static_routes import why_route_unused
-from ko_tui.backend.diagnosis.endpoints import meant_for_node
-from ko_tui.backend.flows.owners import flow_objects
-from ko_tui.backend.source import PODS, NotFoundError
-from ko_tui.backend.trace.model import TracePlan, TraceResult
 from ko_tui.catalog import text_for
-from ko_tui.errors import KoError
-from ko_tui.i18n import join, tr
-from ko_tui.ovn.explain.model import ExplainedTrace, ObjectRef
-from ko_tui.ovn.explain.objects import ObjectNames
+from ko_tui.i18n import tr
 from ko_tui.ovn.explain.priorities import ACL_OFFSET
-from ko_tui.ovn.explain.symbolic_packet import UNKNOWN
-from ko_tui.ovn.explain.verdict import acl_use, egress_port, main_outcome, next_hop, packet_at, port_group
-from ko_tui.ovn.output.trace_model import MISROUTED, Outcome, Stage, Verdict
-from ko_tui.ovn.packet import Protocol
+from ko_tui.ovn.output.trace_model import Stage
 from ko_tui.util.regex import regex
 
 Spec = Mapping[str, Any]  # an object of the API, or a part of it

@@ -3,74 +3,24 @@
 from __future__ import annotations
 
 import re
-import shlex
-import time
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import suppress
-from functools import partial
+from collections.abc import Sequence
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.chassis import node_names
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.leader import DatabaseLeader
 from ko_tui.backend.cluster.lookup import (
     check_port,
-    endpoint_of_port,
-    find_endpoint,
-    find_source,
-    known_names,
-    known_port,
-    missing_port,
-    owner_of_address,
-    service_ports,
 )
-from ko_tui.backend.cluster.node_state import unresponsive_controllers
-from ko_tui.backend.cluster.port_bindings import current_bindings, port_bindings
 from ko_tui.backend.cluster.runner import CommandRun
-from ko_tui.backend.cluster.static_routes import ignored_routes
-from ko_tui.backend.cluster.tool_errors import refused_by_follower
-from ko_tui.backend.diagnosis.bindings import finished, nodes_passed, read_bindings
-from ko_tui.backend.diagnosis.cause import Cause, cause, service_endpoints
-from ko_tui.backend.diagnosis.endpoints import conclude, judge_affinity
-from ko_tui.backend.diagnosis.next_steps import next_steps
-from ko_tui.backend.flows.logical import datapaths
-from ko_tui.backend.source import SUBNETS, Cancel
-from ko_tui.backend.trace.deciding_packet import trace_deciding_packet, trace_worst_next_hop
-from ko_tui.backend.trace.local import (
-    compare_with_local,
-    copy_notes,
-    explain,
-    is_doubtful,
-    run_local,
-    simulate_verdict,
-    simulated_alike,
-)
+from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.model import (
-    Continuation,
-    FieldReason,
-    ReturnPath,
     TraceFailed,
     TracePlan,
-    TraceResult,
 )
-from ko_tui.backend.trace.nat_gateway import pass_gateway
-from ko_tui.backend.trace.next_hop import NoDestinationMac, WrongGateway
-from ko_tui.backend.trace.plan import ask_nodes, make_plan, plan_between
-from ko_tui.backend.trace.request import OUTPUT_FORMS, OutputForm, TraceRequest, check_request
-from ko_tui.backend.trace.simulator_cache import southbound_is_cached
-from ko_tui.catalog import text_for
-from ko_tui.errors import ClusterError, KoError, UsageError
-from ko_tui.i18n import N_, join, tr
-from ko_tui.ovn.explain.model import Diagnosis, Remark
-from ko_tui.ovn.explain.symbolic_packet import UNKNOWN
-from ko_tui.ovn.explain.trace import explain_trace
-from ko_tui.ovn.explain.verdict import egress_port, main_outcome, packet_at, remote_zone
-from ko_tui.ovn.output.ovn_trace import parse
-from ko_tui.ovn.output.trace_model import REMOTE, Outcome, Trace, Verdict, states_for_answer, whole
-from ko_tui.ovn.packet import IP_PROTOCOLS, Protocol, split_port
-from ko_tui.ovn.simulate.packet_state import Tracker
+from ko_tui.backend.trace.request import OUTPUT_FORMS, OutputForm
+from ko_tui.i18n import tr
+from ko_tui.ovn.output.trace_model import Trace
 from ko_tui.util.regex import regex
 
 TRACE_SECONDS = 120  # ovn-trace reads the whole southbound database each time; it has no limit of its own

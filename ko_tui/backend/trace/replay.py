@@ -2,46 +2,25 @@
 
 from __future__ import annotations
 
-import threading
-import time
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager, suppress
+from collections.abc import Iterator
+from contextlib import contextmanager
 from typing import Any
 
 from msgspec import Struct
-from msgspec.structs import replace
 
-from ko_tui.backend.cluster.cache import Cached
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.leader import role_command
-from ko_tui.backend.cluster.lookup import check_port, known_names, missing_port
-from ko_tui.backend.cluster.port_bindings import PortBindings
-from ko_tui.backend.cluster.southbound import fetch_from_leader, fetch_southbound
-from ko_tui.backend.cluster.southbound_monitor import SouthboundMonitor
-from ko_tui.backend.diagnosis.bindings import read_bindings, stop_outside_of_flows
-from ko_tui.backend.diagnosis.endpoints import is_translated, judge_ends
 from ko_tui.backend.flows.owners import NorthboundRows
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.local import _packet
-from ko_tui.backend.trace.model import TraceFailed, TracePlan, TraceResult
-from ko_tui.backend.trace.simulator_cache import _KEY, _lock, is_followed, load_simulator, lock_simulator
-from ko_tui.catalog import text_for
-from ko_tui.errors import KoError
-from ko_tui.i18n import tr
-from ko_tui.ovn.explain.model import ExplainedTrace, Remark, fields_of
-from ko_tui.ovn.explain.trace import explain_trace
-from ko_tui.ovn.explain.verdict import headline, main_outcome, reason_text
-from ko_tui.ovn.output.cluster_status import parse_status
-from ko_tui.ovn.output.trace_model import NOT_IN_TEXT, Trace, Verdict
-from ko_tui.ovn.ovsdb.file import Database
-from ko_tui.ovn.simulate import Options, Simulation, Simulator
-from ko_tui.ovn.simulate.clauses import clause_json, state_of
+from ko_tui.backend.trace.model import TracePlan, TraceResult
+from ko_tui.backend.trace.simulator_cache import lock_simulator
+from ko_tui.ovn.explain.model import fields_of
+from ko_tui.ovn.explain.verdict import main_outcome
+from ko_tui.ovn.output.trace_model import NOT_IN_TEXT, Verdict
+from ko_tui.ovn.simulate import Simulation, Simulator
+from ko_tui.ovn.simulate.clauses import clause_json
 from ko_tui.ovn.simulate.drop_reason import Drop, FlowNames, Lost, explain_drop, lost
-from ko_tui.ovn.simulate.flow_index import Flow
-from ko_tui.ovn.simulate.packet_state import Tracker
-from ko_tui.ovn.simulate.simulator import closest, in_network, without_flow
-from ko_tui.ovn.simulate.southbound import READ
-from ko_tui.util.regex import regex
+from ko_tui.ovn.simulate.simulator import closest, in_network
 
 
 def _again(simulator: Simulator, plan: TracePlan, text: str) -> tuple[Simulation, Simulation | None]:

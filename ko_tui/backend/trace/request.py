@@ -7,7 +7,6 @@ name: ``default/client svc/web tcp 80 ttl=1 tcp-flags=syn,ack``.
 
 from __future__ import annotations
 
-import ipaddress
 import shlex
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Literal, get_args
