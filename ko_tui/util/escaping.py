@@ -38,9 +38,7 @@ def check_nesting_depth(value: T) -> T:
     """Return a parsed value unchanged. Raises RecursionError if it is nested deeper than MAX_DEPTH."""
     level: list[object] = [value]
     for _ in range(MAX_DEPTH):
-        level = [
-            child for parent in level for child in _children(parent)
-        ]
+        level = [child for parent in level for child in _children(parent)]
         if not level:
             return value
     raise RecursionError

@@ -3,9 +3,6 @@
 from __future__ import annotations
 
 import re
-from _thread import get_ident
-from collections.abc import Iterator
-from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
