@@ -24,8 +24,12 @@ from textual.screen import Screen
 from textual.scrollbar import ScrollBar
 from textual.theme import Theme
 
-from ko_tui.config import Settings, load, theme_of
-from ko_tui.i18n import pick_language, set_language, tr
+from ko_tui.config import Settings
+from ko_tui.config import load
+from ko_tui.i18n import pick_language
+from ko_tui.i18n import set_language
+from ko_tui.i18n import tr
+from ko_tui.config import resolve_theme
 from ko_tui.render.lines import use_glyphs
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.dialogs import Choice
@@ -123,7 +127,7 @@ class KoTuiApp(CompatApp, inherit_bindings=False):
 
     def choose_theme(self, name: str) -> bool:
         """Set a theme, and return whether it exists."""
-        name = theme_of(name) if name in ("ansi", "auto") else name
+        name = resolve_theme(name) if name in ("ansi", "auto") else name
         if name not in self.available_themes:
             return False
         self.theme = name

@@ -9,22 +9,24 @@ from typing import TYPE_CHECKING, cast
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import Answer, Connection
+from ko_tui.backend.cluster.background import background_work
+from ko_tui.backend.cluster.cache import Cached
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.options import SessionOptions as SessionOptions
-from ko_tui.backend.cluster.unasked import unasked
 from ko_tui.backend.source import Cancel, Source
 
 if TYPE_CHECKING:
-    from ko_tui.backend.flows.logical import Datapath
+    from ko_tui.backend.flows.logical import DatapathInfo
     from ko_tui.backend.reach.connectivity import ConnectivityResult
-    from ko_tui.backend.trace.model import DatapathTrace, TracePlan, TraceResult, WayBack
-    from ko_tui.backend.trace.request import TraceRequest, View
+    from ko_tui.backend.trace.model import ReturnPath, TracePlan, TraceResult
+    from ko_tui.backend.trace.ofproto_model import DatapathTrace
+    from ko_tui.backend.trace.request import OutputForm, TraceRequest
     from ko_tui.ovn.explain.model import ObjectRef
     from ko_tui.ovn.output.lflow_list import FlowStore
     from ko_tui.ovn.simulate.packet_state import Tracker
 
 
-class Session(Connection):
+class Session(Cluster):
     """A connection to a cluster, and every question that people have about it.
 
     What answers a question is imported when it is asked for the first time: the first screen does not wait for it.
@@ -35,7 +37,7 @@ class Session(Connection):
     def close(self) -> None:
         """End what still runs in pods, and the connections to the API servers."""
         super().close()
-        for other in filter(None, (self.other, *self.earlier)):
+        for other in filter(None, (self.other, *self.earlier_snapshots)):
             other.close()
 
     def places(self, result: TraceResult) -> list[tuple[Session, TraceResult]]:
@@ -48,7 +50,7 @@ class Session(Connection):
 
         return make_plan(self, request)
 
-    @unasked()
+    @background_work()
     def preview(self, request: TraceRequest) -> TracePlan:
         """Return :meth:`plan` without sending an ARP request. Raises ProbeNotAllowed where it would take one."""
         return self.plan(request)
@@ -74,32 +76,34 @@ class Session(Connection):
         return trace_datapath(self, result, cancel=cancel)
 
     def trace_reply(
-        self, result: TraceResult, *, views: tuple[View, ...] = (), cancel: Cancel | None = None
+        self, result: TraceResult, *, views: tuple[OutputForm, ...] = (), cancel: Cancel | None = None
     ) -> TraceResult:
         """Trace the reply of a delivered packet. Raises UsageError when there is none."""
-        from ko_tui.backend.trace.run import reply_request, trace_reply
+        from ko_tui.backend.trace.other_cluster import trace_reply_between
+        from ko_tui.backend.trace.return_path import reply_request
 
         if self.other is None or not any(part.cluster for part in result.parts):
             plan = self.plan(replace(reply_request(self, result), views=views))
             # Only ovn-trace prints views, and it takes the reply of any request as that of a known connection.
             return self.trace(plan, cancel=cancel, connections=None if views else result.connections)
-        return trace_reply(self, self.other, result, views=views, cancel=cancel)
+        return trace_reply_between(self, self.other, result, views=views, cancel=cancel)
 
-    def way_back(self, result: TraceResult, *, cancel: Cancel | None = None) -> WayBack | None:
+    def return_path(self, result: TraceResult, *, cancel: Cancel | None = None) -> ReturnPath | None:
         """Trace the reply of a delivered packet; return None where it cannot be judged."""
-        from ko_tui.backend.trace.run import trace_way_back, way_back_between
+        from ko_tui.backend.trace.other_cluster import trace_return_path_between
+        from ko_tui.backend.trace.return_path import trace_return_path
 
         if self.other is not None and any(part.cluster for part in result.parts):
-            return way_back_between(self, self.other, result, cancel=cancel)
-        return trace_way_back(self, result, cancel=cancel)
+            return trace_return_path_between(self, self.other, result, cancel=cancel)
+        return trace_return_path(self, result, cancel=cancel)
 
     def objects(self, uuids: Sequence[str], *, cancel: Cancel | None = None) -> dict[str, ObjectRef]:
         """Return the object behind each logical flow that has one, by the flow's UUID (first eight digits)."""
-        from ko_tui.backend.flows.logical import flow_objects
+        from ko_tui.backend.flows.owners import flow_objects
 
         return flow_objects(self, uuids, cancel=cancel)
 
-    def datapaths(self, *, refresh: bool = False) -> Answer[list[Datapath]]:
+    def datapaths(self, *, refresh: bool = False) -> Cached[list[DatapathInfo]]:
         """Return every logical switch and router."""
         from ko_tui.backend.flows.logical import datapaths
 
@@ -112,12 +116,12 @@ class Session(Connection):
         refresh: bool = False,
         cancel: Cancel | None = None,
         on_progress: Callable[[int], None] = lambda _: None,
-    ) -> Answer[FlowStore]:
+    ) -> Cached[FlowStore]:
         """Return the logical flows of one datapath (name or UUID), of all for ."""
         from ko_tui.backend.flows.logical import load_flows
 
         ask = lambda: load_flows(self, datapath, cancel=cancel, on_progress=on_progress)  # noqa: E731
-        return self.answers.get(("flows", datapath), ask, max_age=0.0 if refresh else 300.0)
+        return self.cache.get(("flows", datapath), ask, max_age=0.0 if refresh else 300.0)
 
     def network_tests(self, path: str, *, cancel: Cancel | None = None) -> list[ConnectivityResult]:
         """Return the results of a file of connectivity tests, simulated again only when something has changed.
@@ -126,9 +130,7 @@ class Session(Connection):
         """
         from ko_tui.backend.reach.connectivity import WatchedTests
 
-        watched = self.answers.get(
-            ("network tests", path), lambda: WatchedTests(path), max_age=math.inf
-        ).value
+        watched = self.cache.get(("network tests", path), lambda: WatchedTests(path), max_age=math.inf).value
         return watched.results(self, cancel=cancel)
 
 
@@ -138,7 +140,7 @@ def open_session(options: SessionOptions) -> Session:
     Raises UsageError for a bad kubeconfig, context or file; the network is not used yet.
     """
     session = _open_one(options)
-    session.earlier = [_open_one(SessionOptions(snapshot=file)) for file in options.history]
+    session.earlier_snapshots = [_open_one(SessionOptions(snapshot=file)) for file in options.history]
     if options.continue_in:
         session.other = _open_one(_options_of_other(options))
     return session
@@ -148,9 +150,9 @@ def in_context(options: SessionOptions, context: str) -> SessionOptions:
     """Return the options for another context. From the cluster of ``continue_in``, traces go on in the first one."""
     back = ""
     if context == options.continue_in:
-        from ko_tui.backend.kube.kubeconfig import load
+        from ko_tui.backend.kube.kubeconfig import load_kubeconfig
 
-        back = options.context or load(options.kubeconfig or None).current
+        back = options.context or load_kubeconfig(options.kubeconfig or None).current
     return replace(options, context=context, continue_in=back or options.continue_in)
 
 
@@ -171,7 +173,7 @@ def _options_of_other(options: SessionOptions) -> SessionOptions:
 
 
 def _open_one(options: SessionOptions) -> Session:
-    from ko_tui.backend.cluster.runner import AuditLog
+    from ko_tui.backend.cluster.audit import AuditLog
 
     if options.snapshot or options.demo:
         from ko_tui.backend.snapshot.source import demo_path, open_snapshot
@@ -197,10 +199,10 @@ def _open_one(options: SessionOptions) -> Session:
 
 def _configured_central(context: str, file: str) -> str:
     """Return the context of ovn-central that a configuration file names for a context; "" for none."""
-    from ko_tui.config import BadConfig, config_path, load
+    from ko_tui.config import ConfigError, config_path, load
 
     path = Path(file) if file else config_path()
     try:
         return load(path).central_contexts.get(context, "") if path.exists() else ""
-    except BadConfig:  # the screen reports it; a command needs no other setting
+    except ConfigError:  # the screen reports it; a command needs no other setting
         return ""

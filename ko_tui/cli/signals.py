@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from types import FrameType
 from typing import TYPE_CHECKING
 
-from ko_tui.backend.source import Cancel, ExecCancelled, Interrupted
+from ko_tui.backend.source import Cancel, ExecCancelledError, RequestCancelledError
 from ko_tui.cli.messages import note, progress
 from ko_tui.i18n import tr
 
@@ -120,24 +120,24 @@ def interruptible(session: Session) -> Iterator[None]:
     entry = session, Cancel()
     _sessions.append(entry)
     if session.options.mode != "allow-write":  # else a call may belong to a clean-up
-        Abort.others = entry[1]
+        Abort.default_cancel = entry[1]
     try:
         yield
     finally:
         _sessions.remove(entry)
-        Abort.others = None
+        Abort.default_cancel = None
 
 
 @contextlib.contextmanager
-def cancelled_by_signals(word: str) -> Iterator[Cancel]:
+def cancelled_by_signals(word: str, cancel: Cancel | None = None) -> Iterator[Cancel]:
     """Yield a Cancel that Ctrl-C, SIGTERM and a closed terminal set; ``word`` is printed then.
 
     A line of progress goes at the end."""
-    entry = word, Cancel()
+    entry = word, cancel or Cancel()
     _cancels.append(entry)
     try:
         yield entry[1]
-    except (ExecCancelled, Interrupted) as error:
+    except (ExecCancelledError, RequestCancelledError) as error:
         if _received:
             error.exit_code = 128 + _received[0]
         raise

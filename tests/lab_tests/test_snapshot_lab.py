@@ -10,15 +10,16 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.cluster.pods import Database
+from ko_tui.backend.cluster.databases import DatabaseName
+from ko_tui.backend.database_log.log import read_database_log
 from ko_tui.backend.flows.openflow import dump_flows
-from ko_tui.backend.history.database_log import past
 from ko_tui.backend.operations.logs import read_daemon_logs
 from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.snapshot.archive import LOGS
 from ko_tui.backend.snapshot.save import save_snapshot
-from ko_tui.backend.snapshot.source import LOGS, open_snapshot
+from ko_tui.backend.snapshot.source import open_snapshot
 from ko_tui.backend.source import PODS
-from ko_tui.backend.status.collect import collect
+from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.ovn.simulate.simulator import without_flow
@@ -75,8 +76,8 @@ def test_the_logs_of_the_nodes_are_saved(sessions: tuple[Session, Session]) -> N
 
 
 @pytest.mark.parametrize("database", ["nb", "sb"])
-def test_the_history_is_saved(sessions: tuple[Session, Session], database: Database) -> None:
-    live, saved = (past(session, database).history for session in sessions)
+def test_the_history_is_saved(sessions: tuple[Session, Session], database: DatabaseName) -> None:
+    live, saved = (read_database_log(session, database).history for session in sessions)
     assert saved.since == live.since and len(saved.transactions) > 10
     times = [each.time for each in live.transactions[: len(saved.transactions)]]
     assert [each.time for each in saved.transactions] == times
@@ -93,7 +94,7 @@ def test_a_redacted_snapshot_is_still_a_kube_ovn_cluster(
     try:
         one, other = (Counter(e.kind for e in s.inventory().endpoints) for s in (plain, redacted))
         assert one == other and len(one) > 3
-        one_health, other_health = collect(plain), collect(redacted)
+        one_health, other_health = collect_health(plain), collect_health(redacted)
         assert [f.key for f in other_health.findings] == [f.key for f in one_health.findings]
         assert [c.name for c in other_health.components] == [c.name for c in one_health.components]
         assert other_health.partial == one_health.partial

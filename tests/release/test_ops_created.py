@@ -15,7 +15,7 @@ import pytest
 import yaml
 
 from ko_tui.backend.finding import Severity
-from ko_tui.backend.guard.rbac import objects
+from ko_tui.backend.guard.rbac import rbac_objects
 from ko_tui.backend.kube.client import open_live
 from ko_tui.backend.operations.perf import LeadersStay, check_whole, plan_perf
 from ko_tui.backend.operations.temporary_objects import (
@@ -29,7 +29,7 @@ from ko_tui.backend.operations.temporary_objects import (
 )
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.source import Cancel
-from ko_tui.backend.status.diagnose import TCP, UDP, diagnose_creating, plan_probe
+from ko_tui.backend.status.diagnose import TCP, UDP, diagnose_with_probes, plan_probe
 from ko_tui.cli import main
 from tests.e2e.terminal import PROGRAM, Terminal, why_unavailable
 from tests.integration.test_preflight import RBAC
@@ -58,7 +58,7 @@ def state(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 def operator(lab: RunningLab, tmp_path_factory: pytest.TempPathFactory) -> Path:
     """The kubeconfig of a member of the printed operator role, and of nothing else."""
     admin = open_live(str(lab.kubeconfig), "admin")
-    for item in objects("operator"):
+    for item in rbac_objects("operator"):
         if item["kind"] in RBAC:
             admin.create(RBAC[item["kind"]], item["metadata"].get("namespace", ""), item)
     admin.close()
@@ -249,7 +249,7 @@ def test_diagnose_tries_servers_in_the_subnet_and_a_node_port(lab: RunningLab) -
                 )
 
     asked = len(lab.audit)
-    report = diagnose_creating(
+    report = diagnose_with_probes(
         session, plan_probe(session, "subnet", "ovn-default"), on_checks=look, cancel=Cancel()
     )
     session.close()

@@ -11,13 +11,13 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.guard.rbac import objects
+from ko_tui.backend.guard.rbac import rbac_objects
 from ko_tui.backend.kube.client import open_live
 from ko_tui.backend.operations.backup import backup
 from ko_tui.backend.operations.restore_journal import STEPS, RestoreJournal, load
 from ko_tui.backend.operations.temporary_objects import find_leftovers
 from ko_tui.backend.session import Session, SessionOptions, open_session
-from ko_tui.backend.status.collect import collect
+from ko_tui.backend.status.collect import collect_health
 from ko_tui.cli import main
 from tests.integration.test_preflight import RBAC
 from tests.lab.api import execution
@@ -146,7 +146,7 @@ def test_a_broken_database_is_restored_from_a_backup(
 
     # With the rights that ko-tui rbac --operator prints, and no others.
     admin = open_live(str(lab.kubeconfig), "admin")
-    for item in objects("operator"):
+    for item in rbac_objects("operator"):
         admin.create(RBAC[item["kind"]], item["metadata"].get("namespace", ""), item)
     admin.close()
     operator = ("--as", "ops", "--as-group", "ko-tui:operator")
@@ -201,12 +201,12 @@ def test_it_goes_on_after_sigkill_in_every_step(
         assert "--resume" in capsys.readouterr().out
         if step == "prepare":
             session = opened(lab)
-            first, second = collect(session, deep=False).findings[:2]
+            first, second = collect_health(session, deep=False).findings[:2]
             assert (first.key, second.key) == ("restore.stopped", "central.stopped")
             assert "'prepare'" in first.title and "--resume" in first.next_step
             with monkeypatch.context() as elsewhere:
                 elsewhere.setenv("XDG_STATE_HOME", str(state / "of-another-machine"))
-                assert "restore.under_way" in [f.key for f in collect(session, deep=False).findings]
+                assert "restore.under_way" in [f.key for f in collect_health(session, deep=False).findings]
             assert main(["explain", "--match", "ip4", "--check"]) == 0
             assert "stopped at 'prepare'" in capsys.readouterr().err, "every command tells of it"
             left = [found for found in find_leftovers(session) if found.operation == "restore"]

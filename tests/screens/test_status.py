@@ -13,14 +13,15 @@ from msgspec.structs import replace
 
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.operations.members import Member
-from ko_tui.backend.source import ApiUnavailable
-from ko_tui.backend.status.collect import collect
+from ko_tui.backend.source import ApiUnavailableError
+from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.status.model import ChassisHealth, ComponentHealth, Health, NorthdHealth
 from ko_tui.config import Settings
 from ko_tui.errors import KoError
 from ko_tui.ovn.output.cluster_status import RaftStatus
 from ko_tui.render.lines import plain
-from ko_tui.render.status.health import health_lines, sparkline
+from ko_tui.render.sparkline import sparkline
+from ko_tui.render.status.health import health_lines
 from ko_tui.screens.status.dashboard import StatusScreen
 from ko_tui.screens.worker import TaskResult
 from ko_tui.terminal.shown_cells import ShownCells
@@ -163,9 +164,9 @@ def _looked(monkeypatch: pytest.MonkeyPatch) -> None:
     """Let a session of ``Looked`` answer itself."""
 
     def ask(session: Any, *, cancel: Any) -> Health:
-        return session.told() if hasattr(session, "told") else collect(session, cancel=cancel)
+        return session.told() if hasattr(session, "told") else collect_health(session, cancel=cancel)
 
-    monkeypatch.setattr("ko_tui.backend.status.overview.collect", ask)
+    monkeypatch.setattr("ko_tui.backend.status.overview.collect_health", ask)
 
 
 async def at_status(driven: Driven) -> StatusScreen:
@@ -244,7 +245,7 @@ async def test_a_new_look_leaves_the_cursor_and_a_failed_one_all_that_is_there(r
         await driven.until(lambda: looked.looks > looks)
         await driven.settled()
         assert screen.board.selected.check.key == "f2"
-        looked.error = ApiUnavailable("The connection was refused.")
+        looked.error = ApiUnavailableError("The connection was refused.")
         await driven.press("r")
         await driven.sees("The connection was refused", "Something is wrong, number 0", "NB 3/3")
         assert "✔" not in await driven.sees("UNKNOWN", "No new result since")

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.source import ApiUnavailable
+from ko_tui.backend.source import ApiUnavailableError
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.config import Settings
 from ko_tui.render.export import as_text
@@ -311,7 +311,7 @@ async def test_a_lost_connection_is_a_banner_with_a_countdown(running: Running) 
     source = session.source
     assert isinstance(source, Recorded)
     async with running(open_session=lambda: session) as driven:
-        source.broken = ApiUnavailable("127.0.0.1:6443 refused the connection.", "Is the VPN up?")
+        source.broken = ApiUnavailableError("127.0.0.1:6443 refused the connection.", "Is the VPN up?")
         await driven.press("r")
         await driven.until(lambda: "cannot be reached" in driven.text())
         shown = driven.text()
@@ -456,7 +456,7 @@ async def test_whether_the_answer_comes_back_is_told_unasked(running: Running) -
     async with running(open_session=open_demo) as driven:
         first = await driven.traced("default/client default/server icmp")
         await driven.sees("Delivered to default/server", "Return path OK.")
-        assert first.result.way_back is not None
+        assert first.result.return_path is not None
         await driven.press("b")
         await driven.until(lambda: driven.app.screen is not first, "the answer's own trace")
         await driven.sees("Delivered to default/client", "reply")
@@ -484,12 +484,12 @@ async def test_a_command_typed_into_a_field_is_one(running: Running) -> None:
 async def test_an_answer_belongs_to_the_trace_that_it_was_asked_for(running: Running) -> None:
     async with running(open_session=open_demo) as driven:
         screen = await driven.traced("default/client default/server icmp")
-        await driven.until(lambda: screen.result.way_back)
+        await driven.until(lambda: screen.result.return_path)
         asked = screen.result
         await driven.press("a")
         await driven.until(lambda: screen.result.explained is not asked.explained, "traced again")
-        await driven.until(lambda: screen.result.way_back, "its own answer")
-        assert screen.result.way_back is not asked.way_back
+        await driven.until(lambda: screen.result.return_path, "its own answer")
+        assert screen.result.return_path is not asked.return_path
 
 
 async def test_the_demo_leads_to_four_faults_in_few_keys_each(running: Running) -> None:

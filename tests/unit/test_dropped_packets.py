@@ -9,14 +9,10 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import Answer
-from ko_tui.backend.drops.sampling import (
-    PacketNames,
-    Sample,
-    SampleStream,
-    decode_acl_sample,
-    listen_to_acls,
-)
+from ko_tui.backend.cluster.cache import Cached
+from ko_tui.backend.drops.acl_samples import decode_acl_sample, listen_to_acls
+from ko_tui.backend.drops.packets import PacketNames, Sample
+from ko_tui.backend.drops.sampling import SampleStream
 from ko_tui.backend.operations.temporary_objects import (
     COLLECTOR_SET,
     DOMAIN,
@@ -116,7 +112,7 @@ def test_a_packet_from_outside_has_its_acl_too(monkeypatch: pytest.MonkeyPatch) 
     to_api = sample("ls_out_acl_action", "10.16.0.12", "10.16.0.21", proto=6, dst_port=80)
     outside = replace(to_api, fields={**to_api.fields, "src_mac": "", "src_addr": "192.0.2.7"})
     names = PacketNames(open_recorded(kind="snapshot"))
-    monkeypatch.setattr("ko_tui.backend.drops.sampling.TRACE_SECONDS", 0.0)
+    monkeypatch.setattr("ko_tui.backend.drops.packets.TRACE_SECONDS", 0.0)
     (packet,) = names.name([outside])
     assert packet.dropped_by == "denied by an ACL (Subnet ovn-default)"  # there was no time for a trace
     monkeypatch.undo()
@@ -148,7 +144,7 @@ def test_an_old_ovn_has_no_drop_sampling(monkeypatch: pytest.MonkeyPatch) -> Non
     session = open_recorded()
     session.options = SessionOptions(kube_ovn_namespace="kube-system", mode="allow-write")
     options = {"northd_internal_version": "22.03.8-20.21.0-58.3"}
-    monkeypatch.setattr(session, "rows", lambda *_, **__: Answer([{"options": options}], 0.0))
+    monkeypatch.setattr(session, "rows", lambda *_, **__: Cached([{"options": options}], 0.0))
     with pytest.raises(UsageError, match="needs OVN 22"):
         plan_sampling(session)
     options["northd_internal_version"] = "22.12.1-20.27.0-70.6"
@@ -179,7 +175,7 @@ def sampling(monkeypatch: pytest.MonkeyPatch) -> Session:
 
     def answer(database: Any, table: str, columns: Any = (), *, where: Any = (), **more: Any) -> Any:
         if table in rows and columns:
-            return Answer(rows[table] if where == wanted[table] else [], 0.0)
+            return Cached(rows[table] if where == wanted[table] else [], 0.0)
         return ask(database, table, columns, where=where, **more)
 
     monkeypatch.setattr(session, "rows", answer)

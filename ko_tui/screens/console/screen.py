@@ -30,7 +30,7 @@ from ko_tui.widgets.prompt import PromptLine
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.runner import CommandRun
-    from ko_tui.backend.cluster.tools import ToolCall
+    from ko_tui.backend.cluster.tool_calls import ToolCall
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
 
@@ -279,11 +279,11 @@ class ConsoleScreen(OpenLineScreen):
         width = self.view.size.width
 
         def question(session: Session, _cancel: Cancel) -> list[Line]:
-            from ko_tui.backend.flows.logical import known_of
+            from ko_tui.backend.flows.text_names import resolve_names
             from ko_tui.render.explanation import Known, explained_lines
 
             text = "\n".join(printed)
-            return explained_lines(text, Known(*known_of(session, text), width), command)
+            return explained_lines(text, Known(*resolve_names(session, text), width), command)
 
         self.run_task("explain", question, partial(self._explained, printed), label=tr("explaining"))
 
@@ -339,9 +339,10 @@ class ConsoleScreen(OpenLineScreen):
         watching = self.last.startswith(f"{WATCH} ")
 
         def question(session: Session, cancel: Cancel) -> CommandRun | ToolCall:
-            from ko_tui.backend.cluster.tools import prepare, run_tool
+            from ko_tui.backend.cluster.tool_calls import prepare_call
+            from ko_tui.backend.cluster.tools import run_tool
 
-            call = prepare(words, session.options.mode)
+            call = prepare_call(words, session.options.mode)
             if call.decision.writes and watching:
                 raise UsageError(tr("Only read-only commands can be repeated."))
             if call.decision.writes and not confirmed:
@@ -468,7 +469,8 @@ class ConsoleScreen(OpenLineScreen):
 
 
 def _bridges(session: Session, cancel: Cancel, node: str) -> list[str]:
-    from ko_tui.backend.cluster.tools import prepare, run_tool
+    from ko_tui.backend.cluster.tool_calls import prepare_call
+    from ko_tui.backend.cluster.tools import run_tool
 
-    run = run_tool(session, prepare(["vsctl", node, "list-br"]), cancel=cancel)
+    run = run_tool(session, prepare_call(["vsctl", node, "list-br"]), cancel=cancel)
     return run.stdout.split() if run.exit_code == 0 else []
