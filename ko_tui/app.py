@@ -24,12 +24,8 @@ from textual.screen import Screen
 from textual.scrollbar import ScrollBar
 from textual.theme import Theme
 
-from ko_tui.config import Settings
-from ko_tui.config import load
-from ko_tui.i18n import pick_language
-from ko_tui.i18n import set_language
-from ko_tui.i18n import tr
-from ko_tui.config import resolve_theme
+from ko_tui.config import Settings, load, resolve_theme
+from ko_tui.i18n import pick_language, set_language, tr
 from ko_tui.render.lines import use_glyphs
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.dialogs import Choice
@@ -42,7 +38,7 @@ from ko_tui.screens.themes import THEMES, theme_variables
 from ko_tui.screens.timing import Timing
 from ko_tui.terminal import clipboard
 from ko_tui.terminal.driver import KeyboardDriver, KeyOrder
-from ko_tui.util.files import any_journal
+from ko_tui.util.files import has_journal
 from ko_tui.widgets.commands import keymap_problems, textual_keymap
 from ko_tui.widgets.input_history import History
 from ko_tui.widgets.scroll_bar import ThinBar
@@ -95,7 +91,9 @@ class KoTuiApp(CompatApp, inherit_bindings=False):
         self.timing = timing or Timing()
         set_language(pick_language(self.settings.lang, "", {}))
         self.dashboard = dashboard
-        type(self).DEFAULT_MODE = "status" if dashboard else self.settings.start  # Textual reads it from the class
+        type(self).DEFAULT_MODE = (
+            "status" if dashboard else self.settings.start
+        )  # Textual reads it from the class
         # Textual chooses its filter for NO_COLOR here, before the theme is set.
         super().__init__(KeyboardDriver, ansi_color=True if os.environ.get("NO_COLOR") else None)
         self.key_order = KeyOrder(self, super().on_event, self.timing.reaction)
@@ -119,8 +117,8 @@ class KoTuiApp(CompatApp, inherit_bindings=False):
         """Return the theme that was chosen last, unless the configured theme has changed since."""
         last = self._theme_history.entries()[-1:]
         if last and last[0].get("instead_of") == self.settings.theme:
-            return theme_of(last[0]["line"])
-        return theme_of(self.settings.theme)
+            return resolve_theme(last[0]["line"])
+        return resolve_theme(self.settings.theme)
 
     def _remember_theme(self, theme: Theme) -> None:
         self._theme_history.add(theme.name, instead_of=self.settings.theme)
@@ -158,7 +156,7 @@ class KoTuiApp(CompatApp, inherit_bindings=False):
         if not gc.isenabled():
             gc.freeze()  # the modules that are loaded by now are never garbage
             gc.enable()
-        if any_journal():
+        if has_journal():
             from ko_tui.screens.operations.leftovers import notify_of_leftovers  # imports the backend
 
             notify_of_leftovers(self)

@@ -79,6 +79,11 @@ class KoError(Exception):
         if exit_code is not None:
             self.exit_code = exit_code
 
+    @property
+    def is_transient(self) -> bool:
+        """Whether the error may pass by itself, so that a screen retries automatically."""
+        return False
+
     def __str__(self) -> str:
         return f"{self.title}: {self.what} {self.next_step}".rstrip()
 

@@ -163,11 +163,19 @@ class ExecTimeoutError(ExecError):
 
     title = N_("The command took too long")
 
+    @property
+    def is_transient(self) -> bool:
+        return not self.begun  # a command that ran into its deadline would load the cluster again
+
 
 class ExecInterruptedError(ExecError):
     """The stream ended before the status arrived: the output may be cut short."""
 
     title = N_("The connection to the pod was cut")
+
+    @property
+    def is_transient(self) -> bool:
+        return True
 
 
 class ExecCancelledError(ExecError):
@@ -218,6 +226,10 @@ class ApiUnavailableError(ClusterError):
     """The API server cannot be reached, or answered 5xx."""
 
     title = N_("The API server cannot be reached")
+
+    @property
+    def is_transient(self) -> bool:
+        return True
 
 
 class PodUnreachableError(ApiUnavailableError):

@@ -78,11 +78,13 @@ class AppCommands:
 
         def open_earlier(session: Session, cancel: Cancel) -> Session:
             # The first paint must not wait for the backend.
-            from ko_tui.backend.history.connection_history import session_at
+            from ko_tui.backend.history.past_state import cluster_at
 
-            return session_at(ko.session_holder.present or session, time, cancel=cancel)
+            return cluster_at(ko.session_holder.present or session, time, cancel=cancel)
 
-        self._screen.run_task("at", open_earlier, ko.change_time, label=tr("reading the log of the databases"))
+        self._screen.run_task(
+            "at", open_earlier, ko.change_time, label=tr("reading the log of the databases")
+        )
 
     def action_pick_context(self) -> None:
         if self._screen.ko.reopen is None:

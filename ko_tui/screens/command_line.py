@@ -21,7 +21,9 @@ if TYPE_CHECKING:
 
     from ko_tui.backend.session import Session
     from ko_tui.render.lines import Line, Tone
-    from ko_tui.screens.worker import AppState
+    from ko_tui.screens.app_state import AppState
+    from ko_tui.screens.navigator import Navigator
+    from ko_tui.screens.notices import Notices
 
 
 class CommandHost(Protocol):
@@ -35,8 +37,10 @@ class CommandHost(Protocol):
     def session(self) -> Session | None: ...
     @property
     def run_task(self) -> Callable[..., object]: ...
-    def tell(self, words: str, tone: Tone = "") -> None: ...
-    def begin_visit(self, mode: str, words: str) -> None: ...
+    @property
+    def notices(self) -> Notices: ...
+    @property
+    def navigator(self) -> Navigator: ...
     def show_text(self, title: str, *, lines: Sequence[Line] | None = None) -> None: ...
 
 
@@ -70,14 +74,14 @@ def run_word(screen: CommandHost, name: str, text: str) -> None:
         screen.ko.command_history.add(text)
         if place[0] != "console":
             read_words("", text, name)
-        screen.begin_visit(*place)
+        screen.navigator.begin_visit(*place)
     elif name in PRINTED and (not elsewhere or text != name):
         screen.ko.command_history.add(text)
         _show_printed(screen, name, text)
     elif elsewhere:
-        screen.tell(tr(":{name} works on this view: {place}", name=name, place=elsewhere), "bad")
+        screen.notices.show(tr(":{name} works on this view: {place}", name=name, place=elsewhere), "bad")
     else:
-        screen.tell(tr("Unknown command: {name}. Press ? for help.", name=name), "bad")
+        screen.notices.show(tr("Unknown command: {name}. Press ? for help.", name=name), "bad")
 
 
 def _show_printed(screen: CommandHost, name: str, text: str) -> None:
@@ -86,19 +90,19 @@ def _show_printed(screen: CommandHost, name: str, text: str) -> None:
         partial(printed, text),
         lambda lines: screen.show_text(text, lines=lines),
         label=name,
-        opens=True,
+        opens_screen=True,
     )
 
 
 def _open_place(screen: CommandHost, mode: str, name: str, words: str) -> None:
     if mode == "console":  # its words are those of a tool
-        screen.begin_visit(mode, words)
+        screen.navigator.begin_visit(mode, words)
         return
     given = read_words(mode, words, name)
     if mode == "reach" and words:
         open_reach(screen, given)
     else:
-        screen.begin_visit(mode, _screen_words(mode, name, words, given))
+        screen.navigator.begin_visit(mode, _screen_words(mode, name, words, given))
 
 
 def _screen_words(mode: str, name: str, words: str, given: GivenWords) -> str:

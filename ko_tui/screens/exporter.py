@@ -62,7 +62,7 @@ class Exporter:
             self._notices.warn(tr("No command was run for this view."))
             return
         if screen.session is not None:
-            commands = [screen.session.options.aimed(line) for line in commands]
+            commands = [screen.session.options.add_cluster_flags(line) for line in commands]
         screen.app.push_screen(make_screen("commands", screen.mode, commands))
 
     def action_raw(self) -> None:

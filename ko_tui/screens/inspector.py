@@ -36,7 +36,7 @@ class Inspector:
             return
         self._screen.run_task(
             "object-yaml",
-            partial(_read_manifest, lookup),
+            partial(_find_manifest, lookup),
             self._show_manifest,
             label=tr("finding the object"),
             opens_screen=True,
@@ -86,11 +86,13 @@ class Inspector:
             screen.notices.warn(tr("This text cannot be explained."))
 
 
-def _read_manifest(lookup: ObjectLookup, session: Session, _cancel: Cancel) -> tuple[str, str] | None:
-    from ko_tui.backend.cluster.policies import manifest  # the first paint must not wait for the backend
+def _find_manifest(lookup: ObjectLookup, session: Session, _cancel: Cancel) -> tuple[str, str] | None:
+    from ko_tui.backend.cluster.manifests import (
+        read_manifest,  # the first paint must not wait for the backend
+    )
 
     reference = lookup(session) if callable(lookup) else lookup
-    return manifest(session, reference) if reference is not None else None
+    return read_manifest(session, reference) if reference is not None else None
 
 
 def _explain(

@@ -82,7 +82,7 @@ class Loader:
 
     def action_refresh(self) -> None:
         if self._screen.session is not None:
-            self._screen.session.answers.renew()
+            self._screen.session.cache.renew()
         self._screen.load(fresh=True)
 
     def action_pause(self) -> None:

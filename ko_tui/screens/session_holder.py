@@ -39,7 +39,7 @@ class SessionHolder:
             if self.opened is None:
                 try:
                     self.opened = self.present = self._open_session()
-                    self.opened.agree = self._confirm_large_log
+                    self.opened.confirm_large_read = self._confirm_large_log
                 except BaseException:
                     self.open_failed = True
                     raise

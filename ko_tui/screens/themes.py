@@ -11,11 +11,15 @@ from textual.theme import Theme
 from ko_tui.config import ANSI
 from ko_tui.util.data_files import load_toml
 
-THEMES = [Theme(name, **colours) for name, colours in load_toml(Path(__file__).parents[1] / "themes.toml").items()]
+THEMES = [
+    Theme(name, **colours) for name, colours in load_toml(Path(__file__).parents[1] / "themes.toml").items()
+]
 MUTED_BLEND = 0.62  # from the background towards the foreground
 
 
-def theme_variables(textual_variables: Mapping[str, str], theme: str, color_system: str | None) -> dict[str, str]:
+def theme_variables(
+    textual_variables: Mapping[str, str], theme: str, color_system: str | None
+) -> dict[str, str]:
     """Return Textual's CSS variables for a theme, with those of ko-tui added. ``color_system`` is Rich's."""
     variables = dict(textual_variables)
     variables.setdefault("ko-code", variables.get("foreground", "ansi_default"))

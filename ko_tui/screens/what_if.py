@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, tr
 from ko_tui.render.lines import BLANK, Line
+from ko_tui.screens.command_prompt import open_command_prompt
 from ko_tui.screens.command_words import NBCTL, read_words
 from ko_tui.screens.text import TextScreen
 
@@ -66,10 +67,10 @@ def _check(cancel: Cancel, _done: int, _all: int) -> None:
 class WhatIfScreen(TextScreen):
     """Which connections a change would break or allow; Enter asks for the change."""
 
-    passing = False
+    transient = False
     heading = tr("Effects of a change")
-    enter = N_("try a change")
-    doing = tr("computing flows")
+    enter_hint = N_("try a change")
+    activity = tr("computing flows")
 
     def __init__(self) -> None:
         examples = {
@@ -85,7 +86,7 @@ class WhatIfScreen(TextScreen):
         super().__init__("what-if", "", lines=lines)
 
     def hints(self) -> Sequence[tuple[str, str]]:
-        return (("enter", self.enter),)
+        return (("enter", self.enter_hint),)
 
     def apply_args(self, words: str) -> None:
         self.crumb = words
@@ -97,9 +98,9 @@ class WhatIfScreen(TextScreen):
     def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> list[Line]:
         return what_if(self.crumb, session, cancel)
 
-    def arrived(self, answer: Any) -> None:
+    def show_result(self, answer: Any) -> None:
         self.view.show_lines(answer, fold=True)
-        self.had("")
+        self.mark_loaded("")
 
     def open_line(self) -> None:
-        self.action_command_line("what-if ")
+        open_command_prompt(self, "what-if ")

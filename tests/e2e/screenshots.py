@@ -15,7 +15,7 @@ from rich.console import Console
 from rich.terminal_theme import MONOKAI, TerminalTheme
 from rich.text import Text
 
-from ko_tui.app import THEMES
+from ko_tui.screens.themes import THEMES
 from tests.e2e import ssh
 from tests.e2e.terminal import PROGRAM, Terminal
 from tests.lab.running import RunningLab

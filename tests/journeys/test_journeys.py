@@ -69,7 +69,7 @@ async def take_step(driven: Driven, step: str) -> None:
         await driven.command(step[1:])
     else:
         await driven.press(step)
-    await driven.until(lambda: getattr(driven.app.screen, "_loaded", True), f"the screen after {step}")
+    await driven.until(lambda: getattr(driven.app.screen, "load_started", True), f"the screen after {step}")
     await driven.settled()
 
 

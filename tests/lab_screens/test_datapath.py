@@ -12,9 +12,9 @@ from ko_tui.config import Settings
 from ko_tui.render.export import FORMS, export
 from ko_tui.screens.flows.logical import FlowsScreen
 from ko_tui.screens.flows.openflow import NodeFlowsScreen
+from ko_tui.screens.tasks import TaskError, TaskResult
 from ko_tui.screens.text import TextScreen
 from ko_tui.screens.trace.datapath import DatapathScreen
-from ko_tui.screens.worker import TaskError, TaskResult
 from ko_tui.widgets.line_view import LineView
 from tests.lab.places import until
 from tests.lab.release import ingress_table

@@ -9,7 +9,7 @@ import pytest
 
 from ko_tui.backend.operations.temporary_objects import COLLECTOR_SET
 from ko_tui.backend.session import Session, SessionOptions, open_session
-from ko_tui.screens.dialogs import TypedConfirmation
+from ko_tui.screens.confirmation import TypedConfirmation
 from ko_tui.screens.drops.counters import DropsScreen, PacketsScreen
 from ko_tui.screens.trace.builder import BuilderScreen
 from tests.lab.running import RunningLab

@@ -10,8 +10,8 @@ from typing import Any
 import pytest
 
 from ko_tui.backend.session import Session, SessionOptions, open_session
-from ko_tui.screens.dialogs import TypedConfirmation
-from ko_tui.screens.worker import Progress, TaskResult
+from ko_tui.screens.confirmation import TypedConfirmation
+from ko_tui.screens.tasks import Progress, TaskResult
 from tests.lab.running import RunningLab
 from tests.screens.conftest import Running
 from tests.screens.driving import drives

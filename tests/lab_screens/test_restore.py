@@ -9,7 +9,7 @@ import pytest
 from ko_tui.backend.operations.restore_journal import journal_path, load
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.config import Settings
-from ko_tui.screens.dialogs import TypedConfirmation
+from ko_tui.screens.confirmation import TypedConfirmation
 from tests.lab.running import RunningLab
 from tests.screens.conftest import Running
 

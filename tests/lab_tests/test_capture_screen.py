@@ -15,7 +15,7 @@ from textual.message import Message
 from ko_tui.app import KoTuiApp
 from ko_tui.backend.session import SessionOptions, open_session
 from ko_tui.config import Settings
-from ko_tui.screens.capture import CaptureScreen
+from ko_tui.screens.capture.screen import CaptureScreen
 from ko_tui.screens.trace.result import TraceScreen
 from tests.lab.running import RunningLab
 from tests.lab_tests.test_ops_tcpdump import remote

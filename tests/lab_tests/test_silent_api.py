@@ -8,7 +8,7 @@ from ko_tui.app import KoTuiApp
 from ko_tui.backend.kube import http as rest
 from ko_tui.backend.kube.stall import StallDetector
 from ko_tui.backend.session import Session, SessionOptions
-from ko_tui.screens import base as place
+from ko_tui.screens import error_banner, title_line
 from tests.integration.source_lab import opened
 from tests.lab.handle import ApiOnlyLab
 from tests.lab.places import until
@@ -33,8 +33,8 @@ def test_the_command_line_says_that_it_waits(
 async def test_the_screen_says_so_until_it_answers(
     own_api: ApiOnlyLab, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(place, "SILENT_S", 0.05)
-    monkeypatch.setattr(place, "AGE_TICK", 0.1)
+    monkeypatch.setattr(error_banner, "SLOW_API_SECONDS", 0.05)
+    monkeypatch.setattr(title_line, "TICK_SECONDS", 0.1)
     fault = own_api.faults.add("hang", path="/nodes")
     with opened(own_api) as source:
         app = KoTuiApp(lambda: Session(source, SessionOptions(kube_ovn_namespace="kube-system")))

@@ -63,7 +63,7 @@ def own_files(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         monkeypatch.delenv(name, raising=False)
     monkeypatch.chdir(tmp_path)
     # What is shown is new, whatever the date is and however slow the machine: ages take room in the title.
-    monkeypatch.setattr("ko_tui.screens.base.age_words", lambda taken_at: age_words(taken_at, taken_at))
+    monkeypatch.setattr("ko_tui.screens.title_line.age_words", lambda taken_at: age_words(taken_at, taken_at))
     use_glyphs("unicode")  # as the program begins; one that ran before may have chosen others
     set_language("en")
 

@@ -24,7 +24,7 @@ from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.config import Settings
 from ko_tui.errors import KoError
 from ko_tui.screens.base import BaseScreen
-from ko_tui.screens.worker import InternalError
+from ko_tui.screens.tasks import InternalError
 from ko_tui.terminal.driver import Reader
 from ko_tui.widgets.prompt import PromptLine
 

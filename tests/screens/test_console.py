@@ -15,7 +15,7 @@ from ko_tui.config import Settings
 from ko_tui.render.lines import plain
 from ko_tui.screens.completion import completions, node_of
 from ko_tui.screens.console.screen import differences
-from ko_tui.screens.worker import Progress, TaskError, TaskResult
+from ko_tui.screens.tasks import Progress, TaskError, TaskResult
 from ko_tui.widgets.prompt import PromptLine
 from tests.screens.conftest import Driven, Running, open_demo
 from tests.screens.driving import drives

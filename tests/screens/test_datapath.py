@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from ko_tui.config import Settings
-from ko_tui.screens.worker import TaskError
+from ko_tui.screens.tasks import TaskError
 from tests.screens.conftest import Running
 from tests.screens.recorded import open_recorded
 

@@ -13,8 +13,8 @@ from ko_tui.backend.drops.packets import DroppedPacket
 from ko_tui.backend.session import Session
 from ko_tui.config import Settings
 from ko_tui.screens.drops.counters import DropsScreen, PacketsScreen
+from ko_tui.screens.tasks import TaskResult
 from ko_tui.screens.trace.builder import BuilderScreen
-from ko_tui.screens.worker import TaskResult
 from tests.screens.conftest import Driven, Running, open_demo
 from tests.screens.driving import drives
 
@@ -138,7 +138,7 @@ async def test_it_is_read_again_while_it_is_looked_at_and_no_longer(
         await driven.sees("paused")
         looks = counting.looks
         screen = driven.app.screen
-        screen._refresh()
+        screen.loader.refresh()
         await driven.settled()
         assert counting.looks == looks
         await driven.press("U")
@@ -146,7 +146,7 @@ async def test_it_is_read_again_while_it_is_looked_at_and_no_longer(
         await driven.press("2")
         await driven.until(lambda: driven.app.current_mode == "pods" and not screen.tasks)
         looks = counting.looks
-        screen._refresh()
+        screen.loader.refresh()
         assert counting.looks == looks and not screen.tasks
         await driven.press("7")
         await driven.until(lambda: counting.looks > looks)

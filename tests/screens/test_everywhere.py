@@ -13,8 +13,8 @@ from ko_tui.render.lines import plain
 from ko_tui.screens.completion import place_of
 from ko_tui.screens.inventory.pods import PodsScreen
 from ko_tui.screens.registry import every_command
+from ko_tui.screens.tasks import TaskResult
 from ko_tui.screens.text import TextScreen
-from ko_tui.screens.worker import TaskResult
 from ko_tui.widgets.bars import CrumbBar
 from ko_tui.widgets.commands import EVERYWHERE, PLACES, keymap_problems, split_keys, textual_keymap
 from ko_tui.widgets.line_table import LineTable

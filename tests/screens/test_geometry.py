@@ -17,7 +17,8 @@ from ko_tui.config import Settings
 from ko_tui.ovn.output.lflow_list import FlowStore
 from ko_tui.render.lines import plain
 from ko_tui.screens.base import BaseScreen
-from ko_tui.screens.dialogs import TypedConfirmation, Window
+from ko_tui.screens.confirmation import TypedConfirmation
+from ko_tui.screens.dialogs import Window
 from ko_tui.screens.flows.logical import FlowsScreen
 from ko_tui.screens.text import TextScreen
 from ko_tui.widgets.bars import CrumbBar, KeyBar
@@ -66,7 +67,7 @@ def fits(driven: Driven, size: tuple[int, int], where: str) -> str:
 async def test_where_one_is_outlasts_what_the_connection_is(
     running: Running, monkeypatch: pytest.MonkeyPatch, age: str
 ) -> None:
-    monkeypatch.setattr("ko_tui.screens.base.age_words", lambda taken_at: age if taken_at else "")
+    monkeypatch.setattr("ko_tui.screens.title_line.age_words", lambda taken_at: age if taken_at else "")
     async with running((80, 24), open_session=open_demo) as driven:
         await driven.command("lflow ovn-default /acl")
         await driven.sees("demo.kosnap › ovn-default › /acl ", f"of 268 flows · {age}")
@@ -166,7 +167,7 @@ async def test_hostile_names_are_shown_and_not_obeyed(
             safe(f"completion, {what}")
             await driven.press("escape", "2")
             await driven.until(lambda: driven.app.current_mode == "pods")
-            driven.app.screen.tell(name, "warn")
+            driven.app.screen.notices.show(name, "warn")
             await driven.handled()
             safe(f"message, {what}")
         await driven.command("pods [/foo]")

@@ -18,13 +18,13 @@ async def test_a_long_message_is_read_whole_and_gives_its_room_back(running: Run
     async with running((width, 24)) as driven:
         words = "File exists. Choose another with :save FILE: " + "/".join(f"directory-{n}" for n in range(5))
         height = driven.app.screen.table.size.height
-        driven.app.screen.tell(words, "bad")
+        driven.app.screen.notices.show(words, "bad")
         await driven.until(lambda: "directory-4" in driven.text(), "the end of the message")
         assert words.replace(" ", "") in driven.text().replace("\n", "").replace(" ", "")
         assert driven.text().splitlines()[-1].lstrip().startswith("enter details")
-        driven.app.screen.tell("short")
+        driven.app.screen.notices.show("short")
         await driven.until(lambda: driven.app.screen.table.size.height == height, "room for the list")
-        driven.app.screen.tell("word " * 200)
+        driven.app.screen.notices.show("word " * 200)
         await driven.until(lambda: driven.app.screen.table.size.height == height - 2, "three lines at most")
         await driven.press("slash")
         await driven.until(lambda: driven.app.screen.table.size.height == height, "one line to type in")
@@ -41,7 +41,7 @@ async def test_an_error_goes_with_the_next_screen(running: Running) -> None:
 
 async def test_what_is_wrong_stands_whole_above_what_is_there(running: Running) -> None:
     async with running() as driven:
-        driven.app.screen.show_trouble(
+        driven.app.screen.error_banner.show(
             ApiUnavailableError(
                 "https://10.20.30.40:6443 did not respond in time.", "Check the network and the VPN."
             )
@@ -92,7 +92,7 @@ async def test_how_much_is_found_is_said_while_one_types(running: Running) -> No
 async def test_a_saved_cluster_is_as_old_as_its_file(
     running: Running, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("ko_tui.screens.base.age_words", age_words)
+    monkeypatch.setattr("ko_tui.screens.title_line.age_words", age_words)
     saved = datetime.fromisoformat(open_demo().info.taken_at).timestamp()
     for later, words in ((3 * 86400 + 60, "3 d ago"), (7300, "2 h ago")):
         monkeypatch.setattr("time.time", lambda now=saved + later: now)

@@ -6,7 +6,7 @@ import pytest
 
 from ko_tui.config import Settings
 from ko_tui.screens.operations.definitions import OPERATIONS
-from ko_tui.screens.worker import TaskError, TaskResult
+from ko_tui.screens.tasks import TaskError, TaskResult
 from tests.screens.conftest import Driven, Running, open_demo
 from tests.screens.driving import drives
 

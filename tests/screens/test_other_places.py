@@ -11,9 +11,9 @@ from ko_tui.backend.snapshot.source import SnapshotSource
 from ko_tui.backend.source import PodRef
 from ko_tui.config import Settings
 from ko_tui.screens.flows.openflow import NodeFlowsScreen
+from ko_tui.screens.tasks import TaskResult
 from ko_tui.screens.text import TextScreen
 from ko_tui.screens.trace.builder import BuilderScreen
-from ko_tui.screens.worker import TaskResult
 from ko_tui.widgets.commands import BY_MODE
 from ko_tui.widgets.line_view import LineView
 from tests.screens.conftest import Driven, Running, open_demo
@@ -317,7 +317,7 @@ async def test_the_logs_of_the_right_node_are_followed(
         ).encode()
 
     monkeypatch.setattr(SnapshotSource, "logs", logs)
-    monkeypatch.setattr("ko_tui.screens.text.FOLLOW_S", 0.05)
+    monkeypatch.setattr("ko_tui.screens.operations.logs.POLL_SECONDS", 0.05)
     async with running((120, 40), open_session=open_demo) as driven:
         driven.app.screen.filter_changed("web-0")
         await driven.press("L")

@@ -8,7 +8,7 @@ import pytest
 
 from ko_tui.screens.inventory.pods import PodsScreen
 from ko_tui.screens.registry import every_command
-from ko_tui.screens.worker import TaskResult
+from ko_tui.screens.tasks import TaskResult
 from ko_tui.widgets.commands import EVERYWHERE, PLACES, by_colon
 from ko_tui.widgets.line_view import LineView
 from tests.screens.conftest import TIMING, Running

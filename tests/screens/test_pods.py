@@ -16,9 +16,9 @@ from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.session import Session, SessionOptions
 from ko_tui.backend.source import ApiUnavailableError, Cancel, Listing, Resource, WatchEvent
 from ko_tui.config import Settings
-from ko_tui.screens.dialogs import ColumnChoice, ColumnList
+from ko_tui.screens.inventory.column_dialog import ColumnChoice, ColumnList
 from ko_tui.screens.inventory.pods import InventoryChanged, PodsScreen
-from ko_tui.screens.worker import TaskResult
+from ko_tui.screens.tasks import TaskResult
 from ko_tui.widgets.commands import BY_MODE
 from ko_tui.widgets.line_table import haystack_of
 from ko_tui.widgets.line_view import LineView
@@ -212,7 +212,7 @@ async def test_the_answer_of_a_key_goes_with_the_next_move(running: Running) -> 
     async with running(open_session=open_demo) as driven:
         screen = screen_of(driven)
         screen.table.move_to(0)
-        screen.tell("No object behind this line.", "warn")
+        screen.notices.show("No object behind this line.", "warn")
         await driven.sees("No object behind")
         await driven.press("j")
         await driven.until(lambda: "No object behind" not in driven.text())
@@ -545,8 +545,8 @@ async def test_a_message_of_another_screen_stays_when_the_list_arrives(running: 
     async with running() as driven:
         screen = driven.app.screen
         inventory = screen.inventory
-        screen.tell("Capture: The capture failed.", "bad")
-        screen.arrived((inventory, haystack_of(inventory.endpoints, screen.table.all_columns)))
+        screen.notices.show("Capture: The capture failed.", "bad")
+        screen.show_result((inventory, haystack_of(inventory.endpoints, screen.table.all_columns)))
         assert "Capture: The capture failed." in driven.text()
         await driven.press("r")  # has messages of its own, and leaves none
         await driven.until(lambda: screen.inventory is not inventory)

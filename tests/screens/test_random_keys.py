@@ -34,7 +34,7 @@ def building(monkeypatch: pytest.MonkeyPatch) -> asyncio.Event:
 async def open_unbuilt(driven: Driven, building: asyncio.Event) -> None:
     """Go to another screen as ``:trace`` does: meanwhile the program reads keys."""
     building.clear()
-    driven.app.screen.begin_visit("trace", "")
+    driven.app.screen.navigator.begin_visit("trace", "")
     while driven.app.current_mode != "trace":
         await asyncio.sleep(0)
     assert not driven.app.screen.is_mounted
@@ -78,7 +78,7 @@ async def test_a_message_waits_until_its_screen_is_built(running: Running, build
     building.set()
     async with running() as driven:
         await open_unbuilt(driven, building)
-        driven.app.screen.tell("Capture stopped.")
+        driven.app.screen.notices.show("Capture stopped.")
         building.set()
         await driven.sees("Capture stopped.")
 
@@ -100,7 +100,7 @@ async def test_a_palette_that_opens_behind_another_mode(running: Running, buildi
         here, screen = driven.app.current_mode, driven.app.screen
         building.clear()
         driven.app.action_command_palette()
-        screen.begin_visit("trace", "")
+        screen.navigator.begin_visit("trace", "")
         while driven.app.current_mode != "trace":
             await asyncio.sleep(0)
         building.set()

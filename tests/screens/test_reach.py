@@ -6,8 +6,8 @@ import pytest
 
 from ko_tui.backend.reach import grid
 from ko_tui.screens.reach.sources import ReachScreen
+from ko_tui.screens.tasks import TaskResult
 from ko_tui.screens.trace.result import TraceScreen
-from ko_tui.screens.worker import TaskResult
 from tests.screens.conftest import Running, open_demo
 from tests.screens.driving import drives
 

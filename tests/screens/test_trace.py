@@ -17,9 +17,9 @@ from ko_tui.config import Settings
 from ko_tui.render.export import as_text
 from ko_tui.render.lines import glyphs
 from ko_tui.render.trace.commands import shell_commands, trace_command
+from ko_tui.screens.tasks import TaskResult
 from ko_tui.screens.trace.builder import BuilderScreen
 from ko_tui.screens.trace.result import TraceScreen
-from ko_tui.screens.worker import TaskResult
 from ko_tui.widgets.commands import BY_MODE
 from ko_tui.widgets.prompt import PromptLine
 from tests.screens.conftest import Driven, Running, open_demo
@@ -527,7 +527,7 @@ async def test_the_first_pod_and_the_first_operation_have_results_in_the_demo(ru
 
 async def test_a_trace_that_was_left_keeps_no_memory(running: Running) -> None:
     async with running(open_session=open_demo) as driven:
-        driven.app.screen.begin_visit("trace", "default/client default/web-0 tcp 80")
+        driven.app.screen.navigator.begin_visit("trace", "default/client default/web-0 tcp 80")
         await driven.until(lambda: isinstance(driven.app.screen, TraceScreen))
         await driven.settled()
         drawn = [weakref.ref(widget._styles_cache) for widget in driven.app.screen.walk_children()]
@@ -547,7 +547,7 @@ async def test_a_trace_that_was_left_keeps_no_memory(running: Running) -> None:
 async def test_what_the_ends_decide_stays_on_top(running: Running) -> None:
     """The flows that came near are compared meanwhile, and tell only where the packet ended."""
     async with running(open_session=open_demo) as driven:
-        driven.app.screen.begin_visit("trace", "default/client default/completed tcp 80")
+        driven.app.screen.navigator.begin_visit("trace", "default/client default/completed tcp 80")
         await driven.sees("default/completed has ended (Succeeded)")
         await driven.settled()
         assert driven.app.screen.result.explained.why

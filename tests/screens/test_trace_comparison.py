@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
+from ko_tui.screens.tasks import TaskResult
 from ko_tui.screens.text import TextScreen
-from ko_tui.screens.worker import TaskResult
 from ko_tui.widgets.line_view import TextView
 from tests.screens.conftest import Driven, Running, open_demo
 from tests.screens.driving import drives

@@ -9,9 +9,9 @@ from ko_tui.ovn.simulate.clauses import Clause
 from ko_tui.ovn.simulate.drop_reason import NearMiss
 from ko_tui.render.lines import plain
 from ko_tui.render.trace.why_not import near_miss_lines
+from ko_tui.screens.tasks import TaskResult
 from ko_tui.screens.text import TextScreen
 from ko_tui.screens.trace.result import TraceScreen
-from ko_tui.screens.worker import TaskResult
 from ko_tui.widgets.line_view import LineView, TextView
 from ko_tui.widgets.side_pane import content
 from tests.screens.conftest import Driven, Running, open_demo

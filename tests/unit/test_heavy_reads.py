@@ -17,7 +17,6 @@ from ko_tui.backend.session import Session
 from ko_tui.backend.source import ExecInterruptedError, ExecResult, ExecTimeoutError
 from ko_tui.backend.status.collect import collect_health
 from ko_tui.errors import ClusterError, KoError
-from ko_tui.screens.worker import may_retry
 from tests.screens.recorded import NODES
 from tests.unit.scripted_cluster import Scripted, scripted
 
@@ -104,4 +103,4 @@ def test_a_person_may_repeat_it_at_once() -> None:
 
 @pytest.mark.parametrize("begun", [True, False])
 def test_a_screen_retries_only_a_command_that_never_began(begun: bool) -> None:
-    assert may_retry(ExecTimeoutError("No end.", begun=begun)) is not begun
+    assert ExecTimeoutError("No end.", begun=begun).is_transient is not begun

@@ -7,8 +7,9 @@ from rich.color import ColorSystem
 from textual.color import Color
 from textual.theme import BUILTIN_THEMES
 
-from ko_tui.app import THEMES, KoTuiApp, muted
+from ko_tui.app import KoTuiApp
 from ko_tui.config import Settings
+from ko_tui.screens.themes import THEMES, muted_colour
 from tests.screens.conftest import open_demo
 
 ALL = [*THEMES, *(theme for name, theme in BUILTIN_THEMES.items() if not name.startswith("ansi"))]
@@ -18,7 +19,7 @@ ALL = [*THEMES, *(theme for name, theme in BUILTIN_THEMES.items() if not name.st
 def test_muted_text_is_between_paper_and_ink(theme) -> None:  # type: ignore[no-untyped-def]
     variables = theme.to_color_system().generate()
     paper, ink = Color.parse(variables["background"]), Color.parse(variables["foreground"])
-    quiet = Color.parse(muted(variables))
+    quiet = Color.parse(muted_colour(variables))
     assert quiet.a == 1, "transparency is lost in lines of text"
     assert contrast(paper, quiet) < contrast(paper, ink)
     if theme in THEMES:

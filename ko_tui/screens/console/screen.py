@@ -20,6 +20,7 @@ from ko_tui.render.highlight import colour_for
 from ko_tui.render.lines import Line, Piece, glyphs
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.completion import BRIDGE, SPOKEN, WATCH, completions, language_of, learn, node_of
+from ko_tui.screens.confirmation import confirm_change
 from ko_tui.util.escaping import visible
 from ko_tui.util.regex import regex
 from ko_tui.widgets.commands import PLACES, Command, bindings
@@ -138,7 +139,7 @@ class OpenLineScreen(BaseScreen):
         place = next((place for place in PLACES if place.key and place.key == event.text), None)
         if event.sign == SIGN and place is not None:
             self.query_one(PromptLine).close(submitted=False)
-            self.begin_visit(place.mode, "")
+            self.navigator.begin_visit(place.mode, "")
 
 
 class ConsoleScreen(OpenLineScreen):
@@ -189,8 +190,7 @@ class ConsoleScreen(OpenLineScreen):
             self._typed_before = History("console", most=self.ko.settings.history_lines)
         return self._typed_before
 
-    def on_mount(self) -> None:
-        super().on_mount()
+    def set_up(self) -> None:
         self.call_after_refresh(self._invite)
 
     def _invite(self) -> None:
@@ -260,7 +260,7 @@ class ConsoleScreen(OpenLineScreen):
         if self.last:
             self.start(self.last)
         else:
-            self.answer_key(tr("No command was run yet. Press i to type one."))
+            self.notices.explain_key(tr("No command was run yet. Press i to type one."))
 
     # -- explaining -----------------------------------------------------------------------------------------------
 
@@ -272,7 +272,7 @@ class ConsoleScreen(OpenLineScreen):
             self.view.show_texts(printed)
             return
         if self.run is None or self._watch is not None or "tool" in self.tasks:
-            self.tell(tr("Run a command first, then press d to explain its output."))
+            self.notices.show(tr("Run a command first, then press d to explain its output."))
             return
         printed = self.view.texts
         command = " ".join(self.run.argv)
@@ -289,11 +289,11 @@ class ConsoleScreen(OpenLineScreen):
 
     def _explained(self, printed: list[str], lines: list[Line]) -> None:
         if not lines:
-            self.tell(tr("This output cannot be explained."))
+            self.notices.show(tr("This output cannot be explained."))
             return
         self._printed = printed
         self.view.show_lines(lines, fold=True)
-        self.tell(tr("Explained. Press d to see the output itself."))
+        self.notices.show(tr("Explained. Press d to see the output itself."))
 
     # -- running --------------------------------------------------------------------------------------------------
 
@@ -358,8 +358,8 @@ class ConsoleScreen(OpenLineScreen):
             question,
             partial(self._answered, line),
             label="" if again else tr("running"),
-            failed=self._refused,
-            progress=self._more if self._repeat is None else self._repeat.append,
+            on_error=self._refused,
+            on_progress=self._more if self._repeat is None else self._repeat.append,
         )
 
     def _more(self, text: str) -> None:
@@ -390,7 +390,7 @@ class ConsoleScreen(OpenLineScreen):
         ]
 
         self.view.show_text(tr("No changes were made."))  # until it is confirmed
-        self.confirm(lines, target, lambda: self._begin(line, confirmed=True))
+        confirm_change(self, lines, target, lambda: self._begin(line, confirmed=True))
 
     def _ran(self, run: CommandRun) -> None:
         self.run = run
@@ -400,9 +400,9 @@ class ConsoleScreen(OpenLineScreen):
         else:
             self.view.show_texts(lines)
         code = "" if run.exit_code == 0 else tr(", exit status {status}", status=run.exit_code)
-        self.had(plural(len(lines), "{count:,} line", "{count:,} lines") + code)
+        self.mark_loaded(plural(len(lines), "{count:,} line", "{count:,} lines") + code)
         changes = "  " + self._changes if self._watch is not None and self._changes else ""
-        self.tell_pieces(
+        self.notices.show_line(
             [
                 (f"{run.pod if run.pod.namespace else run.pod.name}  {run.duration_ms:.0f} ms", "dim"),
                 (tr(code), "bad"),
@@ -440,7 +440,7 @@ class ConsoleScreen(OpenLineScreen):
             lines += [[("", "")], [(tr("Earlier output (incomplete):"), "warn")]]
             lines += [[(text, "")] for text in output]
         self.view.show_lines(lines, fold=not output)
-        self.had("")
+        self.mark_loaded("")
 
     def _stop_watch(self) -> None:
         if self._watch is not None:
@@ -456,7 +456,7 @@ class ConsoleScreen(OpenLineScreen):
             self._stop_watch()
             self.cancel_task("tool")  # else its answer would take the place of what was marked
             self.update_title()
-            self.tell(tr("Stopped watching."))
+            self.notices.show(tr("Stopped watching."))
             return
         await super().action_back()
 

@@ -23,8 +23,10 @@ from ko_tui.render.drops import (
 )
 from ko_tui.render.sparkline import sparkline
 from ko_tui.screens.command_words import read_words
+from ko_tui.screens.confirmation import check_write_mode, confirm_change
+from ko_tui.screens.jumps import open_logical_flow
 from ko_tui.screens.links import flow_object
-from ko_tui.screens.table import DetailsScreen, Row, filter_command
+from ko_tui.screens.table import DetailsScreen, R, filter_command
 from ko_tui.util.escaping import json_text
 from ko_tui.widgets.commands import Command, logs_command, object_command
 from ko_tui.widgets.line_table import Column, LineTable, haystack_of
@@ -50,19 +52,19 @@ KEPT = 5000  # dropped packets that are listed
 TICK = 0.5  # seconds between looks at those that have come
 
 
-class RuleScreen(DetailsScreen[Row]):
+class RuleScreen(DetailsScreen[R]):
     """A table of what was dropped, with the rule behind its current row in the pane."""
 
     mode = "drops"
-    enter = "rule"
+    enter_hint = "rule"
 
-    def __init__(self, lines_of: Callable[[Row, DropDetails | None], list[Line]]) -> None:
+    def __init__(self, lines_of: Callable[[R, DropDetails | None], list[Line]]) -> None:
         """``lines_of`` returns what the pane shows of a row; the details come later than the rest."""
         super().__init__()
         self.lines_of = lines_of
         self._details: dict[object, DropDetails] = {}
 
-    def rule_of(self, row: Row) -> tuple[str, ObjectRef | None]:
+    def rule_of(self, row: R) -> tuple[str, ObjectRef | None]:
         """Return the cookie of the flow that drops, and the object behind it."""
         raise NotImplementedError
 
@@ -94,7 +96,7 @@ class DropsScreen(RuleScreen["RuleDrops"]):
     """A line for each rule that drops packets on a node."""
 
     topic = "drops"
-    doing = tr("reading the counters of all nodes")
+    activity = tr("reading the counters of all nodes")
     commands: ClassVar[tuple[Command, ...]] = (
         Command("drops.details", "d", N_("Toggle details of the selected drop"), action="details"),
         Command(
@@ -161,31 +163,31 @@ class DropsScreen(RuleScreen["RuleDrops"]):
 
         return read_drop_counters(session, self.drops, cancel=cancel)
 
-    def arrived(self, answer: DropReport) -> None:
+    def show_result(self, answer: DropReport) -> None:
         is_first = self.drops is None
         self.drops = answer
         self._note_rates(answer)
         self._show()
         if answer.failed:
             nodes = ", ".join(answer.failed)
-            self.tell(tr("Not read: {nodes}. Press R for the reasons.", nodes=nodes), "warn")
+            self.notices.show(tr("Not read: {nodes}. Press R for the reasons.", nodes=nodes), "warn")
         elif answer.unnamed:
-            self.tell(tr("Without rules and objects: {why}", why=answer.unnamed), "warn")
+            self.notices.show(tr("Without rules and objects: {why}", why=answer.unnamed), "warn")
         elif is_first and (top := top_rule(self.table.rows)):
-            self.tell(top)
+            self.notices.show(top)
 
     def _note_rates(self, drops: DropReport) -> None:
         """Keep the rates of the last minute."""
         if drops.seconds is None:
             return
-        most = max(2, round(MINUTE / max(1.0, self.every())))
+        most = max(2, round(MINUTE / max(1.0, self.refresh_interval())))
         current = {drop.key: drop.per_second or 0.0 for drop in drops.rows}
         for key, rate in current.items():
             if rate or key in self._series:
                 self._series.setdefault(key, deque(maxlen=most)).append(rate)
         self._series = {key: rates for key, rates in self._series.items() if key in current and any(rates)}
 
-    def every(self) -> float:
+    def refresh_interval(self) -> float:
         """The more nodes, the longer; the first reading has no rates, and a saved cluster counts nothing more."""
         if self.session is not None and not self.session.live:
             return 0
@@ -205,14 +207,14 @@ class DropsScreen(RuleScreen["RuleDrops"]):
         count = plural(len(rows), "{count} counter", "{count} counters by node", none="no drops")
         if hidden:
             count = tr("{count}, {hidden} routine ones hidden", count=count, hidden=hidden)
-        self.had(count, self.drops.taken_at)
+        self.mark_loaded(count, self.drops.taken_at)
         self.show_details()
 
     def action_all(self) -> None:
         self.everything = not self.everything
         self._show()
         if self.drops is not None and not any(drop.routine for drop in self.drops.rows):
-            self.answer_key(tr("There are no routine drops."))
+            self.notices.explain_key(tr("There are no routine drops."))
 
     # -- one drop ---------------------------------------------------------------------------------------------
 
@@ -232,21 +234,21 @@ class DropsScreen(RuleScreen["RuleDrops"]):
 
         def arrived(words: str) -> None:
             if words:
-                self.begin_visit("trace", words)
+                self.navigator.begin_visit("trace", words)
             else:
-                self.tell(
+                self.notices.show(
                     tr("This rule is not for a single pod or address. Press 3 to enter a packet."), "warn"
                 )
 
-        self.run_task("packet", question, arrived, label=tr("resolving the packet"), opens=True)
+        self.run_task("packet", question, arrived, label=tr("resolving the packet"), opens_screen=True)
 
     def action_packets(self) -> None:
         """Ask before OVN's configuration is changed for it."""
         if self.session is not None and not self.session.live:
-            self.tell(tr("Listing each packet needs a live cluster, and this is a snapshot."), "warn")
+            self.notices.show(tr("Listing each packet needs a live cluster, and this is a snapshot."), "warn")
             return
-        if not self.may_write(
-            tr("Listing each packet changes the configuration of OVN, and ko-tui is read-only.")
+        if not check_write_mode(
+            self, tr("Listing each packet changes the configuration of OVN, and ko-tui is read-only.")
         ):
             return
         known = self.drops.nodes if self.drops is not None else 0
@@ -259,18 +261,18 @@ class DropsScreen(RuleScreen["RuleDrops"]):
 
         def arrived(plan: SamplingPlan) -> None:
             lines: list[Line] = [[(tr(line), "warn")] for line in plan.effect.split("\n")]
-            self.confirm(lines, plan.target, lambda: self.app.push_screen(PacketsScreen(plan)))
+            confirm_change(self, lines, plan.target, lambda: self.app.push_screen(PacketsScreen(plan)))
 
-        self.run_task("plan", question, arrived, label=tr("checking drop sampling"), opens=True)
+        self.run_task("plan", question, arrived, label=tr("checking drop sampling"), opens_screen=True)
 
     def action_logical(self) -> None:
         drop = self.selected_row()
         if drop is None:
             return
         if drop.logical:
-            self.visit_logical(drop.flow.match, drop.stage, drop.flow.cookie)
+            open_logical_flow(self, drop.flow.match, drop.stage, drop.flow.cookie)
         else:
-            self.tell(tr("No logical flow: ovn-controller created this flow itself."), "warn")
+            self.notices.show(tr("No logical flow: ovn-controller created this flow itself."), "warn")
 
     def object_of(self, row: RuleDrops) -> ObjectLookup:
         cookie = row.flow.cookie
@@ -354,12 +356,12 @@ class PacketsScreen(RuleScreen["DroppedPacket"]):
                 on_text=self._texts.append,
             )
 
-        self.run_task("packets", question, self._ended, label=tr("receiving"), lingers=True)
+        self.run_task("packets", question, self._ended, label=tr("receiving"), cleans_up=True)
         self.set_interval(TICK, self._show_arrived)
 
     def _show_arrived(self) -> None:
         while self._texts:
-            self.tell(self._texts.popleft())
+            self.notices.show(self._texts.popleft())
         if not self._arrived and self._lost == self._told:
             return
         new = [self._arrived.popleft() for _ in range(len(self._arrived))]
@@ -373,36 +375,36 @@ class PacketsScreen(RuleScreen["DroppedPacket"]):
             self.show_details()
         self._told = self._lost
         if self._count > KEPT >= self._count - len(new):
-            self.tell(tr("Only the newest {kept:,} packets are listed.", kept=KEPT), "warn")
+            self.notices.show(tr("Only the newest {kept:,} packets are listed.", kept=KEPT), "warn")
         count = plural(self._count, "{count:,} packet", "{count:,} packets")
         if self._lost:
             count = tr("{packets}, {lost:,} lost", packets=count, lost=self._lost)
-        self.had(count)
+        self.mark_loaded(count)
 
     def _ended(self, watched: SamplingSummary) -> None:
         self._lost = watched.lost
         self._show_arrived()
         if watched.left:
             left = "; ".join(watched.left)
-            self.tell(
+            self.notices.show(
                 tr("left in the cluster: {name}; remove it with the operation cleanup", name=left), "bad"
             )
         else:
-            self.tell(tr("Stopped. OVN is configured as before."), "good")
+            self.notices.show(tr("Stopped. OVN is configured as before."), "good")
 
     def action_trace_it(self) -> None:
         packet = self.selected_row()
         if packet is not None:
-            self.begin_visit("trace", packet.question)
+            self.navigator.begin_visit("trace", packet.question)
 
     def action_logical(self) -> None:
         packet = self.selected_row()
         if packet is None:
             return
         if packet.stage.startswith("l"):
-            self.visit_logical(f"metadata={packet.datapath:#x}", packet.stage, packet.cookie)
+            open_logical_flow(self, f"metadata={packet.datapath:#x}", packet.stage, packet.cookie)
         else:
-            self.tell(tr("No logical flow: ovn-controller created this flow itself."), "warn")
+            self.notices.show(tr("No logical flow: ovn-controller created this flow itself."), "warn")
 
     def object_of(self, row: DroppedPacket) -> ObjectLookup:
         return row.owner

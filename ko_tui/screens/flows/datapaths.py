@@ -11,10 +11,10 @@ from textual.widget import Widget
 from textual.widgets import Static
 
 from ko_tui.i18n import N_, tr
-from ko_tui.screens.links import datapath_object
+from ko_tui.screens.flows.datapath_links import datapath_object
 from ko_tui.screens.registry import make_screen
 from ko_tui.screens.table import TableScreen, filter_command
-from ko_tui.screens.worker import TYPING_PAUSE
+from ko_tui.screens.tasks import TYPING_PAUSE
 from ko_tui.widgets.commands import Command, object_command
 from ko_tui.widgets.line_table import Column, LineTable
 from ko_tui.widgets.panel import Panel
@@ -40,9 +40,9 @@ class PipelineScreen(TableScreen["DatapathInfo"]):
     """List every datapath with its Kubernetes object and number of flows."""
 
     mode = "pipeline"
-    enter = "open"
+    enter_hint = "open"
     topic = "datapaths"
-    doing = tr("listing switches and routers")
+    activity = tr("listing switches and routers")
     commands: ClassVar[tuple[Command, ...]] = (
         Command(
             "pipeline.openflow",
@@ -100,18 +100,18 @@ class PipelineScreen(TableScreen["DatapathInfo"]):
     def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> Cached[list[DatapathInfo]]:
         return session.datapaths(refresh=fresh)
 
-    def arrived(self, answer: Cached[list[DatapathInfo]]) -> None:
+    def show_result(self, answer: Cached[list[DatapathInfo]]) -> None:
         from ko_tui.backend.flows.logical import flow_counts
 
         self.table.show(answer.value)
         self.ko.completion_names["datapath"] = [d.name for d in answer.value]
-        self.had(tr("{count} datapaths", count=len(answer.value)), answer.taken_at)
+        self.mark_loaded(tr("{count} datapaths", count=len(answer.value)), answer.taken_at)
         # Counting is slower than listing: names first.
         self.run_task(
             "counts",
             lambda session, _cancel: flow_counts(session),
             self._counted,
-            failed=lambda e: self.tell(e.what, "warn"),
+            on_error=lambda e: self.notices.show(e.what, "warn"),
         )
         if self._pending:
             words = self._pending
@@ -159,7 +159,7 @@ class PipelineScreen(TableScreen["DatapathInfo"]):
 
     def _show_matching(self, text: str, counts: dict[str, int]) -> None:
         if not counts:
-            self.tell(tr("No flow matches {text!r}.", text=text), "warn")
+            self.notices.show(tr("No flow matches {text!r}.", text=text), "warn")
             return
         self.table.set_filter("")
         self.table.typed = text
@@ -192,7 +192,9 @@ class PipelineScreen(TableScreen["DatapathInfo"]):
         name, _, stage = place.strip().partition(" ")
         datapath = next((d for d in self.table.rows if name in (d.name, d.uuid)), None)
         if datapath is not None:
-            self.lead_to(cast("BaseScreen", make_screen("flows", datapath, stage.strip(), text.strip())))
+            self.navigator.forward_to(
+                cast("BaseScreen", make_screen("flows", datapath, stage.strip(), text.strip()))
+            )
         elif name:
             self._show_similar(name)
         elif text.strip():
@@ -205,9 +207,9 @@ class PipelineScreen(TableScreen["DatapathInfo"]):
         self.filter_changed("")
         if any(name in datapath.name for datapath in self.table.rows):
             self.filter_changed(name)
-            self.tell(tr("Switch or router {name!r} not found. Similar names:", name=name), "warn")
+            self.notices.show(tr("Switch or router {name!r} not found. Similar names:", name=name), "warn")
         else:
-            self.tell(tr("Switch or router {name!r} not found. All names:", name=name), "warn")
+            self.notices.show(tr("Switch or router {name!r} not found. All names:", name=name), "warn")
 
 
 def _has_all_flows(session: Session) -> bool:

@@ -27,8 +27,8 @@ from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.completion import learn
 from ko_tui.screens.flows.datapaths import sbctl_command
 from ko_tui.screens.flows.logical_filter import field_filter, flow_test, matching_tables
-from ko_tui.screens.links import datapath_object
-from ko_tui.screens.worker import TYPING_PAUSE
+from ko_tui.screens.flows.datapath_links import datapath_object
+from ko_tui.screens.tasks import TYPING_PAUSE
 from ko_tui.widgets.bars import KeyBar
 from ko_tui.widgets.commands import Command, object_command
 from ko_tui.widgets.prompt import PromptLine
@@ -64,7 +64,7 @@ class FilteredFlowsScreen(BaseScreen):
     def __init__(self, datapath: DatapathInfo, stage: str = "", text: str = "") -> None:
         super().__init__()
         self.datapath = datapath
-        self.doing = tr("fetching the flows of {name}", name=datapath.name)
+        self.activity = tr("fetching the flows of {name}", name=datapath.name)
         self.browser = RuleBrowser()
         self.in_rules = bool(stage or text)  # the rules have the keys, not the tables
         self.shown: Sequence[RuleTable] = ()
@@ -76,8 +76,7 @@ class FilteredFlowsScreen(BaseScreen):
     def body(self) -> Iterable[Widget]:
         yield self.browser
 
-    def on_mount(self) -> None:
-        super().on_mount()
+    def set_up(self) -> None:
         self.focus_list()
 
     def list_view(self) -> LineView:
@@ -108,11 +107,11 @@ class FilteredFlowsScreen(BaseScreen):
         owners = FlowOwners() if session.live else find_owners(session, _uuids(pipelines.tables), cancel)
         return pipelines, owners, _words_of(pipelines, owners), answer.taken_at
 
-    def arrived(self, answer: Loaded) -> None:
+    def show_result(self, answer: Loaded) -> None:
         self.browser.pipelines, self.browser.owners, self._words, taken_at = answer
         stages = [table.stage for table in self.browser.pipelines.tables]
         self.ko.completion_names[f"stage {self.datapath.name}"] = stages
-        self.had("", taken_at)
+        self.mark_loaded("", taken_at)
         unknown = self._stage if self._stage not in stages else ""
         if unknown:
             self._stage = next((stage for stage in stages if unknown in stage), "")
@@ -120,17 +119,17 @@ class FilteredFlowsScreen(BaseScreen):
         self._subjects.clear()
         self.filter_changed(self._text)
         missing = tr("Table {name!r} not found. Choose one from the list.", name=unknown)
-        self.tell(missing if unknown else "", "warn")
+        self.notices.show(missing if unknown else "", "warn")
 
-    def show_reason(self, said: Sequence[str]) -> None:
+    def show_load_error(self, said: Sequence[str]) -> bool:
         if not self.taken_at:
-            self.reason_told = True
             self.browser.show((), empty="\n\n".join(said))
+        return not self.taken_at
 
     def filter_text(self) -> str:
         return self._text
 
-    narrowed_by = filter_text
+    hiding_filter = filter_text
 
     def filter_changed(self, text: str) -> None:
         """Show the flows with this text at once, and those of the pods that it names when these are known."""
@@ -196,11 +195,11 @@ class FilteredFlowsScreen(BaseScreen):
             self.keep_table()
         else:
             self._stage = ""
-        super().action_filter()
+        self.list_search.action_filter()
 
     def action_refresh(self) -> None:
         self.keep_table()
-        super().action_refresh()
+        self.loader.action_refresh()
 
     def add_words(self, table: RuleTable) -> None:
         """Let the filter find the flows of a table by their objects."""
@@ -236,9 +235,9 @@ class FlowsScreen(FilteredFlowsScreen):
     def hints(self) -> Sequence[tuple[str, str]]:
         return (("enter", tr("explain") if self.in_rules else tr("open")),)
 
-    def arrived(self, answer: Loaded) -> None:
+    def show_result(self, answer: Loaded) -> None:
         self._looked_up = set(answer[1].rows)
-        super().arrived(answer)
+        super().show_result(answer)
 
     def on_descendant_focus(self) -> None:
         if self.focused in (self.browser.rules, self.browser.tables):
@@ -278,7 +277,7 @@ class FlowsScreen(FilteredFlowsScreen):
     def action_details(self) -> None:
         browser = self.browser
         if browser.table is None or browser.rules.current is None:
-            self.tell(NO_FLOW, "warn")
+            self.notices.show(NO_FLOW, "warn")
             return
         lines = rule_explanation(browser.rules.current, browser.pipelines, browser.owners)
         self.show_text(browser.table.stage, lines=lines)
@@ -290,10 +289,10 @@ class FlowsScreen(FilteredFlowsScreen):
         if self.filter_text():
             self.filter_changed("")
         else:
-            self.tell(tr("All flows are shown. Press / to filter them."))
+            self.notices.show(tr("All flows are shown. Press / to filter them."))
 
     async def action_back(self) -> None:
-        if self._entered and not (self.filter_text() and self.filtered_here):
+        if self._entered and not (self.filter_text() and self.filter_typed):
             self.set_focus(self.browser.tables)
         else:
             await super().action_back()
@@ -313,7 +312,7 @@ class FlowsScreen(FilteredFlowsScreen):
 
     def action_on_node(self) -> None:
         if not self._flows() or not self.in_rules:
-            self.tell(NO_FLOW, "warn")
+            self.notices.show(NO_FLOW, "warn")
             return
         learn(self, "node")
         nodes = self.ko.completion_names.get("node", [])
@@ -331,12 +330,12 @@ class FlowsScreen(FilteredFlowsScreen):
         if sign != NODE_SIGN or not node:
             return
         if nodes and node not in nodes:
-            self.tell(
+            self.notices.show(
                 tr("Unknown node: {node}. Nodes: {nodes}", node=node, nodes=", ".join(nodes[:5])), "warn"
             )
             return
         cookies = " or ".join(f"cookie=0x{flow.uuid}" for flow in self._flows())
-        self.begin_visit("openflow", f"{node} {cookies}")
+        self.navigator.begin_visit("openflow", f"{node} {cookies}")
 
     def copy_text(self) -> str:
         return _listed(self._flows() if self.in_rules else self.shown_flows())

@@ -14,6 +14,7 @@ from textual.widget import Widget
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
 from ko_tui.render.flows.openflow import openflow_lines
+from ko_tui.screens.jumps import open_logical_flow
 from ko_tui.screens.links import flow_object, object_of_endpoint
 from ko_tui.screens.table import DetailsScreen, TableScreen, filter_command
 from ko_tui.util.regex import regex
@@ -172,9 +173,9 @@ class OpenFlowScreen(TableScreen["Endpoint"]):
     """List the nodes; Enter opens the flows of one."""
 
     mode = "openflow"
-    enter = "open"
+    enter_hint = "open"
     topic = "nodes"
-    doing = tr("listing nodes")
+    activity = tr("listing nodes")
     commands: ClassVar[tuple[Command, ...]] = (
         Command(
             "nodes.logical",
@@ -203,11 +204,11 @@ class OpenFlowScreen(TableScreen["Endpoint"]):
     def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> Inventory:
         return session.inventory(refresh=fresh, cancel=cancel)
 
-    def arrived(self, answer: Inventory) -> None:
+    def show_result(self, answer: Inventory) -> None:
         nodes = [e for e in answer.endpoints if e.kind == "node"]
         self.table.show(nodes)
         self.ko.completion_names["node"] = [n.name for n in nodes]
-        self.had(tr("{count} nodes", count=len(nodes)), answer.taken_at)
+        self.mark_loaded(tr("{count} nodes", count=len(nodes)), answer.taken_at)
 
     def exact_commands(self) -> list[str]:
         return ["kubectl get nodes -o wide"]
@@ -221,14 +222,14 @@ class OpenFlowScreen(TableScreen["Endpoint"]):
     def apply_args(self, words: str) -> None:
         """Open the flows for ``NODE [FILTER]``."""
         node, _, text = words.partition(" ")
-        self.lead_to(NodeFlowsScreen(node, text.strip().removeprefix("/")))
+        self.navigator.forward_to(NodeFlowsScreen(node, text.strip().removeprefix("/")))
 
 
 class NodeFlowsScreen(DetailsScreen["Rate"]):
     """List the flows of br-int of a node; from the second dump on with their rates."""
 
     mode = "openflow"
-    enter = "decode"
+    enter_hint = "decode"
     topic = "dump"
     commands: ClassVar[tuple[Command, ...]] = (
         Command("openflow.details", "d", N_("Toggle: decode the selected flow"), action="details"),
@@ -246,7 +247,7 @@ class NodeFlowsScreen(DetailsScreen["Rate"]):
     def __init__(self, node: str = "", text: str = "") -> None:
         super().__init__()
         self.node = node
-        self.doing = tr("dumping the flows of {node}", node=node)
+        self.activity = tr("dumping the flows of {node}", node=node)
         self._text = text  # the filter to begin with
         self.dump: NodeFlows | None = None
         self.rates: Sequence[Rate] = ()
@@ -285,7 +286,7 @@ class NodeFlowsScreen(DetailsScreen["Rate"]):
         logical = self.dump.by_cookie.get(rate.flow.cookie)
         return logical[0] if logical is not None else self.dump.stages.get(rate.flow.table or 0, "")
 
-    def every(self) -> float:
+    def refresh_interval(self) -> float:
         return self.ko.settings.openflow_seconds and max(5, self.ko.settings.openflow_seconds)
 
     def crumbs(self) -> Sequence[str]:
@@ -308,18 +309,20 @@ class NodeFlowsScreen(DetailsScreen["Rate"]):
         by_flow = {id(rate.flow): rate for rate in grown}
         return dump, [by_flow[id(flow)] for flow in flows]
 
-    def arrived(self, answer: tuple[NodeFlows, Sequence[Rate]]) -> None:
+    def show_result(self, answer: tuple[NodeFlows, Sequence[Rate]]) -> None:
         self.dump, self.rates = answer
         self._show()
-        self.had(self._count(), self.dump.taken_at)
+        self.mark_loaded(self._count(), self.dump.taken_at)
         if self.dump.unnamed:
-            self.tell(tr("Stage names are missing: {unnamed}", unnamed=self.dump.unnamed), "warn")
+            self.notices.show(tr("Stage names are missing: {unnamed}", unnamed=self.dump.unnamed), "warn")
         elif any(r.per_second for r in self.rates):
-            self.tell(N_("Rates since last refresh") + ("." if self.hot else N_("; H: sort by rate.")))
+            self.notices.show(
+                N_("Rates since last refresh") + ("." if self.hot else N_("; H: sort by rate."))
+            )
         elif any(r.per_second is not None for r in self.rates):
-            self.tell(tr("No packets matched since last refresh."))
+            self.notices.show(tr("No packets matched since last refresh."))
         elif not self.table.typed:
-            self.tell(tr("Press r again to show rates."))
+            self.notices.show(tr("Press r again to show rates."))
         self.open_pane()
 
     def _show(self) -> None:
@@ -427,11 +430,13 @@ class NodeFlowsScreen(DetailsScreen["Rate"]):
     def action_logical(self) -> None:
         rate = self.selected_row()
         if rate is not None:
-            self._with_logical(lambda stage, _: self.visit_logical(rate.flow.match, stage, rate.flow.cookie))
+            self._with_logical(
+                lambda stage, _: open_logical_flow(self, rate.flow.match, stage, rate.flow.cookie)
+            )
 
     def action_object(self) -> None:
         """Show the object behind the logical flow; tell of which row the flow is made when it has none."""
-        self._with_logical(lambda _stage, _match: super(NodeFlowsScreen, self).action_object())
+        self._with_logical(lambda _stage, _match: self.inspector.action_object())
 
     def object_of(self, row: Rate) -> ObjectLookup:
         return lambda session: flow_object(session, row.flow.cookie)
@@ -458,9 +463,9 @@ class NodeFlowsScreen(DetailsScreen["Rate"]):
                 then(*logical)
             elif row:
                 words = tr("No logical flow: ovn-controller created this flow from {row}.", row=row)
-                self.tell(words, "warn")
+                self.notices.show(words, "warn")
             else:
-                self.tell(tr("No logical flow: ovn-controller created this flow itself."), "warn")
+                self.notices.show(tr("No logical flow: ovn-controller created this flow itself."), "warn")
 
         if cookie in dump.by_cookie:
             then(*dump.by_cookie[cookie])
@@ -470,7 +475,7 @@ class NodeFlowsScreen(DetailsScreen["Rate"]):
                 question,
                 arrived,
                 label=tr("asking for its logical flow"),
-                failed=self.show_trouble,
+                on_error=self.error_banner.show,
             )
         else:
             arrived((None, ""))

@@ -14,6 +14,7 @@ from ko_tui.render.lines import Line, plain, text_lines
 from ko_tui.render.trace.stages import trace_lines
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.command_words import read_words
+from ko_tui.screens.demo_guide import show_guide
 from ko_tui.screens.table import DetailsScreen, filter_command
 from ko_tui.util.escaping import json_text
 from ko_tui.widgets.commands import Command, object_command
@@ -53,9 +54,9 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
     """A line for each object that changed; with ``about`` only what concerns that pod or Service."""
 
     mode = "changes"
-    enter = "effect"
+    enter_hint = "effect"
     topic = "changes"
-    doing = tr("reading the log of the northbound database")
+    activity = tr("reading the log of the northbound database")
     commands: ClassVar[tuple[Command, ...]] = (
         Command(
             "changes.details",
@@ -146,7 +147,7 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
         found.listed = in_namespace(found.listed, self.namespace)
         return found, past, cluster_time(session)
 
-    def arrived(self, answer: tuple[ChangeSet, DatabaseLog, float]) -> None:
+    def show_result(self, answer: tuple[ChangeSet, DatabaseLog, float]) -> None:
         self.found = answer
         found, past, now = answer
         self.table.empty = N_("No changes.")
@@ -155,12 +156,14 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
         self.table.show(found.listed)
         count = plural(len(found.listed), "{count:,} change", "{count:,} changes", none="no changes")
         self.pane.display = self.pane.display or bool(self.about and found.listed)
-        self.had(tr("{count} since {time}", count=count, time=render.moment_text(past.history.since, now)))
+        self.mark_loaded(
+            tr("{count} since {time}", count=count, time=render.moment_text(past.history.since, now))
+        )
         self.query_one(ListPanel).set_titles(NEWEST_FIRST, tr(":at TIME shows the cluster as it was"))
         self.show_details()
-        self.guide("changes")
+        show_guide(self, "changes")
         if doubts := render.origin_notes(past, now)[1:]:
-            self.tell(join(" ", doubts), "warn")
+            self.notices.show(join(" ", doubts), "warn")
 
     def show_details(self) -> None:
         change = self.table.current
@@ -203,7 +206,7 @@ class HistoryScreen(DetailsScreen["StateChange"]):
     mode = "trace"
     crumb = tr("History")
     topic = "history"
-    doing = tr("reading the logs of the databases")
+    activity = tr("reading the logs of the databases")
     commands: ClassVar[tuple[Command, ...]] = (
         Command(
             "history.pane", "tab", N_("Switch between list and details"), N_("trace"), action="other_pane"
@@ -234,12 +237,12 @@ class HistoryScreen(DetailsScreen["StateChange"]):
 
         return connection_history(session, self.request, cancel=cancel), cluster_time(session)
 
-    def arrived(self, answer: tuple[ConnectionHistory, float]) -> None:
+    def show_result(self, answer: tuple[ConnectionHistory, float]) -> None:
         found, self.now = answer
         self.table.show(found.turns)
         self.pane.display = True
-        self.had(plain(render.connection_history_lines(found, self.now)[0]).rstrip(".。"))
-        self.tell(join(" ", render.origin_notes(found.past, self.now)))
+        self.mark_loaded(plain(render.connection_history_lines(found, self.now)[0]).rstrip(".。"))
+        self.notices.show(join(" ", render.origin_notes(found.past, self.now)))
         self.show_details()
 
     def show_details(self) -> None:

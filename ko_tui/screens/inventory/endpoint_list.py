@@ -24,7 +24,7 @@ class EndpointListScreen(DetailsScreen["Endpoint"]):
     def _current_endpoint(self) -> Endpoint | None:
         endpoint = self.table.current
         if endpoint is None:
-            self.tell(tr("No row selected."), "warn")
+            self.notices.show(tr("No row selected."), "warn")
         return endpoint
 
     def _with_flows(self) -> Endpoint | None:
@@ -33,23 +33,25 @@ class EndpointListScreen(DetailsScreen["Endpoint"]):
         if endpoint is None or endpoint.kind == "service":
             return endpoint
         if endpoint.host_network:
-            self.tell(tr("{name} uses the host network. Select its node instead.", name=endpoint.key), "warn")
+            self.notices.show(
+                tr("{name} uses the host network. Select its node instead.", name=endpoint.key), "warn"
+            )
             return None
         nic = next((nic for nic in (endpoint, *endpoint.attached) if nic.lsp), None)
         if nic is None:
-            self.tell(tr(NO_PORT, name=endpoint.key), "warn")
+            self.notices.show(tr(NO_PORT, name=endpoint.key), "warn")
         return nic
 
     async def action_logical(self) -> None:
         """Open the flows in its switch; for a Service, the switches and routers that have some."""
         if (endpoint := self._with_flows()) is not None:
-            await self.visit("pipeline", f"{endpoint.switch} /{endpoint.key}".strip())
+            await self.navigator.visit("pipeline", f"{endpoint.switch} /{endpoint.key}".strip())
 
     async def action_openflow(self) -> None:
         endpoint = self._with_flows()
         if endpoint is not None and endpoint.node:
-            await self.visit("openflow", f"{endpoint.node} {endpoint.key}")
+            await self.navigator.visit("openflow", f"{endpoint.node} {endpoint.key}")
         elif endpoint is not None:
-            self.tell(
+            self.notices.show(
                 tr("{name} is not on a node. Press P for its logical flows.", name=endpoint.key), "warn"
             )

@@ -108,9 +108,9 @@ class MapScreen(BaseScreen):
     """Enter opens the object of a line."""
 
     mode = "map"
-    enter = "open"
+    enter_hint = "open"
     topic = "map"
-    doing = tr("reading VPCs and subnets")
+    activity = tr("reading VPCs and subnets")
     file_suffixes = (".txt", ".json")
     commands: ClassVar[tuple[Command, ...]] = (
         Command("map.trace", "t", N_("Trace a packet from here"), N_("trace from"), action="trace_from"),
@@ -137,14 +137,14 @@ class MapScreen(BaseScreen):
 
         return network_map(session, cancel=cancel)
 
-    def arrived(self, entries: list[MapEntry]) -> None:
+    def show_result(self, entries: list[MapEntry]) -> None:
         self.entries = entries
         self.map.show(entries)
         found = [p.serious for top in entries for entry in top.walk() for p in entry.problems]
         count = plural(sum(found), "{count} problem", "{count} problems", none="no problems")
         if found and not any(found):
             count = plural(len(found), "{count} warning", "{count} warnings")
-        self.had(count)
+        self.mark_loaded(count)
 
     # -- one line ---------------------------------------------------------------------------------------------
 
@@ -155,21 +155,21 @@ class MapScreen(BaseScreen):
         if self.map.is_closed:
             self.map.toggle()
         else:
-            self.action_object()
+            self.inspector.action_object()
 
     def action_trace_from(self) -> None:
         entry = self.map.current
         if entry is not None and entry.sender:
-            self.begin_visit("trace", f"from {entry.sender}")
+            self.navigator.begin_visit("trace", f"from {entry.sender}")
         else:
-            self.tell(tr("No running pod here. Choose a subnet with ports."), "warn")
+            self.notices.show(tr("No running pod here. Choose a subnet with ports."), "warn")
 
     def action_pods(self) -> None:
         entry = self.map.current
         if entry is not None and entry.kind in ("subnet", "vpc"):
-            self.begin_visit("pods", f"/{entry.name}")
+            self.navigator.begin_visit("pods", f"/{entry.name}")
         else:
-            self.tell(tr("Choose a subnet or VPC."), "warn")
+            self.notices.show(tr("Choose a subnet or VPC."), "warn")
 
     def action_fold(self) -> None:
         self.map.toggle()

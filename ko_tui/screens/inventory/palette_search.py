@@ -13,7 +13,7 @@ from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.render.endpoint import owner_words, whose_lines
 from ko_tui.screens.base import BaseScreen
-from ko_tui.screens.registry import palette_rows
+from ko_tui.screens.help import palette_rows
 
 LEAST = 3  # characters that are searched for, and objects that are offered
 MOST = 30
@@ -37,7 +37,7 @@ class ObjectSearch(Provider):
         # else a command is meant
         if not any(query.lower() in row.title.lower() for row in palette_rows(screen)):
             title = Content(tr("Search all flows for {text}", text=query))
-            yield Hit(0.01, title, partial(screen.begin_visit, "pipeline", f"/{query}"))
+            yield Hit(0.01, title, partial(screen.navigator.begin_visit, "pipeline", f"/{query}"))
 
 
 def _found(screen: BaseScreen, text: str) -> Whose:
@@ -50,8 +50,10 @@ def _found(screen: BaseScreen, text: str) -> Whose:
 def _open(screen: BaseScreen, owner: Owner) -> None:
     """Show a pod, node or Service in its list, as a policy; of anything else the object."""
     if owner.thing.kind in POLICIES:
-        screen.begin_visit("sg" if owner.thing.kind == "SecurityGroup" else "netpol", owner.thing.name)
+        screen.navigator.begin_visit(
+            "sg" if owner.thing.kind == "SecurityGroup" else "netpol", owner.thing.name
+        )
     elif owner.key and not owner.inner:  # the name of another NIC is cut in the list
-        screen.begin_visit("pods", owner.addresses[0] if owner.thing.detail else owner.key)
+        screen.navigator.begin_visit("pods", owner.addresses[0] if owner.thing.detail else owner.key)
     else:
-        screen.open_object(owner.thing)
+        screen.inspector.open_object(owner.thing)

@@ -27,7 +27,7 @@ class PodGroupsScreen(TableScreen["PodGroup"]):
     """The groups of the pods that the screen below shows, the worst first; Enter lists the pods of one."""
 
     mode = "pods"
-    enter = "pods"
+    enter_hint = "pods"
     commands: ClassVar[tuple[Command, ...]] = (
         Command(
             "groups.by", "B", N_("Group by namespace, then return to the pods"), N_("group by"), action="by"
@@ -73,8 +73,7 @@ class PodGroupsScreen(TableScreen["PodGroup"]):
     def crumbs(self) -> Sequence[str]:
         return (tr("workloads" if self.by_workload else "namespaces"),)
 
-    def on_mount(self) -> None:
-        super().on_mount()
+    def set_up(self) -> None:
         self.set_interval(SECONDS, self.load)
 
     def load(self, *, fresh: bool = False) -> None:
@@ -83,7 +82,7 @@ class PodGroupsScreen(TableScreen["PodGroup"]):
         groups = group_pods(self._states(), by_workload=self.by_workload)
         if groups != self.table.rows:
             self.table.show(groups)
-            self.had(tr("{count:,} items", count=len(groups)))
+            self.mark_loaded(tr("{count:,} items", count=len(groups)))
 
     async def action_by(self) -> None:
         if self.by_workload:
@@ -93,4 +92,4 @@ class PodGroupsScreen(TableScreen["PodGroup"]):
             await self.app.pop_screen()
 
     def open_row(self, row: PodGroup) -> None:
-        self.begin_visit("pods", f"/-n {shlex.quote(row.namespace)} {row.workload}".rstrip())
+        self.navigator.begin_visit("pods", f"/-n {shlex.quote(row.namespace)} {row.workload}".rstrip())

@@ -9,7 +9,8 @@ from typing import TYPE_CHECKING
 from ko_tui.i18n import tr
 from ko_tui.render.lines import Piece
 from ko_tui.screens.age import age_piece, is_old
-from ko_tui.screens.worker import WorkerScreen, short_switch_interval
+from ko_tui.screens.tasks import short_switch_interval
+from ko_tui.screens.worker import WorkerScreen
 from ko_tui.widgets.bars import age_words
 
 if TYPE_CHECKING:
@@ -52,8 +53,8 @@ class StateReader:
             part,
             question,
             lambda _: self._answered(part),
-            failed=lambda _: self._read_later(part, RETRY_SECONDS),
-            progress=self._arrived,
+            on_error=lambda _: self._read_later(part, RETRY_SECONDS),
+            on_progress=self._arrived,
         )
 
     def _read_later(self, part: str, seconds: float) -> None:

@@ -26,7 +26,8 @@ from ko_tui.render.endpoint import (
 )
 from ko_tui.render.lines import Line, Piece, glyphs, plain
 from ko_tui.screens.base import BaseScreen
-from ko_tui.screens.demo_guide import FIRST
+from ko_tui.screens.command_prompt import open_command_prompt
+from ko_tui.screens.demo_guide import FIRST_POD, show_guide
 from ko_tui.screens.inventory.endpoint_list import FLOW_COMMANDS, EndpointListScreen
 from ko_tui.screens.inventory.pod_columns import TITLE, more_columns, problem_count, usual_columns
 from ko_tui.screens.inventory.pod_commands import shell_commands
@@ -34,7 +35,7 @@ from ko_tui.screens.inventory.pod_filter import KINDS, read_wanted, row_pattern
 from ko_tui.screens.inventory.pod_states import StateReader
 from ko_tui.screens.registry import make_screen
 from ko_tui.screens.table import filter_command
-from ko_tui.screens.worker import TYPING_PAUSE
+from ko_tui.screens.tasks import TYPING_PAUSE
 from ko_tui.util.clock import now
 from ko_tui.util.regex import regex
 from ko_tui.widgets.bars import age_words
@@ -175,7 +176,7 @@ class EndpointDetails(SidePane):
                 part,
                 partial(part_lines, part, endpoint),
                 partial(self._arrived, part),
-                failed=partial(self._failed, part),
+                on_error=partial(self._failed, part),
             )
 
     def _arrived(self, part: str, lines: Sequence[Line]) -> None:
@@ -265,12 +266,12 @@ class InventoryUpdates:
                 self.screen.taken_at = now()
             self.live = False
             what = news.error.what if news.error is not None else ""
-            self.screen.show_trouble(ConnectionLost(what), retry_in=max(1, round(news.retry)))
+            self.screen.error_banner.show(ConnectionLost(what), retry_in=max(1, round(news.retry)))
             self.screen.update_title()
         elif news.kind == "back":
             self.live = True
             self.screen.taken_at = now()
-            self.screen.end_trouble()
+            self.screen.error_banner.clear()
             self.screen.update_title()
         else:
             self._not_watched(news)
@@ -282,12 +283,12 @@ class InventoryUpdates:
         if error is not None and type(error).__name__ == "NotAuthorised":
             # Every request fails until one has logged in again; refreshing the list then follows it again.
             self.live = False
-            self.screen.show_trouble(error)
+            self.screen.error_banner.show(error)
             self.screen.update_title()
             return
         if news.what == "pods":
             self.live = False
-        self.screen.tell(
+        self.screen.notices.show(
             tr(
                 "No live updates for {problem}: {unwatched}",
                 problem=news.what,
@@ -378,9 +379,9 @@ class PodsScreen(EndpointListScreen):
     """The list of endpoints, and the details of the one under the cursor."""
 
     mode = "pods"
-    enter = "details"
+    enter_hint = "details"
     topic = "inventory"
-    doing = tr("listing pods")
+    activity = tr("listing pods")
     commands: ClassVar[tuple[Command, ...]] = (
         Command("pods.trace-from", "t", N_("Trace from this endpoint"), N_("trace from")),
         Command("pods.trace-to", "T", N_("Trace to this endpoint"), N_("trace to")),
@@ -460,8 +461,7 @@ class PodsScreen(EndpointListScreen):
     def pane(self) -> EndpointDetails:
         return self.query_one(EndpointDetails)
 
-    def on_mount(self) -> None:
-        super().on_mount()
+    def set_up(self) -> None:
         # As they were chosen last, else as the configuration says.
         self._show_columns((self._chosen_columns.lines()[-1:] or [self.ko.settings.pod_columns])[0])
 
@@ -484,7 +484,7 @@ class PodsScreen(EndpointListScreen):
         inventory = session.inventory(refresh=fresh, cancel=cancel, on_progress=progress)
         return inventory, haystack_of(inventory.endpoints, self.table.all_columns)
 
-    def progressed(self, part: int | list[Endpoint]) -> None:
+    def show_progress(self, part: int | list[Endpoint]) -> None:
         """Show a part of a long list: the number of its rows so far, or the rows while there are no others."""
         if isinstance(part, int):
             if self.inventory is None:
@@ -492,12 +492,12 @@ class PodsScreen(EndpointListScreen):
                 self.update_title()
             else:
                 self.told_of_list = True
-                self.tell(tr("{part:,} refreshed", part=part))
+                self.notices.show(tr("{part:,} refreshed", part=part))
         elif self.inventory is None and len(part) > self.table.count:
             self.table.show(part)
             self._show_state()
 
-    def arrived(self, answer: tuple[Inventory, list[str]]) -> None:
+    def show_result(self, answer: tuple[Inventory, list[str]]) -> None:
         inventory, haystack = answer
         first = self.inventory is None
         self.inventory = inventory
@@ -508,17 +508,17 @@ class PodsScreen(EndpointListScreen):
         self.updates.follow(inventory)
         if first:
             self.state_reader.read("ports")
-        self.had(self._count(), inventory.taken_at)
+        self.mark_loaded(self._count(), inventory.taken_at)
         if not inventory.complete or inventory.problems:
             from ko_tui.backend.cluster.inventory import describe_incomplete
 
             self.told_of_list = True
-            self.tell(describe_incomplete(inventory), "warn")
+            self.notices.show(describe_incomplete(inventory), "warn")
         else:
             if self.told_of_list:
-                self.tell("")
+                self.notices.clear()
             self.told_of_list = False
-            self.guide("pods")
+            show_guide(self, "pods")
         self._show_state()
 
     def _show_states(self, states: dict[str, Finding]) -> None:
@@ -605,7 +605,7 @@ class PodsScreen(EndpointListScreen):
             self.filter_changed(self.filter_text())
 
         self.run_task("labels", question, arrived, label=tr("selecting by labels"),
-                 failed=lambda error: self.tell(error.what, "warn"))  # fmt: skip
+                 on_error=lambda error: self.notices.show(error.what, "warn"))  # fmt: skip
         return None
 
     def _show_closest(self, answer: tuple[list[int], str, list[str]]) -> None:
@@ -645,7 +645,7 @@ class PodsScreen(EndpointListScreen):
         current = kinds.index(wanted.kind) if wanted.kind in kinds else 0
         kind = kinds[(current + 1) % len(kinds)]
         self.filter_changed(str(replace(wanted, kind=kind)))
-        self.tell(tr("Shown: {kinds}.", kinds=KINDS[kind]))
+        self.notices.show(tr("Shown: {kinds}.", kinds=KINDS[kind]))
 
     # -- columns ----------------------------------------------------------------------------------------------
 
@@ -665,19 +665,19 @@ class PodsScreen(EndpointListScreen):
 
     def _tell_unknown(self, name: str, columns: Sequence[Column[Endpoint]]) -> None:
         titles = ", ".join(tr(column.title) for column in columns)
-        self.tell(tr("Unknown column: {name}. Columns: {titles}", name=name, titles=titles), "warn")
+        self.notices.show(tr("Unknown column: {name}. Columns: {titles}", name=name, titles=titles), "warn")
 
     def _keep_columns(self) -> None:
         titles = [column.title for column in self.table.columns] if self.table.chosen else ["auto"]
         self._chosen_columns.add(",".join(titles))
 
     def action_columns(self) -> None:
-        from ko_tui.screens.dialogs import ColumnChoice, Columns
+        from ko_tui.screens.inventory.column_dialog import ChosenColumns, ColumnChoice
 
         table = self.table
         shown = [c.title for c, width in zip(table.columns, table.widths(), strict=True) if width]
 
-        def decided(choice: Columns | None) -> None:
+        def decided(choice: ChosenColumns | None) -> None:
             if choice is None:
                 return
             table.choose_columns(choice.titles)
@@ -688,7 +688,7 @@ class PodsScreen(EndpointListScreen):
         self.app.push_screen(ColumnChoice([c.title for c in table.all_columns], shown), decided)
 
     def action_sort_by(self) -> None:
-        self.tell(tr("Usage: :sort COLUMN [down]. Keys: S, I."), "warn")
+        self.notices.show(tr("Usage: :sort COLUMN [down]. Keys: S, I."), "warn")
 
     def take_sort_by(self, words: str) -> None:
         """Sort as ``:sort IP down`` says; ``:sort none`` restores the order in which the cluster lists the rows."""
@@ -710,11 +710,11 @@ class PodsScreen(EndpointListScreen):
         if current is not None and state is not None and state.severity != "ok":
             words, tone = state_piece(state)
             self.told_of_state = True
-            self.tell_pieces([(f"{current.short_key}: ", "name"), (words, tone)])
+            self.notices.show_line([(f"{current.short_key}: ", "name"), (words, tone)])
         elif self.told_of_state:
             self.told_of_state = False
-            self.tell("")
-            self.guide("pods")
+            self.notices.clear()
+            show_guide(self, "pods")
 
     def _show_state(self) -> Finding | None:
         """Show the details of the current row; return the state of its network."""
@@ -734,16 +734,16 @@ class PodsScreen(EndpointListScreen):
     async def action_trace_from(self) -> None:
         endpoint = self.selected_row()
         if endpoint is None:  # typed ahead, before the list is there
-            await self.visit("trace", "from")
+            await self.navigator.visit("trace", "from")
         elif endpoint.kind == "service":
-            self.tell(
+            self.notices.show(
                 tr("A Service cannot send packets. Choose one of its pods, or press T to trace to it."),
                 "warn",
             )
         elif endpoint.traceable and not self._has_own_nic(endpoint):
-            self.tell(endpoint.traceable, "warn")
+            self.notices.show(endpoint.traceable, "warn")
         else:
-            await self.visit("trace", f"from {endpoint.key}")
+            await self.navigator.visit("trace", f"from {endpoint.key}")
 
     def _has_own_nic(self, endpoint: Endpoint) -> bool:
         """Return whether Kube-OVN gave a pod of another CNI a NIC: its packets can be traced."""
@@ -753,7 +753,7 @@ class PodsScreen(EndpointListScreen):
     async def action_trace_to(self) -> None:
         endpoint = self.selected_row()
         if endpoint is not None:
-            await self.visit("trace", f"to {endpoint.key}")
+            await self.navigator.visit("trace", f"to {endpoint.key}")
 
     def action_who(self) -> None:
         """Open who reaches it, by the first port that it serves or a policy allows."""
@@ -771,9 +771,9 @@ class PodsScreen(EndpointListScreen):
             if packet:
                 self.run_line(f"reach {endpoint.key} {packet}")
             else:
-                self.action_command_line(f"reach {endpoint.key} tcp ")
+                open_command_prompt(self, f"reach {endpoint.key} tcp ")
 
-        self.run_task("port", question, arrived, label=tr("finding its port"), opens=True)
+        self.run_task("port", question, arrived, label=tr("finding its port"), opens_screen=True)
 
     def action_reaches(self) -> None:
         endpoint = self.selected_row()
@@ -792,7 +792,7 @@ class PodsScreen(EndpointListScreen):
     async def action_capture(self) -> None:
         endpoint = self.selected_row()
         if endpoint is not None:
-            await self.visit("capture", endpoint.key)
+            await self.navigator.visit("capture", endpoint.key)
 
     def object_of(self, row: Endpoint) -> ObjectLookup:
         from ko_tui.screens.links import object_of_endpoint
@@ -800,7 +800,7 @@ class PodsScreen(EndpointListScreen):
         return object_of_endpoint(row)
 
     def action_raw(self) -> None:
-        self.action_object()
+        self.inspector.action_object()
 
     def exact_commands(self) -> list[str]:
         session = self.session
@@ -827,4 +827,4 @@ def _show_first_rows(screen: PodsScreen) -> None:
     if options.namespace:
         screen.filter_changed(f"-n {options.namespace}")
     elif options.demo:
-        screen.table.move_to([end.key for end in screen.table.shown()].index(FIRST))
+        screen.table.move_to([end.key for end in screen.table.shown()].index(FIRST_POD))

@@ -25,9 +25,9 @@ class PoliciesScreen(DetailsScreen["Owner"]):
     """NetworkPolicies, and those of the whole cluster."""
 
     mode = "netpol"
-    enter = "details"
+    enter_hint = "details"
     topic = "policies"
-    doing = tr("listing policies")
+    activity = tr("listing policies")
     heading = tr("Policies, with what they select and allow")
     kinds: ClassVar[tuple[str, ...]] = POLICIES[:-1]
     commands: ClassVar[tuple[Command, ...]] = (
@@ -54,10 +54,10 @@ class PoliciesScreen(DetailsScreen["Owner"]):
     def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> list[Owner]:
         return [one for one in read_index(session, cancel=cancel).owners if one.thing.kind in self.kinds]
 
-    def arrived(self, answer: list[Owner]) -> None:
+    def show_result(self, answer: list[Owner]) -> None:
         self.table.empty = tr("The cluster has none.")
         self.table.show(answer)
-        self.had(plural(len(answer), "{count} item", "{count:,} items"))
+        self.mark_loaded(plural(len(answer), "{count} item", "{count:,} items"))
         self.show_details()
 
     def show_details(self) -> None:

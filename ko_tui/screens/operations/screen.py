@@ -15,6 +15,7 @@ from ko_tui.i18n import N_, tr
 from ko_tui.render.lines import Line, glyphs
 from ko_tui.render.report import report_lines
 from ko_tui.screens.completion import learn
+from ko_tui.screens.confirmation import check_write_mode, confirm_change
 from ko_tui.screens.operations.definitions import OPERATIONS, Operation, Proposal, Run, Runner
 from ko_tui.screens.table import TableScreen
 from ko_tui.util.escaping import visible
@@ -34,7 +35,8 @@ class OperationsScreen(TableScreen["Operation"]):
     """The list of operations, and the results of the last one beside or below it."""
 
     mode = "operations"
-    enter = "start"
+    counts_rows = False
+    enter_hint = "start"
     commands: ClassVar[tuple[Command, ...]] = (
         Command("operations.passed", "v", N_("Show or hide passed checks"), N_("show passed"), action="well"),
         Command(
@@ -83,8 +85,7 @@ class OperationsScreen(TableScreen["Operation"]):
             )
             yield ListPanel(results, title=tr("Results"), id="results-panel")
 
-    def on_mount(self) -> None:
-        super().on_mount()
+    def set_up(self) -> None:
         self.table.show(OPERATIONS)
         legend = tr("{sign} changes the cluster", sign=glyphs().warn)
         self.query_one("#operations-panel", ListPanel).set_titles(tr("Checks and repairs"), legend)
@@ -120,7 +121,7 @@ class OperationsScreen(TableScreen["Operation"]):
     def show_details(self) -> None:
         """Show in the message line what an operation does: the list may have no room for all of it."""
         if self.focused is self.table and self.table.current is not None:
-            self.tell(self.table.current.summary, "dim")
+            self.notices.show(self.table.current.summary, "dim")
 
     def on_descendant_focus(self, event: events.DescendantFocus) -> None:
         """Give the focused one most of the room, where the two share a small screen."""
@@ -129,21 +130,23 @@ class OperationsScreen(TableScreen["Operation"]):
 
     def _start(self, operation: Operation, argument: str = "") -> None:
         running = self.tasks.get("operation")
-        if running is not None and running.lingers:
-            self.tell(tr("{label} is still running. Press ctrl+c to stop it.", label=running.label), "warn")
+        if running is not None and running.cleans_up:
+            self.notices.show(
+                tr("{label} is still running. Press ctrl+c to stop it.", label=running.label), "warn"
+            )
             return
         shown = self.table.shown()
         if operation in shown:  # named behind a colon, it is not under the cursor yet
             with self.table.prevent(LineView.Moved):  # what is told next stays
                 self.table.cursor = shown.index(operation)
         refusal = tr("{name} changes the cluster, and ko-tui is read-only.", name=operation.name)
-        if operation.propose and not self.may_write(refusal):
+        if operation.propose and not check_write_mode(self, refusal):
             return
         self._asked = operation
         if argument or not operation.needs:
             self._named_all(operation, argument)
             return
-        self.tell(operation.hint)
+        self.notices.show(operation.hint)
         if operation.needs == "member":
             self._ask_members("sb" if operation.name.endswith(" sb") else "nb")
         self.query_one(PromptLine).open(
@@ -194,7 +197,7 @@ class OperationsScreen(TableScreen["Operation"]):
             [("", "")],
             [(tr(proposal.effect), "warn")],
         ]
-        self.confirm(lines, proposal.target, lambda: self._run(operation, proposal.run, argument))
+        confirm_change(self, lines, proposal.target, lambda: self._run(operation, proposal.run, argument))
 
     def _run(self, operation: Operation, run: Runner, argument: str) -> None:
         self.chosen = operation
@@ -213,9 +216,9 @@ class OperationsScreen(TableScreen["Operation"]):
             question,
             self._done,
             label=operation.name,
-            failed=self._failed,
-            progress=self._heard,
-            lingers=operation.propose is not None,
+            on_error=self._failed,
+            on_progress=self._heard,
+            cleans_up=operation.propose is not None,
         )
         self.count_text = ""  # of what ran before
         self.taken_at = 0.0
@@ -242,9 +245,9 @@ class OperationsScreen(TableScreen["Operation"]):
             self.words.insert(0, tr("{name}: {text}", name=tr(outcome.title), text=tr(outcome.summary)))
         self._draw()
         if self._stopped:
-            self.tell(tr("Stopped."), "warn")
+            self.notices.show(tr("Stopped."), "warn")
         words = tr("stopped") if self._stopped else tr("done")
-        self.had(tr("{count} checks", count=len(self.checks)) if self.checks else words)
+        self.mark_loaded(tr("{count} checks", count=len(self.checks)) if self.checks else words)
 
     def _failed(self, error: KoError) -> None:
         from ko_tui.backend.source import ExecCancelledError
@@ -252,13 +255,13 @@ class OperationsScreen(TableScreen["Operation"]):
         if isinstance(error, ExecCancelledError):
             self.words.append(f"Stopped: {error.what}")
             self._draw()
-            self.tell(tr("Stopped."), "warn")
-            self.had("stopped")
+            self.notices.show(tr("Stopped."), "warn")
+            self.mark_loaded("stopped")
             return
         self.words.append(str(error))
         self._draw()
-        self.had("failed")
-        self.show_failure(error)
+        self.mark_loaded("failed")
+        self.notices.show_error(error)
 
     # -- results --------------------------------------------------------------------------------------------------
 
@@ -278,7 +281,7 @@ class OperationsScreen(TableScreen["Operation"]):
         if self.checks:
             self._draw()
         else:
-            self.answer_key(tr("No checks yet. Select an operation and press Enter."))
+            self.notices.explain_key(tr("No checks yet. Select an operation and press Enter."))
 
     def action_other_pane(self) -> None:
         (self.table if self.focused is self.view else self.view).focus()

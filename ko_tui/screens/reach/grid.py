@@ -21,9 +21,10 @@ from ko_tui.render.grid import (
 from ko_tui.render.lines import Line, plain, text_lines
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.command_words import GivenWords, read_words
+from ko_tui.screens.jumps import open_trace
 from ko_tui.screens.reach.sources import ReachScreen, request_of, selection
-from ko_tui.screens.table import BORDERS, filter_command
-from ko_tui.screens.worker import short_switch_interval
+from ko_tui.screens.table import BORDER_LINES, filter_command
+from ko_tui.screens.tasks import short_switch_interval
 from ko_tui.util.escaping import json_text
 from ko_tui.widgets.cell_grid import CellGrid
 from ko_tui.widgets.commands import Command
@@ -59,9 +60,9 @@ class GridScreen(BaseScreen):
     """
 
     mode = "reach"
-    enter = N_("who and why")
+    enter_hint = N_("who and why")
     topic = "grid"
-    doing = tr("tracing to all Services")
+    activity = tr("tracing to all Services")
     file_suffixes = (".csv", ".html", ".json", ".txt")
     commands: ClassVar[tuple[Command, ...]] = (
         Command(
@@ -112,12 +113,12 @@ class GridScreen(BaseScreen):
             for column in reach_grid(session, wanted, is_source=is_source, cancel=cancel):
                 self.report_progress(cancel, column)
 
-    def arrived(self, answer: None) -> None:
+    def show_result(self, answer: None) -> None:
         if not self._wanted:
             self.grid.empty = tr("No Service matches.")
         self._show()
 
-    def progressed(self, part: GridColumn | list[GridTarget]) -> None:
+    def show_progress(self, part: GridColumn | list[GridTarget]) -> None:
         if isinstance(part, list):
             self._wanted = len(part)
         else:
@@ -142,15 +143,15 @@ class GridScreen(BaseScreen):
         self.grid.corner = tr("SERVICE") if self._turned else HEADINGS[self.grouping]
         self.grid.show(*((titles, names) if self._turned else (names, titles)), cell)
         rows = max(self._wanted if self._turned else len(names), 1)
-        self.query_one("#grid-panel").styles.max_height = rows + self.grid.header_rows + BORDERS
+        self.query_one("#grid-panel").styles.max_height = rows + self.grid.header_rows + BORDER_LINES
         count = tr("{done:,} of {count:,} Services", done=len(self.columns), count=self._wanted)
-        self.had(count, self.taken_at or None)  # another grouping is not a new result
+        self.mark_loaded(count, self.taken_at or None)  # another grouping is not a new result
         self.show_details()
 
     async def action_back(self) -> None:
         """Stop the work; when nothing is being traced, clear the filter or close the screen."""
         if self.cancel_task("grid"):
-            self.tell(tr("Stopped. Press r to start again."), "warn")
+            self.notices.show(tr("Stopped. Press r to start again."), "warn")
         else:
             await super().action_back()
 
@@ -191,9 +192,9 @@ class GridScreen(BaseScreen):
         if here is not None and len(found) > 1:
             self.app.push_screen(ReachScreen(here[0].target.request, found, here[1]))
         elif here is not None and found:
-            self.open_trace(request_of(found[0], here[0].target.request))
+            open_trace(self, request_of(found[0], here[0].target.request))
         else:
-            self.answer_key(tr("This cell has no sources."))
+            self.notices.explain_key(tr("This cell has no sources."))
 
     def current_object(self) -> ObjectLookup:
         """Return the object that stops most packets of the cell."""

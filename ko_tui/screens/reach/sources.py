@@ -17,6 +17,7 @@ from ko_tui.render.lines import Piece
 from ko_tui.render.reach import reach_groups, reach_reason, reach_state, reach_summary
 from ko_tui.screens.age import taken_below
 from ko_tui.screens.command_words import NO_WORDS, GivenWords
+from ko_tui.screens.jumps import open_trace
 from ko_tui.screens.links import object_of_endpoint
 from ko_tui.screens.table import TableScreen, filter_command
 from ko_tui.widgets.commands import Command, object_command
@@ -39,9 +40,10 @@ class ReachScreen(TableScreen["list[Reach]"]):
     whole trace of one."""
 
     mode = "reach"
-    enter = "open"
+    enter_hint = "open"
+    counts_rows = False
     topic = "reach"
-    doing = tr("tracing from everywhere")
+    activity = tr("tracing from everywhere")
     commands: ClassVar[tuple[Command, ...]] = (object_command("reach"), filter_command("reach"))
 
     def __init__(
@@ -78,8 +80,8 @@ class ReachScreen(TableScreen["list[Reach]"]):
 
     def load(self, *, fresh: bool = False) -> None:
         if self._found is not None and not fresh:
-            self.arrived(self._found)
-            self.had(self.count_text, taken_below(self))
+            self.show_result(self._found)
+            self.mark_loaded(self.count_text, taken_below(self))
         else:
             self._origin = ""
             super().load(fresh=fresh)
@@ -95,18 +97,18 @@ class ReachScreen(TableScreen["list[Reach]"]):
         is_source = selection(self.given.value("--from"))
         return reach(session, self.request, is_source=is_source, cancel=cancel, on_progress=progress)
 
-    def arrived(self, answer: list[Reach]) -> None:
+    def show_result(self, answer: list[Reach]) -> None:
         groups = reach_groups(answer)
         lists_all = len(groups) == 1 or "--all" in self.given.options
         self.table.show([[one] for one in answer] if lists_all else groups)
         self.show_details()
-        self.had(reach_summary(answer, brief=True))
+        self.mark_loaded(reach_summary(answer, brief=True))
 
     def show_details(self) -> None:
         """Tell the whole reason at the foot, where the table has no room to wrap it."""
         group = self.table.current
         has_room = self.table.wanted_height(self.size.height) <= self.table.size.height
-        self.tell("" if group is None or has_room else reach_reason(group[0]))
+        self.notices.show("" if group is None or has_room else reach_reason(group[0]))
 
     def object_of(self, row: list[Reach]) -> ObjectLookup:
         """Return the object that stops the packets; for a source that can connect, the source."""
@@ -116,7 +118,7 @@ class ReachScreen(TableScreen["list[Reach]"]):
         if len(row) > 1:
             self.app.push_screen(ReachScreen(self.request, row, _sources(row)))
         else:
-            self.open_trace(request_of(row[0], self.request))
+            open_trace(self, request_of(row[0], self.request))
 
 
 def selection(pattern: str, namespace: str = "") -> Callable[[Endpoint], bool]:
@@ -177,9 +179,10 @@ class NetworkTestsScreen(TableScreen["TestedPath"]):
     """The results of the file that the settings name, broken paths first; Enter traces one."""
 
     mode = "status"
-    enter = "trace"
+    enter_hint = "trace"
+    counts_rows = False
     topic = "tests"
-    doing = tr("checking paths")
+    activity = tr("checking paths")
     commands: ClassVar[tuple[Command, ...]] = (object_command("tests"), filter_command("tests"))
 
     def body(self) -> Iterable[Widget]:
@@ -203,20 +206,22 @@ class NetworkTestsScreen(TableScreen["TestedPath"]):
     def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> list[ConnectivityResult]:
         return session.network_tests(self.ko.settings.network_tests, cancel=cancel)
 
-    def arrived(self, answer: list[ConnectivityResult]) -> None:
+    def show_result(self, answer: list[ConnectivityResult]) -> None:
         broken = [TestedPath(result, path) for result in answer for path in result.broken]
         unknown = [TestedPath(result, path) for result in answer for path in result.unknown]
         whole = [TestedPath(result) for result in answer if not (result.broken or result.unknown)]
         whole.sort(key=lambda row: row.result.passed is True)
         self.table.show([*broken, *unknown, *whole])
         self.show_details()
-        self.had(summary(answer))
+        self.mark_loaded(summary(answer))
 
     def show_details(self) -> None:
         """Tell the whole reason at the foot: its column may be too narrow."""
         row = self.table.current
         name = tr(row.result.test.name) if row is not None else ""
-        self.tell("" if row is None else tr("{name}: {text}", name=name, text=row.reason or row.state[0]))
+        self.notices.show(
+            "" if row is None else tr("{name}: {text}", name=name, text=row.reason or row.state[0])
+        )
 
     def exact_commands(self) -> list[str]:
         return [f"ko-tui check {shlex.quote(self.ko.settings.network_tests)} --all"]
@@ -229,4 +234,4 @@ class NetworkTestsScreen(TableScreen["TestedPath"]):
 
     def open_row(self, row: TestedPath) -> None:
         if row.path is not None:
-            self.open_trace(replace(row.path.request, engine="local"))
+            open_trace(self, replace(row.path.request, engine="local"))

@@ -14,10 +14,11 @@ from ko_tui.render.finding import finding_page, finding_text
 from ko_tui.render.lines import plain
 from ko_tui.render.status.health import health_lines
 from ko_tui.screens.age import is_old
+from ko_tui.screens.demo_guide import show_guide
 from ko_tui.screens.links import object_named_in
 from ko_tui.screens.status.board import CHECKING, Board
 from ko_tui.screens.status.tables import FIND, PAUSE, OverviewScreen, StatusTablesScreen
-from ko_tui.screens.worker import short_switch_interval
+from ko_tui.screens.tasks import short_switch_interval
 from ko_tui.util.clock import now
 from ko_tui.widgets.bars import age_words
 from ko_tui.widgets.commands import Command, object_command
@@ -39,7 +40,7 @@ class StatusScreen(OverviewScreen):
     """The state of the cluster at a glance, refreshed every few seconds."""
 
     VERTICAL_BREAKPOINTS = [(0, "-tiny"), (14, "-short"), (23, "-medium"), (32, "-roomy"), (44, "-tall")]
-    enter = "open"
+    enter_hint = "open"
     commands: ClassVar[tuple[Command, ...]] = (
         Command("status.tables", "d", N_("Show the tables of databases, components and nodes"), N_("tables")),
         Command("status.pane", "tab", N_("Next tile or panel"), N_("tiles"), action="app.focus_next"),
@@ -96,16 +97,16 @@ class StatusScreen(OverviewScreen):
         self._changes = changes
         self._draw()
 
-    def arrived(self, answer: Overview) -> None:
+    def show_result(self, answer: Overview) -> None:
         if self.overview is None and self.session is not None and not self.session.live:
             self.set_timer(self.ko.timing.connections_delay, self._trace_dns)
         self._take(answer)
         if self.ko.guided_to.startswith("svc/"):  # the guide of the demo has come to its third fault
-            self.guide("status")
+            show_guide(self, "status")
 
     def _take(self, overview: Overview) -> None:
         self.overview = overview
-        self.had(self.count_text)
+        self.mark_loaded(self.count_text)
         self._draw()
 
     def _trace_dns(self) -> None:
@@ -141,9 +142,11 @@ class StatusScreen(OverviewScreen):
         if not self.is_attached or not self.board.is_mounted:
             return
         model = self.board.model
-        looks_old = self._trouble is not None or is_old(self.session, self.taken_at)
+        looks_old = self.error_banner.error is not None or is_old(self.session, self.taken_at)
         if model is None:
-            self.board.show_waiting(self._trouble.title if self._trouble is not None else CHECKING)
+            self.board.show_waiting(
+                self.error_banner.error.title if self.error_banner.error is not None else CHECKING
+            )
         elif looks_old != model.is_old:
             model.is_old = looks_old
             self.board.show(model)
@@ -154,7 +157,7 @@ class StatusScreen(OverviewScreen):
         entry = self.board.selected if part == "problems" else None
         may_leave = not self.ko.dashboard
         if part in PLACES and may_leave:
-            self.begin_visit(PLACES[part], "")
+            self.navigator.begin_visit(PLACES[part], "")
         elif entry is None:
             self.action_tables(part if part in SECTIONS else "summary")
         elif entry.command and may_leave:
@@ -166,11 +169,15 @@ class StatusScreen(OverviewScreen):
         if self.health is not None:
             self.app.push_screen(StatusTablesScreen(self, section, self._take))
         else:
-            self.tell(tr("Not recorded for this time.") if self.overview else tr("No result yet."), "warn")
+            self.notices.show(
+                tr("Not recorded for this time.") if self.overview else tr("No result yet."), "warn"
+            )
 
     def action_next_finding(self) -> None:
         if not self.board.select_next():
-            self.tell(*((N_("No problems found"), "good") if self.health else (N_("No result yet."), "warn")))
+            self.notices.show(
+                *((N_("No problems found"), "good") if self.health else (N_("No result yet."), "warn"))
+            )
 
     def current_object(self) -> ObjectLookup:
         """Return what finds the object of the selected problem."""

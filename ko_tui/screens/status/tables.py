@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from itertools import takewhile
 from typing import TYPE_CHECKING, ClassVar
 
@@ -33,7 +33,7 @@ class OverviewScreen(BaseScreen):
 
     mode = "status"
     topic = "health"
-    doing = tr("querying all members and nodes")
+    activity = tr("querying all members and nodes")
     overview: Overview | None = None
 
     @property
@@ -46,7 +46,7 @@ class OverviewScreen(BaseScreen):
 
         return read_overview(session, cancel)
 
-    def every(self) -> float:
+    def refresh_interval(self) -> float:
         return max(LEAST_SECONDS, self.ko.settings.status_seconds)
 
     def raw_text(self) -> tuple[str, str]:
@@ -70,32 +70,25 @@ class StatusTablesScreen(OverviewScreen):
     """All that ``ko-tui status`` prints, opened at a section. It refreshes in place of the screen below."""
 
     crumb = tr("tables")
-    passing = True
+    transient = True
     commands: ClassVar[tuple[Command, ...]] = (PAUSE, FIND)
 
     def __init__(self, below: OverviewScreen, section: str, on_result: Callable[[Overview], None]) -> None:
         super().__init__()
         self.overview = below.overview
         self.taken_at = below.taken_at
-        self.paused = below.paused
-        self._trouble = below._trouble
+        self.loader.paused = below.loader.paused
+        self.loader.keeps_interval = True
+        self.error_banner.error = below.error_banner.error
         self.section = section
         self.on_result = on_result
 
     def body(self) -> Iterable[Widget]:
         yield TextView(id="health")
 
-    def on_mount(self) -> None:
-        super().on_mount()
-        self._refresh()
+    def set_up(self) -> None:
+        self.loader.refresh()
         self.call_after_refresh(self._go_to_section)
-
-    def _refresh(self) -> None:
-        """Query when the screen below would have: opening the tables reads nothing."""
-        if self._next_load is not None:
-            self._next_load.stop()
-        wait = self.taken_at + self.every() - now()
-        self._next_load = self.set_timer(max(wait, 0.01), super()._refresh)
 
     def _go_to_section(self) -> None:
         if self.health is None:
@@ -106,20 +99,22 @@ class StatusTablesScreen(OverviewScreen):
         self.view.move_to(heading)
         self.view.scroll_to(y=heading, animate=False, force=True)
 
-    def arrived(self, answer: Overview) -> None:
+    def show_result(self, answer: Overview) -> None:
         self.overview = answer
-        self.had("")
+        self.mark_loaded("")
         self.on_result(answer)
         self._draw()
 
-    def show_trouble(self, error: KoError, *, retry_in: int = 0) -> None:
-        super().show_trouble(error, retry_in=retry_in)
+    def show_load_error(self, paragraphs: Sequence[str]) -> bool:
         self._draw()
+        return False
 
     def on_resize(self) -> None:
         self._draw()
 
     def _draw(self) -> None:
         if self.health is not None and self.is_mounted:
-            sections = health_sections(self.health, self.app.size.width, current=self._trouble is None)
+            sections = health_sections(
+                self.health, self.app.size.width, current=self.error_banner.error is None
+            )
             self.view.show_lines([line for lines in sections.values() for line in lines], stay=True)

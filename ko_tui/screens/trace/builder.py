@@ -19,6 +19,8 @@ from ko_tui.render.trace.commands import trace_command
 from ko_tui.render.trace.plan import engine_lines, plan_lines, problem_lines, waiting_lines
 from ko_tui.render.trace.preview import preview_lines
 from ko_tui.screens.base import BaseScreen
+from ko_tui.screens.command_prompt import open_command_prompt
+from ko_tui.screens.demo_guide import show_guide
 from ko_tui.screens.registry import keys_of
 from ko_tui.screens.trace.fields import (
     BY_NAME,
@@ -34,6 +36,7 @@ from ko_tui.screens.trace.fields import (
     values_of,
 )
 from ko_tui.screens.trace.preview import Preview, Previewer
+from ko_tui.screens.trace.recent import recent_traces, remember_trace
 from ko_tui.widgets.bars import KeyBar
 from ko_tui.widgets.commands import Command
 from ko_tui.widgets.form import ChoiceList, Field, FieldInput, fitting_words
@@ -81,7 +84,7 @@ class FormScreen(BaseScreen):
         inventory = session.inventory(refresh=fresh, cancel=cancel)
         return inventory, Matcher(inventory.endpoints)
 
-    def arrived(self, answer: tuple[Inventory, Matcher]) -> None:
+    def show_result(self, answer: tuple[Inventory, Matcher]) -> None:
         inventory, self.matcher = answer
         self.ko.completion_names["endpoint"] = [e.key for e in inventory.endpoints]
         self.offer()
@@ -122,7 +125,7 @@ class BuilderScreen(FormScreen):
 
     mode = "trace"
     crumb = tr("new trace")
-    doing = tr("listing pods")
+    activity = tr("listing pods")
     AUTO_FOCUS = ""  # while a trace runs no field has the keys
     commands: ClassVar[tuple[Command, ...]] = (
         Command(
@@ -187,13 +190,12 @@ class BuilderScreen(FormScreen):
                 yield Panel(choices, id="choices-panel")
             yield Panel(SidePane(id="packet"), title=tr("Preview"), id="preview-panel")
 
-    def on_mount(self) -> None:
-        super().on_mount()
+    def set_up(self) -> None:
         self.query_one("#more-fields").display = False
         self._show_packet(waiting_lines(START))
         self.set_focus(self.field("source").input)
         if self.edited is None:
-            self.guide("builder")
+            show_guide(self, "builder")
         else:
             self.fill(self.edited)
             self.set_focus(self.field("port" if self.field("port").value else "destination").input)
@@ -214,14 +216,14 @@ class BuilderScreen(FormScreen):
 
     # -- asking -----------------------------------------------------------------------------------------------
 
-    def arrived(self, answer: tuple[Inventory, Matcher]) -> None:
+    def show_result(self, answer: tuple[Inventory, Matcher]) -> None:
         ends = answer[0].endpoints
-        self.had(tr("{count:,} items", count=len(ends)), answer[0].taken_at)
+        self.mark_loaded(tr("{count:,} items", count=len(ends)), answer[0].taken_at)
         if self._from_first and not self.field("source").value:
             self.field("source").value = next((e.key for e in ends if not e.traceable), "")
         self._from_first = False
         self.previewer.forget_ends()
-        super().arrived(answer)
+        super().show_result(answer)
         self._offer_port(self._allowed)
         self._changed()
 
@@ -244,9 +246,9 @@ class BuilderScreen(FormScreen):
         self.run_task("engine", engine, self._engine_proposed)
         self.run_task("ports", lambda session, _: allowed_ports(session), self._offer_port)
 
-    def show_reason(self, said: Sequence[str]) -> None:
-        self.reason_told = True
+    def show_load_error(self, said: Sequence[str]) -> bool:
         self._show_packet([[(part, "")] for one in said for part in (one, "")])
+        return True
 
     def _request(self) -> TraceRequest:
         return request_of(self.values(), namespace=self._namespace(), engine=self.auto_engine())
@@ -260,7 +262,11 @@ class BuilderScreen(FormScreen):
             self.action_clear()
             words = words.removeprefix("only ")
         direction, _, key = words.partition(" ")
-        self.visited = self.visited and direction not in ("from", "to", "edit")  # else it leads to the result
+        self.opened_by_command = self.opened_by_command and direction not in (
+            "from",
+            "to",
+            "edit",
+        )  # else it leads to the result
         if words == "from":
             self._from_first = True
             self.field("destination").input.focus()
@@ -281,7 +287,7 @@ class BuilderScreen(FormScreen):
         try:
             request = parse_line(key if direction == "edit" else words, namespace=self._namespace())
         except KoError as error:
-            self.show_failure(error)
+            self.notices.show_error(error)
             return
         self.fill(request)
         if direction == "edit":
@@ -313,11 +319,11 @@ class BuilderScreen(FormScreen):
         typed = event.input.value
         if isinstance(event.input, FieldInput) and typed[:1] == ":" and typed[1:2].isalpha():
             event.input.value = ""  # no address begins so: it is for the command line
-            self.action_command_line(typed[1:])
+            open_command_prompt(self, typed[1:])
             return
         if self._incomplete:
             self._incomplete = False
-            self.tell("")
+            self.notices.clear()
         if self._focused_field() == "port":
             self._served = self.field("destination").value
         self.offer()
@@ -373,33 +379,35 @@ class BuilderScreen(FormScreen):
         except FieldError as error:
             self._show_packet(problem_lines(error))
             self.field(error.field).input.focus()
-            self.tell(tr("{problem} {advice}", problem=error.what, advice=error.next_step), "warn")
+            self.notices.show(tr("{problem} {advice}", problem=error.what, advice=error.next_step), "warn")
             self._incomplete = True
             return
         except KoError as error:
             self._show_packet(problem_lines(error))
-            self.tell(error.what, "warn")
+            self.notices.show(error.what, "warn")
             return
         preview = self.previewer.current
         plan = preview.plan if preview is not None and preview.plan.request == request else None
         self.cancel_task("plan")
-        self.tell("")  # what was missing is there now
+        self.notices.clear()  # what was missing is there now
 
         def arrived(result: TraceResult) -> None:
             from ko_tui.screens.trace.result import TraceScreen
 
-            self.note_trace(request, str(result.whole.verdict))
-            self.had(self.count_text, self.taken_at or None)
-            (self.lead_to if self.edited is None else self.app.switch_screen)(TraceScreen(result))
+            remember_trace(self, request, str(result.whole.verdict))
+            self.mark_loaded(self.count_text, self.taken_at or None)
+            (self.navigator.forward_to if self.edited is None else self.app.switch_screen)(
+                TraceScreen(result)
+            )
 
         def failed(error: KoError) -> None:
             if self.focused is None:
                 self.set_focus(self._left)
             self._left = None
-            self.show_failure(error)
+            self.notices.show_error(error)
 
         self.run_task("trace", lambda session, cancel: session.trace(plan or session.plan(request), cancel=cancel),
-                 arrived, label=tr("tracing"), failed=failed, opens=True)  # fmt: skip
+                 arrived, label=tr("tracing"), on_error=failed, opens_screen=True)  # fmt: skip
         # What is typed from now on is meant for the result, not for a field of what is being traced.
         if isinstance(self.focused, FieldInput):
             self._left = self.focused
@@ -496,7 +504,7 @@ class BuilderScreen(FormScreen):
         """Choose the engine of ``:engine NAME``."""
         names = BY_NAME["engine"].choices
         if words not in names:
-            self.tell(
+            self.notices.show(
                 tr("Unknown engine: {words}. Engines: {names}", words=words, names=", ".join(names)),
                 "warn",
             )
@@ -504,7 +512,7 @@ class BuilderScreen(FormScreen):
         self.field("engine").value = words
         self._changed()
         auto = tr(": {auto_engine}", auto_engine=self.auto_engine()) if words == "auto" else ""
-        self.tell(tr("Engine: {words}{auto}.", words=words, auto=auto))
+        self.notices.show(tr("Engine: {words}{auto}.", words=words, auto=auto))
 
     # -- From and To ------------------------------------------------------------------------------------------
 
@@ -564,7 +572,7 @@ class BuilderScreen(FormScreen):
     def offer(self) -> None:
         """List the matches for the focused field, or the packets that were traced before."""
         name = self._focused_field()
-        recent = recent_items(self.ko.trace_history, self.cluster_name)
+        recent = recent_traces(self)
         typed = self.field(name).value if name in ENDS else ""
         items = (
             self.matcher.items(typed, sources=name == "source")

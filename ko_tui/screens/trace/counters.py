@@ -60,7 +60,7 @@ class CountingScreen(BaseScreen):
                 words = tr(
                     "No packets in {seconds:.0f} s (counters update about once a second).", seconds=seconds
                 )
-            self.tell(words, "good" if counted.grown else "")
+            self.notices.show(words, "good" if counted.grown else "")
 
         self.run_task("counts", question, arrived, label=tr("counting packets"))
 

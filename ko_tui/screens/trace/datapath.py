@@ -13,6 +13,7 @@ from textual.widgets import Static
 from ko_tui.i18n import N_, tr
 from ko_tui.render.lines import Line, plain
 from ko_tui.render.openflow import datapath_lines, pass_lines, step_lines, summary_lines
+from ko_tui.screens.jumps import open_logical_flow
 from ko_tui.screens.links import flow_object
 from ko_tui.screens.trace.counters import CountingScreen
 from ko_tui.widgets.commands import Command, object_command
@@ -31,7 +32,7 @@ NO_LOOKUP = tr("Select a table first.")
 class DatapathScreen(CountingScreen):
     """The datapath trace of a result. ``stage`` is the stage of the logical trace to begin at."""
 
-    enter = "explain"
+    enter_hint = "explain"
     commands: ClassVar[tuple[Command, ...]] = (
         Command("datapath.counts", "number_sign", N_("Show packet counters (again: delta)"), N_("counts")),
         Command("datapath.logical", "P", N_("Open its logical flow"), N_("flow")),
@@ -71,8 +72,7 @@ class DatapathScreen(CountingScreen):
     def crumbs(self) -> Sequence[str]:
         return (self.result.plan.request.line(), "OpenFlow")
 
-    def on_mount(self) -> None:
-        super().on_mount()
+    def set_up(self) -> None:
         self._show(self._stage)
         self.count_regularly()
 
@@ -86,7 +86,7 @@ class DatapathScreen(CountingScreen):
         self.steps.show(trace, stage)
         lookups = sum(len(part.steps) for part in trace.passes)
         nodes = len({part.node for part in trace.passes})
-        self.had(
+        self.mark_loaded(
             tr("{lookups} tables on {nodes} nodes", lookups=lookups, nodes=nodes)
             if nodes > 1
             else tr("{lookups} tables on {nodes} node", lookups=lookups, nodes=nodes)
@@ -144,7 +144,7 @@ class DatapathScreen(CountingScreen):
             self.result = replace(result, datapath=trace)
             self.counted = self.steps.counts = None
             self._show()
-            self.tell(tr("Refreshed."), "good")
+            self.notices.show(tr("Refreshed."), "good")
 
         self.run_task("datapath", lambda session, cancel: session.datapath(result, cancel=cancel), renewed,
                  label=tr("tracing on the nodes"))  # fmt: skip
@@ -153,9 +153,9 @@ class DatapathScreen(CountingScreen):
         here = self.steps.current
         step = here[1] if here is not None else None
         if step is None or not step.logical:
-            self.tell(tr("No logical flow for this one.") if step is not None else NO_LOOKUP, "warn")
+            self.notices.show(tr("No logical flow for this one.") if step is not None else NO_LOOKUP, "warn")
             return
-        self.visit_logical(step.rule.match, step.stage, step.uuid)
+        open_logical_flow(self, step.rule.match, step.stage, step.uuid)
 
     def current_object(self) -> ObjectLookup:
         here = self.steps.current
@@ -174,13 +174,13 @@ class DatapathScreen(CountingScreen):
         here = self.steps.current
         step = here[1] if here is not None else None
         if here is None or step is None:
-            self.tell(NO_LOOKUP, "warn")
+            self.notices.show(NO_LOOKUP, "warn")
             return
         part = here[0]
         words = f"{part.node} table={step.rule.table}"
         if step.uuid:
             words += f" cookie=0x{step.uuid}"
-        self.begin_visit("openflow", words)
+        self.navigator.begin_visit("openflow", words)
 
     def save_text(self) -> str:
         return "\n".join(plain(line).rstrip() for line in datapath_lines(self.trace)) + "\n"

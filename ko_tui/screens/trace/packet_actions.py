@@ -16,8 +16,11 @@ from ko_tui.render.lines import Line
 from ko_tui.render.trace.commands import shell_commands
 from ko_tui.render.trace.comparison import BEFORE, two_traces_lines
 from ko_tui.render.trace.head import head_lines
+from ko_tui.screens.command_prompt import open_command_prompt
+from ko_tui.screens.confirmation import check_write_mode, confirm_change
 from ko_tui.screens.registry import keys_of, make_screen
 from ko_tui.screens.trace.counters import CountingScreen
+from ko_tui.screens.trace.recent import remember_trace
 from ko_tui.util.clock import to_record
 from ko_tui.util.escaping import visible
 from ko_tui.widgets.side_pane import Words
@@ -48,7 +51,7 @@ class TracedPacketScreen(CountingScreen):
         def arrived(found: ReturnPath | None) -> None:
             self.result = replace(self.result, return_path=found)
             if found is not None and found.why:
-                self.note_trace(result.plan.request, N_("reply lost"))
+                remember_trace(self, result.plan.request, N_("reply lost"))
             self.show_head()
 
         self.run_task("way-back", lambda session, cancel: session.return_path(result, cancel=cancel), arrived)
@@ -90,7 +93,7 @@ class TracedPacketScreen(CountingScreen):
     def _began_elsewhere(self) -> bool:
         """Return whether the packet was sent in another cluster than this screen's, and say so."""
         if cluster := self.result.cluster:
-            self.tell(
+            self.notices.show(
                 tr("This trace began in cluster {cluster}. Open that cluster with :ctx.", cluster=cluster),
                 "warn",
             )
@@ -105,7 +108,7 @@ class TracedPacketScreen(CountingScreen):
             return
 
         self.run_task("trace", lambda session, cancel: session.trace_reply(result, cancel=cancel), self._show_reply,
-                 label=tr("tracing the reply"), opens=True)  # fmt: skip
+                 label=tr("tracing the reply"), opens_screen=True)  # fmt: skip
 
     def _show_reply(self, result: TraceResult) -> None:
         self.app.push_screen(make_screen("trace result", result, "reply"))
@@ -123,7 +126,7 @@ class TracedPacketScreen(CountingScreen):
             partial(fix, self.result.plan.request),
             lambda lines: self.show_text("Repairs", lines=lines),
             label=tr("computing flows"),
-            opens=True,
+            opens_screen=True,
         )
 
     async def action_edit(self) -> None:
@@ -146,7 +149,7 @@ class TracedPacketScreen(CountingScreen):
             then(traced)
 
         self.run_task("datapath", lambda session, cancel: session.datapath(result, cancel=cancel), arrived,
-                 label=tr("tracing on the nodes"), opens=True)  # fmt: skip
+                 label=tr("tracing on the nodes"), opens_screen=True)  # fmt: skip
 
     def action_follow(self) -> None:
         self._follow(probe=False)
@@ -157,7 +160,8 @@ class TracedPacketScreen(CountingScreen):
 
         if self._began_elsewhere():
             return
-        if not self.may_write(
+        if not check_write_mode(
+            self,
             tr("A probe sends packets, and ko-tui is read-only."),
             tr("Start ko-tui with --allow-write, or press f to count the packets of the pod itself."),
         ):
@@ -165,11 +169,11 @@ class TracedPacketScreen(CountingScreen):
         try:
             require_sender_in_cluster(self.result)
         except CannotFollowError as error:
-            self.show_failure(error)
+            self.notices.show_error(error)
             return
         source = self.result.plan.source.key
         effect: Line = [(tr("Sends a few packets as {source}.", source=source), "warn")]
-        self.confirm([effect], source, lambda: self._follow(probe=True))
+        confirm_change(self, [effect], source, lambda: self._follow(probe=True))
 
     def _follow(self, *, probe: bool) -> None:
         if self._began_elsewhere():
@@ -180,7 +184,7 @@ class TracedPacketScreen(CountingScreen):
         try:
             require_live_cluster(self.session)
         except CannotFollowError as error:
-            self.show_failure(error)
+            self.notices.show_error(error)
         else:
             self.app.push_screen(make_screen("follow", self.result, probe=probe))
 
@@ -193,14 +197,16 @@ class TracedPacketScreen(CountingScreen):
 
     def action_compare(self) -> None:
         """Prompt for the other sender, or another packet."""
-        self.action_command_line("compare ")
+        open_command_prompt(self, "compare ")
 
     def take_compare(self, words: str) -> None:
         """Trace the packet of this line as this one was traced, and show where the two part."""
         result = self.result
         if words == BEFORE:
             if self.before is None:
-                self.tell(tr("No earlier trace to compare with. Press a to repeat the trace."), "warn")
+                self.notices.show(
+                    tr("No earlier trace to compare with. Press a to repeat the trace."), "warn"
+                )
             else:
                 self._show_comparison(self.before, result)
             return
@@ -211,18 +217,18 @@ class TracedPacketScreen(CountingScreen):
             return session.trace(session.plan(parse_other(words, result.plan.request)), cancel=cancel)
 
         self.run_task("trace", question, lambda other: self._show_comparison(result, other),
-                 label=tr("tracing the other packet"), opens=True)  # fmt: skip
+                 label=tr("tracing the other packet"), opens_screen=True)  # fmt: skip
 
     def _show_comparison(self, a: TraceResult, b: TraceResult) -> None:
         self.show_text(N_("two packets"), lines=two_traces_lines(a, b))
 
     def action_name(self) -> None:
-        self.tell(tr("Usage: :name NAME"), "warn")
+        self.notices.show(tr("Usage: :name NAME"), "warn")
 
     def take_name(self, words: str) -> None:
         request = self.result.plan.request
-        self.note_trace(request, str(self.result.whole.verdict), name=words)
-        self.tell(tr("Saved as {words!r}; the trace form lists it first.", words=words), "good")
+        remember_trace(self, request, str(self.result.whole.verdict), name=words)
+        self.notices.show(tr("Saved as {words!r}; the trace form lists it first.", words=words), "good")
 
     def file_text(self, path: Path) -> str:
         info = self.session.info if self.session is not None else None

@@ -83,7 +83,7 @@ class Previewer:
 
     def _ask(self, request: TraceRequest, last: Preview | None, label: str = "") -> None:
         question = partial(_make_preview, request, last)
-        self._screen.run_task(TOPIC, question, self._arrived, label=label, failed=self._failed)
+        self._screen.run_task(TOPIC, question, self._arrived, label=label, on_error=self._failed)
 
     def _arrived(self, preview: Preview) -> None:
         self.stop()

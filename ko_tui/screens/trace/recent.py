@@ -15,7 +15,10 @@ if TYPE_CHECKING:
     from ko_tui.backend.trace.request import TraceRequest
 
 MAX_LISTED = 100
-_VERDICT_LABELS = {"controller": N_("unknown"), "left": N_("leaves OVN")}  # other verdicts are their own label
+_VERDICT_LABELS = {
+    "controller": N_("unknown"),
+    "left": N_("leaves OVN"),
+}  # other verdicts are their own label
 
 
 def remember_trace(screen: WorkerScreen, request: TraceRequest, verdict: str, **more: str) -> None:
@@ -26,7 +29,9 @@ def remember_trace(screen: WorkerScreen, request: TraceRequest, verdict: str, **
 def recent_traces(screen: WorkerScreen) -> list[ChoiceItem]:
     """Return the traces of the open cluster: named ones first, then the newest."""
     cluster = _cluster_name(screen)
-    entries = [entry for entry in screen.ko.trace_history.entries() if entry.get("cluster", cluster) == cluster]
+    entries = [
+        entry for entry in screen.ko.trace_history.entries() if entry.get("cluster", cluster) == cluster
+    ]
     entries.sort(key=lambda entry: (bool(entry.get("name")), entry.get("at", 0)), reverse=True)
     return [_choice(entry) for entry in entries[:MAX_LISTED]]
 

@@ -18,7 +18,9 @@ from ko_tui.render.lines import Line, plain
 from ko_tui.render.trace.comparison import describe_retrace
 from ko_tui.render.trace.rail import rail_lines
 from ko_tui.render.trace.stages import stage_lines
-from ko_tui.screens.links import datapath_object, flow_object
+from ko_tui.screens.demo_guide import show_guide
+from ko_tui.screens.flows.datapath_links import datapath_object
+from ko_tui.screens.links import flow_object
 from ko_tui.screens.registry import keys_of, make_screen
 from ko_tui.screens.trace.packet_actions import TracedPacketScreen
 from ko_tui.widgets.commands import Command, logs_command, object_command
@@ -133,18 +135,17 @@ class TraceScreen(TracedPacketScreen):
         line = self.result.plan.request.line()
         return (tr("{name}: {text}", name=tr(self.kind), text=line) if self.kind else line,)
 
-    def on_mount(self) -> None:
-        super().on_mount()
+    def set_up(self) -> None:
         self.trace_view.show(self.stages.rail)
         self.show_head()
-        self.guide("result", self.result.plan.request.destination)
+        show_guide(self, "result", self.result.plan.request.destination)
         self.count_regularly()
 
     def load(self, *, fresh: bool = False) -> None:
         if fresh:
             self.action_again()
             return
-        self.had("", self.taken_at or None)
+        self.mark_loaded("", self.taken_at or None)
         self._find_objects()
         if str(self.result.explained.verdict) == "dropped":
             self.explain_drop()
@@ -194,13 +195,13 @@ class TraceScreen(TracedPacketScreen):
         self.trace_view.toggle_details()
 
     def on_rail_view_refused(self, event: RailView.Refused) -> None:
-        self.tell(event.reason)
+        self.notices.show(event.reason)
 
     def on_rail_view_endpoint_wanted(self, event: RailView.EndpointWanted) -> None:
         result = self.result
         choices = self.result.choices
         if not choices:
-            self.tell(tr("This trace has no other endpoints to choose from."))
+            self.notices.show(tr("This trace has no other endpoints to choose from."))
             return
         current = self._wanted_endpoint if "trace" in self.tasks else result.shown_endpoint(choices)
         position = choices.index(current) + event.step if current in choices else 0
@@ -215,7 +216,7 @@ class TraceScreen(TracedPacketScreen):
         """Return whether the current stage is in another cluster than this screen, and say so."""
         cluster = self.stages.current.cluster if self.stages.current is not None else ""
         if cluster:
-            self.tell(
+            self.notices.show(
                 tr("This stage is in cluster {cluster}. Open that cluster with :ctx.", cluster=cluster),
                 "warn",
             )
@@ -234,14 +235,14 @@ class TraceScreen(TracedPacketScreen):
             self.before = self.result
             self.taken_at = 0.0
             self._show(result)
-            self.tell(*describe_retrace(self.before, result))
+            self.notices.show(*describe_retrace(self.before, result))
 
         self.run_task("trace", question, renewed, label=tr("tracing"))
 
     def action_why_not(self) -> None:
         """Show which flows of a stage came near."""
         if self.stages.current is None or self.stages.current.assumed:
-            self.tell(tr("Select a stage that the packet is known to reach."))
+            self.notices.show(tr("Select a stage that the packet is known to reach."))
             return
         result = self.result
         number = self.stages.current_number
@@ -261,19 +262,23 @@ class TraceScreen(TracedPacketScreen):
             self.app.push_screen(make_screen(N_("why not"), self.mode, title, lines, found))
 
         self.run_task(
-            "why-not", question, arrived, label=tr("comparing with every flow of the stage"), opens=True
+            "why-not",
+            question,
+            arrived,
+            label=tr("comparing with every flow of the stage"),
+            opens_screen=True,
         )
 
     async def action_logical(self) -> None:
         stage = self.stages.current
         if stage is None or not stage.stage.uuid:
-            self.tell(tr("No flow matched here."), "warn")
+            self.notices.show(tr("No flow matched here."), "warn")
         elif not self._stage_elsewhere():
-            await self.visit("pipeline", f"{stage.datapath} {stage.stage.name} /{stage.stage.uuid}")
+            await self.navigator.visit("pipeline", f"{stage.datapath} {stage.stage.name} /{stage.stage.uuid}")
 
     def action_object(self) -> None:
         if not self._stage_elsewhere():
-            super().action_object()
+            self.inspector.action_object()
 
     def current_object(self) -> ObjectLookup:
         stage = self.stages.current

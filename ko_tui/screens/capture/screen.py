@@ -16,9 +16,9 @@ from ko_tui.i18n import N_, plural, tr
 from ko_tui.render.lines import Line, folded, plain
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.command_words import read_words
+from ko_tui.screens.tasks import BackgroundTask
 from ko_tui.screens.trace.builder import FormScreen
 from ko_tui.screens.trace.fields import Matcher
-from ko_tui.screens.worker import BackgroundTask
 from ko_tui.util.regex import regex
 from ko_tui.widgets.commands import Command
 from ko_tui.widgets.form import ChoiceList, Field, FieldInput, fitting_words
@@ -92,8 +92,7 @@ class CaptureScreen(FormScreen):
     def _advice(self) -> str:
         return NOT_LIVE if self.saved else WAITING
 
-    def on_mount(self) -> None:
-        super().on_mount()
+    def set_up(self) -> None:
         self.choices.display = False
         self.field("endpoint").input.focus()
         self._timer = self.set_interval(TICK, self._show_arrived, pause=True)
@@ -101,11 +100,11 @@ class CaptureScreen(FormScreen):
     def crumbs(self) -> Sequence[str]:
         return (self.field("endpoint").value,)
 
-    def arrived(self, answer: tuple[Inventory, Matcher]) -> None:
-        if self.saved or (self._trouble is not None and not self.seen):
+    def show_result(self, answer: tuple[Inventory, Matcher]) -> None:
+        if self.saved or (self.error_banner.error is not None and not self.seen):
             self.view.show_text(tr(self._advice()))
-        self.had(self.count_text)
-        super().arrived(answer)
+        self.mark_loaded(self.count_text)
+        super().show_result(answer)
 
     def hints(self) -> Sequence[tuple[str, str]]:
         if isinstance(self.focused, FieldInput):
@@ -179,19 +178,19 @@ class CaptureScreen(FormScreen):
 
     def action_start(self) -> None:
         if self.saved:
-            self.tell(NOT_LIVE, "warn")
+            self.notices.show(NOT_LIVE, "warn")
             return
         values = {f.field_name: f.value for f in self.query(Field)}
         names = [n.strip() for n in values["endpoint"].split(",") if n.strip()]
         if not names:
-            self.tell(tr("Enter a pod, VM or node first."), "warn")
+            self.notices.show(tr("Enter a pod, VM or node first."), "warn")
             self.action_fields()
             return
         try:
             count = int(values["count"] or 0)
             seconds = int(values["seconds"] or 60)
         except ValueError:
-            self.show_failure(UsageError(tr("Count and seconds must be numbers.")))
+            self.notices.show_error(UsageError(tr("Count and seconds must be numbers.")))
             return
         self.seen = 0
         self._packets.clear()
@@ -226,7 +225,7 @@ class CaptureScreen(FormScreen):
                 on_command=commands.append,
             )
 
-        self.run_task("capture", question, self._ended, label=tr("capturing"), failed=self._failed)
+        self.run_task("capture", question, self._ended, label=tr("capturing"), on_error=self._failed)
         self._capture = self.tasks["capture"]
         self._timer.resume()
 
@@ -274,7 +273,7 @@ class CaptureScreen(FormScreen):
 
     def _ended(self, problems: list[str]) -> None:
         self._show_arrived(over=True)
-        self.had(plural(self.seen, "{count:,} packet", "{count:,} packets"))
+        self.mark_loaded(plural(self.seen, "{count:,} packet", "{count:,} packets"))
         for problem in problems:
             self._note(problem)
         file = self.field("file").value
@@ -284,12 +283,12 @@ class CaptureScreen(FormScreen):
             if file
             else tr("Capture finished.")
         )
-        self.tell(words, "warn" if problems else "good")
+        self.notices.show(words, "warn" if problems else "good")
 
     def _failed(self, error: KoError) -> None:
         """Tell the error below the packets, and in a window when there are none."""
         self._show_arrived(over=True)
-        self.had(plural(self.seen, "{count:,} packet", "{count:,} packets"))
+        self.mark_loaded(plural(self.seen, "{count:,} packet", "{count:,} packets"))
         for text in (
             tr("{heading}: {problem}", heading=error.title, problem=error.what),
             error.next_step,
@@ -298,11 +297,11 @@ class CaptureScreen(FormScreen):
                 self._note(text)
         front = self.app.screen
         if self.seen or front is not self:
-            (front if isinstance(front, BaseScreen) else self).tell(
+            (front if isinstance(front, BaseScreen) else self).notices.show(
                 tr("Capture: {heading}.", heading=error.title), "bad"
             )
         else:
-            self.show_failure(error)
+            self.notices.show_error(error)
 
     def _note(self, words: str) -> None:
         """Show a remark between the packets, folded to the width."""
@@ -315,7 +314,7 @@ class CaptureScreen(FormScreen):
     def action_packet(self) -> None:
         seen = self._packets.get(self.view.cursor)
         if seen is None:
-            self.tell(tr("Select a packet first, or press a to start a capture."), "warn")
+            self.notices.show(tr("Select a packet first, or press a to start a capture."), "warn")
             return
         from ko_tui.backend.capture.packet_text import packet_details
         from ko_tui.screens.text import TextScreen
@@ -328,7 +327,7 @@ class CaptureScreen(FormScreen):
         """Trace a packet like the current one, from the endpoint that has its source address."""
         seen = self._packets.get(self.view.cursor)
         if seen is None:
-            self.tell(tr("Select a packet first, or press a to start a capture."), "warn")
+            self.notices.show(tr("Select a packet first, or press a to start a capture."), "warn")
             return
         from ko_tui.backend.capture.packet_text import trace_line
         from ko_tui.ovn.packet import split_port
@@ -336,13 +335,15 @@ class CaptureScreen(FormScreen):
         address = split_port(seen.decoded.source)[0]
         sender = next((e for e in self.matcher.endpoints if address in e.ips and not e.traceable), None)
         if sender is None:
-            self.tell(
+            self.notices.show(
                 tr("The source {address} does not belong to a pod, VM or node.", address=address), "warn"
             )
         elif not (line := trace_line(seen, sender.key)):
-            self.tell(tr("{protocol} packets cannot be traced.", protocol=seen.decoded.protocol), "warn")
+            self.notices.show(
+                tr("{protocol} packets cannot be traced.", protocol=seen.decoded.protocol), "warn"
+            )
         else:
-            await self.visit("trace", line)
+            await self.navigator.visit("trace", line)
 
     def exact_commands(self) -> list[str]:
         comment = "# what it writes is a pcap: | tcpdump -nn -r - shows it"

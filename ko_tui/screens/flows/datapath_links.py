@@ -1,0 +1,33 @@
+"""What stands behind a switch or router: its Kubernetes object, and the ovn-sbctl command that lists it."""
+
+from __future__ import annotations
+
+import shlex
+from typing import TYPE_CHECKING
+
+from ko_tui.backend.cluster.runner import kubectl_line
+from ko_tui.ovn.explain.model import ObjectRef
+
+if TYPE_CHECKING:
+    from ko_tui.backend.session import Session
+
+
+def datapath_object(session: Session, name: str) -> ObjectRef | None:
+    """Return the Subnet or Vpc of a logical switch or router, else its northbound row; None if it is not found."""
+    datapath = next((datapath for datapath in session.datapaths().value if datapath.name == name), None)
+    if datapath is None:
+        return None
+    kind, _, owner = datapath.kubernetes.partition(" ")
+    table = "Logical_Router" if datapath.kind == "router" else "Logical_Switch"
+    return ObjectRef(kind, owner) if owner else ObjectRef(table, name, name)
+
+
+def sbctl_command(session: Session | None, *args: str) -> list[str]:
+    """Return the shell command that runs ovn-sbctl on the leader. For a snapshot, a comment comes first."""
+    argv = ("ovn-sbctl", *args)
+    if session is None:
+        return []
+    if not session.live:
+        return [f"# read from {session.info.label}; on the cluster it would be", shlex.join(argv)]
+    leader = session.cache.peek(("leader", "sb"))
+    return [kubectl_line(leader.value.pod, argv) if leader is not None else shlex.join(argv)]

@@ -1,0 +1,69 @@
+"""The explanation of tool output that was pasted or read from a file."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING, ClassVar
+
+from ko_tui.backend.flows.text_names import resolve_names
+from ko_tui.i18n import N_, tr
+from ko_tui.ovn.explain.objects import object_tokens
+from ko_tui.ovn.packet import flow_words, split_port
+from ko_tui.render.explanation import Known, explained_lines
+from ko_tui.render.lines import Line
+from ko_tui.screens.text import FIND, SCANNED_LINES, TextScreen
+from ko_tui.util.regex import regex
+from ko_tui.widgets.commands import Command, object_command
+
+if TYPE_CHECKING:
+    from ko_tui.backend.session import Session
+    from ko_tui.ovn.explain.model import ObjectRef
+    from ko_tui.screens.links import ObjectLookup
+
+_PACKET = regex(r"\b(?P<protocol>tcp|udp|sctp|icmp)(?:v?6)? (?P<source>\S+) -> (?P<destination>[^\s;,]+)")
+
+
+def explain_output(
+    session: Session, text: str, width: int, command: str = ""
+) -> tuple[list[Line], Mapping[str, ObjectRef]]:
+    """Return the explanation of the output of ``command``, and the objects that it mentions, by token.
+
+    There are no lines if the output cannot be explained.
+    """
+    context = Known(*resolve_names(session, text), width)
+    return explained_lines(text, context, command), context.objects
+
+
+class ExplanationScreen(TextScreen):
+    """The result of :func:`explain_output` for ``text``."""
+
+    commands: ClassVar[tuple[Command, ...]] = (
+        object_command("explanation"),
+        Command("explanation.trace", "t", N_("Trace this packet"), N_("trace it"), action="trace_it"),
+        FIND,
+    )
+
+    def __init__(self, mode: str, text: str, lines: Sequence[Line], objects: Mapping[str, ObjectRef]) -> None:
+        super().__init__(mode, tr("Explanation"), text, lines=lines)
+        self.objects = objects
+
+    def raw_text(self) -> tuple[str, str]:
+        return self.text, "plain"
+
+    def current_object(self) -> ObjectLookup:
+        """Return the first object that is mentioned in or below the current line."""
+        tokens = object_tokens(" ".join(self._texts_from_cursor()))
+        return next((self.objects[token] for token in tokens if token in self.objects), None)
+
+    def action_trace_it(self) -> None:
+        """Trace the first packet in or below the current line, else the packet of a pasted trace."""
+        traced = (flow_words(line.rpartition(" ")[2]) for line in self.text.splitlines() if "_src=" in line)
+        packet = _PACKET.search(" ".join([*self._texts_from_cursor(), *traced]))
+        if packet is None:
+            self.notices.warn(tr("This text names no packet. Press 3 to enter one."))
+            return
+        source, _ = split_port(packet["source"])
+        self.navigator.begin_visit("trace", f"{source} {packet['destination']} {packet['protocol']}")
+
+    def _texts_from_cursor(self) -> list[str]:
+        return self.view.texts[self.view.cursor : self.view.cursor + SCANNED_LINES]
