@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from textual.dom import DOMNode
 
     from ko_tui.backend.session import Session
-    from ko_tui.render.lines import Line, Tone
+    from ko_tui.render.lines import Line
     from ko_tui.screens.app_state import AppState
     from ko_tui.screens.navigator import Navigator
     from ko_tui.screens.notices import Notices

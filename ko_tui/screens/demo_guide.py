@@ -7,7 +7,6 @@ from typing import Literal
 
 from ko_tui.i18n import N_
 from ko_tui.screens.worker import WorkerScreen
-from ko_tui.util.files import has_journal
 
 GuideStep = Literal["pods", "builder", "result", "status", "changes"]
 FIRST_POD = "default/server"  # the source of the first fault, where the cursor starts

@@ -24,6 +24,7 @@ from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.config import Settings
 from ko_tui.errors import KoError
 from ko_tui.screens.base import BaseScreen
+from ko_tui.screens.notices import Notices
 from ko_tui.screens.tasks import InternalError
 from ko_tui.terminal.driver import Reader
 from ko_tui.widgets.prompt import PromptLine
@@ -70,14 +71,14 @@ async def session(seed: int, count: int = KEYS) -> None:
     chance = random.Random(-seed)
     app = KoTuiApp(demo, settings=Settings(start=chance.choice(("pods", "status", "trace", "pipeline"))))
     mistakes: list[InternalError] = []
-    shown = BaseScreen.show_failure
+    shown = Notices.show_error
 
-    def noted(screen: BaseScreen, error: KoError) -> None:
+    def noted(screen: Notices, error: KoError) -> None:
         if isinstance(error, InternalError):
             mistakes.append(error)
         shown(screen, error)
 
-    BaseScreen.show_failure = noted  # type: ignore[method-assign]
+    Notices.show_error = noted  # type: ignore[method-assign]
     mount = Widget.mount_composed_widgets
 
     async def late(widget: Widget, widgets: list[Widget]) -> None:
@@ -102,7 +103,7 @@ async def session(seed: int, count: int = KEYS) -> None:
             assert app._task is not None
             await app._task
     finally:
-        BaseScreen.show_failure = shown  # type: ignore[method-assign]
+        Notices.show_error = shown  # type: ignore[method-assign]
         Widget.mount_composed_widgets = mount  # type: ignore[method-assign]
     if mistakes:
         raise mistakes[0]

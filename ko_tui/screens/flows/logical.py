@@ -25,9 +25,9 @@ from ko_tui.render.flows.pipeline import flows_of, rule_explanation, rule_row, t
 from ko_tui.render.lines import Piece, named
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.completion import learn
+from ko_tui.screens.flows.datapath_links import datapath_object
 from ko_tui.screens.flows.datapaths import sbctl_command
 from ko_tui.screens.flows.logical_filter import field_filter, flow_test, matching_tables
-from ko_tui.screens.flows.datapath_links import datapath_object
 from ko_tui.screens.tasks import TYPING_PAUSE
 from ko_tui.widgets.bars import KeyBar
 from ko_tui.widgets.commands import Command, object_command

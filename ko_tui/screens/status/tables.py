@@ -8,11 +8,9 @@ from typing import TYPE_CHECKING, ClassVar
 
 from textual.widget import Widget
 
-from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
 from ko_tui.render.status.health import health_sections
 from ko_tui.screens.base import BaseScreen
-from ko_tui.util.clock import now
 from ko_tui.util.escaping import json_text
 from ko_tui.widgets.commands import Command
 from ko_tui.widgets.line_view import TextView

@@ -30,7 +30,6 @@ from ko_tui.screens.trace.fields import (
     Matcher,
     field_problem,
     make_fields,
-    recent_items,
     request_of,
     unknown_end,
     values_of,
