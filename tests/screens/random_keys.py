@@ -23,7 +23,6 @@ from ko_tui.app import KoTuiApp
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.config import Settings
 from ko_tui.errors import KoError
-from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.notices import Notices
 from ko_tui.screens.tasks import InternalError
 from ko_tui.terminal.driver import Reader
