@@ -26,7 +26,8 @@ parts; ``whois`` is a short example of each.
 ``render/page.py``. Options that only change the output, such as ``--all`` or ``--csv``, are ordinary fields, which the
 renderer reads from ``query``.
 
-**3. An entry in** ``ko_tui.queries.QUERIES``.
+**3. An entry in** ``ko_tui.queries.QUERIES``. That puts it on the command line and the ``:`` line, and with
+``tools=(ToolSpec("What it answers."),)`` into MCP.
 
 The type of a field decides how it is parsed, so its names must be imported at run time:
 
@@ -224,6 +225,12 @@ class Result(Struct, frozen=True, kw_only=True):
         return {True: 0, False: 1, None: 3}[self.ok]
 
 
+class TextResult(Result, frozen=True):
+    """A result that is only a text, with its own line ends. Its renderer is ``render.page.render_text``."""
+
+    text: str
+
+
 def all_ok(answers: Iterable[bool | None]) -> bool | None:
     """Return False if any answer is False, else None if any is unknown, else True."""
     distinct = set(answers)
@@ -286,6 +293,13 @@ class Query(Struct, Generic[R_co], frozen=True, kw_only=True):
     """The exit status of every error, in place of the error's own."""
     external_tool: ClassVar[str] = ""
     """The tool whose options the command imitates. An unknown option is then reported as refused."""
+    reads_past: ClassVar[bool] = True
+    """False if the answer has no meaning for a cluster at an earlier time. The ``:`` line then uses the present."""
+
+    @classmethod
+    def help(cls) -> str:
+        """Return the English help: the docstring of the class, or of its nearest base with one, on one line."""
+        return " ".join(next(base.__doc__ for base in cls.__mro__ if base.__doc__).split())
 
     @classmethod
     def rewrite_args(cls, args: list[str], frontend: Frontend) -> list[str]:

@@ -29,6 +29,11 @@ class QueryField(Struct, frozen=True):
         return self.default is NODEFAULT
 
     @property
+    def label(self) -> str:
+        """The name of an argument in the help."""
+        return self.parameter.metavar or self.name
+
+    @property
     def flags(self) -> tuple[str, ...]:
         """The names of an option, such as ``("-c", "--count")``; none for an argument."""
         names = self.parameter.names

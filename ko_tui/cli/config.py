@@ -1,42 +1,37 @@
-"""``ko-tui config``: every setting, explained."""
+"""``ko-tui config``: every setting with its documentation, and every key."""
 
 from __future__ import annotations
 
-import argparse
-import sys
 from pathlib import Path
+from typing import Annotated, ClassVar
 
-from ko_tui.cli.messages import note
-from ko_tui.cli.options import ONE_OF, Options
+from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.query import Frontend, Query, TextResult, option
+from ko_tui.backend.source import Cancel
 from ko_tui.config import config_path, format_settings, load
-from ko_tui.i18n import tr
-
-SUMMARY = "Show the configuration: every setting with what it does, its value, and the ids of all keys."
-OPTIONS: Options = {
-    ONE_OF: {
-        "print_it --print": "print the configuration as TOML (the default)",
-        "--path": "print the path of the configuration file",
-        "--defaults": "print the default configuration",
-        "--keys": "print every key with its id for [keys]",
-    }
-}
 
 
-def run(args: argparse.Namespace) -> int:
-    if args.path:
-        print(Path(args.config) if args.config else config_path())
-    elif args.keys:
-        from ko_tui.screens.registry import every_command
-        from ko_tui.widgets.commands import keymap_problems, textual_keymap
+class ShowConfig(Query[TextResult], frozen=True):
+    """Show the configuration: every setting with what it does, its value, and the ids of all keys."""
 
-        keys = load(Path(args.config) if args.config else None).keys
-        changed = textual_keymap(keys)
-        for place, command in every_command():
-            key = changed.get(command.id, command.key)
-            print(f"{command.id:<26} {key:<22} {tr(place)}: {tr(command.summary)}")
-        for words in keymap_problems(keys, every_command()):
-            note(words)
-    else:
-        settings = None if args.defaults else load(Path(args.config) if args.config else None)
-        sys.stdout.write(format_settings(settings))
-    return 0
+    current: Annotated[
+        bool, option("print the configuration as TOML (the default)", "--print", exclusive=True)
+    ] = False
+    path: Annotated[bool, option("print the path of the configuration file", exclusive=True)] = False
+    defaults: Annotated[bool, option("print the default configuration", exclusive=True)] = False
+    keys: Annotated[bool, option("print every key with its id for [keys]", exclusive=True)] = False
+
+    json_help: ClassVar = None
+
+    def uses_cluster(self, options: SessionOptions) -> bool:
+        return False
+
+    def execute_offline(self, options: SessionOptions, cancel: Cancel, frontend: Frontend) -> TextResult:
+        file = Path(options.config) if options.config else None
+        if self.path:
+            return TextResult(f"{file or config_path()}\n", ok=True)
+        if self.keys:
+            from ko_tui.cli.key_list import list_keys  # loads Textual
+
+            return TextResult(list_keys(load(file).keys, frontend), ok=True)
+        return TextResult(format_settings(None if self.defaults else load(file)), ok=True)

@@ -13,7 +13,7 @@ from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.query import Frontend, Query, Result, to_json
 from ko_tui.backend.source import Cancel
 from ko_tui.cli import messages, output
-from ko_tui.cli.signals import cancelled_by_signals
+from ko_tui.cli.signals import cancel_on_signal
 from ko_tui.errors import KoError
 from ko_tui.queries import CommandEntry
 from ko_tui.render.page import Page
@@ -59,7 +59,7 @@ class TerminalFrontend(MessageFrontend):
         return messages.ask(prompt)
 
     def interruptible(self, message: str) -> AbstractContextManager[object]:
-        return cancelled_by_signals(message, self.cancel)
+        return cancel_on_signal(self.cancel, message)
 
     def emit(self, item: object) -> None:
         self.show(item)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable, Iterable
 
 from ko_tui.errors import KoError, NotConfirmed
 from ko_tui.i18n import tr
@@ -12,36 +11,25 @@ from ko_tui.util.escaping import visible
 
 def note(text: str) -> None:
     """Print a message after the name of the program."""
-    print(f"ko-tui: {visible(tr(text))}", file=sys.stderr, flush=True)
+    detail(f"ko-tui: {tr(text)}")
 
 
-def note_left(problems: Iterable[str]) -> None:
-    """Print what a command could not remove from the cluster."""
-    for left in problems:
-        note(tr("left in the cluster: {left}; ko-tui --allow-write cleanup removes it", left=left))
+def detail(text: str) -> None:
+    """Print a message without the name of the program."""
+    print(visible(text), file=sys.stderr, flush=True)
 
 
 def report(error: KoError) -> None:
-    """Print an expected error: title, what happened, what to do next."""
+    """Print an expected error: its title, what happened, and the next step."""
     note(tr("{name}: {text}", name=tr(error.title), text=tr(error.what)))
     if error.next_step:
-        print(f"  {visible(tr(error.next_step))}", file=sys.stderr)
-
-
-def counter(text: str) -> Callable[[int, int], None]:
-    """Return a function that shows a text with {done} and {count} as the line of progress."""
-    return lambda done, count: progress(tr(text, done=done, count=count))
+        detail(f"  {tr(error.next_step)}")
 
 
 def progress(text: str = "") -> None:
     """Replace the line of progress on a terminal; "" removes it."""
     if sys.stderr.isatty():
         print(f"\r\x1b[K{visible(tr(text))}", end="", file=sys.stderr, flush=True)
-
-
-def detail(text: str) -> None:
-    """Print a message without the name of the program."""
-    print(visible(text), file=sys.stderr, flush=True)
 
 
 def ask(prompt: str) -> str | None:
@@ -52,14 +40,12 @@ def ask(prompt: str) -> str | None:
     return sys.stdin.readline().strip()
 
 
-def confirm(what: str, *, target: str, given: str = "") -> None:
-    """Say ``what`` will happen and ask for ``target`` to be typed. Raises NotConfirmed.
+def confirm(effect: str, *, target: str, given: str = "") -> None:
+    """Print the effect of a change, and have the user type ``target``. Raises NotConfirmed.
 
-    ``given`` is the value of ``--yes``: it must be the target's name. Without a terminal and without ``--yes``
-    nothing is done.
+    ``given`` is the value of ``--yes``, which replaces the question and must equal ``target``.
     """
-    said = "\n".join(map(tr, what.split("\n"))) if "\n" in what else tr(what)  # a part of a Phrase is none
-    print(f"{tr('This will change the cluster:')}\n  {visible(said)}", file=sys.stderr)
+    detail(f"{tr('This will change the cluster:')}\n  {tr(effect)}")
     if given:
         if given != target:
             raise NotConfirmed(
@@ -67,23 +53,14 @@ def confirm(what: str, *, target: str, given: str = "") -> None:
                 tr("Use --yes {target}.", target=target),
             )
         return
-    if not sys.stdin.isatty():
-        raise NotConfirmed(
-            tr("Confirmation needs a terminal."), tr("Confirm with --yes {target}.", target=target)
-        )
-    print(tr("Type {target} to continue: ", target=visible(target)), end="", file=sys.stderr, flush=True)
-    if sys.stdin.readline().strip() != target:
+    answer = ask(tr("Type {target} to continue: ", target=target))
+    if answer is None:
+        raise NotConfirmed(tr("Confirmation needs a terminal."), tr("Confirm with --yes {target}.", target=target))
+    if answer != target:
         raise NotConfirmed(tr("The typed name does not match."))
 
 
-def agreed(given: bool) -> Callable[[int, str], bool]:
-    """Return what asks before a large log is read: yes when ``given``, no without a terminal."""
-
-    def ask(size: int, pod: str) -> bool:
-        if given or not sys.stdin.isatty():
-            return given
-        text = tr("The log on {pod} has {size:.0f} MB. Read it? [y/N]", pod=visible(pod), size=size / 1e6)
-        print(text, end=" ", file=sys.stderr, flush=True)
-        return sys.stdin.readline().strip().lower() in ("y", "yes")
-
-    return ask
+def confirm_large_read(size: int, pod: str) -> bool:
+    """Return whether the user agrees to read a log of ``size`` bytes; False without a terminal."""
+    answer = ask(tr("The log on {pod} has {size:.0f} MB. Read it? [y/N]", pod=pod, size=size / 1e6) + " ")
+    return (answer or "").lower() in ("y", "yes")

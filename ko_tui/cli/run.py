@@ -1,24 +1,68 @@
-"""Run one query for the command line: check it, open its cluster, print its result."""
+"""Run one command: parse it, check it, open its cluster, and print its result."""
 
 from __future__ import annotations
 
-import argparse
+from typing import Any
 
+from ko_tui.backend.cluster.audit import AuditLog
 from ko_tui.backend.cluster.options import session_options
+from ko_tui.backend.cluster.runner import CommandRun
+from ko_tui.backend.kube.stall import StallDetector
 from ko_tui.backend.query import Query, Result, check_query
+from ko_tui.backend.source import PodRef, SourceInfo
+from ko_tui.cli.command_parser import parse_command
 from ko_tui.cli.frontend import TerminalFrontend
-from ko_tui.cli.options import opened
-from ko_tui.queries import CommandEntry
+from ko_tui.cli.global_options import peek_option
+from ko_tui.cli.messages import note
+from ko_tui.cli.signals import handle_signals
+from ko_tui.errors import KoError, PolicyRefusal
+from ko_tui.i18n import ENGLISH, current_language, set_language, tr
+from ko_tui.queries import QUERIES
+from ko_tui.util.files import has_journal
 
 
-def run_query(command: CommandEntry, query: Query[Result], args: argparse.Namespace) -> int:
-    """Run a query with the global options in ``args``, and return its exit status. Raises KoError."""
+def run_command(name: str, before: list[str], after: list[str]) -> int:
+    """Run a command with the words before and after its name, and return the exit status. Raises KoError."""
+    AuditLog.on_problem = StallDetector.on_stall = note
+    try:
+        query, args = parse_command(name, before, after)
+        return _run_parsed(name, query, args)
+    except PolicyRefusal as refusal:
+        if not refusal.audited:  # it came before any cluster was opened
+            audit = AuditLog(SourceInfo("live", peek_option([*before, *after], "--context")))
+            audit(CommandRun((name, *after), PodRef("", ""), error=refusal.what), False, refusal.what)
+        raise
+
+
+def _run_parsed(name: str, query: Query[Result], args: Any) -> int:
+    if args.namespace and "--namespace" not in query.cluster_options:
+        note(tr("-n has no effect on {word}. To name the namespace of Kube-OVN, use --kube-ovn-namespace.", word=name))
+    _note_leftovers(name)
+    language = current_language()
+    if query.prints_json:
+        set_language(ENGLISH)
+    try:
+        with handle_signals():
+            return _run_query(name, query, args)
+    except KoError as error:
+        error.exit_code = query.error_status or error.exit_code
+        raise
+    except KeyboardInterrupt:
+        _note_leftovers("")
+        raise
+    finally:
+        set_language(language)
+
+
+def _run_query(name: str, query: Query[Result], args: Any) -> int:
     options = session_options(args)
     check_query(query, options)
-    frontend = TerminalFrontend(command, query, options, args.yes)
+    frontend = TerminalFrontend(QUERIES[name], query, options, args.yes)
     try:
         if query.uses_cluster(options):
-            with opened(args) as cluster:
+            from ko_tui.cli.cluster import open_for_command  # refusals and offline commands do not wait for it
+
+            with open_for_command(args, frontend) as cluster:
                 frontend.options = cluster.options
                 result = query.execute(cluster, frontend.cancel, frontend)
         else:
@@ -28,3 +72,10 @@ def run_query(command: CommandEntry, query: Query[Result], args: argparse.Namesp
     if not query.streams:
         frontend.show(result, json_indent=query.json_indent)
     return result.exit_status
+
+
+def _note_leftovers(command: str) -> None:
+    if has_journal():
+        from ko_tui.cli.leftovers import note_leftovers  # there is seldom a journal
+
+        note_leftovers(command)

@@ -6,12 +6,14 @@ a query that streams, it is called with each item in place of the result.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING
 
 from msgspec import Struct, field
 
 from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.query import TextResult
+from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
     from typing import TypeAlias
@@ -60,3 +62,13 @@ class Note(Struct, frozen=True):
 
 Block: TypeAlias = "Line | Unfolded | Verbatim | Note"
 """A plain line is folded to the terminal."""
+
+
+def text_block(texts: Iterable[str]) -> Verbatim:
+    """Return texts as lines without colours, which are never folded. Control characters are escaped."""
+    return Verbatim("".join(f"{visible(text)}\n" for text in texts))
+
+
+def render_text(result: TextResult, query: object, page: Page) -> list[Block]:
+    """Render the result of any query that returns a text."""
+    return [Verbatim(result.text)]

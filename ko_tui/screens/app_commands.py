@@ -94,7 +94,7 @@ class AppCommands:
 
     def take_pick_context(self, name: str) -> None:
         """Open another cluster. The name is checked before the current session is closed."""
-        from ko_tui.screens.completion import names_of  # the first paint must not wait for the backend
+        from ko_tui.screens.completion_names import read_names  # the first paint must not wait for the backend
 
         ko = self._screen.ko
         if not name or ko.reopen is None:
@@ -102,7 +102,7 @@ class AppCommands:
             return
         self._screen.run_task(
             "contexts",
-            partial(names_of, "context"),
+            partial(read_names, "context"),
             partial(self._change_context, name),
             on_error=lambda _error: ko.change_context(name),  # opening it reports the unreadable kubeconfig
         )

@@ -1,4 +1,4 @@
-"""Run what was typed behind ``:``."""
+"""Run what was typed on the ``:`` line."""
 
 from __future__ import annotations
 
@@ -8,8 +8,10 @@ from typing import TYPE_CHECKING, Any, Protocol
 from ko_tui.backend.trace.request import check_request, parse_words
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
-from ko_tui.screens.command_words import OPTIONS, GivenWords, read_words, trace_line
-from ko_tui.screens.completion import PRINTED, place_of, printed
+from ko_tui.render.lines import FRAME
+from ko_tui.screens.command_words import SCREEN_FLAGS, GivenWords, read_words, split_words, trace_line
+from ko_tui.screens.command_routes import INLINE_COMMANDS, find_route
+from ko_tui.screens.inline_query import run_inline
 from ko_tui.screens.registry import every_command, make_screen
 from ko_tui.widgets.commands import KINDS_BY_NAME, Command
 
@@ -20,6 +22,7 @@ if TYPE_CHECKING:
     from textual.dom import DOMNode
 
     from ko_tui.backend.session import Session
+    from ko_tui.backend.source import Cancel
     from ko_tui.render.lines import Line
     from ko_tui.screens.app_state import AppState
     from ko_tui.screens.navigator import Navigator
@@ -47,54 +50,60 @@ class CommandHost(Protocol):
 def run_command(screen: CommandHost, node: DOMNode, command: Command, name: str, words: str) -> None:
     """Run a command of ``node``, typed as ``name`` and ``words``. Raises UsageError for words that it does not take."""
     if command.id.startswith("go."):
-        _open_place(screen, command.id.removeprefix("go."), name, words)
+        _open_screen(screen, command.id.removeprefix("go."), name, words)
         return
     if command.id == "app.quit":
         screen.app.exit(0)
         return
-    taker = getattr(node, f"take_{command.does}", None)
-    if taker is not None and (words or command.does in ("pick_theme", "pick_context")):
+    handler = getattr(node, f"take_{command.does}", None)
+    if handler is not None and (words or command.does in ("pick_theme", "pick_context")):
         if command.id.startswith("app."):
             read_words("", words, name)
-        taker(words)
+        handler(words)
     elif not words:
         action = screen.app.run_action(command.does, default_namespace=node)
         screen.app.run_worker(screen.ko.key_order.holding(action), exit_on_error=False)
-    elif name in PRINTED:
-        _show_printed(screen, name, f"{name} {words}")
+    elif name in INLINE_COMMANDS:
+        _show_inline(screen, name, f"{name} {words}")
     else:
         raise UsageError(tr(":{command} takes no arguments: {words}", command=name, words=words))
 
 
 def run_word(screen: CommandHost, name: str, text: str) -> None:
-    """Run a word of the command line that this screen has no command for. Raises UsageError for its options."""
-    place = place_of(text)
-    elsewhere = next((place for place, command in every_command() if name in command.colon), "")
-    if place is not None:
+    """Run a line whose first word is not a command of this screen. Raises UsageError for its options."""
+    route = find_route(text)
+    other_view = next((view for view, command in every_command() if name in command.colon), "")
+    if route is not None:
         screen.ko.command_history.add(text)
-        if place[0] != "console":
+        if route[0] != "console":
             read_words("", text, name)
-        screen.navigator.begin_visit(*place)
-    elif name in PRINTED and (not elsewhere or text != name):
+        screen.navigator.begin_visit(*route)
+    elif name in INLINE_COMMANDS and (not other_view or text != name):
         screen.ko.command_history.add(text)
-        _show_printed(screen, name, text)
-    elif elsewhere:
-        screen.notices.show(tr(":{name} works on this view: {place}", name=name, place=elsewhere), "bad")
+        _show_inline(screen, name, text)
+    elif other_view:
+        screen.notices.show(tr(":{name} works on this view: {place}", name=name, place=other_view), "bad")
     else:
         screen.notices.show(tr("Unknown command: {name}. Press ? for help.", name=name), "bad")
 
 
-def _show_printed(screen: CommandHost, name: str, text: str) -> None:
+def _show_inline(screen: CommandHost, name: str, text: str) -> None:
+    holder = screen.ko.session_holder
+    columns = screen.app.size.width - FRAME
+
+    def run(session: Session, cancel: Cancel) -> list[Line]:
+        return run_inline(split_words(text), holder.present or session, columns, session, cancel)
+
     screen.run_task(
-        "printed",
-        partial(printed, text),
+        "inline",
+        run,
         lambda lines: screen.show_text(text, lines=lines),
         label=name,
         opens_screen=True,
     )
 
 
-def _open_place(screen: CommandHost, mode: str, name: str, words: str) -> None:
+def _open_screen(screen: CommandHost, mode: str, name: str, words: str) -> None:
     if mode == "console":  # its words are those of a tool
         screen.navigator.begin_visit(mode, words)
         return
@@ -114,11 +123,11 @@ def _screen_words(mode: str, name: str, words: str, given: GivenWords) -> str:
         return trace_line(given)
     if mode == "changes":
         return words or "/"
-    return words if mode in OPTIONS and mode != "status" else given.rest
+    return words if mode in SCREEN_FLAGS and mode != "status" else given.rest
 
 
 def open_reach(screen: CommandHost, given: GivenWords) -> None:
-    """Open who reaches ``DESTINATION [PROTOCOL] [PORT]``, without one the table of all Services. Raises UsageError."""
+    """Open the sources that reach ``DESTINATION [PROTOCOL] [PORT]``, or the table of all Services. Raises UsageError."""
     if not given.rest:
         screen.app.push_screen(make_screen("reach", str(given)))
         return

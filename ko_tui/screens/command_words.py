@@ -1,4 +1,4 @@
-"""The words behind a ``:`` command: the options of ``ko-tui NAME`` that its screen honours, and the rest."""
+"""The words after a ``:`` command: the options of ``ko-tui NAME`` that its screen honours, and the rest."""
 
 from __future__ import annotations
 
@@ -8,7 +8,9 @@ from typing import NamedTuple
 
 from ko_tui.backend.trace.request import SETTINGS
 from ko_tui.errors import UsageError
-from ko_tui.i18n import tr
+from ko_tui.i18n import N_, tr
+from ko_tui.queries import QUERIES
+from ko_tui.backend.query_fields import query_fields
 from ko_tui.ovn.packet import is_address
 from ko_tui.util.regex import regex
 
@@ -21,60 +23,35 @@ class ScreenOption(NamedTuple):
     choices: tuple[str, ...] = ()
 
 
-def _flags(*names: str) -> list[ScreenOption]:
-    return [ScreenOption((name,), takes_value=False) for name in names]
-
-
-def _values(*names: str) -> list[ScreenOption]:
-    return [ScreenOption((name,)) for name in names]
-
-
-_NAMESPACE = ScreenOption(("-n", "--namespace"))
-OPTIONS: Mapping[str, Sequence[ScreenOption]] = {
-    "status": _flags("--watch"),
-    "pods": [
-        _NAMESPACE,
-        *_values("-l", "-k"),
-        ScreenOption(("--by",), choices=("pod", "workload", "namespace")),
-        *_flags("--problems"),
-    ],
-    "trace": [
-        _NAMESPACE,
-        *_values(*(f"--{setting.option}" for setting in SETTINGS if setting.name != "backend")),
-        ScreenOption(("--backend", "--lb-dst")),
-        ScreenOption(("-v", "--verbose"), takes_value=False),
-    ],
-    "reach": [
-        _NAMESPACE,
-        *_values("--from", "--to"),
-        ScreenOption(("--by",), choices=("namespace", "subnet", "node", "pod")),
-        *_flags("--all"),
-    ],
-    "changes": [_NAMESPACE, *_values("--since"), *_flags("--all", "--effects")],
-    "drops": _flags("--all"),
-    "what-if": [_NAMESPACE, *_flags("--delete", "--all")],
-    "capture": [
-        ScreenOption(("-c", "--count")),
-        ScreenOption(("-w", "--write")),
-        *_values("--seconds", "--also"),
-    ],
+SCREEN_FLAGS: Mapping[str, Sequence[str]] = {
+    "status": ["--watch"],
+    "pods": ["-n", "-l", "-k", "--by", "--problems"],
+    "trace": ["-n", *(f"--{setting.option}" for setting in SETTINGS), "-v"],
+    "reach": ["-n", "--from", "--to", "--by", "--all"],
+    "changes": ["-n", "--since", "--all", "--effects"],
+    "drops": ["--all"],
+    "what-if": ["-n", "--delete", "--all"],
+    "capture": ["-c", "-w", "--seconds", "--also"],
 }
-"""By mode. A screen that is not listed has none."""
+"""The options that each mode honours. Their other names and their values come from the query of the mode."""
+_QUERY_NAMES = {"capture": "tcpdump"}
+_NOT_FIELDS = {"-n": ScreenOption(("-n", "--namespace")), "-l": ScreenOption(("-l",)), "-k": ScreenOption(("-k",))}
+
+SCREEN_EQUIVALENTS: Mapping[str, str] = {
+    "--at": N_("Run :at TIME first."),
+    "--context": N_("Run :ctx NAME first."),
+    "--once": N_("Press U in Drops to pause."),
+    "--packets": N_("Press m in Drops."),
+    "--why-not": N_("Press w on the result."),
+    "--reply": N_("Press b on the result."),
+    "--compare": N_("Press = on the result."),
+    "--raw": N_("Press R on the result."),
+    "--csv": N_("Press s to save the view."),
+    "--html": N_("Press s to save the view."),
+    "--help": N_("Press ? for help."),
+}
+"""For an option that is refused, what does the same on the screen."""
 NBCTL = ("nbctl", "ovn-nbctl")
-# What does the same on the screen, for an option that is refused.
-_INSTEAD: Mapping[str, str] = {
-    "--at": tr("Run :at TIME first."),
-    "--context": tr("Run :ctx NAME first."),
-    "--once": tr("Press U in Drops to pause."),
-    "--packets": tr("Press m in Drops."),
-    "--why-not": tr("Press w on the result."),
-    "--reply": tr("Press b on the result."),
-    "--compare": tr("Press = on the result."),
-    "--raw": tr("Press R on the result."),
-    "--csv": tr("Press s to save the view."),
-    "--html": tr("Press s to save the view."),
-    "--help": tr("Press ? for help."),
-}
 _DATE_AND_TIME = r"\d{4}-\d\d-\d\d \d\d?:\d\d\S*"  # one word, also without quotes
 _WORD = regex(rf"""{_DATE_AND_TIME}|(?:'[^']*'|"[^"]*"|\S)+""")
 _OPTION = regex(r"--?[A-Za-z][\w-]*(?:=.*)?")
@@ -130,17 +107,31 @@ def _ends_options(mode: str, word: str) -> bool:
     return word in NBCTL if mode == "what-if" else word.startswith("/")
 
 
+def screen_options(mode: str) -> list[ScreenOption]:
+    """Return the options that a mode honours. This imports the query of the mode."""
+    return [_NOT_FIELDS.get(flag) or _query_option(mode, flag) for flag in SCREEN_FLAGS.get(mode, ())]
+
+
+def _query_option(mode: str, flag: str) -> ScreenOption:
+    query_type = QUERIES[_QUERY_NAMES.get(mode, mode)].load_query()
+    field = next(field for field in query_fields(query_type) if flag in field.flags)
+    names = (flag, *(name for name in field.flags if name != flag))
+    return ScreenOption(names, field.value_type is not bool, field.choices)
+
+
 def _find_option(mode: str, given: str, command: str) -> ScreenOption:
-    honoured = OPTIONS.get(mode, ())
+    honoured = screen_options(mode)
     for option in honoured:
         if given in option.names:
             return option
     advice = tr("It takes no options on the screen.")
     if honoured:
         advice = tr("Options: {names}", names=" ".join(option.names[0] for option in honoured))
+    if given in SCREEN_EQUIVALENTS:
+        advice = tr(SCREEN_EQUIVALENTS[given])
     raise UsageError(
         tr(":{command} does not take {option}.", command=command, option=given),
-        _INSTEAD.get(given, advice),
+        advice,
     )
 
 
@@ -174,10 +165,9 @@ def split_words(text: str) -> list[str]:
     return [_unquoted(word) for word in _WORD.findall(text)]
 
 
-def option_names(mode: str, begun: str) -> list[str]:
-    """Return the options of a mode that complete a word; none unless it begins with a dash."""
-    names = (name for option in OPTIONS.get(mode, ()) for name in option.names)
-    return [name for name in names if begun.startswith("-") and name.startswith(begun)]
+def option_names(mode: str, typed: str) -> list[str]:
+    """Return the names of a mode's options that begin with a text."""
+    return [name for option in screen_options(mode) for name in option.names if name.startswith(typed)]
 
 
 def trace_line(words: GivenWords) -> str:
@@ -185,7 +175,7 @@ def trace_line(words: GivenWords) -> str:
     packet = words.rest.split()
     if namespace := words.value("-n"):
         packet = [word for word in packet if word not in ("->", "to", "→")]
-        packet[:2] = (_qualified(end, namespace) for end in packet[:2])
+        packet[:2] = (_qualified(endpoint, namespace) for endpoint in packet[:2])
     for name, values in words.options.items():
         if name.startswith("--"):
             value = ";".join(values) if name == "--ct" else values[-1]
@@ -193,9 +183,10 @@ def trace_line(words: GivenWords) -> str:
     return " ".join(packet)
 
 
-def _qualified(end: str, namespace: str) -> str:
-    """Return a pod or Service with its namespace; any other end of a trace as it is."""
-    kind, _, name = end.rpartition("/")
-    if kind not in ("", "pod", "svc", "service") or is_address(end) or is_address(end.rpartition(":")[0]):
-        return end
+def _qualified(endpoint: str, namespace: str) -> str:
+    """Return a pod or Service with its namespace, and any other endpoint as it is."""
+    kind, _, name = endpoint.rpartition("/")
+    has_address = is_address(endpoint) or is_address(endpoint.rpartition(":")[0])
+    if has_address or kind not in ("", "pod", "svc", "service"):
+        return endpoint
     return f"{kind}/{namespace}/{name}".removeprefix("/")

@@ -19,19 +19,6 @@ from ko_tui.i18n import N_, tr
 LOCK_SECONDS = 2.0
 
 
-def own_program() -> list[str]:
-    """Return the command that starts this ko-tui again, without the working directory in its module search path.
-
-    The exception is a ko-tui that is itself in the working directory: it may not be installed.
-    """
-    if sys.flags.isolated:  # the one-file program
-        return [sys.executable, "-I", "-m", "ko_tui"]
-    with contextlib.suppress(OSError):
-        if Path(__file__).parents[2].samefile(os.curdir):
-            return [sys.executable, "-m", "ko_tui"]
-    return [sys.executable, "-P", "-m", "ko_tui"]
-
-
 def state_path() -> Path:
     """Return the folder of ko-tui's state: ``$KO_TUI_STATE``, else the XDG one. It may not exist yet."""
     configured = os.environ.get("KO_TUI_STATE")

@@ -13,7 +13,7 @@ import pytest
 from ko_tui.backend.session import Session, SessionOptions
 from ko_tui.config import Settings
 from ko_tui.render.lines import plain
-from ko_tui.screens.completion import completions, node_of
+from ko_tui.screens.console.completion import complete_tool_call, typed_node
 from ko_tui.screens.console.screen import differences
 from ko_tui.screens.tasks import Progress, TaskError, TaskResult
 from ko_tui.widgets.prompt import PromptLine
@@ -304,14 +304,14 @@ async def test_a_command_that_hangs_can_be_stopped(running: Running) -> None:
     ],
 )
 def test_completion(typed: str, offered: list[str]) -> None:
-    found = [text for text, _ in completions(typed, KNOWN)]
+    found = [text for text, _ in complete_tool_call(typed, KNOWN)]
     assert set(offered) <= set(found) if offered else not found
     assert all(set(typed.split(" ")[:-1]) <= set(text.split(" ")) for text in found), "nothing typed is lost"
 
 
 def test_the_node_of_a_line_is_known_once_it_is_whole() -> None:
-    assert node_of("watch ofctl worker dump-flows br") == "worker"
-    assert node_of("ofctl work") == "" and node_of("nbctl show x") == "" and node_of("") == ""
+    assert typed_node("watch ofctl worker dump-flows br") == "worker"
+    assert typed_node("ofctl work") == "" and typed_node("nbctl show x") == "" and typed_node("") == ""
 
 
 async def test_tab_goes_through_what_is_offered(running: Running) -> None:

@@ -10,7 +10,7 @@ from textual.events import Paste
 from ko_tui.config import Settings
 from ko_tui.errors import UsageError
 from ko_tui.render.lines import plain
-from ko_tui.screens.completion import place_of
+from ko_tui.screens.command_routes import find_route
 from ko_tui.screens.inventory.pods import PodsScreen
 from ko_tui.screens.registry import every_command
 from ko_tui.screens.tasks import TaskResult
@@ -111,7 +111,7 @@ async def test_the_command_line_completes_names_arguments_and_remembers(running:
     ],
 )
 def test_the_words_of_kubectl_ko_have_their_place(line: str, place: str) -> None:
-    mode, words = place_of(line) or ("", "")
+    mode, words = find_route(line) or ("", "")
     assert f"{mode} {words}".strip() == (f"console {line}" if place == "console" else place)
 
 

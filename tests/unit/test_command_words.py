@@ -11,7 +11,7 @@ from ko_tui.backend.trace.request import parse_line
 from ko_tui.cli.options import GLOBAL, WORDS, read_options
 from ko_tui.errors import UsageError
 from ko_tui.screens.command_words import OPTIONS, read_words, split_words, trace_line
-from ko_tui.screens.completion import place_of
+from ko_tui.screens.command_routes import find_route
 from ko_tui.screens.inventory.pod_filter import read_wanted, row_pattern
 from ko_tui.widgets.commands import PLACES
 
@@ -93,4 +93,4 @@ def test_quotes_keep_a_word_together() -> None:
 
 
 def test_snapshot_save_names_its_file() -> None:
-    assert place_of("snapshot save a.kosnap") == ("operations", "snapshot a.kosnap")
+    assert find_route("snapshot save a.kosnap") == ("operations", "snapshot a.kosnap")

@@ -19,7 +19,9 @@ from ko_tui.i18n import N_, plural, tr
 from ko_tui.render.highlight import colour_for
 from ko_tui.render.lines import Line, Piece, glyphs
 from ko_tui.screens.base import BaseScreen
-from ko_tui.screens.completion import BRIDGE, SPOKEN, WATCH, completions, language_of, learn, node_of
+from ko_tui.screens.command_routes import PROGRAM_PREFIX
+from ko_tui.screens.completion_names import request_names
+from ko_tui.screens.console.completion import BRIDGE, WATCH, complete_tool_call, output_language, typed_node
 from ko_tui.screens.confirmation import confirm_change
 from ko_tui.util.escaping import visible
 from ko_tui.util.regex import regex
@@ -203,7 +205,7 @@ class ConsoleScreen(OpenLineScreen):
             self.start(self.last)
         elif not fresh:
             for kind in ("node", "datapath"):
-                learn(self, kind)
+                request_names(self, kind)
 
     def crumbs(self) -> Sequence[str]:
         return (self.last,)
@@ -226,7 +228,7 @@ class ConsoleScreen(OpenLineScreen):
     def _complete(self, text: str) -> list[tuple[str, str]]:
         if not text and self.last:
             return []  # the output needs the room
-        node = node_of(text)
+        node = typed_node(text)
         key = f"bridge {node}"
         if node in self.ko.completion_names.get("node", ()) and key not in self.ko.completion_names:
             self.ko.completion_names[key] = [BRIDGE]  # asked once; OVN's own is always there
@@ -236,7 +238,7 @@ class ConsoleScreen(OpenLineScreen):
                 self.query_one(PromptLine).offer_again()
 
             self.run_task(key, lambda s, c: _bridges(s, c, node), arrived)
-        return completions(text, self.ko.completion_names)
+        return complete_tool_call(text, self.ko.completion_names)
 
     def open_line(self) -> None:
         self.action_type()
@@ -302,7 +304,7 @@ class ConsoleScreen(OpenLineScreen):
         self._stop_watch()
         self.typed.add(line)
         self.last = line
-        watched = SPOKEN.sub("", line.removeprefix(f"{WATCH} ").strip())
+        watched = PROGRAM_PREFIX.sub("", line.removeprefix(f"{WATCH} ").strip())
         self._before = []
         self._changes = ""
         self._started = False
@@ -331,7 +333,7 @@ class ConsoleScreen(OpenLineScreen):
         self._started = True
         self._printed = None
         self.cancel_task("explain")
-        self.view.colour = colour_for(language_of(words))
+        self.view.colour = colour_for(output_language(words))
         if not again:
             self.view.show_text("")
         decoder = codecs.getincrementaldecoder("utf-8")("replace")

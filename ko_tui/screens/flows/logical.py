@@ -24,7 +24,7 @@ from ko_tui.ovn.explain.rules import holds_acls
 from ko_tui.render.flows.pipeline import flows_of, rule_explanation, rule_row, table_title
 from ko_tui.render.lines import Piece, named
 from ko_tui.screens.base import BaseScreen
-from ko_tui.screens.completion import learn
+from ko_tui.screens.completion_names import request_names
 from ko_tui.screens.flows.datapath_links import datapath_object
 from ko_tui.screens.flows.datapaths import sbctl_command
 from ko_tui.screens.flows.logical_filter import field_filter, flow_test, matching_tables
@@ -314,7 +314,7 @@ class FlowsScreen(FilteredFlowsScreen):
         if not self._flows() or not self.in_rules:
             self.notices.show(NO_FLOW, "warn")
             return
-        learn(self, "node")
+        request_names(self, "node")
         nodes = self.ko.completion_names.get("node", [])
         self.query_one(PromptLine).open(
             NODE_SIGN,

@@ -14,7 +14,7 @@ from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
 from ko_tui.render.lines import Line, glyphs
 from ko_tui.render.report import report_lines
-from ko_tui.screens.completion import learn
+from ko_tui.screens.completion_names import request_names
 from ko_tui.screens.confirmation import check_write_mode, confirm_change
 from ko_tui.screens.operations.definitions import OPERATIONS, Operation, Proposal, Run, Runner
 from ko_tui.screens.table import TableScreen
@@ -100,7 +100,7 @@ class OperationsScreen(TableScreen["Operation"]):
         if fresh and self.chosen is not None:
             self._named_all(self.chosen, self.argument)
         for kind in ("node", "datapath"):
-            learn(self, kind)
+            request_names(self, kind)
 
     def apply_args(self, words: str) -> None:
         """Start ``kick nb ab12``, the operation with its argument; filter by words that name no operation."""

@@ -1,0 +1,41 @@
+"""Open the cluster of a command, with notes on what is missing from it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
+from typing import Any
+
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.inventory import describe_incomplete
+from ko_tui.backend.cluster.options import SessionOptions, session_options
+from ko_tui.backend.query import Frontend
+from ko_tui.backend.session import open_session
+from ko_tui.cli.messages import confirm_large_read
+from ko_tui.cli.signals import cancel_requests_on_signal
+
+
+@contextmanager
+def open_cluster(options: SessionOptions, frontend: Frontend) -> Iterator[Cluster]:
+    """Yield a cluster, and close it at the end. Notes show if a snapshot or the inventory is incomplete."""
+    with closing(open_session(options)) as cluster:
+        if cluster.info.warning:
+            frontend.note(cluster.info.warning)
+        yield cluster
+        inventory = cluster.cache.peek("inventory") if cluster.live else None
+        if inventory is not None and inventory.value.problems:
+            frontend.note(describe_incomplete(inventory.value))
+
+
+@contextmanager
+def open_for_command(args: Any, frontend: Frontend) -> Iterator[Cluster]:
+    """Yield the cluster that the parsed options select, at the time of ``--at``. Signals end its requests."""
+    with open_cluster(session_options(args), frontend) as cluster, cancel_requests_on_signal(cluster):
+        cluster.confirm_large_read = (lambda *_: True) if getattr(args, "large", False) else confirm_large_read
+        if getattr(args, "at", ""):
+            from ko_tui.cli.past import open_past  # loads the readers of database logs
+
+            with closing(open_past(cluster, args.at, frontend)) as past:
+                yield past
+        else:
+            yield cluster

@@ -1,0 +1,108 @@
+"""The options that are not fields of a query: those of every command, of the terminal UI, and of some commands."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from types import SimpleNamespace
+from typing import Any, NamedTuple
+
+from ko_tui.i18n import LANGUAGES, N_
+
+
+class GlobalOption(NamedTuple):
+    """An option; without ``metavar`` and ``choices`` it is a flag. ``group`` is its heading in the help."""
+
+    flag: str
+    help: str
+    metavar: str = ""
+    group: str = ""
+    short: str = ""
+    choices: tuple[str, ...] = ()
+    repeated: bool = False
+    default: str | None = ""
+    attribute: str = ""
+
+    @property
+    def flags(self) -> tuple[str, ...]:
+        return (self.short, self.flag) if self.short else (self.flag,)
+
+    @property
+    def takes_value(self) -> bool:
+        return bool(self.metavar or self.choices)
+
+    def settings(self) -> dict[str, Any]:
+        """Return the keyword arguments for argparse's ``add_argument``, without the help."""
+        dest = self.attribute or self.flag.removeprefix("--").replace("-", "_")
+        if not self.takes_value:
+            return {"dest": dest, "action": "store_true", "default": False}
+        settings = {"dest": dest, "metavar": self.metavar or None, "choices": self.choices or None}
+        return settings | ({"action": "append", "default": []} if self.repeated else {"default": self.default})
+
+
+_CLUSTER = N_("cluster")
+_WRITE = N_("write access")
+
+COMMON_OPTIONS = (
+    GlobalOption("--kubeconfig", N_("path to the kubeconfig file"), "KUBECONFIG", _CLUSTER),
+    GlobalOption("--context", N_("kubeconfig context to use"), "CONTEXT", _CLUSTER),
+    GlobalOption("--central-context", N_("kubeconfig context where ovn-central runs, if in another cluster"), "CONTEXT", _CLUSTER),
+    GlobalOption("--namespace", N_("namespace of pods and Services (default: that of the context)"), "NAMESPACE", _CLUSTER, short="-n"),
+    GlobalOption("--kube-ovn-namespace", N_("namespace of Kube-OVN (default: KUBE_OVN_NS, else detected)"), "NAMESPACE", _CLUSTER, default=None),
+    GlobalOption("--as", N_("user to impersonate"), "AS_USER", _CLUSTER, attribute="as_user"),
+    GlobalOption("--as-group", N_("group to impersonate; may be repeated"), "AS_GROUP", _CLUSTER, repeated=True),
+    GlobalOption("--as-uid", N_("UID to impersonate"), "AS_UID", _CLUSTER),
+    GlobalOption("--snapshot", N_("read a snapshot file instead of a live cluster"), "FILE", _CLUSTER),
+    GlobalOption("--history", N_("an earlier snapshot, for a longer history; may be repeated"), "FILE", _CLUSTER, repeated=True),
+    GlobalOption("--demo", N_("read the built-in demo snapshot"), group=_CLUSTER),
+    GlobalOption("--allow-write", N_("allow commands that change the cluster; each asks for confirmation"), group=_WRITE),
+    GlobalOption("--read-only-strict", N_("block active probes and all but a short list of commands"), group=_WRITE),
+    GlobalOption("--yes", N_("confirm a change without a prompt: the name of its target"), "TARGET", _WRITE),
+    GlobalOption("--lang", N_("language of the output (default: from the locale)"), choices=LANGUAGES),
+    GlobalOption("--config", N_("configuration file"), "FILE"),
+)
+"""Every command takes these, before or after its name."""
+
+CONTINUE_IN = GlobalOption("--continue-in", N_("trace on in the cluster of this context or snapshot file where a packet leaves by a transit switch"), "CONTEXT")
+AT = GlobalOption("--at", N_("use the OVN databases of an earlier time: 20m, 14:03:22, or the number of a change"), "TIME")
+LARGE = GlobalOption("--large", N_("read a log of more than 100 MB without a question"))
+
+SCREEN_OPTIONS = (
+    *COMMON_OPTIONS,
+    CONTINUE_IN,
+    AT,
+    GlobalOption("--dashboard", N_("show only Status, for a wall screen")),
+    GlobalOption("--no-mouse", N_("disable mouse support")),
+    GlobalOption("--theme", N_("theme name; ansi uses the colours of the terminal"), "THEME", default=None),
+)
+
+_VALUE_FLAGS = frozenset(flag for option in SCREEN_OPTIONS if option.takes_value for flag in option.flags)
+
+
+def optional_options(flags: Sequence[str]) -> list[GlobalOption]:
+    """Return the options that a query names in its ``cluster_options``. ``--at`` includes ``--large``."""
+    wanted = {*flags, "--large"} if "--at" in flags else {*flags}
+    return [option for option in (CONTINUE_IN, AT, LARGE) if option.flag in wanted]
+
+
+def default_args() -> SimpleNamespace:
+    """Return what the parser of the terminal UI makes of no arguments."""
+    settings = (option.settings() for option in SCREEN_OPTIONS)
+    return SimpleNamespace(**{setting["dest"]: setting["default"] for setting in settings})
+
+
+def find_command(args: Sequence[str]) -> int | None:
+    """Return the index of the first word that is neither an option nor the value of one."""
+    is_value = False
+    for index, arg in enumerate(args):
+        if not is_value and not arg.startswith("-"):
+            return index
+        is_value = not is_value and arg in _VALUE_FLAGS
+    return None
+
+
+def peek_option(args: Sequence[str], flag: str) -> str:
+    """Return the value of an option before the arguments are parsed; "" if it is not given."""
+    for index, arg in enumerate(args):
+        if arg.startswith(flag):
+            return arg.partition("=")[2] or "".join(args[index + 1 : index + 2])
+    return ""

@@ -1,0 +1,117 @@
+"""Run one call of an MCP tool on a read-only cluster of its own."""
+
+from __future__ import annotations
+
+import tempfile
+import threading
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from msgspec.structs import replace
+
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.query import Frontend, Query, Result, check_query, to_json
+from ko_tui.backend.source import Cancel
+from ko_tui.cli.cluster import open_cluster
+from ko_tui.cli.crash import report_crash
+from ko_tui.cli.mcp.shorten import MAX_TEXT, shorten
+from ko_tui.cli.mcp.tools import DEFAULT_ANSWER, MAX_ANSWER, McpTool, find_tool
+from ko_tui.errors import KoError
+from ko_tui.render.blocks import block_lines
+from ko_tui.render.lines import plain
+from ko_tui.render.page import Page
+
+ENVELOPE = 30  # characters around the data
+MAX_MESSAGES = 5
+GRACE_SECONDS = 5.0  # for a cancelled query to end its commands in pods, before its connections are closed
+
+
+class ToolAnswer(NamedTuple):
+    """``content`` is ``{"data": {...}}``, with ``"partial": true`` if something could not be read."""
+
+    content: dict[str, Any]
+    is_error: bool
+
+
+class _Recorder(Frontend):
+    """Keeps the messages of a query, and the last result that it showed."""
+
+    def __init__(self) -> None:
+        self.messages: list[str] = []
+        self.result: object = None
+
+    def note(self, text: str) -> None:
+        self.messages += filter(None, (line.strip() for line in text.splitlines()))
+
+    def detail(self, text: str) -> None:
+        self.note(text)
+
+    def report(self, error: KoError) -> None:
+        self.note(f"{error.title}: {error.what}\n{error.next_step}")
+
+    def emit(self, item: object) -> None:
+        self.result = item
+
+    def update(self, result: Result) -> None:
+        self.result = result
+
+
+def call_tool(name: str, arguments: Mapping[str, Any], options: SessionOptions, cancel: Cancel) -> ToolAnswer:
+    """Run a tool and return its shortened answer. Raises UsageError for an unknown tool or a wrong parameter."""
+    tool = find_tool(name)
+    if options.mode == "allow-write":
+        options = replace(options, mode="read-only")
+    recorder = _Recorder()
+    with tempfile.TemporaryDirectory(prefix="ko-tui-") as folder:
+        query = tool.make_query(arguments, Path(folder))
+        status = _run(query, options, cancel, recorder)
+        data = _data(tool, query, Page(options=options), recorder)
+
+    size = min(max(int(arguments.get("most", DEFAULT_ANSWER)), 2 * MAX_TEXT), MAX_ANSWER)
+    keep = [*tool.spec.keep, "ok", "messages"] if tool.spec.keep else []
+    # Messages may name pods, so they are data too.
+    content = {"data": shorten({"messages": recorder.messages[:MAX_MESSAGES], **data}, size - ENVELOPE, keep)}
+    is_partial = bool(data) and status not in (0, 1)
+    return ToolAnswer({"partial": True, **content} if is_partial else content, is_error=not data)
+
+
+def _run(query: Query[Result], options: SessionOptions, cancel: Cancel, recorder: _Recorder) -> int:
+    """Run a query, and return its exit status. Its result or its error goes to the recorder."""
+    try:
+        check_query(query, options)
+        if query.uses_cluster(options):
+            with open_cluster(options, recorder) as cluster:
+                cancel.on_cancel(lambda: _close_later(cluster))
+                result = query.execute(cluster, cancel, recorder)
+        else:
+            result = query.execute_offline(options, cancel, recorder)
+    except KoError as error:
+        recorder.report(error)
+        return error.exit_code
+    except Exception as error:  # its text may hold anything, so only its type goes to the client
+        recorder.note(f"ko-tui failed with {type(error).__name__}.")
+        return report_crash(error)
+    if not query.streams:
+        recorder.result = result
+    return result.exit_status
+
+
+def _close_later(cluster: Cluster) -> None:
+    """End the requests of a cancelled query that do not take its ``cancel``."""
+    timer = threading.Timer(GRACE_SECONDS, cluster.source.close)
+    timer.daemon = True
+    timer.start()
+
+
+def _data(tool: McpTool, query: Query[Result], page: Page, recorder: _Recorder) -> dict[str, Any]:
+    """Return the recorded result as JSON, or as its lines; empty if there is none."""
+    if recorder.result is None:
+        return {}
+    if not tool.spec.as_text:
+        return {key: value for key, value in to_json(recorder.result).items() if key != "schema"}
+    blocks = tool.command.load_renderer()(recorder.result, query, page)
+    texts = (plain(line).rstrip() for line in block_lines(blocks, recorder.note))
+    rows = [row for text in texts for row in text.splitlines() if row]
+    return {"headline": rows[0], "lines": rows[1:]} if rows else {}

@@ -1,0 +1,35 @@
+"""``ko-tui mcp``: the read-only queries as tools for assistants, by the Model Context Protocol."""
+
+from __future__ import annotations
+
+from typing import ClassVar
+
+from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.query import Frontend, Query, Result
+from ko_tui.backend.source import Cancel
+from ko_tui.errors import UsageError
+from ko_tui.i18n import ENGLISH, set_language, tr
+
+
+class ServeMcp(Query[Result], frozen=True):
+    """Answer assistants over standard input and output, by the Model Context Protocol (MCP). Read-only: no tool
+    changes the cluster. Needs the extra mcp: pip install 'ko-tui[mcp]'"""
+
+    cluster_options: ClassVar = ("--namespace",)
+    json_help: ClassVar = None
+
+    @property
+    def streams(self) -> bool:
+        return True
+
+    def uses_cluster(self, options: SessionOptions) -> bool:
+        return False  # each call opens its own
+
+    def execute_offline(self, options: SessionOptions, cancel: Cancel, frontend: Frontend) -> Result:
+        try:
+            from ko_tui.cli.mcp.server import serve  # needs an optional package
+        except ImportError as error:
+            raise UsageError(tr("The Python package mcp is not installed."), tr("pip install 'ko-tui[mcp]'")) from error
+        set_language(ENGLISH)
+        serve(options)
+        return Result(ok=True)

@@ -1,0 +1,79 @@
+"""Shorten an answer to a number of characters, and remove what an assistant must not see."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from ko_tui.util.escaping import json_text
+
+MAX_TEXT = 300  # characters of one text, which may come from anyone who can name a pod
+PRIVATE = ("env", "envFrom", "kubectl.kubernetes.io/last-applied-configuration")  # may hold secrets
+_KEPT_EMPTY = ("rows", "changes")  # an empty list is the answer
+_REPAIR_PARTS = ("objects", "patches", "commands")  # a repair without one of them would mean something else
+
+
+def shorten(answer: Mapping[str, Any], limit: int, keep: Sequence[str] = ()) -> dict[str, Any]:
+    """Return JSON without empty parts, in at most ``limit`` characters if possible. "incomplete" names what was cut.
+
+    Keys that are not in ``keep`` go first, unless it is empty. Then the largest part is cut, until the rest fits.
+    """
+    data = _clean_object(answer)
+    cut: dict[str, str] = {}
+    full_lengths: dict[str, int] = {}
+    while data and (size := len(json_text({**data, "incomplete": cut}))) > limit:
+        if keep and (details := data.keys() - keep):
+            del data[max(details, key=lambda key: (len(json_text(data[key])), key))]
+            cut["details"] = "left out"
+        else:
+            cut |= _cut_largest(data, limit / size, full_lengths)
+    return {**data, "incomplete": cut} if cut else data
+
+
+def _cut_largest(data: dict[str, Any], share: float, full_lengths: dict[str, int]) -> dict[str, str]:
+    """Cut the largest list to a share of its length, or remove the largest part. Return entries for "incomplete"."""
+    parent, key = _find_largest(data)
+    if key in _indivisible_keys(parent):
+        return {name: "left out" for name in _REPAIR_PARTS if parent.pop(name, None)}
+    part = parent.pop(key)
+    if not isinstance(part, list) or len(part) <= 1:
+        return {key: "left out"}
+    parent[key] = part[: max(1, int(len(part) * share))]
+    return {key: f"{len(parent[key])} of {full_lengths.setdefault(key, len(part))}"}
+
+
+def _indivisible_keys(value: Mapping[str, Any]) -> Sequence[str]:
+    """Return the keys of an object that are kept or left out together, and never cut. Only a repair has them."""
+    return _REPAIR_PARTS if "other_pairs" in value else ()
+
+
+def _find_largest(parent: dict[str, Any]) -> tuple[dict[str, Any], str]:
+    """Return the innermost object with the largest part that can be cut, and the key of that part."""
+    key = max(parent, key=lambda key: len(json_text(parent[key])))
+    part = parent[key]
+    if isinstance(part, list) and len(part) == 1:
+        part = part[0]
+    if part and isinstance(part, dict) and key not in _indivisible_keys(parent):
+        return _find_largest(part)
+    return parent, key
+
+
+def _clean(value: Any) -> Any:
+    """Return JSON with short texts, and without empty or private parts. The parts of a repair stay as they are."""
+    if isinstance(value, dict):
+        return _clean_object(value)
+    if isinstance(value, list):
+        return [_clean(item) for item in value]
+    return f"{value[:MAX_TEXT]} ..." if isinstance(value, str) and len(value) > MAX_TEXT else value
+
+
+def _clean_object(value: Mapping[str, Any]) -> dict[str, Any]:
+    indivisible = _indivisible_keys(value)
+    cleaned = {}
+    for key in value:
+        if key in PRIVATE:
+            continue
+        part = value[key] if key in indivisible else _clean(value[key])
+        if key in _KEPT_EMPTY or part not in ("", [], {}):
+            cleaned[str(key)[:MAX_TEXT]] = part
+    return cleaned

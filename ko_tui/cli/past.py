@@ -1,0 +1,23 @@
+"""``--at TIME``: the cluster at an earlier time."""
+
+from __future__ import annotations
+
+import time
+
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.database_log.log import read_database_logs
+from ko_tui.backend.database_log.times import cluster_time
+from ko_tui.backend.history.past_state import cluster_at
+from ko_tui.backend.query import Frontend
+from ko_tui.i18n import tr
+from ko_tui.render.history import clock_notes, moment_text
+
+
+def open_past(cluster: Cluster, at: str, frontend: Frontend) -> Cluster:
+    """Return the cluster at an earlier time, after notes on that time and on doubtful clocks. Raises KoError."""
+    past = cluster_at(cluster, at)
+    moment = moment_text(cluster_time(past), time.time())
+    frontend.note(tr("--at {time}: OVN databases of that time, Kubernetes objects of now", time=moment))
+    for text in dict.fromkeys(text for log in read_database_logs(past) for text in clock_notes(log)):
+        frontend.note(text)
+    return past

@@ -1,0 +1,109 @@
+"""The argument parser of a query, made from its fields. The command line and the ``:`` line share it."""
+
+from __future__ import annotations
+
+import argparse
+import re
+from collections.abc import Sequence
+from typing import Any, NoReturn
+
+from ko_tui.backend.query import Query, Result
+from ko_tui.backend.query_fields import QueryField, query_fields
+from ko_tui.errors import UsageError
+from ko_tui.i18n import N_, join, tr
+from ko_tui.util.arguments import ARGUMENTS, GroupedParser
+
+# argparse passes its errors as finished English sentences. These are matched, to be translated.
+_MISSING = "the following arguments are required: "
+_UNKNOWN_OPTION = ("unrecognized", "ignored explicit")
+_TEMPLATES = (
+    N_("unrecognized arguments: {arguments}"),
+    N_("argument {name}: expected one argument"),
+    N_("argument {name}: invalid choice: {value} (choose from {choices})"),
+    N_("argument {name}: invalid int value: {value}"),
+    N_("argument {name}: invalid float value: {value}"),
+)
+
+
+class ArgumentsError(UsageError):
+    """The words do not fit the fields of the query. ``what`` can have several lines."""
+
+
+class QueryParser(GroupedParser):
+    """Parses the fields of a query. A front end adds the options that are not fields."""
+
+    def __init__(self, prog: str, query_type: type[Query[Result]], **settings: Any) -> None:
+        description = str(tr(query_type.help()))
+        super().__init__(prog, description=description, allow_abbrev=False, **settings)
+        self.query_type = query_type
+        exclusive = None
+        for field in query_fields(query_type):
+            parameter = field.parameter
+            group: argparse._ActionsContainer = self.group(ARGUMENTS if parameter.is_positional else parameter.group)
+            if parameter.exclusive:
+                group = exclusive = exclusive or group.add_mutually_exclusive_group()
+            group.add_argument(*(field.flags or [field.name]), **_settings(field))
+        if query_type.json_help is not None:
+            json_help = tr(query_type.json_help or "print JSON")
+            self.group().add_argument("--json", action="store_true", help=str(json_help))
+
+    def parse_query(self, args: Sequence[str]) -> tuple[Query[Result], argparse.Namespace]:
+        """Return the query, and all parsed options. Options may stand between arguments. Raises ArgumentsError."""
+        parsed = self.parse_intermixed_args(args)
+        values = {}
+        for field in query_fields(self.query_type):
+            value = getattr(parsed, field.name)
+            values[field.name] = tuple(value) if field.repeated else value
+        return self.query_type(**values, json=getattr(parsed, "json", False)), parsed
+
+    def error(self, message: str) -> NoReturn:
+        """Raise ArgumentsError. It has no usage text, which would push the mistake off a small screen."""
+        lines = self._describe_missing(message) if message.startswith(_MISSING) else [_translate(message)]
+        tool = self.query_type.external_tool
+        if tool and any(phrase in message for phrase in _UNKNOWN_OPTION):
+            lines.append(tr("  ko-tui is read-only, so only known options are passed to {tool}.", tool=tool))
+        raise ArgumentsError(join("\n", lines))
+
+    def _describe_missing(self, message: str) -> list[str]:
+        """Return a line with the names of the missing arguments, and one with the help of each."""
+        labels = message.removeprefix(_MISSING).split(", ")
+        missing = [field for field in query_fields(self.query_type) if field.required and field.label in labels]
+        lines = [tr("missing argument: {names}", names=", ".join(field.label for field in missing))]
+        for field in missing:
+            if field.choices:
+                lines.append(tr("  {name}: {choices}", name=field.name, choices=", ".join(field.choices)))
+            elif field.parameter.help:
+                lines.append(f"  {field.label}: {tr(field.parameter.help)}")
+        return lines
+
+
+def _settings(field: QueryField) -> dict[str, Any]:
+    """Return the keyword arguments of ``add_argument`` for a field."""
+    parameter = field.parameter
+    settings: dict[str, Any] = {"help": argparse.SUPPRESS if parameter.hidden else str(tr(parameter.help))}
+    if field.value_type is not bool:
+        settings.update(type=field.value_type, choices=field.choices or None, metavar=parameter.metavar or None)
+    return settings | (_argument_settings(field) if parameter.is_positional else _option_settings(field))
+
+
+def _argument_settings(field: QueryField) -> dict[str, Any]:
+    if field.repeated:
+        return {"nargs": "+" if field.required else "*"}
+    return {} if field.required else {"nargs": "?", "default": field.default}
+
+
+def _option_settings(field: QueryField) -> dict[str, Any]:
+    if field.value_type is bool:
+        return {"dest": field.name, "action": "store_true"}
+    if field.repeated:
+        return {"dest": field.name, "action": "append", "default": []}
+    return {"dest": field.name, "default": field.default}
+
+
+def _translate(message: str) -> str:
+    """Return a message of argparse in the current language, if it is one of the common ones."""
+    for template in _TEMPLATES:
+        pattern = re.sub(r"\\{(\w+)\\}", r"(?P<\1>.+)", re.escape(template))
+        if match := re.fullmatch(pattern, message, re.DOTALL):
+            return tr(template, **match.groupdict())
+    return message

@@ -1,0 +1,165 @@
+"""Completion of tool calls: tools, nodes, commands, options, tables, columns, bridges and daemons."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from functools import cache
+from pathlib import Path
+
+from ko_tui.backend.cluster.tool_calls import TOOLS
+from ko_tui.backend.guard.tables import APPCTL, COMMANDS, CTL
+from ko_tui.i18n import N_
+from ko_tui.render.highlight import Language
+from ko_tui.util.data_files import load_toml
+from ko_tui.util.regex import regex
+
+WATCH = "watch"
+BRIDGE = "br-int"  # OVN's own, on every node
+_DEFAULT_DAEMON = "ovs-vswitchd"
+_DAEMONS = (_DEFAULT_DAEMON, "ovsdb-server", "ovn-controller")
+_COMMON_TABLES = {
+    "nbctl": ("ACL", "Load_Balancer", "Logical_Router", "Logical_Switch", "Logical_Switch_Port", "NAT", "Port_Group"),
+    "sbctl": ("Chassis", "Datapath_Binding", "Logical_Flow", "MAC_Binding", "Multicast_Group", "Port_Binding"),
+    "vsctl": ("Bridge", "Interface", "Open_vSwitch", "Port"),
+}
+_TAKES_BRIDGE = frozenset({"list-ports", "list-ifaces", "port-to-br", "get-controller", "get-fail-mode"})
+_TAKES_DATAPATH = regex(r"^(ls|lr|lsp|lrp|acl|qos|lflow)-|dump-flows$|count-flows$|show$")
+
+CompletionNames = Mapping[str, Sequence[str]]
+"""The names under "node", "datapath" and "bridge NODE" that have been read so far."""
+Suggestion = tuple[str, str]
+"""A completed text, and a word for its kind."""
+
+
+def complete_tool_call(text: str, names: CompletionNames) -> list[Suggestion]:
+    """Return the completions of a console line."""
+    before, _, last = text.rpartition(" ")
+    words = before.split()
+    prefix = [words.pop(0)] if words[:1] == [WATCH] else []
+    if columns := _columns_options(words, last):
+        # The tools take options before the command (ovn-nbctl(8)).
+        position = 2 if _needs_node(words[0]) else 1
+        return [(" ".join([*prefix, *words[:position], option, *words[position:]]), "column") for option in columns]
+    candidates = _next_words(words, names)
+    if not before:
+        candidates.append((WATCH, N_("repeat a command and mark changes")))
+    return [(" ".join([*prefix, *words, word]), kind) for word, kind in candidates if _completes(word, last)]
+
+
+def typed_node(text: str) -> str:
+    """Return the node in a line, once a space follows it; "" for a tool that needs none."""
+    words = text.split(" ")[:-1]
+    if words[:1] == [WATCH]:
+        words = words[1:]
+    return words[1] if len(words) > 1 and _needs_node(words[0]) else ""
+
+
+def output_language(words: Sequence[str]) -> Language:
+    """Return the language in which the output of a call is highlighted."""
+    text = " ".join(words)
+    if "lflow-list" in text or (words[1:2] == ["dump-flows"] and words[0] == "sbctl"):
+        return "flow"
+    if "dump-flows" in text or "ofproto/trace" in text or "dump-conntrack" in text:
+        return "openflow"
+    return "plain"
+
+
+def _needs_node(tool: str) -> bool:
+    return tool in TOOLS and TOOLS[tool].place == "node"
+
+
+def _completes(word: str, typed: str) -> bool:
+    return word.lower().startswith(typed.lower()) and word != typed
+
+
+def _of_kind(kind: str, words: Iterable[str]) -> list[Suggestion]:
+    return [(word, kind) for word in words]
+
+
+def _next_words(words: Sequence[str], names: CompletionNames) -> list[Suggestion]:
+    """Return every word that can follow."""
+    if not words:
+        return [(name, tool.program) for name, tool in TOOLS.items()]
+    tool, *args = words
+    if tool not in TOOLS:
+        return []
+    if not _needs_node(tool):
+        return _database_words(tool, _operands(args), names, bridges=())
+    if not args:
+        return _of_kind("node", names.get("node", ()))
+    node, *args = args
+    bridges = names.get(f"bridge {node}", (BRIDGE,))
+    if tool == "vsctl":
+        return _database_words(tool, _operands(args), names, bridges)
+    if tool == "appctl":
+        return _appctl_words(args, bridges)
+    operands = _operands(args)
+    if not operands:
+        return _of_kind("command", sorted(COMMANDS[TOOLS[tool].program]))
+    return _of_kind("bridge", bridges) if tool == "ofctl" and len(operands) == 1 else []
+
+
+def _operands(args: Sequence[str]) -> list[str]:
+    """Return the command and its arguments, without options."""
+    return [arg for arg in args if not arg.startswith("-")]
+
+
+def _appctl_words(args: Sequence[str], bridges: Sequence[str]) -> list[Suggestion]:
+    daemon = _DEFAULT_DAEMON
+    if "-t" in args:
+        position = args.index("-t")
+        if position + 1 == len(args):
+            return _of_kind("daemon", _DAEMONS)
+        daemon = args[position + 1]
+        args = [*args[:position], *args[position + 2 :]]
+    operands = _operands(args)
+    if not operands:
+        return [("-t", N_("another daemon")), *_of_kind("command", sorted(APPCTL.get(daemon, ())))]
+    return _of_kind("bridge", bridges) if len(operands) == 1 and daemon == _DEFAULT_DAEMON else []
+
+
+def _database_words(
+    tool: str, operands: Sequence[str], names: CompletionNames, bridges: Sequence[str]
+) -> list[Suggestion]:
+    """Return the next words for a tool that works on a database, such as nbctl or vsctl."""
+    if not operands:
+        commands = _of_kind("command", sorted(CTL[TOOLS[tool].program]))
+        return [*commands, ("--columns=", N_("only these columns; before list or find"))]
+    command, *args = operands
+    if command in ("list", "find", "get"):
+        return _table_words(tool, command, args)
+    if args:
+        return []
+    if tool == "vsctl":
+        return _of_kind("bridge", bridges) if command in _TAKES_BRIDGE else []
+    return _of_kind(N_("switch or router"), names.get("datapath", ())) if _TAKES_DATAPATH.search(command) else []
+
+
+def _table_words(tool: str, command: str, args: Sequence[str]) -> list[Suggestion]:
+    """Complete ``list TABLE``, ``find TABLE COLUMN=`` and ``get TABLE RECORD COLUMN``."""
+    tables = _tables(tool)
+    if not args:
+        common = [name for name in _COMMON_TABLES.get(tool, ()) if name in tables]
+        return _of_kind("table", dict.fromkeys([*common, *tables]))
+    columns = tables.get(args[0], ())
+    if command == "find":
+        return [(f"{column}=", "column") for column in columns]
+    return _of_kind("column", columns) if command == "get" and len(args) > 1 else []
+
+
+def _columns_options(words: Sequence[str], last: str) -> list[str]:
+    """Complete ``--columns=name,po`` with the columns of the table on the line, else with those of any table."""
+    if not words or not last.startswith("--columns="):
+        return []
+    typed = last.removeprefix("--columns=").rpartition(",")[2]
+    tables = _tables(words[0])
+    named = [name for name in words if name in tables]
+    columns = {column for name in named or tables for column in tables[name]}
+    return [last.removesuffix(typed) + column for column in sorted(columns) if _completes(column, typed)]
+
+
+@cache
+def _tables(tool: str) -> dict[str, list[str]]:
+    """Return the columns of each table in the database of a tool."""
+    tables = load_toml(Path(__file__).with_name("database_tables.toml")).get(tool, {})
+    return {table: columns.split() for table, columns in tables.items()}

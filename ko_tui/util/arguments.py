@@ -1,0 +1,32 @@
+"""An argument parser whose headings are translated."""
+
+from __future__ import annotations
+
+import argparse
+from typing import Any
+
+from ko_tui.i18n import N_, tr
+
+ARGUMENTS = N_("positional arguments")
+OPTIONS = N_("options")
+
+
+class GroupedParser(argparse.ArgumentParser):
+    """Add arguments through :meth:`group`, because argparse would translate its own two headings by the locale."""
+
+    def __init__(self, prog: str, **settings: Any) -> None:
+        super().__init__(prog, add_help=False, **settings)
+        self._groups_by_title: dict[str, argparse._ArgumentGroup] = {}
+        self.group(ARGUMENTS)
+        self.group().add_argument("-h", "--help", action="help", help=str(tr("show this help message and exit")))
+
+    def group(self, title: str = "") -> argparse._ArgumentGroup:
+        """Return the group under an English heading; for "" that of the general options."""
+        title = title or OPTIONS
+        if title not in self._groups_by_title:
+            self._groups_by_title[title] = self.add_argument_group(str(tr(title)))
+        return self._groups_by_title[title]
+
+    def print_help(self, file: Any = None) -> None:
+        """Print the help. Unlike argparse, raise if it cannot be written."""
+        print(self.format_help(), end="", file=file, flush=True)
