@@ -23,7 +23,8 @@ OPTIONS = {"--json": "", "--busy": "also objects that ko-tui on another machine 
 
 
 def run(args: argparse.Namespace) -> int:
-    from ko_tui.backend.operations.temporary_objects import find_leftovers, remove, settings_text
+    from ko_tui.backend.operations.temporary.journal import describe_settings
+    from ko_tui.backend.operations.temporary.leftovers import find_leftovers, remove_leftovers
 
     with opened(args) as session:
         unread: list[str] = []
@@ -46,9 +47,9 @@ def run(args: argparse.Namespace) -> int:
             return 1
         things = [str(thing) for leftover in chosen for thing in leftover.things]
         effect = [f"Delete {', '.join(things)}."] if things else []
-        effect += [f"Restore {settings_text(each.settings)}." for each in chosen if each.settings]
+        effect += [f"Restore {describe_settings(each.settings)}." for each in chosen if each.settings]
         confirm("\n  ".join(effect), target=TARGET, given=args.yes)
-        left = remove(session, chosen, on_text=note)
+        left = remove_leftovers(session, chosen, on_text=note)
     for problem in left:
         note(tr("left in the cluster: {problem}", problem=problem))
     if not left:
@@ -73,10 +74,10 @@ def tell(word: str) -> None:
 
 
 def _tell_restores() -> None:
-    from ko_tui.backend.operations.restore import next_steps
-    from ko_tui.backend.operations.restore_journal import stopped
+    from ko_tui.backend.operations.restore.journal import unfinished_restores
+    from ko_tui.backend.operations.restore.progress import next_steps
 
-    for journal in stopped():
+    for journal in unfinished_restores():
         begun = journal.events[0].time
         steps = next_steps(journal)
         note(
@@ -91,10 +92,10 @@ def _tell_restores() -> None:
 
 
 def _tell_created() -> None:
-    from ko_tui.backend.operations.temporary_objects import read_all, settings_text
+    from ko_tui.backend.operations.temporary.journal import describe_settings, read_journals
 
-    for journal in read_all()[0]:
-        names = ", ".join(thing.name for thing in journal.things) or settings_text(journal.settings)
+    for journal in read_journals()[0]:
+        names = ", ".join(thing.name for thing in journal.things) or describe_settings(journal.settings)
         note(
             f"{journal.operation} of {journal.started} was killed before it removed what it had made in "
             f"{journal.context}, namespace {journal.namespace}: {names}.\n"
@@ -106,7 +107,7 @@ def offer(session: Session) -> None:
     """Say what this cluster still holds of killed runs; with --allow-write and a terminal, offer to remove it."""
     if not session.live:
         return
-    from ko_tui.backend.operations.temporary_objects import find_leftovers, remove
+    from ko_tui.backend.operations.temporary.leftovers import find_leftovers, remove_leftovers
     from ko_tui.errors import KoError
 
     try:
@@ -124,5 +125,5 @@ def offer(session: Session) -> None:
     else:
         print(f"Type {WORD} to remove it first, or Enter to leave it: ", end="", file=sys.stderr, flush=True)
         if sys.stdin.readline().strip() == WORD:
-            for problem in remove(session, found, on_text=note):
+            for problem in remove_leftovers(session, found, on_text=note):
                 note(tr("left in the cluster: {problem}", problem=problem))

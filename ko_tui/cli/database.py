@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     import argparse
 
     from ko_tui.backend.finding import Finding
-    from ko_tui.backend.operations.members import Member
+    from ko_tui.backend.operations.members import RaftMember
     from ko_tui.backend.session import Session
 
 
@@ -79,11 +79,11 @@ def run(args: argparse.Namespace) -> int:
 
 
 def _status(session: Session, database: Database, args: argparse.Namespace) -> int:
-    from ko_tui.backend.operations.members import ask_members
+    from ko_tui.backend.operations.members import probe_members
 
     wanted: tuple[Database, ...] = ("nb", "sb") if args.action == "dbstatus" else (database,)
     with ThreadPoolExecutor(len(wanted)) as pool:  # a silent pod holds up both questions only once
-        answers = dict(zip(wanted, pool.map(lambda name: ask_members(session, name), wanted), strict=True))
+        answers = dict(zip(wanted, pool.map(lambda name: probe_members(session, name), wanted), strict=True))
     findings = _raft_findings(session, answers)
     if args.raw or args.json:
         for finding in findings:
@@ -105,14 +105,14 @@ def _status(session: Session, database: Database, args: argparse.Namespace) -> i
     return exit_status([_is_well(member) for member in everyone] or [None])
 
 
-def _is_well(member: Member) -> bool | None:
+def _is_well(member: RaftMember) -> bool | None:
     """Return None when it, or its storage, did not respond."""
     if member.unreached or (member.well and not member.storage):
         return None
     return member.well and member.storage == "ok"
 
 
-def _raft_findings(session: Session, members: dict[Database, list[Member]]) -> list[Finding]:
+def _raft_findings(session: Session, members: dict[Database, list[RaftMember]]) -> list[Finding]:
     """Return what is wrong with these databases as ``ko-tui status`` finds it, such as a lost quorum."""
     from ko_tui.backend.cluster.pods import CENTRAL
     from ko_tui.backend.status.findings_databases import raft
@@ -149,13 +149,13 @@ def _backup(session: Session, database: Database, args: argparse.Namespace) -> i
 
 
 def _kick(session: Session, database: Database, args: argparse.Namespace) -> int:
-    from ko_tui.backend.operations.members import kick, outcome, plan_kick
+    from ko_tui.backend.operations.kick import describe_kick, kick, plan_kick
 
     plan = plan_kick(session, database, args.argument)
     given = plan.nick if args.yes in (args.argument, plan.server_id) else args.yes
     confirm(plan.effect, target=plan.nick, given=given)
     members = kick(session, plan)
-    print(outcome(plan, members))
+    print(describe_kick(plan, members))
     print_lines(member_lines(database, members, layout_width()))
     return 0
 
@@ -175,7 +175,7 @@ def check_words(args: argparse.Namespace) -> None:
 
 
 def restore(session: Session, args: argparse.Namespace) -> int:
-    from ko_tui.backend.operations.restore_plan import carry_out, plan_restore, resume_plan
+    from ko_tui.backend.operations.restore.plan import plan_restore, resume_plan, run_restore
     from ko_tui.backend.source import Cancel
 
     if args.status:
@@ -185,14 +185,14 @@ def restore(session: Session, args: argparse.Namespace) -> int:
     else:
         plan = plan_restore(session, Path(args.argument) if args.argument else None)
     confirm(plan.effect, target=plan.target, given=args.yes)
-    print(visible(carry_out(session, plan, on_text=note, cancel=Cancel(), seconds=args.seconds)))
+    print(visible(run_restore(session, plan, on_text=note, cancel=Cancel(), seconds=args.seconds)))
     return 0
 
 
 def _print_restore_status(session: Session) -> int:
-    from ko_tui.backend.operations.restore import next_steps
-    from ko_tui.backend.operations.restore_journal import journal_path, load
-    from ko_tui.backend.operations.restore_plan import result_text
+    from ko_tui.backend.operations.restore.journal import journal_path, load
+    from ko_tui.backend.operations.restore.plan import result_text
+    from ko_tui.backend.operations.restore.progress import next_steps
 
     journal = load(journal_path(session.info))
     if journal is None:

@@ -115,7 +115,7 @@ def show(drops: Drops, args: argparse.Namespace) -> None:
 def run_packets(args: argparse.Namespace) -> int:
     """List dropped packets as they come, until Ctrl-C or for the time of --for."""
     from ko_tui.backend.drops.sampling import MAX_SECONDS, watch_packets
-    from ko_tui.backend.operations.temporary_objects import plan_sampling
+    from ko_tui.backend.operations.temporary.drop_sampling import plan_sampling
     from ko_tui.render.drops import PacketLines
 
     if args.once:

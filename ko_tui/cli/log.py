@@ -22,7 +22,7 @@ OPTIONS = {
 
 
 def run(args: argparse.Namespace) -> int:
-    from ko_tui.backend.operations.logs import collect, group_by_reason
+    from ko_tui.backend.operations.log_archive import collect_logs, group_by_reason
     from ko_tui.ovn.explain.logs import explain_archive
     from ko_tui.render.flow import archive_lines
     from ko_tui.render.lines import plain
@@ -32,7 +32,7 @@ def run(args: argparse.Namespace) -> int:
     path = output_path(args.output, f"kubectl-ko-log-{time.strftime('%Y%m%d-%H%M%S')}.tar.gz")
     check_free(path, force=args.force)
     with opened(args) as session, cancelled_by_signals("stopping") as cancel:
-        done = collect(session, args.what, path, on_text=note, cancel=cancel)
+        done = collect_logs(session, args.what, path, on_text=note, cancel=cancel)
     for problem in group_by_reason(done.failed):
         note(tr("not collected: {problem}", problem=problem))
     if not done.files:

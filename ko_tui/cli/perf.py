@@ -5,7 +5,9 @@ from __future__ import annotations
 import argparse
 from typing import cast
 
-from ko_tui.backend.operations.perf import PARTS, SECONDS, SIZES, Part, cells
+from ko_tui.backend.operations.perf.model import PARTS, PerfPart
+from ko_tui.backend.operations.perf.plan import SECONDS, SIZES
+from ko_tui.backend.operations.perf.units import row_cells
 from ko_tui.cli.cleanup import offer
 from ko_tui.cli.messages import confirm, note, note_left
 from ko_tui.cli.options import CONFIRMED, opened, refuse_read_only
@@ -31,14 +33,15 @@ OPTIONS = {
 
 
 def run(args: argparse.Namespace) -> int:
-    from ko_tui.backend.operations.perf import plan_perf, run_perf
-    from ko_tui.backend.operations.temporary_objects import need_write
+    from ko_tui.backend.operations.perf.plan import plan_perf
+    from ko_tui.backend.operations.perf.run import run_perf
+    from ko_tui.backend.operations.temporary.run import require_write_access
 
     refuse_read_only(args, tr("perf creates pods"), CONFIRMED)
     parts = parts_of(args.parts)
     sizes = sizes_of(args.sizes)
     with opened(args) as session:
-        need_write(session, "perf makes pods in the cluster")
+        require_write_access(session, "perf makes pods in the cluster")
         offer(session)
         plan = plan_perf(
             session,
@@ -57,7 +60,7 @@ def run(args: argparse.Namespace) -> int:
                 plan,
                 on_text=note,
                 on_row=lambda part, row: note(
-                    "  ".join(map("{0[0]} {0[1]}".format, cells(part, row).items()))
+                    "  ".join(map("{0[0]} {0[1]}".format, row_cells(part, row).items()))
                 ),
                 cancel=cancel,
             )
@@ -66,7 +69,7 @@ def run(args: argparse.Namespace) -> int:
     return 0 if result.complete else 3
 
 
-def parts_of(text: str) -> tuple[Part, ...]:
+def parts_of(text: str) -> tuple[PerfPart, ...]:
     """Raises UsageError for a word that is no part."""
     if not text:
         return tuple(PARTS)
@@ -77,7 +80,7 @@ def parts_of(text: str) -> tuple[Part, ...]:
                 tr("Unknown measurement: {word!r}.", word=word),
                 tr("Choose from {parts}, or none.", parts=", ".join(PARTS)),
             )
-    return cast(tuple[Part, ...], tuple(dict.fromkeys(words)))
+    return cast(tuple[PerfPart, ...], tuple(dict.fromkeys(words)))
 
 
 def sizes_of(text: str) -> tuple[int, ...]:

@@ -16,11 +16,11 @@ OPTIONS = {"--seconds SECONDS=300.0": "time limit of each component"}
 
 
 def run(args: argparse.Namespace) -> int:
-    from ko_tui.backend.operations.rollout import plan_text, reload
+    from ko_tui.backend.operations.restart import describe_reload, reload
 
     refuse_read_only(args, tr("reload restarts pods"))
     refuse_saved(args, "reload")
-    confirm(plan_text(), target=TARGET, given=args.yes)
+    confirm(describe_reload(), target=TARGET, given=args.yes)
     with (
         opened(args) as session,
         cancelled_by_signals("stopping; what was begun goes on in the cluster") as cancel,

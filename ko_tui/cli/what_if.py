@@ -100,12 +100,12 @@ def run(args: argparse.Namespace) -> int:
 
 def copy_for(session: Session, args: argparse.Namespace) -> OvnCopy:
     """Return where changes are tried: on this machine, or with ``--pod`` in a pod, after a question."""
-    from ko_tui.backend.operations.temporary_objects import need_write
+    from ko_tui.backend.operations.temporary.run import require_write_access
     from ko_tui.backend.what_if.ovn_copy import OvnCopy, PodCopy, ovn_image
 
     if not args.pod:
         return OvnCopy(session)
-    need_write(session, N_("--pod makes a pod in the cluster"))
+    require_write_access(session, N_("--pod makes a pod in the cluster"))
     offer(session)
     image = ovn_image(session)
     confirm(

@@ -27,8 +27,8 @@ from ko_tui.util.escaping import visible
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.pods import Database
     from ko_tui.backend.finding import Finding
-    from ko_tui.backend.operations.members import Member
-    from ko_tui.backend.operations.perf import PerfResult
+    from ko_tui.backend.operations.members import RaftMember
+    from ko_tui.backend.operations.perf.model import PerfResult
     from ko_tui.backend.reach.reachability import Reach
 
 MANY = 5  # places that may have the same result in a line each
@@ -82,7 +82,7 @@ def report_lines(
 
 def result_lines(result: PerfResult) -> list[Line]:
     """Each section with its problems, then how long lost leaders were felt."""
-    from ko_tui.backend.operations.perf import cells
+    from ko_tui.backend.operations.perf.units import row_cells
 
     lines: list[Line] = []
     for section in result.sections:
@@ -90,7 +90,7 @@ def result_lines(result: PerfResult) -> list[Line]:
         target = section.target
         title = tr("{heading}: {source} to {target}", heading=section.title, source=source, target=target)
         lines.append([(visible(title), "strong")])
-        rows = [cells(section, row) for row in section.rows]
+        rows = [row_cells(section, row) for row in section.rows]
         if rows:
             lines += table_lines([*map(tr, rows[0])], [[*row.values()] for row in rows], right=True)
         for row in section.rows:
@@ -107,12 +107,12 @@ ROOMY = 120  # columns from which on names are not cut
 MEMBER_HEADINGS = ("node", "pod", "id", "role", "term", "leader", "log", "behind", "storage", "state")
 
 
-def member_lines(database: Database, members: Sequence[Member], width: int) -> list[Line]:
+def member_lines(database: Database, members: Sequence[RaftMember], width: int) -> list[Line]:
     """A table of the members for ``width`` columns, then what is wrong with which of them."""
     from ko_tui.backend.cluster.pods import SCHEMA
-    from ko_tui.backend.operations.members import missing_servers, silent_members
+    from ko_tui.backend.operations.members import describe_unreached, missing_servers
 
-    silent = tr(silent_members(members))
+    silent = tr(describe_unreached(members))
     problems: defaultdict[str, list[str]] = defaultdict(list)
     for member in members:
         if not member.well:
@@ -130,7 +130,7 @@ def member_lines(database: Database, members: Sequence[Member], width: int) -> l
     return [title, *table, *text_lines(*notes, tone="warn", indent="  ")]
 
 
-def _member_cells(member: Member, roomy: bool) -> tuple[str, ...]:
+def _member_cells(member: RaftMember, roomy: bool) -> tuple[str, ...]:
     from ko_tui.backend.operations.members import REMOVED
 
     status = member.status

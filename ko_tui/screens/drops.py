@@ -33,7 +33,7 @@ from ko_tui.widgets.side_pane import SidePane
 if TYPE_CHECKING:
     from ko_tui.backend.drops.counters import Drop, DropDetails, Drops
     from ko_tui.backend.drops.sampling import DroppedPacket, Watched
-    from ko_tui.backend.operations.temporary_objects import SamplingPlan
+    from ko_tui.backend.operations.temporary.drop_sampling import SamplingPlan
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
     from ko_tui.ovn.explain.model import ObjectRef
@@ -251,9 +251,9 @@ class DropsScreen(RuleScreen["Drop"]):
         node = self.node_here()
 
         def question(session: Session, _cancel: Cancel) -> SamplingPlan:
-            from ko_tui.backend.operations.temporary_objects import MOST_NODES, plan_sampling
+            from ko_tui.backend.operations.temporary.drop_sampling import MAX_NODES, plan_sampling
 
-            return plan_sampling(session, [node] if known > MOST_NODES and node else ())
+            return plan_sampling(session, [node] if known > MAX_NODES and node else ())
 
         def arrived(plan: SamplingPlan) -> None:
             lines: list[Line] = [[(tr(line), "warn")] for line in plan.effect.split("\n")]

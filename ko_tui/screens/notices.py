@@ -58,14 +58,14 @@ def tell(app: App[int]) -> None:
     Queries no cluster, and imports nothing when there is no journal."""
     if not any_journal():
         return
-    from ko_tui.backend.operations.restore_journal import stopped
-    from ko_tui.backend.operations.temporary_objects import read_all
+    from ko_tui.backend.operations.restore.journal import unfinished_restores
+    from ko_tui.backend.operations.temporary.journal import read_journals
     from ko_tui.util.escaping import visible
 
     def notify(title: str, words: str, severity: Literal["warning", "error"]) -> None:
         app.notify(visible(tr(words)), title=tr(title), severity=severity, timeout=SECONDS, markup=False)
 
-    for restore in stopped():
+    for restore in unfinished_restores():
         words = tr(
             "The restore of {context}, started {time}, was interrupted at {following!r}. To resume or "
             "undo it: operations restore nb and restore undo (need --allow-write). Details: Status.",
@@ -74,7 +74,7 @@ def tell(app: App[int]) -> None:
             following=restore.following,
         )
         notify(tr("Interrupted restore"), words, "error")
-    for journal in read_all()[0]:
+    for journal in read_journals()[0]:
         words = tr(
             "{operation} (started {started}) was killed and left {count} objects in {context}, "
             "namespace {namespace}. To remove them: operation cleanup (needs --allow-write).",

@@ -14,7 +14,7 @@ from ko_tui.i18n import N_, join, tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.finding import Finding, Report
-    from ko_tui.backend.operations.perf import PerfRow, PerfSection
+    from ko_tui.backend.operations.perf.model import PerfRow, PerfSection
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
     from ko_tui.backend.status.diagnose import Scope
@@ -72,12 +72,12 @@ def _env_check(run: Run, *, tuning: bool = False) -> Report | str:
 
 
 def _logs(run: Run) -> Report | str:
-    from ko_tui.backend.operations.logs import collect
+    from ko_tui.backend.operations.log_archive import collect_logs
     from ko_tui.util.files import check_free
 
     path = Path(run.argument).expanduser()
     check_free(path, advice=N_("Choose another name."))
-    archive = collect(run.session, "all", path, on_text=run.words, cancel=run.cancel)
+    archive = collect_logs(run.session, "all", path, on_text=run.words, cancel=run.cancel)
     failed = "".join(f"Missing: {words}\n" for words in archive.failed)
     # The result comes last, where the eye is.
     return f"{failed}{archive.files} files, {archive.size / 1e6:.1f} MB, in {archive.path.absolute()}"
@@ -107,24 +107,25 @@ def _backup(database: Literal["nb", "sb"], run: Run) -> Report | str:
 
 
 def _reload(_session: Session, _argument: str) -> Proposal:
-    from ko_tui.backend.operations.rollout import plan_text, reload
+    from ko_tui.backend.operations.restart import describe_reload, reload
 
     def change(run: Run) -> Report | str:
         steps = reload(run.session, on_text=run.words, cancel=run.cancel)
         return "\n".join(f"{step.state:<12} {step.component} {step.detail}".rstrip() for step in steps)
 
-    return Proposal(plan_text(), "kube-ovn", change)
+    return Proposal(describe_reload(), "kube-ovn", change)
 
 
 def _kick(database: Literal["nb", "sb"], session: Session, argument: str) -> Proposal:
-    from ko_tui.backend.operations.members import REMOVED, kick, outcome, plan_kick
+    from ko_tui.backend.operations.kick import describe_kick, kick, plan_kick
+    from ko_tui.backend.operations.members import REMOVED
 
     plan = plan_kick(session, database, argument)
 
     def change(run: Run) -> Report | str:
         run.words(tr("Removing server {nick} ({address})...", nick=plan.nick, address=plan.address))
         members = kick(run.session, plan)
-        lines = [outcome(plan, members)]
+        lines = [describe_kick(plan, members)]
         for m in members:
             lines.append(f"{m.pod}: {m.problem or m.status.role or m.status.kind}")
             if m.problem == REMOVED:
@@ -136,16 +137,16 @@ def _kick(database: Literal["nb", "sb"], session: Session, argument: str) -> Pro
 
 def _restore(session: Session, argument: str, *, undo: bool = False) -> Proposal:
     """Propose a new restore; or, when one is under way, the rest of it, or to undo it."""
-    from ko_tui.backend.operations.restore_plan import carry_out, plan_restore, resume_plan, under_way
+    from ko_tui.backend.operations.restore.plan import is_in_progress, plan_restore, resume_plan, run_restore
 
-    if undo or under_way(session):
+    if undo or is_in_progress(session):
         plan = resume_plan(session, undo=undo)
     else:
         plan = plan_restore(session, Path(argument).expanduser() if argument else None)
     return Proposal(
         plan.effect,
         plan.target,
-        lambda run: carry_out(run.session, plan, on_text=run.words, cancel=run.cancel),
+        lambda run: run_restore(run.session, plan, on_text=run.words, cancel=run.cancel),
     )
 
 
@@ -158,7 +159,10 @@ def _left(names: Iterable[str]) -> list[str]:
 
 def _perf(session: Session, argument: str, *, kill_leaders: bool = False) -> Proposal:
     """Propose a measurement; ``argument`` is an image or "". With ``kill_leaders`` only the recovery is timed."""
-    from ko_tui.backend.operations.perf import PARTS, cells, plan_perf, run_perf
+    from ko_tui.backend.operations.perf.model import PARTS
+    from ko_tui.backend.operations.perf.plan import plan_perf
+    from ko_tui.backend.operations.perf.run import run_perf
+    from ko_tui.backend.operations.perf.units import row_cells
     from ko_tui.render.lines import plain
     from ko_tui.render.report import result_lines
 
@@ -167,7 +171,7 @@ def _perf(session: Session, argument: str, *, kill_leaders: bool = False) -> Pro
 
     def change(run: Run) -> Report | str:
         def row(section: PerfSection, measured: PerfRow) -> None:
-            run.words(tr("  {value}", value=", ".join(cells(section, measured))))
+            run.words(tr("  {value}", value=", ".join(row_cells(section, measured))))
 
         result = run_perf(run.session, plan, on_text=run.words, on_row=row, cancel=run.cancel)
         return join("\n", [*map(plain, result_lines(result)), *_left(result.left)])
@@ -191,7 +195,8 @@ def _probe(session: Session, argument: str, *, scope: Scope = "all") -> Proposal
 
 def _cleanup(session: Session, _argument: str) -> Proposal:
     """Propose to delete temporary objects. Raises UsageError when there are none."""
-    from ko_tui.backend.operations.temporary_objects import find_leftovers, remove, settings_text
+    from ko_tui.backend.operations.temporary.journal import describe_settings
+    from ko_tui.backend.operations.temporary.leftovers import find_leftovers, remove_leftovers
 
     leftovers = find_leftovers(session)
     idle = [leftover for leftover in leftovers if not leftover.busy]
@@ -206,14 +211,14 @@ def _cleanup(session: Session, _argument: str) -> Proposal:
     objects = [str(thing) for leftover in idle for thing in leftover.things]
 
     def change(run: Run) -> Report | str:
-        left = remove(run.session, idle, on_text=run.words)
+        left = remove_leftovers(run.session, idle, on_text=run.words)
         if not left and not objects:
             return tr("The settings are restored.")
         return join("\n", _left(left)) or tr("{count} objects removed.", count=len(objects))
 
     effects = [tr("Deletes {names}.", names=", ".join(objects))] if objects else []
     effects += [
-        tr("Restores {names}.", names=settings_text(leftover.settings))
+        tr("Restores {names}.", names=describe_settings(leftover.settings))
         for leftover in idle
         if leftover.settings
     ]

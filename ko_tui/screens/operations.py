@@ -154,7 +154,7 @@ class OperationsScreen(TableScreen["Operation"]):
 
     def _ask_members(self, database: Literal["nb", "sb"]) -> None:
         """Offer the members of the database, listed again each time: the dead one matters."""
-        from ko_tui.backend.operations.members import servers
+        from ko_tui.backend.operations.members import describe_servers
 
         self._members = []
 
@@ -162,7 +162,7 @@ class OperationsScreen(TableScreen["Operation"]):
             self._members = members
             self.query_one(PromptLine).offer_again()
 
-        self.ask("members", lambda session, _cancel: servers(session, database), arrived)
+        self.ask("members", lambda session, _cancel: describe_servers(session, database), arrived)
 
     def _complete(self, operation: Operation, text: str) -> list[tuple[str, str]]:
         if operation.needs == "member" and self._members:

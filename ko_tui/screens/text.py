@@ -22,7 +22,7 @@ from ko_tui.widgets.side_pane import SidePane
 
 if TYPE_CHECKING:
     from ko_tui.backend.follow.model import Followed
-    from ko_tui.backend.operations.logs import LogLine
+    from ko_tui.backend.operations.daemon_logs import LogLine
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel, PodRef
     from ko_tui.backend.trace.model import TraceResult
@@ -202,13 +202,13 @@ class NodeLogsScreen(TextScreen):
         return FOLLOW_S
 
     def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> dict[str, list[LogLine]]:
-        from ko_tui.backend.operations.logs import daemon_pods, read_daemon_logs
+        from ko_tui.backend.operations.daemon_logs import daemon_pods, read_daemon_logs
 
         self._pods = daemon_pods(session, self.node)
         return read_daemon_logs(session, self.node)
 
     def arrived(self, answer: dict[str, list[LogLine]]) -> None:
-        from ko_tui.backend.operations.logs import new_lines
+        from ko_tui.backend.operations.daemon_logs import new_lines
 
         view = self.view
         shown = self._shown

@@ -16,17 +16,18 @@ from typing import Any
 import pytest
 
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.operations.perf import PerfResult, perf_pod, perf_service, plan_perf, run_perf
-from ko_tui.backend.operations.temporary_objects import (
-    MANAGED,
-    NAME,
+from ko_tui.backend.operations.perf.model import PerfResult
+from ko_tui.backend.operations.perf.plan import plan_perf
+from ko_tui.backend.operations.perf.run import perf_pod, perf_service, run_perf
+from ko_tui.backend.operations.temporary.journal import read_journals
+from ko_tui.backend.operations.temporary.leftovers import find_leftovers, remove_leftovers
+from ko_tui.backend.operations.temporary.manifests import (
+    MANAGED_BY_LABEL,
+    MANAGER,
     RUN_LABEL,
-    UNTIL_NOTE,
-    TemporaryObjects,
-    find_leftovers,
-    read_all,
-    remove,
+    UNTIL_ANNOTATION,
 )
+from ko_tui.backend.operations.temporary.run import TemporaryObjects
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.source import PODS, SERVICES, ApiUnavailable, Cancel
 from ko_tui.cli import main
@@ -35,7 +36,7 @@ from tests.lab.handle import ApiOnlyLab
 from tests.lab.places import until
 from tests.lab.topology import NAMESPACE, WORKER
 
-OURS = f"{MANAGED}={NAME}"
+OURS = f"{MANAGED_BY_LABEL}={MANAGER}"
 UNREAD = 3  # the status of a cleanup, since this API has no OVN whose settings could be read
 
 
@@ -60,7 +61,7 @@ def ours(lab: ApiOnlyLab) -> list[str]:
     found = []
     for kind in ("Pod", "Service", "DaemonSet"):
         entries = lab.server.store.all(lab.server.catalogue.of(kind), NAMESPACE)[0]
-        found += [e.name for e in entries if e.labels.get(MANAGED) == NAME]
+        found += [e.name for e in entries if e.labels.get(MANAGED_BY_LABEL) == MANAGER]
     return sorted(found)
 
 
@@ -78,7 +79,7 @@ def test_it_is_noted_before_it_is_made_and_gone_at_the_end(
         if text.startswith("creating"):
             (path,) = state.glob("*.json")
             noted = [thing["name"] for thing in json.loads(path.read_bytes())["things"]]
-            seen.append((text.split("/")[-1], noted, read_all()[1]))
+            seen.append((text.split("/")[-1], noted, read_journals()[1]))
             assert text.split("/")[-1] not in ours(own_api)
 
     with TemporaryObjects(session, "perf", on_text=heard) as made:
@@ -89,7 +90,7 @@ def test_it_is_noted_before_it_is_made_and_gone_at_the_end(
         assert all(alive == {made.run} for *_, alive in seen), "a run under way is no leftover"
         assert find_leftovers(session) == []
         pod = session.source.get(PODS, NAMESPACE, names[0])
-        assert pod.labels[RUN_LABEL] == made.run and pod.annotations[UNTIL_NOTE]
+        assert pod.labels[RUN_LABEL] == made.run and pod.annotations[UNTIL_ANNOTATION]
     assert made.left == [] and ours(own_api) == [] and list(state.iterdir()) == []
 
 
@@ -136,7 +137,11 @@ def test_what_may_not_be_deleted_is_told_and_remembered(
     assert "Not allowed by the cluster's RBAC" in left and len(ours(own_api)) == 1
     (leftover,) = find_leftovers(session)
     assert not leftover.owner and not leftover.busy and leftover.run == made.run
-    assert remove(session, [leftover]) == [] and ours(own_api) == [] and list(state.glob("*.json")) == []
+    assert (
+        remove_leftovers(session, [leftover]) == []
+        and ours(own_api) == []
+        and list(state.glob("*.json")) == []
+    )
 
 
 def test_only_what_carries_the_label_is_touched(own_api: ApiOnlyLab, session: Session) -> None:
@@ -152,15 +157,15 @@ def test_nothing_is_made_read_only(own_api: ApiOnlyLab, state: Path) -> None:
     with pytest.raises(PolicyRefusal, match="read-only"):
         TemporaryObjects(session, "perf")
     with pytest.raises(PolicyRefusal, match="read-only"):
-        remove(session, [])
+        remove_leftovers(session, [])
     session.close()
     assert not state.exists()
 
 
 KILLED = """
 import sys, time
-from ko_tui.backend.operations.temporary_objects import TemporaryObjects
-from ko_tui.backend.operations.perf import perf_pod, perf_service
+from ko_tui.backend.operations.temporary.run import TemporaryObjects
+from ko_tui.backend.operations.perf.run import perf_pod, perf_service
 from ko_tui.backend.session import SessionOptions, open_session
 from ko_tui.backend.source import PODS, SERVICES
 session = open_session(SessionOptions(sys.argv[1], "admin", mode="allow-write"))
@@ -219,7 +224,7 @@ def test_another_machine_finds_it_by_its_label(
     assert "may still be running it" in capsys.readouterr().out and ours(own_api) == killed
 
     def over(item: dict[str, Any]) -> None:
-        item["metadata"]["annotations"][UNTIL_NOTE] = "2020-01-01T00:00:00Z"
+        item["metadata"]["annotations"][UNTIL_ANNOTATION] = "2020-01-01T00:00:00Z"
 
     for name in killed:
         own_api.patch("Pod" if "client" in name else "Service", name, NAMESPACE, over)
@@ -273,7 +278,7 @@ def test_a_broken_journal_stops_nothing(state: Path, capsys: pytest.CaptureFixtu
     state.mkdir(parents=True)
     (state / "torn.json").write_text('{"run": "to')
     assert main(["config"]) == 0
-    assert read_all() == ([], set())
+    assert read_journals() == ([], set())
     assert capsys.readouterr().err == ""
 
 

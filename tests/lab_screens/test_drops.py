@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.operations.temporary_objects import COLLECTOR_SET
+from ko_tui.backend.operations.temporary.collectors import COLLECTOR_SET
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.screens.builder import BuilderScreen
 from ko_tui.screens.dialogs import TypedConfirmation

@@ -96,9 +96,9 @@ async def test_a_member_is_removed_only_after_checking_and_typing(
         await driven.sees("OVN_Southbound has no server 'ffff'", "Its servers:")
         await driven.press("escape")
         session = driven.app.session_holder.session()
-        from ko_tui.backend.operations.members import ask_members
+        from ko_tui.backend.operations.members import probe_members
 
-        members = ask_members(session, "sb")
+        members = probe_members(session, "sb")
         leader = next(m for m in members if m.status.is_leader).status.nick
         follower = next(m for m in members if not m.status.is_leader).status.nick
         await begin(driven, "kick sb")
@@ -119,7 +119,7 @@ async def test_a_member_is_removed_only_after_checking_and_typing(
         await driven.sees(f"type {follower} to confirm")
         await driven.press("escape")
         await driven.sees("No changes were made.")
-        assert len(ask_members(session, "sb")[0].status.servers) == 3
+        assert len(probe_members(session, "sb")[0].status.servers) == 3
 
 
 @pytest.mark.slow
@@ -130,10 +130,10 @@ async def test_what_was_typed_is_done(running: Running) -> None:
         write = on(lab, "allow-write")
         async with running((120, 40), open_session=write, settings=STARTS, settle=False) as driven:
             await driven.until(lambda: driven.app.session_holder.opened)
-            from ko_tui.backend.operations.members import ask_members
+            from ko_tui.backend.operations.members import probe_members
 
             session = driven.app.session_holder.session()
-            follower = next(m for m in ask_members(session, "nb") if not m.status.is_leader).status.nick
+            follower = next(m for m in probe_members(session, "nb") if not m.status.is_leader).status.nick
             await begin(driven, "kick nb")
             await driven.sees("member:")
             await driven.paste(follower)
@@ -146,7 +146,7 @@ async def test_what_was_typed_is_done(running: Running) -> None:
                 rf"Server {follower} is removed; OVN_Northbound has 2 servers|removal of server {follower} has begun",
                 driven.text(),
             )
-            leader = next(m for m in ask_members(session, "nb") if m.status.is_leader)
+            leader = next(m for m in probe_members(session, "nb") if m.status.is_leader)
             assert follower not in [server.nick for server in leader.status.servers]
 
 

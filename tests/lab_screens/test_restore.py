@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.operations.restore_journal import journal_path, load
+from ko_tui.backend.operations.restore.journal import journal_path, load
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.config import Settings
 from ko_tui.screens.dialogs import TypedConfirmation

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from ko_tui.backend.operations.rollout import Waiting
+from ko_tui.backend.operations.rollout import Waiter
 from tests.lab.cluster import Lab
 from tests.lab_tests.command_line import CommandLine
 
@@ -42,4 +42,4 @@ def line(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.Capture
 @pytest.fixture(autouse=True)
 def short_waits(monkeypatch: pytest.MonkeyPatch) -> None:
     """The lab is faster than a cluster: rollouts need not be waited for as long."""
-    monkeypatch.setitem(Waiting.until.__kwdefaults__, "poll", 0.1)
+    monkeypatch.setitem(Waiter.until.__kwdefaults__, "poll", 0.1)

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.operations.temporary_objects import COLLECTOR_SET, DOMAIN
+from ko_tui.backend.operations.temporary.collectors import COLLECTOR_SET, DOMAIN
 from ko_tui.backend.session import SessionOptions, open_session
 from tests.lab.cluster import Lab
 from tests.lab.places import until

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 import pytest
 
 from ko_tui.backend.drops.sampling import DroppedPacket, Watched, watch_packets
-from ko_tui.backend.operations.temporary_objects import plan_sampling
+from ko_tui.backend.operations.temporary.drop_sampling import plan_sampling
 from ko_tui.backend.session import SessionOptions, open_session
 from ko_tui.backend.source import Cancel
 from ko_tui.ovn.explain.objects import object_behind

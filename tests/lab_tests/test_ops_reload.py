@@ -8,8 +8,8 @@ from collections.abc import Iterator
 
 import pytest
 
-from ko_tui.backend.operations import rollout
-from ko_tui.backend.operations.rollout import COMPONENTS, RolloutStuck, Waiting
+from ko_tui.backend.operations.restart import COMPONENTS
+from ko_tui.backend.operations.rollout import RolloutStuckError, Waiter
 from ko_tui.backend.session import SessionOptions, open_session
 from ko_tui.backend.source import DEPLOYMENTS, PODS, Cancel
 from ko_tui.cli import main
@@ -79,8 +79,8 @@ def test_one_that_does_not_come_back(changed_lab: RunningLab, stuck: str) -> Non
         for pod in pods:
             session.source.delete(PODS, NAMESPACE, pod.name)
         until(lambda: not names(changed_lab, stuck) & {p.name for p in pods}, "the old pods to go")
-        with pytest.raises(RolloutStuck, match=f"{stuck}: 0 of 3 available") as raised:
-            Waiting(session, 1, Cancel()).rollout(DEPLOYMENTS, stuck)
+        with pytest.raises(RolloutStuckError, match=f"{stuck}: 0 of 3 available") as raised:
+            Waiter(session, 1, Cancel()).rollout(DEPLOYMENTS, stuck)
         assert "kubectl describe" in raised.value.next_step
     finally:
         session.close()
@@ -95,7 +95,9 @@ def test_a_pod_that_was_down_before_is_not_waited_for(
     monkeypatch.setattr(
         changed_lab.runtime, "start_pod", lambda box: (failing if box.node == WORKER else start)(box)
     )
-    monkeypatch.setattr(rollout, "COMPONENTS", [one for one in COMPONENTS if one[0] == stuck])
+    monkeypatch.setattr(
+        "ko_tui.backend.operations.restart.COMPONENTS", [one for one in COMPONENTS if one[0] == stuck]
+    )
     for entry in controllers.store.all(controllers.pods, NAMESPACE)[0]:
         if entry.labels.get("app") == stuck and entry.object["spec"]["nodeName"] == WORKER:
             controllers.delete(controllers.pods, entry, 0)

@@ -14,7 +14,7 @@ import yaml
 from ko_tui.backend.guard.rbac import SEPARATOR, objects, read_only_lines
 from ko_tui.backend.kube.client import open_live
 from ko_tui.backend.operations.env_check import env_check
-from ko_tui.backend.operations.logs import collect as collect_logs
+from ko_tui.backend.operations.log_archive import collect_logs as collect_logs
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.snapshot.save import save_snapshot
 from ko_tui.backend.source import PODS, Forbidden, PodRef, Resource, program

@@ -13,7 +13,7 @@ import pytest
 from ko_tui.backend.cluster.pods import Database
 from ko_tui.backend.flows.openflow import dump_flows
 from ko_tui.backend.history.database_log import past
-from ko_tui.backend.operations.logs import read_daemon_logs
+from ko_tui.backend.operations.daemon_logs import read_daemon_logs
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.snapshot.save import save_snapshot
 from ko_tui.backend.snapshot.source import LOGS, open_snapshot

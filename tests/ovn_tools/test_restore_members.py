@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.operations.restore import examine
+from ko_tui.backend.operations.restore.member_files import examine
 from tests.unit.restore_model import member
 from tests.unit.test_restore_members import NB
 

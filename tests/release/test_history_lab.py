@@ -9,7 +9,7 @@ from urllib.parse import parse_qsl
 import pytest
 
 from ko_tui.backend.history.database_log import changes_since
-from ko_tui.backend.operations.members import ctl
+from ko_tui.backend.operations.members import control_socket
 from ko_tui.backend.session import SessionOptions, open_session
 from tests.lab.places import until
 from tests.lab.running import RunningLab
@@ -46,7 +46,7 @@ def test_the_history_outlives_a_compaction(
             for index in range(3):
                 for database in ("nb", "sb"):
                     lab.cluster.central_place(index).run(
-                        "ovn-appctl", "-t", ctl(database), "ovsdb-server/compact"
+                        "ovn-appctl", "-t", control_socket(database), "ovsdb-server/compact"
                     )
             assert look()[0] == []
             assert "This flow exists since before" in line(lab, "trace", *PAIR).out

@@ -17,16 +17,10 @@ import yaml
 from ko_tui.backend.finding import Severity
 from ko_tui.backend.guard.rbac import objects
 from ko_tui.backend.kube.client import open_live
-from ko_tui.backend.operations.perf import LeadersStay, check_whole, plan_perf
-from ko_tui.backend.operations.temporary_objects import (
-    MANAGED,
-    NAME,
-    ObjectKey,
-    RunJournal,
-    discard,
-    read_all,
-    save,
-)
+from ko_tui.backend.operations.perf.failover import UnsafeFailoverError, check_members_healthy
+from ko_tui.backend.operations.perf.plan import plan_perf
+from ko_tui.backend.operations.temporary.journal import ObjectKey, RunJournal, discard, read_journals, save
+from ko_tui.backend.operations.temporary.manifests import MANAGED_BY_LABEL, MANAGER
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.status.diagnose import TCP, UDP, diagnose_creating, plan_probe
@@ -79,13 +73,13 @@ def ours(lab: RunningLab) -> list[str]:
     found = []
     for kind in ("Pod", "Service", "DaemonSet"):
         entries = lab.server.store.all(lab.server.catalogue.of(kind), NAMESPACE)[0]
-        found += [e.name for e in entries if e.labels.get(MANAGED) == NAME]
+        found += [e.name for e in entries if e.labels.get(MANAGED_BY_LABEL) == MANAGER]
     return sorted(found)
 
 
 def nothing_left(lab: RunningLab) -> None:
     assert ours(lab) == []
-    assert read_all() == ([], set())
+    assert read_journals() == ([], set())
     prefix = lab.cluster.netns("")
     until(lambda: not list(NETNS.glob(f"{prefix}*ko-tui*")), "the pods' networks to be gone")
     until(lambda: "ko-tui" not in lab.cluster.nbctl("show") + lab.cluster.nbctl("lb-list"), "their ports too")
@@ -181,7 +175,7 @@ def test_the_screen_tells_of_a_killed_run_and_removes_its_own_when_the_terminal_
         assert len(ours(lab)) == 5
     until(lambda: ours(lab) == [], "what was made to be removed")
     discard(gone)
-    until(lambda: read_all() == ([], set()), "the journal to be gone")
+    until(lambda: read_journals() == ([], set()), "the journal to be gone")
     nothing_left(lab)
 
 
@@ -208,7 +202,7 @@ def test_no_leader_is_killed_while_a_member_is_down(lab: RunningLab) -> None:
     victim = next(i for i in range(3) if lab.cluster.role(i, "sb") == "follower")
     lab.cluster.kill_raft_member(victim, "sb")
     try:
-        with pytest.raises(LeadersStay, match="Unhealthy ovn-central members"):
+        with pytest.raises(UnsafeFailoverError, match="Unhealthy ovn-central members"):
             plan_perf(session, parts=(), kill_leaders=True)
     finally:
         lab.cluster.start_raft_member(victim, "sb")
@@ -219,8 +213,8 @@ def test_no_leader_is_killed_while_a_member_is_down(lab: RunningLab) -> None:
 
 def _whole(session: Session) -> bool:
     try:
-        check_whole(session)
-    except LeadersStay:
+        check_members_healthy(session)
+    except UnsafeFailoverError:
         return False
     return True
 
@@ -242,7 +236,7 @@ def test_diagnose_tries_servers_in_the_subnet_and_a_node_port(lab: RunningLab) -
         during.extend(ours(lab))
         pods = lab.server.store.all(lab.server.catalogue.of("Pod"), NAMESPACE)[0]
         for entry in pods:
-            if entry.labels.get(MANAGED) == NAME:
+            if entry.labels.get(MANAGED_BY_LABEL) == MANAGER:
                 address = entry.object["status"]["podIP"]
                 reached.update(
                     (node, address, serves(lab, node, address)) for node in (CONTROL, WORKER, WORKER2)

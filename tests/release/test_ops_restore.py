@@ -14,8 +14,8 @@ import pytest
 from ko_tui.backend.guard.rbac import objects
 from ko_tui.backend.kube.client import open_live
 from ko_tui.backend.operations.backup import backup
-from ko_tui.backend.operations.restore_journal import STEPS, RestoreJournal, load
-from ko_tui.backend.operations.temporary_objects import find_leftovers
+from ko_tui.backend.operations.restore.journal import STEPS, RestoreJournal, load
+from ko_tui.backend.operations.temporary.leftovers import find_leftovers
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.status.collect import collect
 from ko_tui.cli import main

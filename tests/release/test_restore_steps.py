@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.operations.restore import RestoreStopped
-from ko_tui.backend.operations.restore_journal import PUT_BACK
+from ko_tui.backend.operations.restore.journal import PUT_BACK
+from ko_tui.backend.operations.restore.steps import RestoreStoppedError
 from ko_tui.errors import UsageError
 from tests.unit.restore_model import Killed
 from tests.unit.test_restore_steps import (
@@ -75,7 +75,7 @@ def test_a_failure_anywhere_says_how_to_go_on(case: Case, tmp_path: Path) -> Non
         directory.mkdir()
         central, journal = begin(case, directory)
         fail_at(central, point)
-        with pytest.raises(RestoreStopped) as stopped:
+        with pytest.raises(RestoreStoppedError) as stopped:
             run(central, journal)
         assert "--resume" in stopped.value.next_step and "--abort" in stopped.value.next_step
         journal = again(journal)

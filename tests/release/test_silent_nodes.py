@@ -20,7 +20,8 @@ import pytest
 from ko_tui.backend.cluster import all_nodes
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.kube.exec import ExecTiming
-from ko_tui.backend.operations import env_check, logs
+from ko_tui.backend.operations import env_check
+from ko_tui.backend.operations import log_archive as logs
 from ko_tui.backend.session import Session, SessionOptions
 from ko_tui.backend.snapshot import save
 from ko_tui.backend.source import Cancel, ExecTimeout, PodRef
@@ -133,7 +134,7 @@ def test_logs(session: Session, tmp_path: Path, monkeypatch: pytest.MonkeyPatch)
     monkeypatch.setattr(logs, "LINUX", {"addr": logs.LINUX["addr"]})
     told: list[str] = []
     file = tmp_path / "logs.tar.gz"
-    done = logs.collect(session, "all", file, on_text=told.append)
+    done = logs.collect_logs(session, "all", file, on_text=told.append)
     parts = len(told) // len(OTHERS | NAMES)
     assert parts == 4
     with tarfile.open(file) as archive:

@@ -12,7 +12,7 @@ import pytest
 from msgspec.structs import replace
 
 from ko_tui.backend.finding import Finding, Severity
-from ko_tui.backend.operations.members import Member
+from ko_tui.backend.operations.members import RaftMember
 from ko_tui.backend.source import ApiUnavailable
 from ko_tui.backend.status.collect import collect
 from ko_tui.backend.status.model import ChassisHealth, ComponentHealth, Health, NorthdHealth
@@ -33,7 +33,7 @@ from tests.screens.recorded import open_recorded
 PODS = ("ovn-central-5f7b8d9c6d-2kx7p", "ovn-central-5f7b8d9c6d-8hq4z", "ovn-central-5f7b8d9c6d-vt5wn")
 
 
-def member(pod: str, role: str = "follower", leader: str = "aaaa", **more: Any) -> Member:
+def member(pod: str, role: str = "follower", leader: str = "aaaa", **more: Any) -> RaftMember:
     status = RaftStatus(
         "clustered",
         status="cluster member",
@@ -44,7 +44,7 @@ def member(pod: str, role: str = "follower", leader: str = "aaaa", **more: Any) 
         election_won_ms=7_300_000,
         **more,
     )
-    return Member(pod, "node", True, status, "ok")
+    return RaftMember(pod, "node", True, status, "ok")
 
 
 def health(findings: int = 0, active: int = 2) -> Health:

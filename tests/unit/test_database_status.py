@@ -16,7 +16,7 @@ LOST = "OVN_Northbound has lost quorum"
 @pytest.fixture
 def no_quorum(monkeypatch: pytest.MonkeyPatch) -> None:
     recorded = cluster(1, "-no-quorum-25s").members["nb"]
-    monkeypatch.setattr(members, "ask_members", lambda _cluster, _database: recorded)
+    monkeypatch.setattr(members, "probe_members", lambda _cluster, _database: recorded)
 
 
 @pytest.mark.usefixtures("no_quorum")

@@ -14,7 +14,7 @@ from ko_tui.backend.status import diagnose
 
 def test_a_daemonset_without_pods_is_a_failed_check(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(diagnose, "probe_objects", lambda _objects, _plan: [{}, {}])
-    monkeypatch.setattr(diagnose.Waiting, "rollout", lambda *_: "")
+    monkeypatch.setattr(diagnose.Waiter, "rollout", lambda *_: "")
     made = SimpleNamespace(name="made", spec={"ports": [{"nodePort": 30000}]})
     objects: Any = SimpleNamespace(create=lambda *_: made, name=lambda part: part, run="run1")
     cluster: Any = SimpleNamespace(source=SimpleNamespace(list=lambda *_, **__: SimpleNamespace(items=[])))

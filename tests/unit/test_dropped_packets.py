@@ -17,12 +17,8 @@ from ko_tui.backend.drops.sampling import (
     decode_acl_sample,
     listen_to_acls,
 )
-from ko_tui.backend.operations.temporary_objects import (
-    COLLECTOR_SET,
-    DOMAIN,
-    plan_sampling,
-    table_behind_tunnels,
-)
+from ko_tui.backend.operations.temporary.collectors import COLLECTOR_SET, DOMAIN
+from ko_tui.backend.operations.temporary.drop_sampling import plan_sampling, table_behind_tunnels
 from ko_tui.backend.session import Session, SessionOptions
 from ko_tui.backend.source import Cancel
 from ko_tui.errors import ClusterError, UsageError
@@ -154,7 +150,7 @@ def test_an_old_ovn_has_no_drop_sampling(monkeypatch: pytest.MonkeyPatch) -> Non
     options["northd_internal_version"] = "22.12.1-20.27.0-70.6"
     plan = plan_sampling(session)
     assert [setting.name for setting in plan.options] == [COLLECTOR_SET, DOMAIN]
-    monkeypatch.setattr("ko_tui.backend.operations.temporary_objects.MOST_NODES", 2)
+    monkeypatch.setattr("ko_tui.backend.operations.temporary.drop_sampling.MAX_NODES", 2)
     with pytest.raises(UsageError, match="3 nodes are too many"):
         plan_sampling(session)
     assert plan_sampling(session, ["kube-ovn-worker"]).nodes == ("kube-ovn-worker",)

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.pods import NO_OVS, Database
 from ko_tui.backend.finding import Finding, Severity
-from ko_tui.backend.operations.members import Member
+from ko_tui.backend.operations.members import RaftMember
 from ko_tui.backend.status.components import History
 from ko_tui.backend.status.findings import find
 from ko_tui.backend.status.findings_databases import CUT_OFF, is_unknown
@@ -35,9 +35,9 @@ FIXTURE = Path(__file__).parent.parent / "fixtures" / "raft" / "cluster-status.j
 RELEASES = (0, 1)  # the fixture holds each situation of 22.03 first, then of 25.03
 
 
-def recorded(release: int) -> dict[str, Member]:
+def recorded(release: int) -> dict[str, RaftMember]:
     """Every recorded member of one release, by the name of its record."""
-    found: list[dict[str, Member]] = [{}, {}]
+    found: list[dict[str, RaftMember]] = [{}, {}]
     with lzma.open(FIXTURE, "rt") as lines:
         for line in lines:
             row = json.loads(line)
@@ -47,7 +47,7 @@ def recorded(release: int) -> dict[str, Member]:
             node = re.search(r"node\d", name)
             pod = f"ovn-central-{node[0] if node else name}"
             storage = "ok" if status.kind == "clustered" else ""
-            found[name in found[0]][name] = Member(pod, "n", True, status, storage, problem)
+            found[name in found[0]][name] = RaftMember(pod, "n", True, status, storage, problem)
     return found[release]
 
 
@@ -80,7 +80,7 @@ def test_recorded_raft_clusters(release: int, database: Database) -> None:
     )
 
 
-def alone(name: str, *more: Member) -> Health:
+def alone(name: str, *more: RaftMember) -> Health:
     health = Health(0.0)
     health.members["nb"] = [recorded(1)[name], *more]
     return health

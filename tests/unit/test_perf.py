@@ -9,17 +9,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from ko_tui.backend.operations import perf as tools
-from ko_tui.backend.operations.perf import (
-    PARTS,
-    PerfResult,
-    PerfRow,
-    PerfSection,
-    Recovery,
-    bits_text,
-    cells,
-    latency_text,
-)
+from ko_tui.backend.operations.perf import tools
+from ko_tui.backend.operations.perf.model import PARTS, PerfResult, PerfRow, PerfSection, Recovery
+from ko_tui.backend.operations.perf.units import bits_text, latency_text, row_cells
 from ko_tui.cli import main
 from ko_tui.cli.perf import parts_of, sizes_of
 from ko_tui.errors import UsageError
@@ -37,46 +29,46 @@ def said(name: str) -> str:
 
 
 def test_qperf_is_read() -> None:
-    assert tools.read_latency(said("qperf.txt")) == {"tcp": 5.55, "udp": 6.5}
-    assert tools.read_latency(said("qperf-refused.txt")) == {}
+    assert tools.parse_latency(said("qperf.txt")) == {"tcp": 5.55, "udp": 6.5}
+    assert tools.parse_latency(said("qperf-refused.txt")) == {}
     units = "tcp_lat:\n    latency  =  1.5 ms\nudp_lat:\n    latency  =  900 ns\n    msg_size  =  64 bytes\n"
-    assert tools.read_latency(units) == {"tcp": 1500.0, "udp": 0.9}
+    assert tools.parse_latency(units) == {"tcp": 1500.0, "udp": 0.9}
     lost = "tcp_lat:\n    latency  =  1.5 ms\nudp_lat:\n    latency  =  0 ns\n"
-    assert tools.read_latency(lost) == {"tcp": 1500.0}
+    assert tools.parse_latency(lost) == {"tcp": 1500.0}
 
 
 def test_iperf3_is_read() -> None:
-    tcp = tools.read_throughput(said("iperf3-tcp.json"), udp=False)
+    tcp = tools.parse_throughput(said("iperf3-tcp.json"), udp=False)
     end = json.loads(said("iperf3-tcp.json"))["end"]
-    assert tcp == tools.Rate(end["sum_received"]["bits_per_second"])
-    udp = tools.read_throughput(said("iperf3-udp.json"), udp=True)
+    assert tcp == tools.Throughput(end["sum_received"]["bits_per_second"])
+    udp = tools.parse_throughput(said("iperf3-udp.json"), udp=True)
     end = json.loads(said("iperf3-udp.json"))["end"]
-    assert udp == tools.Rate(end["sum_received"]["bits_per_second"], end["sum"]["lost_percent"])
-    refused = tools.read_throughput(said("iperf3-refused.json"), udp=False)
+    assert udp == tools.Throughput(end["sum_received"]["bits_per_second"], end["sum"]["lost_percent"])
+    refused = tools.parse_throughput(said("iperf3-refused.json"), udp=False)
     assert refused.bits is None and "Connection refused" in refused.problem
 
 
 def test_an_older_iperf3_counts_what_was_sent() -> None:
     text = json.dumps({"end": {"sum": {"bits_per_second": 1000.0, "lost_percent": 25.0}}})
-    assert tools.read_throughput(text, udp=True) == tools.Rate(750.0, 25.0)
+    assert tools.parse_throughput(text, udp=True) == tools.Throughput(750.0, 25.0)
 
 
 def test_iperf_is_read() -> None:
-    heard = tools.read_multicast(said("iperf-multicast.txt"))
-    assert heard == tools.Rate(46100.0, 0.0, 250.036)
+    heard = tools.parse_multicast(said("iperf-multicast.txt"))
+    assert heard == tools.Throughput(46100.0, 0.0, 250.036)
     lossy = "[  3]  0.0- 5.0 sec  59.8 MBytes   1.5 Gbits/sec   0.010 ms   21/   42 (50%)"
-    assert tools.read_multicast(lossy) == tools.Rate(1.5e9, 50.0, 0.01)
-    assert tools.read_multicast("Server listening on UDP port 5001\n") is None
+    assert tools.parse_multicast(lossy) == tools.Throughput(1.5e9, 50.0, 0.01)
+    assert tools.parse_multicast("Server listening on UDP port 5001\n") is None
     silent = "[  3]  5.0- 5.5 sec  0.0 Bytes  0.0 bits/sec  0.010 ms  0/ 0 (0%)"
-    assert tools.read_multicast(f"{lossy}\n{silent}") == tools.Rate(1.5e9, 50.0, 0.01)
-    assert tools.read_multicast(silent) is None
+    assert tools.parse_multicast(f"{lossy}\n{silent}") == tools.Throughput(1.5e9, 50.0, 0.01)
+    assert tools.parse_multicast(silent) is None
 
 
 @given(st.text(), st.booleans())
 def test_no_words_of_a_tool_raise(text: str, udp: bool) -> None:
-    tools.read_latency(text)
-    tools.read_multicast(text)
-    rate = tools.read_throughput(text, udp=udp)
+    tools.parse_latency(text)
+    tools.parse_multicast(text)
+    rate = tools.parse_throughput(text, udp=udp)
     assert rate.bits is None and rate.problem
 
 
@@ -98,7 +90,7 @@ _JSON = st.recursive(
 
 @given(_JSON, st.booleans())
 def test_no_json_raises(value: object, udp: bool) -> None:
-    rate = tools.read_throughput(json.dumps(value), udp=udp)
+    rate = tools.parse_throughput(json.dumps(value), udp=udp)
     assert rate.problem or rate.bits is not None
 
 
@@ -107,8 +99,8 @@ def test_the_device_of_an_address() -> None:
         "1: lo    inet 127.0.0.1/8 scope host lo\\       valid_lft forever preferred_lft forever\n"
         "7: br-phys    inet 172.18.0.3/16 scope global br-phys\\       valid_lft forever\n"
     )
-    assert tools.read_device(text, "172.18.0.3") == "br-phys"
-    assert tools.read_device(text, "172.18.0.30") == ""
+    assert tools.parse_device(text, "172.18.0.3") == "br-phys"
+    assert tools.parse_device(text, "172.18.0.30") == ""
 
 
 # -- what is asked for -------------------------------------------------------------------------------------------
@@ -172,4 +164,4 @@ def test_a_result_is_shown_whole() -> None:
     assert "\x1b" not in out and "\\x1b[31mrefused" in out
     assert not result.complete and result.to_json()["sections"][0]["rows"][0]["tcp_latency_us"] == 12.0
     for section in (unicast, group):
-        assert all(cells(section, section.rows[0]).values())
+        assert all(row_cells(section, section.rows[0]).values())

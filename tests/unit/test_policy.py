@@ -261,7 +261,8 @@ def test_what_the_operations_run_by_themselves_passes_the_guard() -> None:
     from ko_tui.backend.cluster.long_running import long_command
     from ko_tui.backend.cluster.pods import role_command
     from ko_tui.backend.cluster.southbound import MONITOR, backup_argv
-    from ko_tui.backend.operations import backup, logs
+    from ko_tui.backend.operations import backup
+    from ko_tui.backend.operations import log_archive as logs
 
     where = ("name=ovn-default",)
     capture = long_command(("nsenter", "--net=/run/netns/a", *tcpdump_argv("eth0", CAPTURE)), 60)

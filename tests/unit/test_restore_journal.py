@@ -11,27 +11,28 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from ko_tui.backend.operations.restore import next_steps
-from ko_tui.backend.operations.restore_journal import (
+from ko_tui.backend.operations.restore.journal import (
     PUT_BACK,
     STEPS,
-    Event,
-    Member,
+    CentralNode,
     RestoreJournal,
-    held,
+    StepEvent,
     journal_path,
     load,
+    lock_restore,
     save,
 )
+from ko_tui.backend.operations.restore.progress import next_steps
 from ko_tui.backend.source import SourceInfo
 from ko_tui.errors import UsageError
 
 events = st.builds(
-    Event, st.text(max_size=20), st.sampled_from([*STEPS, PUT_BACK]), st.sampled_from(["begun", "done", "failed"]),
+    StepEvent, st.text(max_size=20), st.sampled_from([*STEPS, PUT_BACK]), st.sampled_from(["begun", "done", "failed"]),
     st.text(max_size=30),
 )  # fmt: skip
 members = st.lists(
-    st.builds(Member, st.text(max_size=9), st.text(max_size=9), st.lists(st.text(max_size=9))), max_size=3
+    st.builds(CentralNode, st.text(max_size=9), st.text(max_size=9), st.lists(st.text(max_size=9))),
+    max_size=3,
 )
 journals = st.builds(
     RestoreJournal,
@@ -99,7 +100,7 @@ def test_a_journal_that_is_none_is_not_taken_for_nothing(tmp_path: Path) -> None
 
 
 def _hold(path: Path, ready: object, go: object) -> None:
-    with held(path):
+    with lock_restore(path):
         ready.set()  # type: ignore[attr-defined]
         go.wait(60)  # type: ignore[attr-defined]
 
@@ -112,10 +113,10 @@ def test_two_at_once_are_kept_apart_and_a_killed_one_holds_nothing(tmp_path: Pat
     other.start()
     try:
         assert ready.wait(60)
-        with pytest.raises(UsageError, match="Another ko-tui"), held(path):
+        with pytest.raises(UsageError, match="Another ko-tui"), lock_restore(path):
             pass
     finally:
         other.kill()
         other.join()
-    with held(path):
+    with lock_restore(path):
         pass

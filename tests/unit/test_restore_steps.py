@@ -9,8 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.operations.restore import DATABASE_FILES, Restore, RestoreStopped
-from ko_tui.backend.operations.restore_journal import STEPS, Member, RestoreJournal, load
+from ko_tui.backend.operations.restore.journal import STEPS, CentralNode, RestoreJournal, load
+from ko_tui.backend.operations.restore.member_files import DATABASE_FILES
+from ko_tui.backend.operations.restore.steps import Restore, RestoreStoppedError
 from ko_tui.errors import ClusterError, UsageError
 from tests.unit.restore_model import Killed, ModelCentral, member, standalone
 
@@ -62,7 +63,7 @@ def begin(case: Case, directory: Path) -> tuple[ModelCentral, RestoreJournal]:
         stamp="20260102030405",
         namespace="kube-system",
         replicas=3,
-        members=[Member(node, f"10.0.0.{n}") for n, node in enumerate(NODES, 1)],
+        members=[CentralNode(node, f"10.0.0.{n}") for n, node in enumerate(NODES, 1)],
         given=str(given) if case.given else "",
     )
     return ModelCentral(copy.deepcopy(case.files), 3), journal
@@ -169,7 +170,7 @@ def test_an_interruption_is_a_failure_like_others(tmp_path: Path) -> None:
     """Ctrl-C, and the signals that end ko-tui in order."""
     central, journal = begin(CASES[0], tmp_path)
     fail_at(central, 20, KeyboardInterrupt(15))
-    with pytest.raises(RestoreStopped, match="it was interrupted") as stopped:
+    with pytest.raises(RestoreStoppedError, match="it was interrupted") as stopped:
         run(central, journal)
     assert "--resume" in stopped.value.next_step
     run(central, again(journal))
@@ -226,7 +227,7 @@ def test_a_scaling_by_somebody_else_is_undone_before_files_are_touched(tmp_path:
     central.start()
     journal = again(journal)
     # The servers made files of their own: they are not taken for the restored one.
-    with pytest.raises(RestoreStopped, match="not the verified file"):
+    with pytest.raises(RestoreStoppedError, match="not the verified file"):
         run(central, journal)
     run(central, again(journal), undo=True)
     undone(CASES[0], central, again(journal))
@@ -248,7 +249,7 @@ def test_a_conversion_that_loses_rows_is_not_restored(tmp_path: Path) -> None:
         central.files[node][new] = standalone(6)
 
     central.to_standalone = losing  # type: ignore[method-assign]
-    with pytest.raises(RestoreStopped, match="differs from its source"):
+    with pytest.raises(RestoreStoppedError, match="differs from its source"):
         run(central, journal)
     run(central, again(journal), undo=True)
     undone(CASES[2], central, again(journal))
@@ -261,7 +262,7 @@ def test_a_file_that_is_cut_on_its_way_is_not_restored(tmp_path: Path) -> None:
         central.files[node][name] = content[:-1]
 
     central.send = cutting  # type: ignore[method-assign]
-    with pytest.raises(RestoreStopped, match="differs from the one that was sent"):
+    with pytest.raises(RestoreStoppedError, match="differs from the one that was sent"):
         run(central, journal)
 
 

@@ -9,7 +9,7 @@ import pytest
 
 from ko_tui.backend.cluster.connection import Connection
 from ko_tui.backend.objects import KubeObject, Metadata
-from ko_tui.backend.operations.rollout import reload
+from ko_tui.backend.operations.restart import reload
 from ko_tui.backend.source import Cancel, Listing, NotFound
 
 

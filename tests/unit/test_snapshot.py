@@ -17,7 +17,7 @@ import pytest
 
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.operations.backup import backup
-from ko_tui.backend.operations.logs import read_daemon_logs
+from ko_tui.backend.operations.daemon_logs import read_daemon_logs
 from ko_tui.backend.session import Session
 from ko_tui.backend.snapshot.redaction import Redactor
 from ko_tui.backend.snapshot.source import (

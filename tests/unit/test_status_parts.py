@@ -10,7 +10,7 @@ from rich.cells import cell_len
 
 from ko_tui.backend.cluster.cache import Answer
 from ko_tui.backend.finding import Finding, Severity
-from ko_tui.backend.operations.members import Member
+from ko_tui.backend.operations.members import RaftMember
 from ko_tui.backend.status.dns_check import DnsCheck
 from ko_tui.backend.status.model import ChassisHealth, ComponentHealth, Fault, Health, NorthdHealth
 from ko_tui.backend.status.overview import Overview, RecentChanges
@@ -41,7 +41,7 @@ def overview(ago: float = 0, dns: DnsCheck | None = None, **changes: Any) -> Ove
     """Return a healthy cluster ``ago`` seconds before NOW, whose leaders were elected half an hour before NOW."""
     won_ms = int((1800 - ago) * 1000)
     status = RaftStatus("clustered", role="leader", status="cluster member", election_won_ms=won_ms)
-    members = [Member("ovn-central-2kx7p", "n1", True, status)]
+    members = [RaftMember("ovn-central-2kx7p", "n1", True, status)]
     parts: dict[str, Any] = {
         "members": {"nb": members, "sb": members},
         "northd": [NorthdHealth("ovn-central-2kx7p", "n1", "active")],

@@ -9,7 +9,7 @@ from typing import Any, cast
 import pytest
 
 from ko_tui.backend.cluster.connection import Answers
-from ko_tui.backend.operations.members import Member
+from ko_tui.backend.operations.members import RaftMember
 from ko_tui.backend.status.components import DAY, MOST, extended, remember
 from ko_tui.backend.status.model import ChassisHealth, Health, Lag, Leader, Timeline
 from ko_tui.ovn.output.cluster_status import RaftStatus
@@ -30,7 +30,7 @@ def query(
 ) -> Health:
     """Return what a status query collects at START + ``at`` seconds."""
     status = RaftStatus("clustered", role=role, term=term, election_won_ms=won_ms)
-    health = Health(START + at, members={"nb": [Member(POD + leader, "n1", True, status)]})
+    health = Health(START + at, members={"nb": [RaftMember(POD + leader, "n1", True, status)]})
     health.chassis = [ChassisHealth("n1", True, lag=0), ChassisHealth("n2", True, lag=lag)]
     return health
 

@@ -35,12 +35,8 @@ from ko_tui.backend.drops.counters import (
 )
 from ko_tui.backend.finding import OnText, quiet
 from ko_tui.backend.flows.logical import NorthboundRows, datapaths
-from ko_tui.backend.operations.temporary_objects import (
-    SamplingPlan,
-    TemporaryObjects,
-    turn_on,
-    wait_for_flows,
-)
+from ko_tui.backend.operations.temporary.drop_sampling import SamplingPlan, enable_sampling, wait_for_flows
+from ko_tui.backend.operations.temporary.run import TemporaryObjects
 from ko_tui.backend.source import DAEMONSETS, Cancel
 from ko_tui.backend.trace.plan import make_plan
 from ko_tui.backend.trace.request import TraceRequest
@@ -475,7 +471,7 @@ def watch_packets(
     with _Listeners(cluster, plan.nodes, seconds + 60) as listeners:
         with TemporaryObjects(cluster, "drops --packets", seconds=seconds + 60, on_text=on_text) as run:
             ports = listeners.ports()
-            failed = turn_on(run, plan, ports)
+            failed = enable_sampling(run, plan, ports)
             ready = [node for node in ports if node not in failed]
             late = wait_for_flows(cluster, ready, plan.number, cancel)
             listeners.failed |= failed

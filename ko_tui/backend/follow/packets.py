@@ -48,7 +48,7 @@ from ko_tui.backend.follow.model import ANY_MAC, Followed, Loss, Mark, Place, Si
 from ko_tui.backend.follow.places import nodes_to_watch, ways_of
 from ko_tui.backend.follow.sampling import Share, share_of
 from ko_tui.backend.follow.segments import is_fast, is_stalled
-from ko_tui.backend.operations.temporary_objects import need_write
+from ko_tui.backend.operations.temporary.run import require_write_access
 from ko_tui.backend.source import Cancel, PodRef
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.plan import make_plan
@@ -132,7 +132,7 @@ def follow(
     """
     need_packets(cluster)
     if probe:
-        need_write(cluster, tr("A probe sends packets as the pod"))
+        require_write_access(cluster, tr("A probe sends packets as the pod"))
         need_sender(result)
     cancel = cancel or Cancel()
     if result.balanced:  # the trace is that of a later packet, to an endpoint

@@ -25,7 +25,7 @@ from ko_tui.backend.cluster.pods import CENTRAL, SCHEMA, Database, ref
 from ko_tui.backend.cluster.policies import KINDS
 from ko_tui.backend.cluster.southbound import AHEAD_MB, AHEAD_SECONDS, BACKUP_SECONDS
 from ko_tui.backend.history.consistency import differing_rows, is_far_from_saved
-from ko_tui.backend.operations.members import ask_members
+from ko_tui.backend.operations.members import probe_members
 from ko_tui.backend.source import SERVICES, Cancel, Forbidden, NotInSnapshot, PodRef
 from ko_tui.errors import ClusterError, KoError, UsageError
 from ko_tui.i18n import N_, tr
@@ -352,7 +352,7 @@ def _longest(cluster: Connection, database: Database) -> PodRef:
 
     By the numbers in the log, not by clocks: all members of a cluster give an entry the same one.
     """
-    members = [m for m in ask_members(cluster, database) if m.well]
+    members = [m for m in probe_members(cluster, database) if m.well]
     clusters = Counter(member.status.cluster_id for member in members)
     own = [
         member for member in members if member.status.cluster_id == max(clusters, key=clusters.__getitem__)

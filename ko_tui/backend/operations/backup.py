@@ -28,7 +28,7 @@ SECONDS = 600.0
 ATTEMPTS = 2  # another when the lead moved while the first was taken
 
 
-class BadBackup(ClusterError):
+class InvalidBackupError(ClusterError):
     """What came is not a whole database."""
 
     title = N_("The backup is not usable")
@@ -89,7 +89,7 @@ def backup(
             )
             if run.exit_code != 0:
                 stderr = run.stderr.strip().splitlines() or [tr("no message")]
-                raise BadBackup(
+                raise InvalidBackupError(
                     tr(
                         "ovsdb-client ended with status {status}: {stderr_}",
                         status=run.exit_code,
@@ -125,10 +125,12 @@ def _verify(part: Path, database: Database) -> dict[str, int]:
     """Open it as a database, checksums and all, and count its rows."""
     opened = load(part)
     if opened.name != SCHEMA[database]:
-        raise BadBackup(tr("It holds {name}, not {schema}.", name=opened.name, schema=SCHEMA[database]))
+        raise InvalidBackupError(
+            tr("It holds {name}, not {schema}.", name=opened.name, schema=SCHEMA[database])
+        )
     rows = {name: len(table) for name, table in opened.tables.items() if len(table)}
     if not rows:
-        raise BadBackup(
+        raise InvalidBackupError(
             tr("It holds no rows at all."), tr("Is this database really empty? See ko-tui status.")
         )
     return rows

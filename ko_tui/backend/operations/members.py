@@ -26,9 +26,9 @@ from ko_tui.backend.cluster.pods import (
 )
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import ENDPOINT_SLICES, Forbidden, NoSuchContainer, advice_for_inconclusive
-from ko_tui.errors import ClusterError, KoError, UsageError
-from ko_tui.i18n import N_, tr
-from ko_tui.ovn.output.cluster_status import NOT_RUNNING, RaftStatus, parse_status, quorum
+from ko_tui.errors import KoError
+from ko_tui.i18n import tr
+from ko_tui.ovn.output.cluster_status import NOT_RUNNING, RaftStatus, parse_status
 
 SECONDS = 8.0
 SLOW_MS = 2000  # a member that takes so long to respond is shown as slow
@@ -39,15 +39,7 @@ REMOVED = tr(
 )
 
 
-class KickRefused(ClusterError):
-    """Removing that member would do harm."""
-
-    title = N_("That member is not removed")
-
-    exit_code = 2
-
-
-class Member(Struct, frozen=True):
+class RaftMember(Struct, frozen=True):
     """One ovn-central pod's word about a database. ``problem`` is empty when it answered."""
 
     pod: str
@@ -88,17 +80,7 @@ class Member(Struct, frozen=True):
         }
 
 
-class KickPlan(Struct, frozen=True):
-    """What removing a member means: ``effect`` is said to the person before."""
-
-    database: Database
-    server_id: str
-    nick: str
-    address: str
-    effect: str
-
-
-def ask_members(cluster: Connection, database: Database) -> list[Member]:
+def probe_members(cluster: Connection, database: Database) -> list[RaftMember]:
     """Return the state of every ovn-central pod, sorted by name; ``problem`` says why one did not respond.
 
     Each command gets its whole time limit, however fast the other members are.
@@ -122,7 +104,7 @@ def ask_members(cluster: Connection, database: Database) -> list[Member]:
     return sorted(members, key=lambda m: m.pod)
 
 
-def silent_members(members: Sequence[Member]) -> str:
+def describe_unreached(members: Sequence[RaftMember]) -> str:
     """Return how many members did not respond, whatever the reason; "" for none."""
     missing = sum(bool(m.unreached) for m in members)
     if not missing:
@@ -130,11 +112,11 @@ def silent_members(members: Sequence[Member]) -> str:
     return tr("{missing} of {count} members did not respond", missing=missing, count=len(members))
 
 
-def _member(pod: KubeObject, status: RaftStatus, **more: Any) -> Member:
-    return Member(pod.name, node_of(pod), is_ready(pod), status, **more)
+def _member(pod: KubeObject, status: RaftStatus, **more: Any) -> RaftMember:
+    return RaftMember(pod.name, node_of(pod), is_ready(pod), status, **more)
 
 
-def _ask(cluster: Connection, database: Database, pod: KubeObject) -> Member:
+def _ask(cluster: Connection, database: Database, pod: KubeObject) -> RaftMember:
     where = ref(pod)
     answer = cluster.run(where, role_command(database), timeout=SECONDS)
     status = parse_status(answer.stdout, answer.stderr)
@@ -142,7 +124,7 @@ def _ask(cluster: Connection, database: Database, pod: KubeObject) -> Member:
         return _member(pod, status, problem=status.problem, ended=status.problem.startswith(NOT_RUNNING))
     if status.kind == "unknown cluster":
         return _member(pod, status, said=answer.stderr.rstrip())
-    daemon = ("ovn-appctl", "-T", "5", "-t", ctl(database))
+    daemon = ("ovn-appctl", "-T", "5", "-t", control_socket(database))
     storage_status = (*daemon, "ovsdb-server/get-db-storage-status", SCHEMA[database])
     problem = status.problem if status.kind == "unreadable" else ""
     words = (answer.stdout or answer.stderr).rstrip()
@@ -156,21 +138,21 @@ def _ask(cluster: Connection, database: Database, pod: KubeObject) -> Member:
     return _member(pod, status, storage=storage, problem=problem, said=words, slow=slow)
 
 
-def ctl(database: Database) -> str:
+def control_socket(database: Database) -> str:
     return f"/var/run/ovn/ovn{database}_db.ctl"
 
 
-def _listed(members: Sequence[Member]) -> list[tuple[str, str, Member | None]]:
+def _listed(members: Sequence[RaftMember]) -> list[tuple[str, str, RaftMember | None]]:
     """Return nickname, address and member of each server that others list; None when it does not respond."""
     answering = {m.status.nick: m for m in members if m.status.nick and not m.problem}
     addresses = {server.nick: server.address for m in answering.values() for server in m.status.servers}
     return [(nick, address, answering.get(nick)) for nick, address in addresses.items()]
 
 
-def servers(cluster: Connection, database: Database) -> list[tuple[str, str]]:
+def describe_servers(cluster: Connection, database: Database) -> list[tuple[str, str]]:
     """Return the ID and a description of every known server, those that do not respond first."""
     rows = []
-    for nick, address, member in _listed(ask_members(cluster, database)):
+    for nick, address, member in _listed(probe_members(cluster, database)):
         role = (
             f"{member.status.role or member.status.kind} {member.pod}" if member else tr("does not respond")
         )
@@ -178,7 +160,7 @@ def servers(cluster: Connection, database: Database) -> list[tuple[str, str]]:
     return [(nick, what) for _, nick, what in sorted(rows)]
 
 
-def missing_servers(members: Sequence[Member]) -> dict[str, str]:
+def missing_servers(members: Sequence[RaftMember]) -> dict[str, str]:
     """Return the address by nickname of listed servers that do not respond. Their pods may be gone."""
     return {nick: address for nick, address, member in _listed(members) if member is None}
 
@@ -194,112 +176,3 @@ def leader_endpoints(cluster: Connection) -> dict[str, tuple[str, ...]]:
                 if (endpoint.get("conditions") or {}).get("ready", True):
                     ready.update(map(str, endpoint.get("addresses") or []))
     return {service: tuple(sorted(addresses[service])) for service in LEADER_SERVICES if service in addresses}
-
-
-def plan_kick(cluster: Connection, database: Database, server: str) -> KickPlan:
-    """Check that removing ``server`` (an ID or its first digits) is safe. Raises KickRefused or UsageError.
-
-    Refused: a server that nobody knows, the leader, and any removal after which the servers that are alive now
-    would be fewer than a majority.
-    """
-    members = ask_members(cluster, database)
-    schema = SCHEMA[database]
-    leaders = [m for m in members if m.status.is_leader and m.status.leader == "self"]
-    if any(m.status.kind == "standalone" for m in members):
-        raise UsageError(
-            tr("{schema} is a standalone database here.", schema=schema),
-            tr("There are no members to remove."),
-        )
-    if len(leaders) != 1:
-        raise KickRefused(
-            tr("{count} members of {schema} report themselves as leader.", count=len(leaders), schema=schema),
-            tr("Members can only be removed through a single leader. ko-tui status shows the role of each."),
-        )
-    leader = leaders[0].status
-    prefix = server.lower().strip()
-    ids = {m.status.nick: m.status.server_id for m in members if m.status.server_id}
-    # A nickname is the first four digits of an ID; a longer one must be that of the server.
-    hit = next(
-        (s for s in leader.servers if s.nick == prefix[:4] and ids.get(s.nick, prefix).startswith(prefix)),
-        None,
-    )
-    if hit is None:
-        listed = ", ".join(tr("{nick} at {address}", nick=s.nick, address=s.address) for s in leader.servers)
-        raise UsageError(
-            tr("{schema} has no server {server!r}.", schema=schema, server=server),
-            tr("Its servers: {listed}.", listed=listed),
-        )
-    if hit.is_self:
-        raise KickRefused(
-            tr("{nick} is the leader of {schema}.", nick=hit.nick, schema=schema),
-            tr("Let another member lead first: stop this one, and see who is elected."),
-        )
-    alive = {leader.nick} | {s.nick for s in leader.peers if leader.connected(s.nick)}
-    left = len(leader.servers) - 1
-    alive_left = len(alive - {hit.nick})
-    if alive_left < quorum(left):
-        raise KickRefused(
-            tr(
-                "Without {nick} the cluster has {left} servers and needs {needed}, but only {alive_left} "
-                "respond.",
-                nick=hit.nick,
-                left=left,
-                needed=quorum(left),
-                alive_left=alive_left,
-            ),
-            tr("Bring another member back first."),
-        )
-    state = "responds" if hit.nick in alive else tr("does not respond")
-    effect = tr(
-        "Remove server {nick} ({address}, which {state}) from {schema}. {left} servers remain, "
-        "{alive_left} of them alive; {needed} are needed. A server that was removed cannot come "
-        "back under its old identity: its database file must be removed first.",
-        nick=hit.nick,
-        address=hit.address,
-        state=state,
-        schema=schema,
-        left=left,
-        alive_left=alive_left,
-        needed=quorum(left),
-    )
-    return KickPlan(database, ids.get(hit.nick, hit.nick), hit.nick, hit.address, effect)
-
-
-def kick(cluster: Connection, plan: KickPlan) -> list[Member]:
-    """Remove the member through the leader, and give what all members say afterwards. Needs allow-write.
-
-    A person may have thought about it for minutes: the check is made once more. Raises KickRefused.
-    """
-    plan_kick(cluster, plan.database, plan.server_id)
-    cluster.answers.forget(("leader", plan.database))
-    leader = cluster.leader(plan.database)
-    daemon = ("ovn-appctl", "-T", "20", "-t", ctl(plan.database))
-    argv = (*daemon, "cluster/kick", SCHEMA[plan.database], plan.nick)
-    run = cluster.run(leader.pod, argv, timeout=30, writes=True)
-    if run.exit_code != 0:
-        raise KickRefused(
-            (run.stderr or run.stdout).strip() or tr("The leader refused."),
-            tr("By hand: {run}", run=run.kubectl()),
-        )
-    return ask_members(cluster, plan.database)
-
-
-def outcome(plan: KickPlan, members: Sequence[Member]) -> str:
-    """Return the result of a kick in words; raft commits a removal only after a moment."""
-    listing = [m.pod for m in members if m.well and any(s.nick == plan.nick for s in m.status.servers)]
-    if listing:
-        still = tr("still lists it") if len(listing) == 1 else tr("still list it")
-        return tr(
-            "The removal of server {nick} has begun; {listing} {still}.",
-            nick=plan.nick,
-            listing=", ".join(listing),
-            still=still,
-        )
-    left = {s.nick for m in members if m.well for s in m.status.servers}
-    servers = "1 server" if len(left) == 1 else tr("{count} servers", count=len(left))
-    return tr(
-        "Server {nick} is removed; {schema} has {servers} now.",
-        nick=plan.nick,
-        schema=SCHEMA[plan.database],
-        servers=servers,
-    )

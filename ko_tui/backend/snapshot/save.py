@@ -31,8 +31,8 @@ from ko_tui.backend.cluster.tools import prepare, run_tool
 from ko_tui.backend.flows.openflow import dump_flows
 from ko_tui.backend.history.database_log import fetch_log, file_of
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.operations.logs import read_daemon_logs
-from ko_tui.backend.operations.members import silent_members
+from ko_tui.backend.operations.daemon_logs import read_daemon_logs
+from ko_tui.backend.operations.members import describe_unreached
 from ko_tui.backend.snapshot.redaction import Redactor
 from ko_tui.backend.snapshot.row_names import live_names
 from ko_tui.backend.snapshot.source import (
@@ -210,7 +210,7 @@ class _Saver(Struct):
     def _save_health(self) -> None:
         health = collect(self.inner, logs=self.with_logs, cancel=self.cancel)
         for database, members in health.members.items():
-            if silent := silent_members(members):
+            if silent := describe_unreached(members):
                 self.writer.failed.append(Failure(f"status of {SCHEMA[database]}", silent))
 
     def _of(self, node: str, what: str, run: Callable[[], object]) -> _Job:

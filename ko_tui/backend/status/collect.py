@@ -23,11 +23,11 @@ from ko_tui.backend.cluster.routes import read_links
 from ko_tui.backend.cluster.runner import CommandRun, kubectl_line
 from ko_tui.backend.cluster.unasked import unasked
 from ko_tui.backend.objects import KubeObject
+from ko_tui.backend.operations.daemon_logs import TAIL, LogLine, read_daemon_logs
 from ko_tui.backend.operations.env_check import mtu_facts
-from ko_tui.backend.operations.logs import TAIL, LogLine, read_daemon_logs
-from ko_tui.backend.operations.members import ask_members, leader_endpoints
-from ko_tui.backend.operations.restore_journal import APP as HELPER_PODS
-from ko_tui.backend.operations.restore_journal import PUT_BACK, is_busy, journal_path, load
+from ko_tui.backend.operations.members import leader_endpoints, probe_members
+from ko_tui.backend.operations.restore.journal import HELPER_APP as HELPER_PODS
+from ko_tui.backend.operations.restore.journal import PUT_BACK, is_busy, journal_path, load
 from ko_tui.backend.source import (
     EVENTS,
     NODES,
@@ -180,7 +180,7 @@ def collect(
 
 def read_members(cluster: Connection, health: Health, database: Database) -> None:
     """Add a database's members. Raises Forbidden when this user may ask none: that says nothing of how they are."""
-    answers = ask_members(cluster, database)
+    answers = probe_members(cluster, database)
     if answers and all(m.forbidden for m in answers):
         if len(answers) == 1:
             raise Forbidden(answers[0].problem)
@@ -211,7 +211,7 @@ def northd(cluster: Connection, central: Sequence[KubeObject]) -> list[NorthdHea
 
 
 def _problem(error: KoError, pod: KubeObject) -> str:
-    """Return an error in the words of :func:`ask_members`, so that one cause is recognised as one."""
+    """Return an error in the words of :func:`probe_members`, so that one cause is recognised as one."""
     if isinstance(error, NoSuchContainer) and (why := why_down(pod)):
         return why
     return f"{error.title}: {error.what}" if is_inconclusive(error) else error.what
@@ -325,8 +325,8 @@ def restore(cluster: Connection) -> RestoreHealth | None:
     path = journal_path(cluster.info)
     journal = load(path) if cluster.live else None
     if journal is not None and not journal.ended and journal.events:
-        from ko_tui.backend.operations.restore import next_steps
-        from ko_tui.backend.operations.restore_plan import progress_text
+        from ko_tui.backend.operations.restore.plan import progress_text
+        from ko_tui.backend.operations.restore.progress import next_steps
 
         step = PUT_BACK if journal.begun(PUT_BACK) else journal.following
         down = journal.begun("stop") and ("start" not in journal.done or journal.begun(PUT_BACK))

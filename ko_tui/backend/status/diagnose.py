@@ -23,8 +23,9 @@ from ko_tui.backend.cluster.pods import is_ready, node_of, ref
 from ko_tui.backend.cluster.policies import LIST_INTERFACES
 from ko_tui.backend.finding import Finding, OnFindings, OnText, Report, Severity, make_finding, quiet, unread
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.operations.rollout import RolloutStuck, Waiting, rollout_of
-from ko_tui.backend.operations.temporary_objects import RUN_LABEL, TemporaryObjects, need_write
+from ko_tui.backend.operations.rollout import RolloutStuckError, Waiter, rollout_of
+from ko_tui.backend.operations.temporary.manifests import RUN_LABEL
+from ko_tui.backend.operations.temporary.run import TemporaryObjects, require_write_access
 from ko_tui.backend.source import (
     CRDS,
     DAEMONSETS,
@@ -394,7 +395,7 @@ def diagnose_creating(
     cancel: Cancel,
 ) -> Report:
     """Run the diagnosis with the probes of ``plan``, which a person has agreed to, and remove them at the end."""
-    need_write(cluster, tr("These probes make objects in the cluster"))
+    require_write_access(cluster, tr("These probes make objects in the cluster"))
     checks: list[Finding] = []
     targets: list[str] = []
     objects = TemporaryObjects(cluster, "diagnose", seconds=LONGEST, on_text=on_text)
@@ -455,8 +456,8 @@ def _make(
         return
     daemons = objects.create(DAEMONSETS, servers)
     try:
-        on_text(str(Waiting(cluster, READY_SECONDS, cancel, on_text).rollout(DAEMONSETS, daemons.name)))
-    except RolloutStuck as error:
+        on_text(str(Waiter(cluster, READY_SECONDS, cancel, on_text).rollout(DAEMONSETS, daemons.name)))
+    except RolloutStuckError as error:
         checks.append(make_finding("probe.server", "rollout", about=plan.argument, problem=error.what))
     pods = cluster.source.list(
         PODS, namespace=plan.namespace, label_selector=f"{RUN_LABEL}={objects.run}"

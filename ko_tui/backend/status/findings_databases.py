@@ -8,7 +8,7 @@ from msgspec import Struct
 
 from ko_tui.backend.cluster.pods import CENTRAL, SCHEMA, Database
 from ko_tui.backend.finding import Finding, make_finding
-from ko_tui.backend.operations.members import Member
+from ko_tui.backend.operations.members import RaftMember
 from ko_tui.backend.status.model import Health
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.output.cluster_status import RaftServer, RaftStatus, quorum
@@ -189,7 +189,7 @@ def _no_leader(health: Health) -> Iterator[Finding]:
         )
 
 
-def _how_to_find_the_silent(health: Health, members: Sequence[Member], missing: int) -> str:
+def _how_to_find_the_silent(health: Health, members: Sequence[RaftMember], missing: int) -> str:
     """Return the next step for a database that needs ``missing`` more members."""
     silent = [m for m in members if m.status.kind != "clustered"]
     if down := sorted({m.node for m in silent} & health.not_ready.keys()):
@@ -219,7 +219,7 @@ def _stale_members(health: Health) -> Iterator[Finding]:
             yield _stale(health, missed_there, "unreached" if member.unreached else "")
 
 
-def missed_members(health: Health) -> Iterator[Member]:
+def missed_members(health: Health) -> Iterator[RaftMember]:
     """Yield the members that do not respond, and that the leader of their database misses too."""
     for missed in _missed(health):
         yield from missed.waiting
@@ -231,7 +231,7 @@ def lost_with_nodes(health: Health) -> str:
     return _reserve(gone) if gone else ""
 
 
-def leads(member: Member) -> bool:
+def leads(member: RaftMember) -> bool:
     """Does it lead, and is it in touch with its cluster?"""
     return member.status.is_leader and member.status.status not in CUT_OFF
 
@@ -242,12 +242,12 @@ def is_led(health: Health, database: Database) -> bool:
     return not members or is_unknown(members) or _seems_led(members)
 
 
-def is_unknown(members: Sequence[Member]) -> bool:
+def is_unknown(members: Sequence[RaftMember]) -> bool:
     """Return whether those that answer do not tell if a database works: a majority may be among the others."""
     return sum(bool(m.unreached) for m in members) >= quorum(len(members)) and not _seems_led(members)
 
 
-def _seems_led(members: Sequence[Member]) -> bool:
+def _seems_led(members: Sequence[RaftMember]) -> bool:
     if any(leads(m) or m.status.kind == "standalone" for m in members):
         return True
     return any(m.unreached for m in members) and _follows_another(members)
@@ -259,7 +259,7 @@ def in_touch(leader: RaftStatus, server: RaftServer) -> bool:
     return leader.connected(server.nick) and (heard is None or heard <= max(leader.election_timer_ms, 1000))
 
 
-def _follows_another(members: Sequence[Member]) -> bool:
+def _follows_another(members: Sequence[RaftMember]) -> bool:
     """Does one that answers follow a leader that is none of those that answer?"""
     answering = {m.status.nick for m in members if m.status.kind == "clustered"}
     return any(
@@ -276,7 +276,7 @@ class _Missed(Struct, frozen=True):
     database: Database
     server: RaftServer
     others: int  # that are missed too
-    waiting: tuple[Member, ...]
+    waiting: tuple[RaftMember, ...]
     answering: int
     size: int
 
@@ -342,7 +342,7 @@ def _names(databases: Sequence[Database]) -> str:
     return " and ".join(dict.fromkeys(SCHEMA[database] for database in databases))
 
 
-def may_be_restored(members: Sequence[Member]) -> bool:
+def may_be_restored(members: Sequence[RaftMember]) -> bool:
     """Return whether each member has answered or its server has ended, and too few are left for a quorum.
 
     Only then a finding may advise ``nb restore``, which replaces both databases.
@@ -356,7 +356,7 @@ def all_silent(health: Health) -> bool:
     return bool(health.members) and all(map(is_silent, health.members.values()))
 
 
-def is_silent(members: Sequence[Member]) -> bool:
+def is_silent(members: Sequence[RaftMember]) -> bool:
     """Return whether no server of a database answers, and those that could not be asked are too few for a majority."""
     answered = any(m.status.kind in ("clustered", "standalone") for m in members)
     return bool(members) and not answered and not is_unknown(members)
@@ -384,7 +384,7 @@ def _silent(health: Health) -> Iterator[Finding]:
     )
 
 
-def _leadership(database: Database, clustered: list[Member]) -> Iterator[Finding]:
+def _leadership(database: Database, clustered: list[RaftMember]) -> Iterator[Finding]:
     name = SCHEMA[database]
     leaders = [m for m in clustered if m.status.is_leader]
     clusters = {m.status.cluster_id for m in clustered if m.status.cluster_id}
@@ -413,7 +413,9 @@ def _leadership(database: Database, clustered: list[Member]) -> Iterator[Finding
         yield make_finding("raft.disagreement", name=name, members=members)
 
 
-def _membership(database: Database, clustered: list[Member], members: list[Member]) -> Iterator[Finding]:
+def _membership(
+    database: Database, clustered: list[RaftMember], members: list[RaftMember]
+) -> Iterator[Finding]:
     name = SCHEMA[database]
     leader = next((m for m in clustered if m.status.is_leader), None)
     if leader is not None:
@@ -457,7 +459,7 @@ def _cut_off(health: Health) -> Iterator[Finding]:
         )
 
 
-def _storage(database: Database, members: list[Member]) -> Iterator[Finding]:
+def _storage(database: Database, members: list[RaftMember]) -> Iterator[Finding]:
     replaceable = "replaceable" if any(m.storage == "ok" for m in members) else ""
     lost = "lost" if all(m.ended or m.storage for m in members) else ""
     for member in members:

@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.pods import Database
 from ko_tui.backend.finding import RANK, Finding, Severity
-from ko_tui.backend.operations.members import Member, silent_members
+from ko_tui.backend.operations.members import RaftMember, describe_unreached
 from ko_tui.i18n import encode_phrase, join, tr
 from ko_tui.util.escaping import utc_time
 
@@ -198,7 +198,7 @@ class Health(Struct):
     taken_at: float
     namespace: str = "kube-system"  # Kube-OVN's own
     central_namespace: str = ""  # another one only when ovn-central runs in another cluster
-    members: dict[Database, list[Member]] = field(default_factory=dict)
+    members: dict[Database, list[RaftMember]] = field(default_factory=dict)
     labels: dict[str, list[tuple[str, bool]]] = field(default_factory=dict)  # label -> (pod, ready)
     northd: list[NorthdHealth] = field(default_factory=list)
     components: list[ComponentHealth] = field(default_factory=list)
@@ -261,7 +261,7 @@ class Health(Struct):
     def headline(self) -> str:
         """Return the state in one line: the first finding, or that there is none."""
         if self.unknown:
-            silent = filter(None, map(silent_members, self.members.values()))
+            silent = filter(None, map(describe_unreached, self.members.values()))
             return tr("unknown: {why}", why=next(silent, "") or next(iter(self.partial), NOT_READ))
         if self.findings:
             worst = self.findings[0]
@@ -270,7 +270,7 @@ class Health(Struct):
             return tr("{first} (and {count} more)", first=first, count=more) if more else first
         return tr("healthy")
 
-    def central(self) -> list[Member | NorthdHealth]:
+    def central(self) -> list[RaftMember | NorthdHealth]:
         """Return the databases and ovn-northd of every pod."""
         return [*self.northd, *(member for members in self.members.values() for member in members)]
 

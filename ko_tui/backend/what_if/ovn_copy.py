@@ -23,8 +23,10 @@ from ko_tui.backend.cluster.pods import CENTRAL, SCHEMA, Database
 from ko_tui.backend.cluster.runner import CommandRun, RunOptions
 from ko_tui.backend.cluster.southbound import MAX_BYTES, back_up
 from ko_tui.backend.finding import OnText, quiet
-from ko_tui.backend.operations.rollout import Waiting
-from ko_tui.backend.operations.temporary_objects import CONTAINER, TemporaryObjects, pod_body, wait_for_pods
+from ko_tui.backend.operations.rollout import Waiter
+from ko_tui.backend.operations.temporary.manifests import CONTAINER, pod_manifest
+from ko_tui.backend.operations.temporary.pods import wait_for_pods
+from ko_tui.backend.operations.temporary.run import TemporaryObjects
 from ko_tui.backend.source import PODS, Cancel, PodRef
 from ko_tui.backend.what_if.northbound import Transaction
 from ko_tui.errors import KoError, UsageError
@@ -308,8 +310,8 @@ class PodCopy(OvnCopy):
         self._objects.__enter__()
         name = self._objects.name("what-if")
         command = ("sleep", str(LIFE_SECONDS))
-        self._objects.create(PODS, pod_body(name, self._image, command, LIFE_SECONDS))
-        wait_for_pods(Waiting(self._cluster, READY_SECONDS, self._cancel or Cancel()), [name])
+        self._objects.create(PODS, pod_manifest(name, self._image, command, LIFE_SECONDS))
+        wait_for_pods(Waiter(self._cluster, READY_SECONDS, self._cancel or Cancel()), [name])
         self._pod = PodRef(self._cluster.namespace, name, CONTAINER)
         check(self._run("mkdir", "-m", "700", self._place))
         for database in DATABASES:

@@ -14,7 +14,7 @@ from ko_tui.util.escaping import one_line, visible
 
 if TYPE_CHECKING:
     from ko_tui.backend.finding import Finding
-    from ko_tui.backend.operations.members import Member
+    from ko_tui.backend.operations.members import RaftMember
     from ko_tui.backend.status.model import Health, Lag, Leader, NorthdHealth, Timeline
 
 # -- Below the tables: what had no room in them, and what their columns mean --
@@ -93,9 +93,9 @@ def agreement(health: Health, width: int) -> list[Line]:
     return section(f" {head.rstrip()}", lines)
 
 
-def _pods(health: Health, test: Callable[[Member], bool] = bool) -> dict[str, dict[str, Member]]:
+def _pods(health: Health, test: Callable[[RaftMember], bool] = bool) -> dict[str, dict[str, RaftMember]]:
     """Return the members of each pod by their database."""
-    pods: dict[str, dict[str, Member]] = {}
+    pods: dict[str, dict[str, RaftMember]] = {}
     for database, members in health.members.items():
         for member in filter(test, members):
             pods.setdefault(member.pod, {})[database] = member
@@ -236,7 +236,7 @@ def _members(health: Health, width: int) -> list[Line]:
     return section(f" {head}NORTHD", lines)
 
 
-def _slow(members: Mapping[str, Member]) -> list[Line]:
+def _slow(members: Mapping[str, RaftMember]) -> list[Line]:
     """Return a line that names the databases of a pod that responded slowly; none when there are none."""
     names = ", ".join(database.upper() for database, member in sorted(members.items()) if member.slow)
     return [[(f"   {tr('{names}: slow to respond', names=names)}", "dim")]] if names else []
@@ -251,7 +251,7 @@ def _northd(one: NorthdHealth | None) -> Piece:
     return one.state or tr("no reply"), tones.get(one.state, "bad")
 
 
-def _member(member: Member | None, columns: Sequence[Column], agreed: bool) -> list[Piece]:
+def _member(member: RaftMember | None, columns: Sequence[Column], agreed: bool) -> list[Piece]:
     """Return the cells of a member. ``agreed``: its leader is known, or that of all members."""
     room = sum(width for _, width in columns)
     if member is not None and member.unreached:

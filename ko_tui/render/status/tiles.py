@@ -23,7 +23,7 @@ from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.pods import Database
-    from ko_tui.backend.operations.members import Member
+    from ko_tui.backend.operations.members import RaftMember
     from ko_tui.backend.status.model import ChassisHealth, Health, NorthdHealth
 
 SUMMARY_ROWS = 3
@@ -110,7 +110,7 @@ def _database(health: Health, database: Database) -> Line:
     return signed("ok" if well == len(members) else "warning", f"{name} {well}/{len(members)}", *leaders)
 
 
-def _member(database: Database, member: Member, width: int) -> Line:
+def _member(database: Database, member: RaftMember, width: int) -> Line:
     name = f"{database.upper()} {short_name(member.pod)}"
     if member.unreached:
         return _row("unknown", name, tr("unknown"), width)

@@ -12,9 +12,25 @@ from ko_tui.backend.cluster.connection import Connection
 from ko_tui.backend.cluster.pods import CENTRAL, is_ready, node_of, ref
 from ko_tui.backend.finding import OnText
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.operations import restore
-from ko_tui.backend.operations.members import ask_members, silent_members
-from ko_tui.backend.operations.restore_journal import APP, Member, RestoreJournal, held, journal_path, load
+from ko_tui.backend.operations.members import describe_unreached, probe_members
+from ko_tui.backend.operations.restore.central import SECONDS, Central, files_volume
+from ko_tui.backend.operations.restore.journal import (
+    HELPER_APP,
+    CentralNode,
+    RestoreJournal,
+    journal_path,
+    load,
+    lock_restore,
+)
+from ko_tui.backend.operations.restore.member_files import (
+    NB_FILE,
+    NB_SCHEMA,
+    MemberFile,
+    examine,
+    most_recent,
+)
+from ko_tui.backend.operations.restore.progress import restore_command
+from ko_tui.backend.operations.restore.steps import Restore
 from ko_tui.backend.source import DAEMONSETS, DEPLOYMENTS, NODES, PODS, Cancel, NotFound
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import tr
@@ -54,8 +70,8 @@ def plan_restore(cluster: Connection, file: Path | None) -> RestorePlan:
             tr("A restore of this cluster is under way: {old}.", old=progress_text(old)),
             tr(
                 "Resume with: {value} - or undo with: {value2}",
-                value=restore.command(old, "--resume"),
-                value2=restore.command(old, "--abort"),
+                value=restore_command(old, "--resume"),
+                value2=restore_command(old, "--abort"),
             ),
         )
     given = _read_given(file) if file is not None else None
@@ -108,20 +124,20 @@ def resume_plan(cluster: Connection, *, undo: bool = False) -> RestorePlan:
     return RestorePlan(journal, effect, journal.context, resumed=True, undo=undo)
 
 
-def carry_out(
+def run_restore(
     cluster: Connection,
     plan: RestorePlan,
     *,
     on_text: OnText,
     cancel: Cancel,
-    seconds: float = restore.SECONDS,
+    seconds: float = SECONDS,
 ) -> str:
     """Do what ``plan`` says, from where its journal stands; each step may wait ``seconds``. Gives the result in words.
 
     Raises RestoreStopped, which says how to go on, and UsageError when another ko-tui has been at it since.
     """
     path = journal_path(cluster.info)
-    with held(path):
+    with lock_restore(path):
         now = load(path)
         under_way = now if now is not None and not now.ended else None
         if (under_way.stamp if under_way else "") != (plan.journal.stamp if plan.resumed else ""):
@@ -130,8 +146,8 @@ def carry_out(
                 tr("Check its state: nb restore --status."),
             )
         journal = under_way or plan.begin()
-        work = restore.Restore(
-            restore.Central(cluster, journal.stamp, on_text=on_text, cancel=cancel, seconds=seconds),
+        work = Restore(
+            Central(cluster, journal.stamp, on_text=on_text, cancel=cancel, seconds=seconds),
             journal,
             on_text=on_text,
         )
@@ -167,7 +183,7 @@ def result_text(journal: RestoreJournal) -> str:
     return "\n".join(lines)
 
 
-def under_way(cluster: Connection) -> bool:
+def is_in_progress(cluster: Connection) -> bool:
     """Return whether a restore of this cluster was begun here and has not ended."""
     journal = load(journal_path(cluster.info))
     return journal is not None and not journal.ended
@@ -180,14 +196,14 @@ def progress_text(journal: RestoreJournal) -> str:
     return tr("done: {done}{broken}", done=", ".join(journal.done) or tr("nothing yet"), broken=broken)
 
 
-def _read_given(file: Path) -> tuple[bytes, restore.MemberFile]:
+def _read_given(file: Path) -> tuple[bytes, MemberFile]:
     try:
         content = file.read_bytes()
     except OSError as error:
         raise UsageError(
             tr("{file} cannot be read: {strerror}.", file=file, strerror=error.strerror)
         ) from error
-    examined = restore.examine(str(file), content, restore.NAME)
+    examined = examine(str(file), content, NB_SCHEMA)
     if examined.kind == "unusable":
         raise UsageError(
             tr("{file} is not an NB database: {value}.", file=file, value=examined.problem.rstrip("."))
@@ -221,7 +237,7 @@ def _deployment(cluster: Connection) -> KubeObject:
                 "A control plane that is hosted elsewhere, or a StatefulSet, is not restored by this command."
             ),
         ) from error
-    restore.files_volume(deployment)
+    files_volume(deployment)
     return deployment
 
 
@@ -250,7 +266,7 @@ def _may(cluster: Connection) -> None:
         )
 
 
-def _members(cluster: Connection, deployment: KubeObject) -> list[Member]:
+def _members(cluster: Connection, deployment: KubeObject) -> list[CentralNode]:
     """Return the nodes in the order of NODE_IPS: start-db.sh creates the new cluster on the first."""
     addresses: list[str] = []
     for container in deployment.spec["template"]["spec"].get("containers") or []:
@@ -276,7 +292,7 @@ def _members(cluster: Connection, deployment: KubeObject) -> list[Member]:
             ),
             tr("Correct NODE_IPS first: the members are found by it."),
         )
-    return [Member(nodes[_same(address)], address) for address in addresses]
+    return [CentralNode(nodes[_same(address)], address) for address in addresses]
 
 
 def _same(address: str) -> str:
@@ -293,19 +309,19 @@ def _choose(cluster: Connection, journal: RestoreJournal) -> str:
     It is chosen once all have stopped.
     """
     running = {node_of(p): ref(p) for p in cluster.app_pods(CENTRAL, max_age=0.0) if is_ready(p)}
-    files = restore.Central(cluster, "", cancel=Cancel(), seconds=60.0, pods=running)
-    examined: list[restore.MemberFile] = []
+    files = Central(cluster, "", cancel=Cancel(), seconds=60.0, pods=running)
+    examined: list[MemberFile] = []
     unseen = [m.node for m in journal.members if m.node not in running]
     for node in (m.node for m in journal.members if m.node in running):
         try:
-            if restore.NB in files.names(node):
-                examined.append(restore.examine(node, files.fetch(node, restore.NB), restore.NAME))
+            if NB_FILE in files.names(node):
+                examined.append(examine(node, files.fetch(node, NB_FILE), NB_SCHEMA))
             else:
-                examined.append(restore.MemberFile(node, "unusable", problem=tr("it has no file")))
+                examined.append(MemberFile(node, "unusable", problem=tr("it has no file")))
         except KoError:
             unseen.append(node)
     details = "; ".join([*map(str, examined), *(tr("{node}: not seen yet", node=node) for node in unseen)])
-    chosen = restore.most_recent(examined)
+    chosen = most_recent(examined)
     if chosen is None and not unseen:
         raise UsageError(
             tr("No member's file can be used: {details}.", details=details),
@@ -333,7 +349,7 @@ def _notes(cluster: Connection, journal: RestoreJournal, replicas: int) -> list[
             )
     except KoError:
         pass
-    if silent := silent_members(ask_members(cluster, "nb")):
+    if silent := describe_unreached(probe_members(cluster, "nb")):
         notes.append(tr("{silent}: the database may be healthy, and no restore needed.", silent=silent))
     if not replicas:
         notes.append(
@@ -350,7 +366,7 @@ def _notes(cluster: Connection, journal: RestoreJournal, replicas: int) -> list[
                 replicas=replicas,
             )
         )
-    for pod in cluster.app_pods(APP, max_age=0.0):
+    for pod in cluster.app_pods(HELPER_APP, max_age=0.0):
         notes.append(
             tr("The pod {name} is left from an earlier restore; ko-tui cleanup removes it.", name=pod.name)
         )

@@ -12,27 +12,24 @@ import tarfile
 import tempfile
 import threading
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import IO, Literal
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from ko_tui.backend.cluster.all_nodes import SilentNodes, ask_all
 from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.pods import CNI, CONTAINERS, CONTROLLER, OVS_LABELS, is_ready, node_of, ref
+from ko_tui.backend.cluster.pods import CNI, OVS_LABELS, is_ready, node_of, ref
 from ko_tui.backend.cluster.runner import TO_A_FILE
 from ko_tui.backend.finding import OnText, quiet
 from ko_tui.backend.source import Cancel, CouldNotStart, ExecCancelled, ExecTimeout, PodRef
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.logs import Message, messages
 from ko_tui.util.data_files import load_toml
 from ko_tui.util.files import NewFile, writable
-from ko_tui.util.regex import regex
 
-What = Literal["kube-ovn", "ovn", "ovs", "linux", "all"]
+LogPart = Literal["kube-ovn", "ovn", "ovs", "linux", "all"]
 DIRECTORIES: dict[str, tuple[str, str]] = {
     # part -> (which pod of the node, directory in it)
     "kube-ovn": (CNI, "kube-ovn"),
@@ -48,7 +45,7 @@ LINUX = {
 }
 
 
-class Collected(Struct, frozen=True):
+class CollectedLogs(Struct, frozen=True):
     """``path`` of the archive, the number of files in it, its size in bytes, and what could not be had."""
 
     path: Path
@@ -57,9 +54,9 @@ class Collected(Struct, frozen=True):
     failed: tuple[str, ...]
 
 
-def collect(
-    cluster: Connection, what: What, path: Path, *, on_text: OnText = quiet, cancel: Cancel | None = None
-) -> Collected:
+def collect_logs(
+    cluster: Connection, what: LogPart, path: Path, *, on_text: OnText = quiet, cancel: Cancel | None = None
+) -> CollectedLogs:
     """Collect logs into ``path`` (.tar.gz), which appears only when it is complete.
 
     Nodes that do not respond are listed in the result. Raises UsageError when the file cannot be written, and
@@ -107,7 +104,7 @@ def collect(
         if failed:
             archive.add("FAILED.txt", "\n".join(failed).encode() + b"\n")
         archive.finish()
-    return Collected(path, archive.files, path.stat().st_size, tuple(failed))
+    return CollectedLogs(path, archive.files, path.stat().st_size, tuple(failed))
 
 
 def _directory(
@@ -267,71 +264,3 @@ class LogArchive:
         with writable(self.path):
             self._tar.close()
             self._new.finish()
-
-
-# -- The logs of a node's daemons, followed --
-
-
-TAIL = 400  # lines of each daemon that are read at a time
-MOST_PODS = 3  # that a finding names, whose logs are shown
-_NAME = regex(r"[a-z0-9][a-z0-9.-]*[a-z0-9]")
-# How ovn-controller, whose time is UTC, and kube-ovn-cni, whose time is that of its time zone, begin a line.
-_OWN_TIME = regex(r"^(?:(?P<time>\S+Z)\|\d+\||(?P<level>[IWEF])\d{4} [\d:.]+ +\d+ )")
-
-
-class LogLine(Struct, frozen=True):
-    """A line of a daemon's log; ``time`` (RFC 3339) is its own, or else that of the container runtime."""
-
-    time: str
-    daemon: str
-    text: str
-
-    def words(self) -> str:
-        """Return ``07:08:09 ovn-controller binding|INFO|...``."""
-        text = _OWN_TIME.sub(lambda found: f"{found['level']} " if found["level"] else "", self.text)
-        return f"{self.time[11:19]} {self.daemon:<14} {text}"
-
-    def message(self) -> Message | None:
-        """Return what the catalogue has about the line, timed in UTC; None when it is not a log line."""
-        found = next(messages([self.text]), None)
-        return found and replace(found, first=self.time[:19], last=self.time[:19])
-
-
-def daemon_pods(cluster: Connection, place: str) -> dict[str, PodRef]:
-    """Return the containers whose logs tell of a node, or of a finding: those of the pods that its text names, else of
-    the components, else of the node, else of kube-ovn-controller. Raises NoSuchPart."""
-    names = _NAME.findall(place)
-    pods = cluster.app_pods(*CONTAINERS) if len(names) > 1 else ()
-    nodes = {node_of(pod) for pod in pods}
-    node = next((name for name in names if name in nodes), "") if pods else place
-    named = [pod for pod in pods if pod.name in names]
-    named = named or [p for p in pods if p.labels["app"] in names and node in ("", node_of(p))]
-    if not named and node:
-        return {"ovn-controller": cluster.ovs(node), "kube-ovn-cni": cluster.cni(node)}
-    named = named or [pod for pod in pods if pod.labels["app"] == CONTROLLER]
-    return {pod.name: ref(pod) for pod in named[:MOST_PODS]}
-
-
-def read_daemon_logs(cluster: Connection, place: str) -> dict[str, list[LogLine]]:
-    """Return the last lines of each daemon's log. Raises NoSuchPart and the source's errors."""
-    logs = {}
-    for daemon, pod in daemon_pods(cluster, place).items():
-        printed = cluster.source.logs(pod, tail=TAIL, timestamps=True).decode("utf-8", "replace")
-        lines = (line.partition(" ") for line in printed.splitlines())
-        logs[daemon] = [
-            LogLine((own["time"] or time) if (own := _OWN_TIME.match(text)) else time, daemon, text)
-            for time, _, text in lines
-        ]
-    return logs
-
-
-def new_lines(before: Mapping[str, Sequence[LogLine]], now: Mapping[str, Sequence[LogLine]]) -> list[LogLine]:
-    """Return the lines that were not there before, of all daemons in order of time."""
-    found: list[LogLine] = []
-    for daemon, lines in now.items():
-        old = [line.text for line in before.get(daemon, ())]
-        new = [line.text for line in lines]
-        most = min(len(old), len(new))
-        kept = next(count for count in range(most, -1, -1) if old[len(old) - count :] == new[:count])
-        found += lines[kept:]
-    return sorted(found, key=lambda line: line.time.rstrip("Z"))

@@ -17,22 +17,22 @@ from ko_tui.i18n import encode_phrase, tr
 from ko_tui.util.escaping import utc_time
 from ko_tui.util.files import locked, replace_file, state_path, writable
 
-APP = "ko-tui-restore"  # the label of the pods that a restore creates
+HELPER_APP = "ko-tui-restore"  # the label of the pods that a restore creates
 STEPS = ("reach", "keep", "stop", "prepare", "set aside", "place", "start", "verify", "restart ovs")
 PUT_BACK = "put back"
-What = Literal["begun", "done", "failed"]
+StepState = Literal["begun", "done", "failed"]
 
 
-class Event(msgspec.Struct, frozen=True):
+class StepEvent(msgspec.Struct, frozen=True):
     """``begun`` is written before a step does anything, ``done`` or ``failed`` after."""
 
     time: str
     step: str
-    what: What
+    what: StepState
     detail: str = ""
 
 
-class Member(msgspec.Struct, frozen=True):
+class CentralNode(msgspec.Struct, frozen=True):
     """A node of ovn-central. ``files`` are the database files that were there before anything was changed."""
 
     node: str
@@ -53,13 +53,13 @@ class RestoreJournal(msgspec.Struct):
     stamp: str
     namespace: str
     replicas: int
-    members: list[Member]
+    members: list[CentralNode]
     source: str = ""
     given: str = ""
     file: str = ""
     sha256: str = ""
     rows: dict[str, int] = {}
-    events: list[Event] = []
+    events: list[StepEvent] = []
     ended: Literal["", "restored", "put back"] = ""
 
     @property
@@ -81,9 +81,9 @@ class RestoreJournal(msgspec.Struct):
     def begun(self, step: str) -> bool:
         return any(e.step == step for e in self.events)
 
-    def note(self, step: str, what: What, detail: str = "") -> None:
+    def note(self, step: str, what: StepState, detail: str = "") -> None:
         """Add an event and write the journal to the disk. Raises UsageError."""
-        self.events.append(Event(utc_time(time.time()), step, what, detail))
+        self.events.append(StepEvent(utc_time(time.time()), step, what, detail))
         save(self)
 
 
@@ -122,7 +122,7 @@ def save(journal: RestoreJournal) -> None:
 
 
 @contextlib.contextmanager
-def held(path: Path) -> Iterator[None]:
+def lock_restore(path: Path) -> Iterator[None]:
     """Keep other ko-tui processes from this restore. Raises UsageError when another one works on it."""
     with locked(path) as free:
         if not free:
@@ -138,7 +138,7 @@ def is_busy(path: Path) -> bool:
         return not free
 
 
-def stopped() -> list[RestoreJournal]:
+def unfinished_restores() -> list[RestoreJournal]:
     """Return the unfinished restores of this machine that no process works on.
 
     A journal that cannot be read is passed over here: the restore itself says so.
