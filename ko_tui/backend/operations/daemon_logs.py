@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.connection import Connection
 from ko_tui.backend.cluster.pods import CONTAINERS, CONTROLLER, node_of, ref
 from ko_tui.backend.source import PodRef
-from ko_tui.ovn.explain.logs import Message, messages
+from ko_tui.ovn.explain.logs import LogMessage, parse_messages
 from ko_tui.util.regex import regex
 
 TAIL = 400  # lines of each daemon that are read at a time
@@ -32,9 +32,9 @@ class LogLine(Struct, frozen=True):
         text = _OWN_TIME.sub(lambda found: f"{found['level']} " if found["level"] else "", self.text)
         return f"{self.time[11:19]} {self.daemon:<14} {text}"
 
-    def message(self) -> Message | None:
+    def message(self) -> LogMessage | None:
         """Return what the catalogue has about the line, timed in UTC; None when it is not a log line."""
-        found = next(messages([self.text]), None)
+        found = next(parse_messages([self.text]), None)
         return found and replace(found, first=self.time[:19], last=self.time[:19])
 
 
