@@ -1,7 +1,7 @@
-"""``kubectl ko nb|sb backup``: a database streamed to a local file, verified, and only then given its name.
+"""Stream a database to a local file and verify it (``kubectl ko nb|sb backup``).
 
-``ovsdb-client backup`` (ovsdb-client(1)) writes a standalone database from a running server, clustered or not, without
-a temporary file in the pod; kubectl-ko needs one there, tar to fetch it, and a clustered database.
+``ovsdb-client backup`` (ovsdb-client(1)) writes a standalone database from a running server, clustered or not. Unlike
+the method of kubectl-ko, it needs no temporary file in the pod.
 """
 
 from __future__ import annotations
@@ -12,10 +12,11 @@ from collections.abc import Callable
 from pathlib import Path
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Connection
 from ko_tui.backend.cluster.heavy_reads import is_heavy
-from ko_tui.backend.cluster.pods import SCHEMA, Database
+from ko_tui.backend.cluster.pods import SCHEMA, Database, Leader
 from ko_tui.backend.cluster.runner import TO_A_FILE
 from ko_tui.backend.cluster.southbound import SOCKETS
 from ko_tui.backend.source import Cancel
@@ -25,17 +26,20 @@ from ko_tui.ovn.ovsdb.file import load
 from ko_tui.util.files import NewFile, check_free, writable
 
 SECONDS = 600.0
-ATTEMPTS = 2  # another when the lead moved while the first was taken
+ATTEMPTS = 2  # The second is for a change of leader during the first.
 
 
 class InvalidBackupError(ClusterError):
-    """What came is not a whole database."""
+    """The received data is not a complete database."""
 
     title = N_("The backup is not usable")
 
 
 class Backup(Struct, frozen=True):
-    """``rows`` by table, ``size`` in bytes. ``certain`` is False when it was taken from a follower."""
+    """A verified backup, with its ``size`` in bytes and the number of ``rows`` by table.
+
+    ``certain`` is False if ``pod`` may not have been the leader; ``why`` then has the reason.
+    """
 
     path: Path
     size: int
@@ -47,7 +51,7 @@ class Backup(Struct, frozen=True):
 
 
 def default_path(database: Database) -> Path:
-    """Return a name such as ``ovnnb_db.20261123-034108.backup`` in the present directory."""
+    """Return a name such as ``ovnnb_db.20261123-034108.backup`` in the working directory."""
     return Path(f"ovn{database}_db.{time.strftime('%Y%m%d-%H%M%S')}.backup")
 
 
@@ -60,75 +64,89 @@ def backup(
     cancel: Cancel | None = None,
     force: bool = False,
 ) -> Backup:
-    """Stream, verify, rename. ``on_progress`` gets the bytes so far; ``force`` replaces a file that is there. Raises
-    BadBackup, UsageError or exec errors; whatever happens, ``path`` is either the whole verified backup or was not
-    touched."""
+    """Save a database to ``path``, which is only written if the backup is complete and valid.
+
+    ``on_progress`` receives the number of bytes so far. ``force`` replaces an existing file.
+    Raises InvalidBackupError, UsageError and other ClusterErrors.
+    """
     check_free(path, force=force)
-    cluster.leader(database)  # before a file is made
-    with writable(path), NewFile(path) as new:
-        out = new.out
+    cluster.leader(database)  # Fail before a file is created.
+    with writable(path), NewFile(path) as file:
 
-        def begin() -> None:
-            out.seek(0)
-            out.truncate()
+        def write(chunk: bytes) -> None:
+            with writable(path):  # Raise a KoError here, so that the audit log records it.
+                file.out.write(chunk)
+            on_progress(file.out.tell())
 
-        def take(piece: bytes) -> None:
-            with writable(path):  # the audit log has a line about it
-                out.write(piece)
-            on_progress(out.tell())
+        def rewind() -> None:
+            file.out.seek(0)
+            file.out.truncate()
 
-        for _ in range(ATTEMPTS):
-            run, leader = cluster.run_on_leader(
-                database,
-                lambda leader: backup_argv(database, leader_only=leader.certain),
-                timeout=SECONDS + 10,
-                cancel=cancel,
-                on_stdout=take,
-                begin=begin,
-                max_output=TO_A_FILE,
-            )
-            if run.exit_code != 0:
-                stderr = run.stderr.strip().splitlines() or [tr("no message")]
-                raise InvalidBackupError(
-                    tr(
-                        "ovsdb-client ended with status {status}: {stderr_}",
-                        status=run.exit_code,
-                        stderr_=stderr[-1],
-                    )
-                )
-            # With one remote ovsdb-client does not look at the server's role: it may have lost the lead.
-            moved = leader.certain and not cluster.leads_still(database, leader)
-            if not moved or is_heavy(run):  # a heavy read may have caused the election
-                break
-        out.flush()
-        rows = _verify(new.part, database)
-        with new.part.open("rb") as content:
+        leader, leader_changed = _stream(cluster, database, write, rewind, cancel)
+        file.out.flush()
+        rows = _verify(file.part, database)
+        with file.part.open("rb") as content:
             digest = hashlib.file_digest(content, "sha256").hexdigest()
-        new.finish()
-    why = leader.why
-    if moved:
-        why = tr(
-            "The lead of {database} moved while it was read: the latest changes may be missing.",
-            database=SCHEMA[database],
+        file.finish()
+    result = Backup(path, path.stat().st_size, digest, rows, str(leader.pod), leader.certain, leader.why)
+    if not leader_changed:
+        return result
+    warning = tr(
+        "The lead of {database} moved while it was read: the latest changes may be missing.",
+        database=SCHEMA[database],
+    )
+    return replace(result, certain=False, why=warning)
+
+
+def _stream(
+    cluster: Connection,
+    database: Database,
+    write: Callable[[bytes], None],
+    rewind: Callable[[], None],
+    cancel: Cancel | None,
+) -> tuple[Leader, bool]:
+    """Stream a database. Return the member that sent it, and whether that member lost the leadership meanwhile."""
+    for _ in range(ATTEMPTS):
+        run, leader = cluster.run_on_leader(
+            database,
+            lambda leader: backup_argv(database, leader_only=leader.certain),
+            timeout=SECONDS + 10,
+            cancel=cancel,
+            on_stdout=write,
+            begin=rewind,
+            max_output=TO_A_FILE,
         )
-    return Backup(path, path.stat().st_size, digest, rows, str(leader.pod), leader.certain and not moved, why)
+        if run.exit_code != 0:
+            lines = run.stderr.strip().splitlines() or [tr("no message")]
+            raise InvalidBackupError(
+                tr(
+                    "ovsdb-client ended with status {status}: {message}",
+                    status=run.exit_code,
+                    message=lines[-1],
+                )
+            )
+        # With a single remote, ovsdb-client does not check the role of the server.
+        leader_changed = leader.certain and not cluster.leads_still(database, leader)
+        if not leader_changed or is_heavy(run):  # A heavy read may have caused the election.
+            break
+    return leader, leader_changed
 
 
 def backup_argv(database: Database, *, leader_only: bool = True) -> tuple[str, ...]:
-    """Return the command that streams a database as a standalone file; from a follower unless ``leader_only``."""
+    """Return the command that prints a database as a standalone file. Without ``leader_only``, a follower can."""
     options = () if leader_only else ("--no-leader-only",)
     limit = ("timeout", "-k", "2", str(int(SECONDS)))
     return (*limit, "ovsdb-client", *options, "backup", SOCKETS[database], SCHEMA[database])
 
 
-def _verify(part: Path, database: Database) -> dict[str, int]:
-    """Open it as a database, checksums and all, and count its rows."""
-    opened = load(part)
-    if opened.name != SCHEMA[database]:
+def _verify(file: Path, database: Database) -> dict[str, int]:
+    """Read a database file, which checks its checksums, and return the number of rows by table."""
+    content = load(file)
+    if content.name != SCHEMA[database]:
         raise InvalidBackupError(
-            tr("It holds {name}, not {schema}.", name=opened.name, schema=SCHEMA[database])
+            tr("It holds {name}, not {schema}.", name=content.name, schema=SCHEMA[database])
         )
-    rows = {name: len(table) for name, table in opened.tables.items() if len(table)}
+    rows = {name: len(table) for name, table in content.tables.items() if len(table)}
     if not rows:
         raise InvalidBackupError(
             tr("It holds no rows at all."), tr("Is this database really empty? See ko-tui status.")

@@ -1,8 +1,8 @@
-"""x"""
+"""Remove a member from a Raft cluster, if that is safe (``kubectl ko nb|sb kick``)."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 from msgspec import Struct
 
@@ -13,20 +13,19 @@ from ko_tui.backend.cluster.pods import (
 )
 from ko_tui.backend.operations.members import RaftMember, control_socket, probe_members
 from ko_tui.errors import ClusterError, UsageError
-from ko_tui.i18n import N_, tr
-from ko_tui.ovn.output.cluster_status import quorum
+from ko_tui.i18n import N_, plural, tr
+from ko_tui.ovn.output.cluster_status import RaftServer, RaftStatus, quorum
 
 
 class UnsafeKickError(ClusterError):
-    """Removing that member would do harm."""
+    """Removing the member would do harm."""
 
     title = N_("That member is not removed")
-
     exit_code = 2
 
 
 class KickPlan(Struct, frozen=True):
-    """What removing a member means: ``effect`` is said to the person before."""
+    """The server to remove. ``nick`` is the first four digits of its ID; ``effect`` is the text to confirm."""
 
     database: Database
     server_id: str
@@ -36,85 +35,95 @@ class KickPlan(Struct, frozen=True):
 
 
 def plan_kick(cluster: Connection, database: Database, server: str) -> KickPlan:
-    """Check that removing ``server`` (an ID or its first digits) is safe. Raises KickRefused or UsageError.
+    """Return the plan to remove ``server``, which is an ID or its first digits.
 
-    Refused: a server that nobody knows, the leader, and any removal after which the servers that are alive now
-    would be fewer than a majority.
+    Raises UsageError for an unknown server. Raises UnsafeKickError for the leader, and if the remaining servers that
+    respond would not form a quorum.
     """
     members = probe_members(cluster, database)
     schema = SCHEMA[database]
-    leaders = [m for m in members if m.status.is_leader and m.status.leader == "self"]
-    if any(m.status.kind == "standalone" for m in members):
+    leader = _single_leader(members, schema)
+    full_ids = {member.status.nick: member.status.server_id for member in members if member.status.server_id}
+    target = _find_server(leader, full_ids, server, schema)
+    if target.is_self:
+        raise UnsafeKickError(
+            tr("{nick} is the leader of {schema}.", nick=target.nick, schema=schema),
+            tr("Let another member lead first: stop this one, and see who is elected."),
+        )
+    effect = _check_quorum(leader, target, schema)
+    return KickPlan(database, full_ids.get(target.nick, target.nick), target.nick, target.address, effect)
+
+
+def _single_leader(members: Sequence[RaftMember], schema: str) -> RaftStatus:
+    if any(member.status.kind == "standalone" for member in members):
         raise UsageError(
             tr("{schema} is a standalone database here.", schema=schema),
             tr("There are no members to remove."),
         )
+    leaders = [
+        member.status for member in members if member.status.is_leader and member.status.leader == "self"
+    ]
     if len(leaders) != 1:
         raise UnsafeKickError(
             tr("{count} members of {schema} report themselves as leader.", count=len(leaders), schema=schema),
             tr("Members can only be removed through a single leader. ko-tui status shows the role of each."),
         )
-    leader = leaders[0].status
-    prefix = server.lower().strip()
-    ids = {m.status.nick: m.status.server_id for m in members if m.status.server_id}
-    # A nickname is the first four digits of an ID; a longer one must be that of the server.
-    hit = next(
-        (s for s in leader.servers if s.nick == prefix[:4] and ids.get(s.nick, prefix).startswith(prefix)),
-        None,
+    return leaders[0]
+
+
+def _find_server(leader: RaftStatus, full_ids: Mapping[str, str], given: str, schema: str) -> RaftServer:
+    """Return the server whose ID begins with ``given``. Beyond four digits, only a known full ID is compared."""
+    prefix = given.lower().strip()
+    for server in leader.servers:
+        if server.nick == prefix[:4] and full_ids.get(server.nick, prefix).startswith(prefix):
+            return server
+    listed = [
+        tr("{nick} at {address}", nick=server.nick, address=server.address) for server in leader.servers
+    ]
+    raise UsageError(
+        tr("{schema} has no server {server!r}.", schema=schema, server=given),
+        tr("Its servers: {listed}.", listed=", ".join(listed)),
     )
-    if hit is None:
-        listed = ", ".join(tr("{nick} at {address}", nick=s.nick, address=s.address) for s in leader.servers)
-        raise UsageError(
-            tr("{schema} has no server {server!r}.", schema=schema, server=server),
-            tr("Its servers: {listed}.", listed=listed),
-        )
-    if hit.is_self:
-        raise UnsafeKickError(
-            tr("{nick} is the leader of {schema}.", nick=hit.nick, schema=schema),
-            tr("Let another member lead first: stop this one, and see who is elected."),
-        )
-    alive = {leader.nick} | {s.nick for s in leader.peers if leader.connected(s.nick)}
+
+
+def _check_quorum(leader: RaftStatus, target: RaftServer, schema: str) -> str:
+    """Return the effect of removing ``target``. Raises UnsafeKickError if the quorum would be lost."""
+    alive = {leader.nick} | {peer.nick for peer in leader.peers if leader.connected(peer.nick)}
     left = len(leader.servers) - 1
-    alive_left = len(alive - {hit.nick})
-    if alive_left < quorum(left):
+    counts = {"left": left, "alive_left": len(alive - {target.nick}), "needed": quorum(left)}
+    if counts["alive_left"] < counts["needed"]:
         raise UnsafeKickError(
             tr(
-                "Without {nick} the cluster has {left} servers and needs {needed}, but only {alive_left} "
-                "respond.",
-                nick=hit.nick,
-                left=left,
-                needed=quorum(left),
-                alive_left=alive_left,
+                "Without {nick} the cluster has {left} servers and needs {needed}, but only {alive_left} respond.",
+                nick=target.nick,
+                **counts,
             ),
             tr("Bring another member back first."),
         )
-    state = "responds" if hit.nick in alive else tr("does not respond")
-    effect = tr(
+    return tr(
         "Remove server {nick} ({address}, which {state}) from {schema}. {left} servers remain, "
         "{alive_left} of them alive; {needed} are needed. A server that was removed cannot come "
         "back under its old identity: its database file must be removed first.",
-        nick=hit.nick,
-        address=hit.address,
-        state=state,
+        nick=target.nick,
+        address=target.address,
+        state=tr("responds") if target.nick in alive else tr("does not respond"),
         schema=schema,
-        left=left,
-        alive_left=alive_left,
-        needed=quorum(left),
+        **counts,
     )
-    return KickPlan(database, ids.get(hit.nick, hit.nick), hit.nick, hit.address, effect)
 
 
 def kick(cluster: Connection, plan: KickPlan) -> list[RaftMember]:
-    """Remove the member through the leader, and give what all members say afterwards. Needs allow-write.
+    """Remove a member through the leader, and return the state of all members afterwards. Needs --allow-write.
 
-    A person may have thought about it for minutes: the check is made once more. Raises KickRefused.
+    The confirmation may have taken minutes, so the plan is checked again. Raises UnsafeKickError.
     """
     plan_kick(cluster, plan.database, plan.server_id)
     cluster.answers.forget(("leader", plan.database))
     leader = cluster.leader(plan.database)
-    daemon = ("ovn-appctl", "-T", "20", "-t", control_socket(plan.database))
-    argv = (*daemon, "cluster/kick", SCHEMA[plan.database], plan.nick)
-    run = cluster.run(leader.pod, argv, timeout=30, writes=True)
+    appctl = ("ovn-appctl", "-T", "20", "-t", control_socket(plan.database))
+    run = cluster.run(
+        leader.pod, (*appctl, "cluster/kick", SCHEMA[plan.database], plan.nick), timeout=30, writes=True
+    )
     if run.exit_code != 0:
         raise UnsafeKickError(
             (run.stderr or run.stdout).strip() or tr("The leader refused."),
@@ -124,21 +133,24 @@ def kick(cluster: Connection, plan: KickPlan) -> list[RaftMember]:
 
 
 def describe_kick(plan: KickPlan, members: Sequence[RaftMember]) -> str:
-    """Return the result of a kick in words; raft commits a removal only after a moment."""
-    listing = [m.pod for m in members if m.well and any(s.nick == plan.nick for s in m.status.servers)]
-    if listing:
-        still = tr("still lists it") if len(listing) == 1 else tr("still list it")
-        return tr(
-            "The removal of server {nick} has begun; {listing} {still}.",
+    """Return the outcome of a kick. Raft takes a moment to commit it, so members may still list the server."""
+    listed = {
+        member.pod: {server.nick for server in member.status.servers}
+        for member in members
+        if member.is_healthy
+    }
+    if behind := [pod for pod, nicks in listed.items() if plan.nick in nicks]:
+        return plural(
+            len(behind),
+            "The removal of server {nick} has begun; {pods} still lists it.",
+            "The removal of server {nick} has begun; {pods} still list it.",
             nick=plan.nick,
-            listing=", ".join(listing),
-            still=still,
+            pods=", ".join(behind),
         )
-    left = {s.nick for m in members if m.well for s in m.status.servers}
-    servers = "1 server" if len(left) == 1 else tr("{count} servers", count=len(left))
-    return tr(
-        "Server {nick} is removed; {schema} has {servers} now.",
+    return plural(
+        len(set[str]().union(*listed.values())),
+        "Server {nick} is removed; {schema} has {count} server now.",
+        "Server {nick} is removed; {schema} has {count} servers now.",
         nick=plan.nick,
         schema=SCHEMA[plan.database],
-        servers=servers,
     )

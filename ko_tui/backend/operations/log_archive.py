@@ -1,7 +1,7 @@
-"""``kubectl ko log``: the logs of Kube-OVN, OVN and Open vSwitch and the state of the nodes in one archive.
+"""Collect the logs of Kube-OVN, OVN and Open vSwitch and the state of the nodes in one archive (``kubectl ko log``).
 
-Files are streamed by tar(1) from the pods' log directories; each command's output becomes a file. What failed is listed
-in ``FAILED.txt`` within the archive.
+Log directories are streamed with tar(1), and the output of each command becomes a file. ``FAILED.txt`` in the archive
+lists what is missing.
 """
 
 from __future__ import annotations
@@ -20,208 +20,203 @@ from msgspec import Struct
 
 from ko_tui.backend.cluster.all_nodes import SilentNodes, ask_all
 from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.pods import CNI, OVS_LABELS, is_ready, node_of, ref
+from ko_tui.backend.cluster.pods import CNI, OVS_LABELS, ref
 from ko_tui.backend.cluster.runner import TO_A_FILE
 from ko_tui.backend.finding import OnText, quiet
 from ko_tui.backend.source import Cancel, CouldNotStart, ExecCancelled, ExecTimeout, PodRef
+from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import tr
 from ko_tui.util.data_files import load_toml
 from ko_tui.util.files import NewFile, writable
 
 LogPart = Literal["kube-ovn", "ovn", "ovs", "linux", "all"]
-DIRECTORIES: dict[str, tuple[str, str]] = {
-    # part -> (which pod of the node, directory in it)
-    "kube-ovn": (CNI, "kube-ovn"),
-    "ovn": ("ovs", "ovn"),
-    "ovs": ("ovs", "openvswitch"),
-}
+DIRECTORIES = {"kube-ovn": "kube-ovn", "ovn": "ovn", "ovs": "openvswitch"}
+"""The directory of each part below /var/log."""
 FILE_SECONDS = 300.0
 COMMAND_SECONDS = 20.0
-MAX_MEMBER = 2 * 1024**3  # bytes: a log file larger than this is left out and named
+MAX_FILE_BYTES = 2 * 1024**3
 LINUX = {
     name: [tuple(command.split()) for command in commands]
     for name, commands in load_toml(Path(__file__).with_name("linux.toml")).items()
 }
+"""The commands of the part ``linux``, by the name of their file."""
+
+
+class MissingLog(Struct, frozen=True):
+    """Something that could not be collected from a node. ``path`` is below the node's folder; "" means all of it."""
+
+    node: str
+    path: str
+    reason: str
+
+    def __str__(self) -> str:
+        return f"{self.node}/{self.path}: {self.reason}" if self.path else f"{self.node}: {self.reason}"
 
 
 class CollectedLogs(Struct, frozen=True):
-    """``path`` of the archive, the number of files in it, its size in bytes, and what could not be had."""
+    """An archive, with its number of ``files``, its ``size`` in bytes, and what is missing from it."""
 
     path: Path
     files: int
     size: int
-    failed: tuple[str, ...]
+    failed: tuple[MissingLog, ...]
 
 
 def collect_logs(
-    cluster: Connection, what: LogPart, path: Path, *, on_text: OnText = quiet, cancel: Cancel | None = None
+    cluster: Connection, part: LogPart, path: Path, *, on_text: OnText = quiet, cancel: Cancel | None = None
 ) -> CollectedLogs:
-    """Collect logs into ``path`` (.tar.gz), which appears only when it is complete.
+    """Collect the logs of all nodes in ``path`` (.tar.gz), which appears only when it is complete.
 
-    Nodes that do not respond are listed in the result. Raises UsageError when the file cannot be written, and
+    Nodes that do not respond are listed in the result. Raises UsageError if the file cannot be written, and
     ExecCancelled.
     """
-    parts = [*DIRECTORIES, "linux"] if what == "all" else [what]
-    cni = {node_of(p): ref(p, CNI) for p in cluster.app_pods(CNI) if is_ready(p)}
-    ovs = {node_of(p): ref(p) for p in cluster.app_pods(*OVS_LABELS) if is_ready(p)}
-    silent = {node_of(p) for p in (*cluster.app_pods(CNI), *cluster.app_pods(*OVS_LABELS)) if not is_ready(p)}
-    nodes = sorted(set(cni) | set(ovs))
-    # One part of all nodes after the other, so that a silent node is known before its second part.
-    jobs = [(node, part) for part in parts for node in nodes]
-    known = SilentNodes()
-    failed: list[str] = [tr("{node}: its pods are not ready", node=node) for node in sorted(silent)]
-    stop = Cancel()  # a full disk ends the collecting as the person would
+    archive = LogArchive(path)
+    collector = _Collector(cluster, archive)
     if cancel is not None:
-        cancel.on_cancel(stop.cancel)
-
-    def one(job: tuple[str, str]) -> list[str]:
-        node, part = job
-        if part == "linux":
-            return known.ask(node, lambda: _linux(cluster, cni.get(node) or ovs[node], node, archive, stop))
-        app, directory = DIRECTORIES[part]
-        pod = (cni if app == CNI else ovs).get(node)
-        if pod is None:
-            return [tr("{node}/{part}: no ready pod there", node=node, part=part)]
-        return known.ask(node, lambda: _directory(cluster, pod, node, part, directory, archive, stop))
-
-    with (
-        LogArchive(path) as archive,
-        contextlib.closing(ask_all(jobs, one, parallel=8, cancel=stop)) as answers,
-    ):
-        for done, ((node, part), answer) in enumerate(answers, 1):
-            if isinstance(answer, UsageError):  # what the disk did not take makes the archive worthless
-                stop.cancel()
-                raise answer
-            problems = [f"{node}/{part}: {answer.what}"] if isinstance(answer, KoError) else answer
-            failed += problems
-            on_text(
-                tr("{done}/{count} {node} {part}", done=done, count=len(jobs), node=node, part=part)
-                + (tr(": {problems}", problems=problems[0]) if problems else "")
-            )
+        cancel.on_cancel(collector.cancel.cancel)
+    with archive:
+        failed = collector.collect([*DIRECTORIES, "linux"] if part == "all" else [part], on_text)
         if cancel is not None and cancel.cancelled:
             raise ExecCancelled(tr("Stopped; no archive was written."))
         if failed:
-            archive.add("FAILED.txt", "\n".join(failed).encode() + b"\n")
+            archive.add("FAILED.txt", "".join(f"{missing}\n" for missing in failed).encode())
         archive.finish()
     return CollectedLogs(path, archive.files, path.stat().st_size, tuple(failed))
 
 
-def _directory(
-    cluster: Connection,
-    pod: PodRef,
-    node: str,
-    part: str,
-    directory: str,
-    archive: LogArchive,
-    cancel: Cancel,
-) -> list[str]:
-    """Stream one log directory into a temporary file, then its members into the archive."""
-    with archive.spool() as spool:
+class _Collector:
+    """Copies parts of the logs from the nodes into an archive. Its methods return what is missing."""
 
-        def take(piece: bytes) -> None:
-            with writable(archive.path):
-                spool.write(piece)
+    def __init__(self, cluster: Connection, archive: LogArchive) -> None:
+        self.cancel = Cancel()
+        self._cluster = cluster
+        self._archive = archive
+        self._silent_nodes = SilentNodes()
+        cni_pods = [Pod(item) for item in cluster.app_pods(CNI)]
+        ovs_pods = [Pod(item) for item in cluster.app_pods(*OVS_LABELS)]
+        self._cni = {pod.node: ref(pod.raw, CNI) for pod in cni_pods if pod.is_ready}
+        self._ovs = {pod.node: ref(pod.raw) for pod in ovs_pods if pod.is_ready}
+        self._unready_nodes = sorted({pod.node for pod in cni_pods + ovs_pods if not pod.is_ready})
 
-        run = cluster.run(
-            pod,
-            ("tar", "-C", "/var/log", "-cf", "-", directory),
-            timeout=FILE_SECONDS,
-            cancel=cancel,
-            on_stdout=take,
-            max_output=TO_A_FILE,
-        )
-        spool.seek(0)
-        problems: list[str] = []
-        # Status 1 of tar(1): a file grew while it was read, as logs do.
-        if run.exit_code not in (0, 1):
-            problems.append(
-                tr(
-                    "{node}/{part}: tar ended with status {exit_code}: {names}",
-                    node=node,
-                    part=part,
-                    exit_code=run.exit_code,
-                    names=" ".join(run.stderr.split())[-200:],
-                )
+    def collect(self, parts: Sequence[str], on_text: OnText) -> list[MissingLog]:
+        failed = [MissingLog(node, "", tr("its pods are not ready")) for node in self._unready_nodes]
+        # One part of all nodes at a time, so that a silent node is known before its second part.
+        jobs = [(node, part) for part in parts for node in sorted(self._cni | self._ovs)]
+        outcomes = ask_all(jobs, lambda job: self._collect_part(*job), parallel=8, cancel=self.cancel)
+        with contextlib.closing(outcomes):
+            for done, ((node, part), outcome) in enumerate(outcomes, 1):
+                if isinstance(outcome, UsageError):  # The archive cannot be written.
+                    self.cancel.cancel()
+                    raise outcome
+                missing = [MissingLog(node, part, outcome.what)] if isinstance(outcome, KoError) else outcome
+                failed += missing
+                progress = f"{done}/{len(jobs)} {node} {part}"
+                on_text(f"{progress}: {missing[0]}" if missing else progress)
+        return failed
+
+    def _collect_part(self, node: str, part: str) -> list[MissingLog]:
+        if part == "linux":
+            return self._silent_nodes.ask(node, lambda: self._run_commands(node))
+        pod = (self._cni if part == "kube-ovn" else self._ovs).get(node)
+        if pod is None:
+            return [MissingLog(node, part, tr("no ready pod there"))]
+        return self._silent_nodes.ask(node, lambda: self._copy_directory(pod, node, part))
+
+    def _copy_directory(self, pod: PodRef, node: str, part: str) -> list[MissingLog]:
+        """Stream a log directory into a temporary file, and then its files into the archive."""
+        argv = ("tar", "-C", "/var/log", "-cf", "-", DIRECTORIES[part])
+        with self._archive.spool() as spool:
+
+            def write(chunk: bytes) -> None:
+                with writable(self._archive.path):
+                    spool.write(chunk)
+
+            run = self._cluster.run(
+                pod, argv, timeout=FILE_SECONDS, cancel=self.cancel, on_stdout=write, max_output=TO_A_FILE
             )
+            missing = []
+            if run.exit_code not in (0, 1):  # With status 1, a file grew while it was read (tar(1)).
+                message = " ".join(run.stderr.split())[-200:]
+                reason = tr(
+                    "tar ended with status {status}: {message}", status=run.exit_code, message=message
+                )
+                missing.append(MissingLog(node, part, reason))
+            spool.seek(0)
+            return [*missing, *self._copy_members(spool, node, part)]
+
+    def _copy_members(self, stream: IO[bytes], node: str, part: str) -> Iterator[MissingLog]:
         try:
-            with tarfile.open(fileobj=spool, mode="r|") as incoming:
-                for member in incoming:
-                    if member.isfile() and member.size <= MAX_MEMBER:
-                        content = incoming.extractfile(member)
-                        if content is not None:
-                            archive.add_stream(f"{node}/{member.name}", content, member.size, member.mtime)
-                    elif member.isfile():
-                        problems.append(
-                            tr(
-                                "{node}/{file}: left out, {size} bytes",
-                                node=node,
-                                file=_safe(member.name),
-                                size=member.size,
-                            )
+            with tarfile.open(fileobj=stream, mode="r|") as received:
+                for member in filter(tarfile.TarInfo.isfile, received):
+                    if member.size > MAX_FILE_BYTES:
+                        yield MissingLog(
+                            node, _safe_name(member.name), tr("left out, {size} bytes", size=member.size)
                         )
+                    elif (content := received.extractfile(member)) is not None:
+                        self._archive.add_stream(f"{node}/{member.name}", content, member.size, member.mtime)
         except tarfile.TarError as error:
-            problems.append(
-                tr(
-                    "{node}/{part}: the received archive is incomplete: {error}",
-                    node=node,
-                    part=part,
-                    error=error,
-                )
-            )
-    return problems
+            yield MissingLog(node, part, tr("the received archive is incomplete: {error}", error=error))
 
+    def _run_commands(self, node: str) -> list[MissingLog]:
+        pod = self._cni.get(node) or self._ovs[node]
+        missing: list[MissingLog] = []
+        for name, commands in LINUX.items():
+            output, reasons = self._transcript(pod, commands)
+            missing += [MissingLog(node, f"linux/{name}", reason) for reason in reasons]
+            if self.cancel.cancelled:
+                break
+            self._archive.add(f"{node}/linux/{name}.log", output.encode())
+        return missing
 
-def _linux(cluster: Connection, pod: PodRef, node: str, archive: LogArchive, cancel: Cancel) -> list[str]:
-    problems: list[str] = []
-    for name, commands in LINUX.items():
-        output = io.StringIO()
+    def _transcript(self, pod: PodRef, commands: Sequence[tuple[str, ...]]) -> tuple[str, list[str]]:
+        """Run commands, and return them with their output, and the reason for each one that could not run."""
+        output = ""
+        reasons = []
         for argv in commands:
-            if cancel.cancelled:
-                return problems
-            output.write(f"$ {' '.join(argv)}\n")
+            if self.cancel.cancelled:
+                break
+            output += f"$ {' '.join(argv)}\n"
             try:
-                run = cluster.run(pod, argv, timeout=COMMAND_SECONDS, cancel=cancel)
+                run = self._cluster.run(pod, argv, timeout=COMMAND_SECONDS, cancel=self.cancel)
             except CouldNotStart:
-                output.write(tr("[{argv} is not in this image]\n", argv=argv[0]))
-                problems.append(
-                    tr("{node}/linux/{name}: {argv} is not in this image", node=node, name=name, argv=argv[0])
-                )
+                reasons.append(tr("{program} is not in this image", program=argv[0]))
+                output += f"[{reasons[-1]}]\n"
                 break
             except KoError as error:
-                if isinstance(error, ExecTimeout) and not error.begun:
+                if isinstance(error, ExecTimeout) and not error.begun:  # The node does not respond.
                     raise
-                output.write(f"[{error.title}: {error.what}]\n")
-                problems.append(f"{node}/linux/{name}: {error.what}")
+                reasons.append(error.what)
+                output += f"[{error.title}: {error.what}]\n"
                 continue
-            output.write(run.stdout + run.stderr)
+            output += run.stdout + run.stderr
             if run.exit_code != 0:
-                output.write(f"[status {run.exit_code}]\n")
-        archive.add(f"{node}/linux/{name}.log", output.getvalue().encode())
-    return problems
+                output += f"[status {run.exit_code}]\n"
+        return output, reasons
 
 
-def _safe(name: str) -> str:
-    """Return a member's name without parts that lead out of the archive."""
+def _safe_name(name: str) -> str:
+    """Return the name of an archive member without the parts that lead out of the archive."""
     return "/".join(part for part in name.split("/") if part not in ("", ".", ".."))
 
 
-def group_by_reason(failed: Sequence[str]) -> list[str]:
-    """Return each failure once with its nodes: ``linux/ipset: ipset is not in this image (3 nodes)``."""
-    nodes: dict[str, list[str]] = {}
-    for line in failed:
-        node, cut, rest = line.partition("/")
-        nodes.setdefault(rest if cut else line, []).append(node if cut else "")
-    return [
-        f"{what} ({each[0] if len(each) == 1 else tr('{count} nodes', count=len(each))})" if each[0] else what
-        for what, each in nodes.items()
-    ]
+def group_by_reason(failed: Sequence[MissingLog]) -> list[str]:
+    """Return each failure once, with its nodes: ``linux/ipset: ipset is not in this image (3 nodes)``."""
+    nodes_by_failure: dict[str, list[str]] = {}
+    for missing in failed:
+        if missing.path:
+            nodes_by_failure.setdefault(f"{missing.path}: {missing.reason}", []).append(missing.node)
+    lines = [str(missing) for missing in failed if not missing.path]
+    for failure, nodes in nodes_by_failure.items():
+        where = nodes[0] if len(nodes) == 1 else tr("{count} nodes", count=len(nodes))
+        lines.append(f"{failure} ({where})")
+    return lines
 
 
 class LogArchive:
-    """A .tar.gz that several threads add to; it appears under its name only when it was finished.
+    """A .tar.gz file that several threads write to. It appears under its name when it is finished.
 
-    Its methods raise UsageError for what the disk does not take.
+    Its methods raise UsageError if the file cannot be written.
     """
 
     def __init__(self, path: Path) -> None:
@@ -231,19 +226,19 @@ class LogArchive:
 
     def __enter__(self) -> LogArchive:
         with writable(self.path):
-            self._new = NewFile(self.path)
-        self._tar = tarfile.open(fileobj=self._new.out, mode="w|gz")
+            self._file = NewFile(self.path)
+        self._tar = tarfile.open(fileobj=self._file.out, mode="w|gz")
         return self
 
     def __exit__(self, *_: object) -> None:
-        # Closed here, since Python would close it later, and print that it can no longer write.
+        # If the garbage collector closed it, a write error would be printed as a traceback.
         with self._lock, contextlib.suppress(OSError):
             self._tar.close()
-        self._new.__exit__()
+        self._file.__exit__()
 
     @contextlib.contextmanager
     def spool(self) -> Iterator[IO[bytes]]:
-        """Return a temporary file beside the archive, since /tmp may be memory."""
+        """Yield a temporary file next to the archive, since /tmp may be in memory."""
         with writable(self.path), tempfile.TemporaryFile(dir=self.path.parent) as file:
             yield file
 
@@ -251,7 +246,7 @@ class LogArchive:
         self.add_stream(name, io.BytesIO(content), len(content), int(time.time()))
 
     def add_stream(self, name: str, content: IO[bytes], size: int, mtime: float) -> None:
-        member = tarfile.TarInfo(_safe(name))
+        member = tarfile.TarInfo(_safe_name(name))
         member.size = size
         member.mtime = int(mtime)
         member.mode = 0o600
@@ -263,4 +258,4 @@ class LogArchive:
         """Close the archive and give it its name."""
         with writable(self.path):
             self._tar.close()
-            self._new.finish()
+            self._file.finish()

@@ -1,4 +1,4 @@
-"""x"""
+"""Restart the components of Kube-OVN, one at a time (``kubectl ko reload``)."""
 
 from __future__ import annotations
 
@@ -6,23 +6,21 @@ import time
 from typing import Literal
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Connection
 from ko_tui.backend.cluster.pods import CENTRAL, SCHEMA, Database, NoSuchPart
-from ko_tui.backend.finding import OnText, quiet
+from ko_tui.backend.finding import OnText
 from ko_tui.backend.operations.rollout import Waiter, find_workload, rollout_of, selector_of
 from ko_tui.backend.source import (
     PODS,
     Cancel,
 )
-from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
 from ko_tui.i18n import join, tr
 from ko_tui.util.escaping import utc_time
 
-# In the order of kubectl-ko: databases first, then what reads them.
-COMPONENTS: tuple[tuple[str, Literal["delete", "restart"]], ...] = (
+RestartMethod = Literal["delete", "restart"]
+COMPONENTS: tuple[tuple[str, RestartMethod], ...] = (
     ("ovn-central", "delete"),
     ("ovs-ovn", "restart"),
     ("kube-ovn-controller", "delete"),
@@ -30,12 +28,13 @@ COMPONENTS: tuple[tuple[str, Literal["delete", "restart"]], ...] = (
     ("kube-ovn-pinger", "delete"),
     ("kube-ovn-monitor", "delete"),
 )
+"""The order of kubectl-ko: the databases first, then their clients."""
 SECONDS = 300.0
 DATABASES: tuple[Database, ...] = ("nb", "sb")
 
 
 class ReloadStep(Struct, frozen=True):
-    """``state`` is done, absent (this cluster does not have it), failed or not reached."""
+    """The outcome for one component. It is ``absent`` if the cluster does not have it."""
 
     component: str
     state: Literal["done", "absent", "failed", "not reached"]
@@ -44,88 +43,86 @@ class ReloadStep(Struct, frozen=True):
 
 def describe_reload() -> str:
     """Return what a reload does, for the confirmation."""
-    keys = {"delete": "operations.delete_pods"}
-    parts = (text_for(keys.get(how, "operations.restart"), name=name) for name, how in COMPONENTS)
-    restart = tr("Restart Kube-OVN: {parts}", parts=join("; ", parts))
-    return restart + tr(". Running connections survive; new ones may wait.")
+    steps = (
+        tr("delete the pods of {name}", name=name) if method == "delete" else tr("restart {name}", name=name)
+        for name, method in COMPONENTS
+    )
+    plan = tr("Restart Kube-OVN: {parts}", parts=join("; ", steps))
+    return plan + tr(". Running connections survive; new ones may wait.")
 
 
 def reload(
     cluster: Connection, *, on_text: OnText, cancel: Cancel, seconds: float = SECONDS
 ) -> list[ReloadStep]:
-    """Restart everything; the steps tell what was done. Needs --allow-write."""
-    waiting = Waiter(cluster, seconds, cancel, on_text)
+    """Restart each component, and return a step for each. Stops at the first failure. Needs --allow-write.
+
+    ``seconds`` is the time limit for one component.
+    """
+    waiter = Waiter(cluster, seconds, cancel, on_text)
     steps: list[ReloadStep] = []
-    for component, how in COMPONENTS:
-        if steps and steps[-1].state in ("failed", "not reached"):
+    for component, method in COMPONENTS:
+        if any(step.state == "failed" for step in steps):
             steps.append(ReloadStep(component, "not reached"))
             continue
         try:
-            steps.append(_one(waiting, component, how))
+            steps.append(_restart_component(waiter, component, method))
         except KoError as error:
             on_text(tr("{component}: {problem}", component=component, problem=error.what))
             steps.append(ReloadStep(component, "failed", f"{error.what} {error.next_step}".strip()))
     return steps
 
 
-def _one(waiting: Waiter, component: str, how: str) -> ReloadStep:
-    cluster = waiting.cluster
-    existing = find_workload(cluster, component)
+def _restart_component(waiter: Waiter, component: str, method: RestartMethod) -> ReloadStep:
+    existing = find_workload(waiter.cluster, component)
     if existing is None:
         return ReloadStep(component, "absent", tr("this cluster does not have it"))
     resource, workload = existing
-    waiting.on_text(tr("{component}: {how}", component=component, how=how))
+    waiter.on_text(tr("{component}: {method}", component=component, method=method))
     before = rollout_of(workload, resource)
-    # Such as the pod of a removed member of the databases, or one on a dead node.
+    # Do not wait for pods that were down before, such as one on a dead node.
     down = before.desired - before.available if before.available else 0
-    if how == "delete":
-        _delete_pods(waiting, selector_of(workload))
-        state = waiting.rollout(resource, component, down=down)
+    if method == "delete":
+        _delete_pods(waiter, selector_of(workload))
+        state = waiter.rollout(resource, component, down=down)
     else:
-        state = waiting.restart(resource, component, utc_time(time.time()), down=down)
-    waiting.on_text(str(state))
-    cluster.answers.forget()
+        state = waiter.restart(resource, component, utc_time(time.time()), down=down)
+    waiter.on_text(str(state))
+    waiter.cluster.answers.forget()
     if component == CENTRAL:
-        waiting.on_text(tr("ovn-central: waiting for a leader of both databases"))
-        _wait_for_leaders(waiting)
-    return ReloadStep(component, "done", str(state).removeprefix(f"{component}: "))
+        waiter.on_text(tr("ovn-central: waiting for a leader of both databases"))
+        advice = tr("See ko-tui status for all members, and the ovn-central logs.")
+        waiter.silent().until(lambda: _missing_leader(waiter.cluster), advice)
+    return ReloadStep(component, "done", state.counts)
 
 
-def _wait_for_leaders(waiting: Waiter) -> None:
-    """Wait until both databases have a leader: restarted servers hold an election first."""
-    cluster = waiting.cluster
-
-    def missing() -> str:
-        for database in DATABASES:
-            cluster.answers.forget(("leader", database), ("pods", (CENTRAL,)))
-            try:
-                leader = cluster.leader(database)
-                why = "" if leader.certain else leader.why
-            except NoSuchPart as error:
-                why = error.what
-            if why:
-                return tr(
-                    "no leader of {database}: {problem}", database=SCHEMA[database], problem=why.rstrip(".")
-                )
-        return ""
-
-    replace(waiting, on_text=quiet).until(
-        missing, tr("See ko-tui status for all members, and the ovn-central logs.")
-    )
+def _missing_leader(cluster: Connection) -> str:
+    """Return which database has no leader and why, or "" if both have one."""
+    for database in DATABASES:
+        cluster.answers.forget(("leader", database), ("pods", (CENTRAL,)))
+        try:
+            leader = cluster.leader(database)
+            problem = "" if leader.certain else leader.why
+        except NoSuchPart as error:
+            problem = error.what
+        if problem:
+            return tr(
+                "no leader of {database}: {problem}", database=SCHEMA[database], problem=problem.rstrip(".")
+            )
+    return ""
 
 
-def _delete_pods(waiting: Waiter, selector: str) -> None:
-    """Delete pods, and wait until they are gone: until then their workload still counts them as available."""
-    source = waiting.cluster.source
-    namespace = waiting.cluster.namespace
-    old = source.list(PODS, namespace=namespace, label_selector=selector).items
-    uids = {pod.metadata.uid for pod in old}
-    for pod in old:
+def _delete_pods(waiter: Waiter, selector: str) -> None:
+    """Delete pods and wait until they are gone: until then, their workload still counts them as available."""
+    source = waiter.cluster.source
+    namespace = waiter.cluster.namespace
+    old_pods = source.list(PODS, namespace=namespace, label_selector=selector).items
+    old_uids = {pod.metadata.uid for pod in old_pods}
+    for pod in old_pods:
         source.delete(PODS, namespace, pod.name)
 
-    def missing() -> str:
+    def pending() -> str:
         pods = source.list(PODS, namespace=namespace, label_selector=selector).items
-        ending = ", ".join(p.name for p in pods if p.metadata.uid in uids)
-        return tr("{ending} did not end", ending=ending) if ending else ""
+        names = ", ".join(pod.name for pod in pods if pod.metadata.uid in old_uids)
+        return tr("{ending} did not end", ending=names) if names else ""
 
-    replace(waiting, on_text=quiet).until(missing, tr("See kubectl describe pod."))
+    waiter.silent().until(pending, tr("See kubectl describe pod."))

@@ -1,9 +1,10 @@
-"""The rollout state of Kube-OVN's workloads, waiting for it, and restarting them (``kubectl ko reload``)."""
+"""The rollout state of a workload, and how to wait for it."""
 
 from __future__ import annotations
 
 import time
 from collections.abc import Callable
+from functools import partial
 
 from msgspec import Struct
 
@@ -24,17 +25,18 @@ from ko_tui.errors import ClusterError, KoError
 from ko_tui.i18n import N_, tr
 
 POLL_SECONDS = 1.0
-MARK = "kubectl.kubernetes.io/restartedAt"  # a template's annotation: another value makes new pods
+RESTARTED_AT = "kubectl.kubernetes.io/restartedAt"
+"""An annotation of a pod template. A new value replaces the pods, as in kubectl rollout restart."""
 
 
 class RolloutStuckError(ClusterError):
-    """A workload or pod did not come up in time."""
+    """A workload or pod did not become ready in time."""
 
     title = N_("Pods did not become ready")
 
 
 class Rollout(Struct, frozen=True):
-    """How far a workload is: pods of its newest form that are available, of those desired."""
+    """The pod counts of a workload. ``observed`` is whether its controller has seen its latest generation."""
 
     name: str
     desired: int
@@ -43,45 +45,44 @@ class Rollout(Struct, frozen=True):
     observed: bool
 
     def is_done(self, down: int = 0) -> bool:
-        """Return whether all pods are new and available, but for ``down`` of them."""
+        """Return whether all pods are updated, and all except ``down`` of them are available."""
         return self.observed and self.updated >= self.desired and self.available >= self.desired - down
 
-    def __str__(self) -> str:
+    @property
+    def counts(self) -> str:
+        """A text such as ``2 of 3 available, 3 updated``."""
         return tr(
-            "{name}: {available} of {desired} available, {updated} updated",
-            name=self.name,
+            "{available} of {desired} available, {updated} updated",
             available=self.available,
             desired=self.desired,
             updated=self.updated,
         )
 
+    def __str__(self) -> str:
+        return tr("{name}: {text}", name=self.name, text=self.counts)
+
 
 def rollout_of(workload: KubeObject, resource: Resource) -> Rollout:
-    """Return the state from DeploymentStatus or DaemonSetStatus (Kubernetes API reference)."""
-    status = workload.status
-    observed = int(status.get("observedGeneration") or 0) >= workload.metadata.generation
+    """Return the state of a workload, from its DeploymentStatus or DaemonSetStatus (Kubernetes API reference)."""
+
+    def count(field: str) -> int:
+        return int(workload.status.get(field) or 0)
+
+    observed = count("observedGeneration") >= workload.metadata.generation
     if resource == DAEMONSETS:
+        desired = count("desiredNumberScheduled")
         return Rollout(
-            workload.name,
-            int(status.get("desiredNumberScheduled") or 0),
-            int(status.get("updatedNumberScheduled") or 0),
-            int(status.get("numberAvailable") or 0),
-            observed,
+            workload.name, desired, count("updatedNumberScheduled"), count("numberAvailable"), observed
         )
     replicas = workload.spec.get("replicas")
-    return Rollout(
-        workload.name,
-        1 if replicas is None else int(replicas),
-        int(status.get("updatedReplicas") or 0),
-        int(status.get("availableReplicas") or 0),
-        observed,
-    )
+    desired = 1 if replicas is None else int(replicas)
+    return Rollout(workload.name, desired, count("updatedReplicas"), count("availableReplicas"), observed)
 
 
 class Waiter(Struct, frozen=True):
-    """How changes in a cluster are waited for: each at most so many ``seconds``; ``on_text`` gets the progress.
+    """Waits for changes in a cluster, at most ``seconds`` for each. ``on_text`` receives the progress.
 
-    With ``patient``, errors count as something that is not there yet: the API server may be away for a while.
+    If it is ``patient``, it also waits through errors, such as an outage of the API server.
     """
 
     cluster: Connection
@@ -90,16 +91,20 @@ class Waiter(Struct, frozen=True):
     on_text: OnText = quiet
     patient: bool = False
 
-    def until(self, missing: Callable[[], str], advice: str = "", *, poll: float = POLL_SECONDS) -> None:
-        """Wait until ``missing``, which names what is not there yet, returns ""; ``on_text`` gets each new text.
+    def silent(self) -> Waiter:
+        """Return the same waiter without progress messages."""
+        return replace(self, on_text=quiet)
 
-        Raises RolloutStuck with the last text and ``advice``, and ExecCancelled.
+    def until(self, pending: Callable[[], str], advice: str = "", *, poll: float = POLL_SECONDS) -> None:
+        """Call ``pending`` every ``poll`` seconds until it returns "". Until then it describes what is missing.
+
+        Raises RolloutStuckError with the last description and ``advice``, and ExecCancelled.
         """
         began = time.monotonic()
-        last = ""
-        while text := self._missing(missing):
-            if text != last:
-                last = text
+        previous = ""
+        while text := self._poll(pending):
+            if text != previous:
+                previous = text
                 self.on_text(text)
             if time.monotonic() - began >= self.seconds:
                 raise RolloutStuckError(
@@ -108,9 +113,9 @@ class Waiter(Struct, frozen=True):
             if self.cancel.wait(poll):
                 raise ExecCancelled(tr("Stopped waiting. The change continues in the cluster."))
 
-    def _missing(self, missing: Callable[[], str]) -> str:
+    def _poll(self, pending: Callable[[], str]) -> str:
         try:
-            return missing()
+            return pending()
         except ExecCancelled:
             raise
         except KoError as error:
@@ -121,62 +126,65 @@ class Waiter(Struct, frozen=True):
     def rollout(
         self, resource: Resource, name: str, replicas: int | None = None, *, down: int = 0
     ) -> Rollout:
-        """Wait until a workload is rolled out, with so many pods if given, but for ``down``; return its state."""
+        """Wait until a workload is rolled out, and return its state.
+
+        ``replicas`` is the exact number of available pods to wait for. ``down`` pods may stay unavailable.
+        """
         state = Rollout(name, 0, 0, 0, False)
 
-        def missing() -> str:
+        def pending() -> str:
             nonlocal state
-            state = rollout_of(self.cluster.source.get(resource, self.cluster.namespace, name), resource)
+            state = self._read(resource, name)
             return "" if state.is_done(down) and replicas in (None, state.available) else str(state)
 
-        self.until(
-            missing,
-            tr(
-                "See kubectl describe and the events of {name} in {namespace}.",
-                name=name,
-                namespace=self.cluster.namespace,
-            ),
+        advice = tr(
+            "See kubectl describe and the events of {name} in {namespace}.",
+            name=name,
+            namespace=self.cluster.namespace,
         )
+        self.until(pending, advice)
         return state
 
-    def restart(self, resource: Resource, name: str, mark: str, *, down: int = 0) -> Rollout:
-        """Replace the pods of a workload, once for this ``mark``: asked again with the same one, it only waits.
-
-        Old pods are deleted one after the other where the DaemonSet only replaces deleted ones (OnDelete).
-        """
+    def restart(self, resource: Resource, name: str, stamp: str, *, down: int = 0) -> Rollout:
+        """Replace the pods of a workload, and return its state. A second call with the same ``stamp`` only waits."""
         source = self.cluster.source
         namespace = self.cluster.namespace
-        source.patch(
-            resource, namespace, name, {"spec": {"template": {"metadata": {"annotations": {MARK: mark}}}}}
-        )
+        patch = {"spec": {"template": {"metadata": {"annotations": {RESTARTED_AT: stamp}}}}}
+        source.patch(resource, namespace, name, patch)
         workload = source.get(resource, namespace, name)
+        if (workload.spec.get("updateStrategy") or {}).get("type") == "OnDelete":
+            self._delete_one_by_one(resource, workload, stamp, down)
+        return self.rollout(resource, name, down=down)
+
+    def _delete_one_by_one(self, resource: Resource, workload: KubeObject, stamp: str, down: int) -> None:
+        """Delete each pod that lacks the ``stamp``, and wait for its replacement before deleting the next."""
+        source = self.cluster.source
+        namespace = self.cluster.namespace
 
         def old_pods() -> list[str]:
             pods = source.list(PODS, namespace=namespace, label_selector=selector_of(workload)).items
-            return [p.name for p in pods if p.metadata.annotations.get(MARK, "") != mark]
+            return [pod.name for pod in pods if pod.annotations.get(RESTARTED_AT, "") != stamp]
 
-        if (workload.spec.get("updateStrategy") or {}).get("type") == "OnDelete":
-            for pod in old_pods():
+        def pending(pod: str) -> str:
+            state = self._read(resource, workload.name)
+            return str(state) if pod in old_pods() or state.available < state.desired - down else ""
 
-                def missing(pod: str = pod) -> str:
-                    state = rollout_of(source.get(resource, namespace, name), resource)
-                    return str(state) if pod in old_pods() or state.available < state.desired - down else ""
+        for pod in old_pods():
+            source.delete(PODS, namespace, pod)
+            self.until(partial(pending, pod))
 
-                source.delete(PODS, namespace, pod)
-                self.until(missing)
-        return self.rollout(resource, name, down=down)
+    def _read(self, resource: Resource, name: str) -> Rollout:
+        return rollout_of(self.cluster.source.get(resource, self.cluster.namespace, name), resource)
 
 
 def selector_of(workload: KubeObject) -> str:
     """Return the label selector of a workload's pods."""
-    labels: dict[str, str] = (workload.spec.get("selector") or {}).get("matchLabels") or {
-        "app": workload.name
-    }
+    labels = (workload.spec.get("selector") or {}).get("matchLabels") or {"app": workload.name}
     return ",".join(f"{name}={value}" for name, value in labels.items())
 
 
 def find_workload(cluster: Connection, name: str) -> tuple[Resource, KubeObject] | None:
-    """Return the Deployment, DaemonSet or StatefulSet of that name and its kind; None for none."""
+    """Return the kind and the object of Kube-OVN's Deployment, DaemonSet or StatefulSet of this name, or None."""
     for resource in (DEPLOYMENTS, DAEMONSETS, STATEFULSETS):
         try:
             return resource, cluster.source.get(resource, cluster.namespace, name)

@@ -1,158 +1,161 @@
-"""x"""
+"""Delete a leader of ovn-central and measure how long the recovery takes."""
 
 from __future__ import annotations
 
 import time
-from collections.abc import Callable
-from contextlib import suppress
 from typing import Literal
 
 from ko_tui.backend.cluster.all_nodes import ask_all
 from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.pods import CENTRAL, Database, is_ready, ref
+from ko_tui.backend.cluster.pods import CENTRAL, Database, ref
 from ko_tui.backend.finding import OnText
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.operations.members import probe_members
+from ko_tui.backend.operations.members import RaftMember, probe_members
 from ko_tui.backend.operations.perf.model import (
     Recovery,
 )
 from ko_tui.backend.operations.rollout import RolloutStuckError, Waiter, find_workload, rollout_of
 from ko_tui.backend.source import PODS, Cancel
+from ko_tui.backend.views import Pod
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.output.cluster_status import parse_northd
 
-Role = Literal["nb", "sb", "northd"]
-ROLES: dict[Role, str] = {
-    "nb": tr("leads the northbound database"),
-    "sb": tr("leads the southbound database"),
-    "northd": tr("has the active ovn-northd"),
+LeaderRole = Literal["nb", "sb", "northd"]
+ROLES: dict[LeaderRole, str] = {
+    "nb": N_("leads the northbound database"),
+    "sb": N_("leads the southbound database"),
+    "northd": N_("has the active ovn-northd"),
 }
 RECOVERY_SECONDS = 180.0
-SETTLE_SECONDS = 30.0
+SETTLE_SECONDS = 30.0  # ovn-northd becomes active some time after the databases have a leader.
 POLL_SECONDS = 0.2
-NORTHD = ("ovn-appctl", "-T", "5", "-t", "ovn-northd", "status")
+_NORTHD_STATUS = ("ovn-appctl", "-T", "5", "-t", "ovn-northd", "status")
 
 
 class UnsafeFailoverError(ClusterError):
-    """Killing a leader now could do harm that does not pass by itself."""
+    """Deleting a leader now could cause an outage that does not end by itself."""
 
     title = N_("No leader is killed")
-
     exit_code = 2
 
 
 def check_members_healthy(cluster: Connection) -> None:
-    """Raises LeadersStay unless every member of ovn-central is well."""
-    pods = cluster.app_pods(CENTRAL, max_age=0.0)
+    """Raise UnsafeFailoverError unless every member of ovn-central is healthy."""
+    pods = [Pod(item) for item in cluster.app_pods(CENTRAL, max_age=0.0)]
     if not pods:
         raise UnsafeFailoverError(tr("No ovn-central pod found in this cluster."))
-    ill: list[str] = [tr("{name} is not ready", name=p.name) for p in pods if not is_ready(p)]
+    problems = {tr("{name} is not ready", name=pod.name) for pod in pods if not pod.is_ready}
     databases: tuple[Database, ...] = ("nb", "sb")
     for database in databases:
-        for member in probe_members(cluster, database):
-            status = member.status
-            if member.problem:
-                ill.append(f"{member.pod}: {member.problem}")
-            elif status.kind == "clustered" and status.status != "cluster member":
-                ill.append(
-                    tr(
-                        "{pod}: {database} is {status}",
-                        pod=member.pod,
-                        database=database,
-                        status=status.status,
-                    )
-                )
-            elif status.kind == "clustered" and len(status.servers) != len(pods):
-                ill.append(
-                    tr(
-                        "{pod}: {database} has {count} servers instead of {expected}",
-                        pod=member.pod,
-                        database=database,
-                        count=len(status.servers),
-                        expected=len(pods),
-                    )
-                )
-    if ill:
+        problems |= {
+            _member_problem(member, database, len(pods)) for member in probe_members(cluster, database)
+        }
+    if problems := problems - {""}:
         raise UnsafeFailoverError(
-            tr("Unhealthy ovn-central members: {ill}.", ill="; ".join(sorted(set(ill))[:4])),
+            tr("Unhealthy ovn-central members: {problems}.", problems="; ".join(sorted(problems)[:4])),
             tr("With a member down, killing a leader may cost the quorum; see ko-tui status."),
         )
 
 
+def _member_problem(member: RaftMember, database: Database, pod_count: int) -> str:
+    status = member.status
+    if member.problem:
+        return f"{member.pod}: {member.problem}"
+    if status.kind != "clustered":
+        return ""
+    if status.status != "cluster member":
+        return tr("{pod}: {database} is {status}", pod=member.pod, database=database, status=status.status)
+    if len(status.servers) != pod_count:
+        return tr(
+            "{pod}: {database} has {count} servers instead of {expected}",
+            pod=member.pod,
+            database=database,
+            count=len(status.servers),
+            expected=pod_count,
+        )
+    return ""
+
+
 def measure_recovery(
-    cluster: Connection, role: Role, *, on_text: OnText, cancel: Cancel, seconds: float = RECOVERY_SECONDS
+    cluster: Connection,
+    role: LeaderRole,
+    *,
+    on_text: OnText,
+    cancel: Cancel,
+    seconds: float = RECOVERY_SECONDS,
 ) -> Recovery:
-    """Kill the leader and time what follows. Raises LeadersStay before, ExecCancelled while waiting."""
+    """Delete the pod that has a role, and time the recovery. Each phase may take ``seconds``.
+
+    Raises UnsafeFailoverError before anything is deleted, and ExecCancelled while waiting.
+    """
     check_members_healthy(cluster)
-    found: list[KubeObject] = []
-    uid = ""
-
-    def led() -> str:
-        leader = leading_pod(cluster, role)
-        found[:] = [leader] if leader is not None and leader.metadata.uid != uid else []
-        return "" if found else tr("no leader")
-
-    # ovn-northd becomes active some time after the database.
-    if _seconds_until(led, Waiter(cluster, SETTLE_SECONDS, cancel, patient=True)) is None:
-        raise UnsafeFailoverError(tr("No pod {roles}.", roles=ROLES[role]), tr("See ko-tui status."))
-    old = found[0]
-    uid = old.metadata.uid
-    on_text(tr("deleting {name}, which {roles}", name=old.name, roles=ROLES[role]))
+    duty = tr(ROLES[role])
+    old = _wait_for_leader(Waiter(cluster, SETTLE_SECONDS, cancel, patient=True), role)
+    if old is None:
+        raise UnsafeFailoverError(tr("No pod {roles}.", roles=duty), tr("See ko-tui status."))
+    on_text(tr("deleting {name}, which {roles}", name=old.name, roles=duty))
     began = time.monotonic()
     cluster.source.delete(PODS, cluster.namespace, old.name)
     cluster.answers.forget()
 
-    def complete() -> str:
-        pods = cluster.app_pods(CENTRAL, max_age=0.0)
-        workload = find_workload(cluster, CENTRAL)
-        if workload is None or any(p.metadata.uid == uid for p in pods):
-            return tr("not replaced")
-        state = rollout_of(workload[1], workload[0])
-        if not state.is_done() or sum(is_ready(p) for p in pods) < state.desired:
-            return str(state)
-        check_members_healthy(cluster)
-        return ""
-
-    waiting = Waiter(cluster, seconds, cancel, patient=True)
-    serving = _seconds_until(led, waiting, began)
-    if serving is None:
+    waiter = Waiter(cluster, seconds, cancel, patient=True)
+    successor = _wait_for_leader(waiter, role, other_than=old.uid)
+    if successor is None:
         return Recovery(
             role, old.name, problem=tr("no other took its place within {seconds:.0f} s", seconds=seconds)
         )
-    successor = found[0].name
+    serving = round(time.monotonic() - began, 2)
     on_text(
-        tr(
-            "{successor} {roles} after {serving:.1f} s",
-            successor=successor,
-            roles=ROLES[role],
-            serving=serving,
-        )
+        tr("{successor} {roles} after {serving:.1f} s", successor=successor.name, roles=duty, serving=serving)
     )
-    whole = _seconds_until(complete, waiting, began)
-    if whole is None:
+
+    try:
+        waiter.until(lambda: _pending_recovery(cluster, old.uid), poll=POLL_SECONDS)
+    except RolloutStuckError:
         problem = tr("ovn-central did not recover within {seconds:.0f} s", seconds=seconds)
-        return Recovery(role, old.name, successor, serving, None, problem)
+        return Recovery(role, old.name, successor.name, serving, problem=problem)
+    whole = round(time.monotonic() - began, 2)
     on_text(tr("ovn-central recovered after {whole:.1f} s", whole=whole))
-    return Recovery(role, old.name, successor, serving, whole)
+    return Recovery(role, old.name, successor.name, serving, whole)
 
 
-def _seconds_until(missing: Callable[[], str], waiting: Waiter, began: float = 0.0) -> float | None:
-    """Return the seconds from ``began`` until nothing is missing; None when that takes too long."""
-    with suppress(RolloutStuckError):
-        waiting.until(missing, poll=POLL_SECONDS)
-        return round(time.monotonic() - began, 2)
-    return None
+def _wait_for_leader(waiter: Waiter, role: LeaderRole, *, other_than: str = "") -> Pod | None:
+    """Return the pod that has a role, unless its UID is ``other_than``; None if there is none in time."""
+    leader: Pod | None = None
+
+    def pending() -> str:
+        nonlocal leader
+        leader = _leading_pod(waiter.cluster, role)
+        return "" if leader is not None and leader.uid != other_than else tr("no leader")
+
+    try:
+        waiter.until(pending, poll=POLL_SECONDS)
+    except RolloutStuckError:
+        return None
+    return leader
 
 
-def leading_pod(cluster: Connection, role: Role) -> KubeObject | None:
-    """Return the pod that leads; None when none reports it."""
-    pods = [p for p in cluster.app_pods(CENTRAL, max_age=0.0) if is_ready(p)]
+def _leading_pod(cluster: Connection, role: LeaderRole) -> Pod | None:
+    pods = [pod for pod in map(Pod, cluster.app_pods(CENTRAL, max_age=0.0)) if pod.is_ready]
     if role == "northd":
-        for pod, run in ask_all(pods, lambda p: cluster.run(ref(p), NORTHD, timeout=8)):
+        for pod, run in ask_all(pods, lambda pod: cluster.run(ref(pod.raw), _NORTHD_STATUS, timeout=8)):
             if not isinstance(run, KoError) and parse_northd(run.stdout, run.stderr).state == "active":
                 return pod
         return None
     cluster.answers.forget(("leader", role))
     leader = cluster.leader(role)
-    return next((p for p in pods if leader.certain and p.name == leader.pod.name), None)
+    return next((pod for pod in pods if leader.certain and pod.name == leader.pod.name), None)
+
+
+def _pending_recovery(cluster: Connection, deleted_uid: str) -> str:
+    """Return what ovn-central still lacks, or "". Raises UnsafeFailoverError while a member is unhealthy."""
+    pods = [Pod(item) for item in cluster.app_pods(CENTRAL, max_age=0.0)]
+    existing = find_workload(cluster, CENTRAL)
+    if existing is None or any(pod.uid == deleted_uid for pod in pods):
+        return tr("not replaced")
+    resource, workload = existing
+    state = rollout_of(workload, resource)
+    if not state.is_done() or sum(pod.is_ready for pod in pods) < state.desired:
+        return str(state)
+    check_members_healthy(cluster)
+    return ""

@@ -1,4 +1,4 @@
-"""x"""
+"""The results of ``perf``."""
 
 from __future__ import annotations
 
@@ -7,22 +7,26 @@ from typing import Any, Literal
 
 from msgspec import Struct, field, to_builtins
 
-from ko_tui.i18n import encode_phrase, tr
+from ko_tui.i18n import N_, encode_phrase, tr
 
 PerfPart = Literal["pod", "host", "service", "multicast", "host-multicast"]
 PARTS: dict[PerfPart, str] = {
-    "pod": tr("pod to pod"),
-    "host": tr("node to node, on the host network"),
-    "service": tr("pod to Service"),
-    "multicast": tr("pod to pod, multicast"),
-    "host-multicast": tr("node to node, multicast on the host network"),
+    "pod": N_("pod to pod"),
+    "host": N_("node to node, on the host network"),
+    "service": N_("pod to Service"),
+    "multicast": N_("pod to pod, multicast"),
+    "host-multicast": N_("node to node, multicast on the host network"),
 }
 
 
-class PerfRow(Struct, frozen=True):
-    """One message size. What is None was not had, and ``problems`` says why.
+def is_multicast(part: PerfPart) -> bool:
+    return part in ("multicast", "host-multicast")
 
-    Latencies in microseconds (half a round trip, as qperf counts), jitter in milliseconds, loss in percent.
+
+class PerfRow(Struct, frozen=True):
+    """The measurements for one message ``size`` in bytes. A missing value is None, and ``problems`` has the reason.
+
+    A latency is half a round trip, as in qperf. Throughput is in bits per second, and loss in percent.
     """
 
     size: int
@@ -36,6 +40,8 @@ class PerfRow(Struct, frozen=True):
 
 
 class PerfSection(Struct):
+    """The measurements for one kind of path, with a row for each message size."""
+
     part: PerfPart
     source: str
     target: str
@@ -43,19 +49,22 @@ class PerfSection(Struct):
 
     @property
     def title(self) -> str:
-        return PARTS[self.part]
+        return tr(PARTS[self.part])
 
     @property
     def multicast(self) -> bool:
-        return self.part.endswith("multicast")
+        return is_multicast(self.part)
 
 
 OnSection = Callable[[PerfSection, PerfRow], None]
 
 
 class Recovery(Struct, frozen=True):
-    """A leader that was killed. ``serving`` is the time until another (or the new pod) leads, ``whole`` until
-    ovn-central has all its pods again, in seconds; None when that did not come, and ``problem`` says so."""
+    """The failover after the leader ``pod`` was deleted. ``what`` is its role.
+
+    ``serving`` is the seconds until a pod leads again, and ``whole`` until all members are healthy. A time is None if
+    that did not happen, and ``problem`` then has the reason.
+    """
 
     what: str
     pod: str
@@ -81,7 +90,7 @@ class Recovery(Struct, frozen=True):
 
 
 class PerfResult(Struct):
-    """``left`` names what could not be removed from the cluster; ``problem`` what ended the run early."""
+    """A whole run. ``problem`` is what ended it early, and ``left`` what could not be removed from the cluster."""
 
     image: str
     client: str
@@ -93,9 +102,10 @@ class PerfResult(Struct):
 
     @property
     def complete(self) -> bool:
-        rows = [row for section in self.sections for row in section.rows]
-        missed = any(row.problems for row in rows) or any(r.problem for r in self.recoveries)
-        return not (self.problem or self.left or missed)
+        """Whether everything was measured and removed."""
+        lacks_values = any(row.problems for section in self.sections for row in section.rows)
+        lacks_recovery = any(recovery.problem for recovery in self.recoveries)
+        return not (self.problem or self.left or lacks_values or lacks_recovery)
 
     def to_json(self) -> dict[str, Any]:
         return {**to_builtins(self, enc_hook=encode_phrase), "complete": self.complete}

@@ -1,10 +1,12 @@
-"""``kubectl ko perf``: latency and throughput between two nodes, and the time to recover from a lost leader.
+"""Measure latency and throughput between two nodes, and the recovery from a lost leader (``kubectl ko perf``).
 
-It creates four pods and a Service and fills the network between the nodes, so a person confirms the plan first. Killing
-leaders is a separate option.
+A run creates four pods and a Service, and saturates the network between the nodes.
 """
 
 from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
 
 from ko_tui.backend.cluster.connection import Connection
 from ko_tui.backend.finding import OnText
@@ -13,13 +15,14 @@ from ko_tui.backend.operations.perf.model import (
     OnSection,
     PerfResult,
     PerfSection,
+    is_multicast,
 )
 from ko_tui.backend.operations.perf.plan import PerfPlan
 from ko_tui.backend.operations.perf.tools import (
-    GROUP,
-    IPERF3,
-    QPERF,
-    QPERF_DATA,
+    IPERF3_PORT,
+    MULTICAST_GROUP,
+    QPERF_DATA_PORT,
+    QPERF_PORT,
     Meter,
     parse_device,
 )
@@ -31,10 +34,11 @@ from ko_tui.backend.source import NODES, PODS, SERVICES, Cancel, ExecCancelled, 
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 
-_SERVE = ("sh", "-c", "qperf & exec iperf3 -s")
-_ROLE = "ko-tui/perf"
 READY_SECONDS = 300.0
-HOUR = 3600  # after which the pods end, if nobody removes them
+POD_LIFE_SECONDS = 3600  # The pods end by themselves if ko-tui cannot remove them.
+_SERVER_COMMAND = ("sh", "-c", "qperf & exec iperf3 -s")
+_ROLE_LABEL = "ko-tui/perf"
+_HOSTNAME_LABEL = "kubernetes.io/hostname"
 
 
 def run_perf(
@@ -46,67 +50,58 @@ def run_perf(
     cancel: Cancel,
     ready_seconds: float = READY_SECONDS,
 ) -> PerfResult:
-    """Do what the plan says; a person has agreed. What was made is removed whatever happens.
+    """Run a confirmed plan. The created objects are removed in any case. Needs --allow-write.
 
-    The result tells what ended it early, and what could not be removed.
+    An error ends the run and becomes the ``problem`` of the result. The pods may take ``ready_seconds`` to start.
     """
     require_write_access(
-        cluster,
-        tr("perf makes pods in the cluster") if plan.parts else tr("perf kills leaders"),
+        cluster, tr("perf makes pods in the cluster") if plan.parts else tr("perf kills leaders")
     )
     result = PerfResult(plan.image, plan.client, plan.server)
     if plan.parts:
         limit = ready_seconds + 2.0 * plan.total_seconds + 120
         objects = TemporaryObjects(cluster, "perf", seconds=limit, on_text=on_text)
-        try:
-            with objects:
-                _measure(plan, objects, result, on_row, Waiter(cluster, ready_seconds, cancel, on_text))
-        except KoError as error:
-            result.problem = f"{error.title}: {error.what}"
+        with _recording_error(result), objects:
+            _measure_traffic(plan, objects, result, on_row, Waiter(cluster, ready_seconds, cancel, on_text))
         result.left = objects.left
     if plan.kill_leaders and not result.problem:
-        for role in ROLES:
-            try:
-                recovery = measure_recovery(cluster, role, on_text=on_text, cancel=cancel)
-            except KoError as error:
-                result.problem = f"{error.title}: {error.what}"
-                break
-            result.recoveries.append(recovery)
-            if recovery.problem:
-                break
+        with _recording_error(result):
+            for role in ROLES:
+                result.recoveries.append(measure_recovery(cluster, role, on_text=on_text, cancel=cancel))
+                if result.recoveries[-1].problem:
+                    break
     return result
 
 
-def _measure(
-    plan: PerfPlan, objects: TemporaryObjects, result: PerfResult, on_row: OnSection, waiting: Waiter
+@contextmanager
+def _recording_error(result: PerfResult) -> Iterator[None]:
+    try:
+        yield
+    except KoError as error:
+        result.problem = f"{error.title}: {error.what}"
+
+
+def _measure_traffic(
+    plan: PerfPlan, objects: TemporaryObjects, result: PerfResult, on_row: OnSection, waiter: Waiter
 ) -> None:
-    cluster = waiting.cluster
-    cancel = waiting.cancel
-    pods: dict[str, str] = {}
-    for word in ("server", "client", "host-server", "host-client"):
-        node = plan.server if word.endswith("server") else plan.client
-        # The scheduler uses the hostname label, which in some clouds differs from the name.
-        hostname = cluster.source.get(NODES, "", node).labels.get("kubernetes.io/hostname") or node
-        pods[word] = objects.create(PODS, perf_pod(objects, word, node=hostname, image=plan.image)).name
-        if cancel.cancelled:
-            raise ExecCancelled(tr("It was cancelled."))
-    address = str(objects.create(SERVICES, perf_service(objects)).spec.get("clusterIP") or "")
-    addresses = wait_for_pods(waiting, [*pods.values()])
+    """Create the pods and the Service, and add a section to ``result`` for each part of the plan."""
+    pods = _create_pods(plan, objects, waiter.cancel)
+    service_ip = str(objects.create(SERVICES, perf_service(objects)).spec.get("clusterIP") or "")
+    addresses = wait_for_pods(waiter, [*pods.values()])
     for part in plan.parts:
         prefix = "host-" if part.startswith("host") else ""
         source = PodRef(plan.namespace, pods[f"{prefix}client"], CONTAINER)
         listener = PodRef(plan.namespace, pods[f"{prefix}server"], CONTAINER)
-        target = address if part == "service" else addresses[listener.name]
-        section = PerfSection(
-            part, f"{plan.client} {addresses[source.name]}", GROUP if "multicast" in part else target
-        )
-        measuring = Meter(cluster, source, listener, target, plan.seconds, cancel)
+        target = service_ip if part == "service" else addresses[listener.name]
+        meter = Meter(waiter.cluster, source, listener, target, plan.seconds, waiter.cancel)
         if part == "host-multicast":
-            devices = measuring.run(listener, "ip -o addr show")
-            measuring.address = addresses[source.name]
-            measuring.device = parse_device(devices, target)
+            meter.address = addresses[source.name]
+            meter.device = parse_device(meter.run(listener, "ip -o addr show"), target)
+        section = PerfSection(
+            part, f"{plan.client} {addresses[source.name]}", MULTICAST_GROUP if is_multicast(part) else target
+        )
         result.sections.append(section)
-        waiting.on_text(
+        waiter.on_text(
             tr(
                 "{heading}: {source} to {target} on {server}",
                 heading=section.title,
@@ -116,39 +111,57 @@ def _measure(
             )
         )
         for size in plan.sizes:
-            section.rows.append(measuring.row(size, multicast=section.multicast))
+            section.rows.append(meter.row(size, multicast=section.multicast))
             on_row(section, section.rows[-1])
 
 
-def perf_pod(objects: TemporaryObjects, word: str, *, node: str, image: str) -> JsonObject:
-    """Return the pod ``server`` or ``client``, or for the host network ``host-server`` or ``host-client``."""
-    serves = word.endswith("server")
-    probe = {"tcpSocket": {"port": IPERF3}, "periodSeconds": 1}
+def _create_pods(plan: PerfPlan, objects: TemporaryObjects, cancel: Cancel) -> dict[str, str]:
+    """Create the four pods, and return their names by role."""
+    nodes = {
+        "server": plan.server,
+        "client": plan.client,
+        "host-server": plan.server,
+        "host-client": plan.client,
+    }
+    names = {}
+    for role, node in nodes.items():
+        # The scheduler uses the hostname label, which in some clouds differs from the name.
+        hostname = objects.cluster.source.get(NODES, "", node).labels.get(_HOSTNAME_LABEL) or node
+        names[role] = objects.create(PODS, perf_pod(objects, role, node=hostname, image=plan.image)).name
+        if cancel.cancelled:
+            raise ExecCancelled(tr("It was cancelled."))
+    return names
+
+
+def perf_pod(objects: TemporaryObjects, role: str, *, node: str, image: str) -> JsonObject:
+    """Return the manifest of the pod ``server``, ``client``, ``host-server`` or ``host-client``."""
+    is_server = role.endswith("server")
+    probe = {"tcpSocket": {"port": IPERF3_PORT}, "periodSeconds": 1}
     pod = pod_manifest(
-        objects.name(f"perf-{word}"),
+        objects.name(f"perf-{role}"),
         image,
-        _SERVE if serves else ("sleep", str(HOUR)),
-        HOUR,
-        container={"readinessProbe": probe} if serves else None,
+        _SERVER_COMMAND if is_server else ("sleep", str(POD_LIFE_SECONDS)),
+        POD_LIFE_SECONDS,
+        container={"readinessProbe": probe} if is_server else None,
         terminationGracePeriodSeconds=1,
-        nodeSelector={"kubernetes.io/hostname": node},
+        nodeSelector={_HOSTNAME_LABEL: node},
         securityContext={"seccompProfile": {"type": "RuntimeDefault"}},
-        hostNetwork=word.startswith("host"),
+        hostNetwork=role.startswith("host"),
     )
-    pod["metadata"]["labels"] = {_ROLE: word}
+    pod["metadata"]["labels"] = {_ROLE_LABEL: role}
     return pod
 
 
 def perf_service(objects: TemporaryObjects) -> JsonObject:
-    """Return the Service in front of the server on the pod network."""
+    """Return the manifest of the Service for the pod ``server``."""
     ports = [
         {"name": f"{name}-{protocol.lower()}", "port": port, "targetPort": port, "protocol": protocol}
         for protocol in ("TCP", "UDP")
-        for name, port in (("iperf3", IPERF3), ("qperf", QPERF), ("qperf-data", QPERF_DATA))
+        for name, port in (("iperf3", IPERF3_PORT), ("qperf", QPERF_PORT), ("qperf-data", QPERF_DATA_PORT))
     ]
     return {
         "apiVersion": "v1",
         "kind": "Service",
         "metadata": {"name": objects.name("perf")},
-        "spec": {"selector": {**objects.labels(), _ROLE: "server"}, "ports": ports},
+        "spec": {"selector": {**objects.labels(), _ROLE_LABEL: "server"}, "ports": ports},
     }

@@ -1,4 +1,7 @@
-"""x"""
+"""The files and pods of ovn-central during a restore.
+
+ovn-central is stopped meanwhile, so its files are reached through a helper pod on each node.
+"""
 
 from __future__ import annotations
 
@@ -24,21 +27,22 @@ from ko_tui.backend.operations.temporary.manifests import (
 )
 from ko_tui.backend.operations.temporary.pods import start_problem
 from ko_tui.backend.source import DAEMONSETS, DEPLOYMENTS, PODS, Cancel, JsonObject, NotFound, PodRef
+from ko_tui.backend.views import Pod
 from ko_tui.errors import ClusterError, UsageError
 from ko_tui.i18n import tr
 
-PLACE = "/etc/ovn"
+DATABASE_DIRECTORY = "/etc/ovn"
 LIFE_SECONDS = 3600
 START_SECONDS = 90.0
 SECONDS = 300.0
-OVS = ("ovs-ovn", "ovs-ovn-dpdk")
+OVS_DAEMONSETS = ("ovs-ovn", "ovs-ovn-dpdk")
 
 
 class Central:
     """ovn-central of a live cluster: its files in /etc/ovn by node and name, and its pods.
 
-    Only reading is done without --allow-write and a confirmed plan. ``pods``: by node, those through which the files
-    are reached. On other nodes a helper pod is created, and found again by the ``stamp`` of the restore after a crash.
+    ``pods`` are existing pods, by node, through which the files are reached. On any other node a helper pod is created,
+    which is found again by the ``stamp`` of the restore after a crash. Methods raise a ClusterError if they fail.
     """
 
     def __init__(
@@ -56,33 +60,48 @@ class Central:
         self._cancel = cancel
         self._seconds = seconds
         self._pods = dict(pods or {})
-        self._waiting = Waiter(cluster, seconds, cancel, on_text, patient=True)
-
-    # -- files ------------------------------------------------------------------------------------------------------
+        self._waiter = Waiter(cluster, seconds, cancel, on_text, patient=True)
 
     def names(self, node: str) -> set[str]:
-        return set(self._on(node, "ls", "-1A", PLACE, writes=False).splitlines())
+        """Return the names of the files on a node."""
+        return set(self._run(node, "ls", "-1A", DATABASE_DIRECTORY, writes=False).splitlines())
 
     def fetch(self, node: str, name: str) -> bytes:
+        """Return the content of a file."""
         parts: list[bytes] = []
-        self._on(node, "cat", f"{PLACE}/{name}", writes=False, on_stdout=parts.append)
+        self._run(node, "cat", f"{DATABASE_DIRECTORY}/{name}", writes=False, on_stdout=parts.append)
         return b"".join(parts)
 
     def digest(self, node: str, name: str) -> str:
-        words = self._on(node, "sha256sum", f"{PLACE}/{name}", writes=False).split()
-        return words[0] if words else ""
+        """Return the SHA-256 of a file in hexadecimal."""
+        fields = self._run(node, "sha256sum", f"{DATABASE_DIRECTORY}/{name}", writes=False).split()
+        return fields[0] if fields else ""
 
     def send(self, node: str, name: str, content: bytes) -> None:
-        # The program is told how much will come: before Kubernetes 1.30 it cannot be told that the input has ended.
-        how = ("bs=64K", f"count={len(content)}", "iflag=count_bytes,fullblock", "conv=fsync", "status=none")
-        self._on(node, "dd", f"of={PLACE}/{name}", *how, stdin=content)
+        """Write a file."""
+        # dd gets the length, since exec cannot signal the end of the input before Kubernetes 1.30.
+        options = (
+            "bs=64K",
+            f"count={len(content)}",
+            "iflag=count_bytes,fullblock",
+            "conv=fsync",
+            "status=none",
+        )
+        self._run(node, "dd", f"of={DATABASE_DIRECTORY}/{name}", *options, stdin=content)
 
     def to_standalone(self, node: str, name: str, new: str) -> None:
-        self._on(node, "ovsdb-tool", "cluster-to-standalone", f"{PLACE}/{new}", f"{PLACE}/{name}")
+        """Convert the clustered file ``name`` to the standalone file ``new``."""
+        self._run(
+            node,
+            "ovsdb-tool",
+            "cluster-to-standalone",
+            f"{DATABASE_DIRECTORY}/{new}",
+            f"{DATABASE_DIRECTORY}/{name}",
+        )
 
     def move(self, node: str, name: str, new: str) -> None:
-        """Rename a file, never over another: ``mv -n`` then leaves both, which is an error here."""
-        self._on(node, "mv", "-n", "-T", f"{PLACE}/{name}", f"{PLACE}/{new}")
+        """Rename a file. Raises a ClusterError if ``new`` exists."""
+        self._run(node, "mv", "-n", "-T", f"{DATABASE_DIRECTORY}/{name}", f"{DATABASE_DIRECTORY}/{new}")
         names = self.names(node)
         if name in names or new not in names:
             raise ClusterError(
@@ -90,13 +109,13 @@ class Central:
             )
 
     def remove(self, node: str, name: str) -> None:
-        self._on(node, "rm", "-f", f"{PLACE}/{name}")
+        self._run(node, "rm", "-f", f"{DATABASE_DIRECTORY}/{name}")
 
-    def _on(self, node: str, *argv: str, **options: Unpack[RunOptions]) -> str:
+    def _run(self, node: str, *argv: str, **options: Unpack[RunOptions]) -> str:
         if node not in self._pods:
-            self._pods[node] = self._start(node)
-        usual = RunOptions(timeout=self._seconds, cancel=self._cancel, writes=True)
-        run = self.cluster.runner.run(self._pods[node], argv, **(usual | options))
+            self._pods[node] = self._start_helper(node)
+        defaults = RunOptions(timeout=self._seconds, cancel=self._cancel, writes=True)
+        run = self.cluster.runner.run(self._pods[node], argv, **(defaults | options))
         if run.exit_code != 0:
             raise ClusterError(
                 tr(
@@ -109,78 +128,68 @@ class Central:
             )
         return run.stdout
 
-    # -- helper pods ------------------------------------------------------------------------------------------------
-
     def _helpers(self) -> Sequence[KubeObject]:
         selector = f"app={HELPER_APP},{RUN_LABEL}={self._stamp}"
         return self.cluster.source.list(PODS, namespace=self.cluster.namespace, label_selector=selector).items
 
-    def _start(self, node: str) -> PodRef:
-        """Return the helper pod of a node, and create it if needed. Raises RolloutStuck when it does not run."""
-        found: list[KubeObject] = []
+    def _start_helper(self, node: str) -> PodRef:
+        """Return the helper pod of a node; create it if needed. Raises RolloutStuckError if it does not start."""
+        running: list[Pod] = []
 
-        def missing() -> str:
-            own = [p for p in self._helpers() if p.spec.get("nodeName") == node]
-            alive = [p for p in own if not p.metadata.deletion_timestamp and not has_ended(p)]
-            found[:] = [p for p in alive if p.status.get("phase") == "Running"]
+        def pending() -> str:
+            pods = [pod for pod in map(Pod, self._helpers()) if pod.node == node]
+            alive = [pod for pod in pods if not pod.is_terminating and not pod.has_ended]
+            running[:] = [pod for pod in alive if pod.is_running]
+            if running:
+                return ""
             if not alive:
-                self._create(node, len(own))
-            state = start_problem(alive[0]) if alive else tr("it was not made")
-            return (
-                ""
-                if found
-                else tr(
-                    "the pod {app} on {node} does not run: {state}", app=HELPER_APP, node=node, state=state
-                )
-            )
+                self._create_helper(node, len(pods))
+            state = start_problem(alive[0].raw) if alive else tr("it was not made")
+            return tr("the pod {app} on {node} does not run: {state}", app=HELPER_APP, node=node, state=state)
 
-        Waiter(self.cluster, START_SECONDS, self._cancel).until(
-            missing,
-            tr(
-                "Check node status. Every node in NODE_IPS of ovn-central is needed. If one is lost: "
-                "undo, remove its address from NODE_IPS, and start again."
-            ),
-            poll=0.2,
+        advice = tr(
+            "Check node status. Every node in NODE_IPS of ovn-central is needed. If one is lost: "
+            "undo, remove its address from NODE_IPS, and start again."
         )
-        return PodRef(found[0].namespace, found[0].name, CONTAINER)
+        Waiter(self.cluster, START_SECONDS, self._cancel).until(pending, advice, poll=0.2)
+        return PodRef(running[0].namespace, running[0].name, CONTAINER)
 
-    def _create(self, node: str, number: int) -> None:
+    def _create_helper(self, node: str, number: int) -> None:
         source = self.cluster.source
         namespace = self.cluster.namespace
         name = f"{HELPER_APP}-{self._stamp}-{zlib.crc32(node.encode()):08x}-{number}"
-        body = helper_body(source.get(DEPLOYMENTS, namespace, CENTRAL), node, name)
+        body = helper_manifest(source.get(DEPLOYMENTS, namespace, CENTRAL), node, name)
         source.create(
             PODS, namespace, with_run_metadata(body, self._stamp, "restore", time_from_now(LIFE_SECONDS))
         )
 
     def remove_helpers(self) -> None:
-        """Remove all of them, also those of a ko-tui that was killed."""
+        """Delete the helper pods of this restore, including those of a process that was killed."""
         self._pods.clear()
         for pod in self._helpers():
             with contextlib.suppress(NotFound):
                 self.cluster.source.delete(PODS, self.cluster.namespace, pod.name)
-
-    # -- ovn-central ------------------------------------------------------------------------------------------------
 
     def scale(self, replicas: int) -> None:
         body = {"spec": {"replicas": replicas}}
         self.cluster.source.patch(DEPLOYMENTS, self.cluster.namespace, CENTRAL, body, subresource="scale")
 
     def central_pods(self) -> list[str]:
+        """Return the names of the ovn-central pods that have not ended."""
         namespace = self.cluster.namespace
         pods = self.cluster.source.list(PODS, namespace=namespace, label_selector=f"app={CENTRAL}").items
-        # A pod that has ended holds no file open any more, and may stay listed for ever.
-        return [pod.name for pod in pods if not has_ended(pod)]
+        # A pod that has ended has no open files, and may stay listed forever.
+        return [pod.name for pod in pods if not Pod(pod).has_ended]
 
     def wait_stopped(self) -> None:
-        def missing() -> str:
+        def pending() -> str:
             pods = self.central_pods()
             return tr("still there: {names}", names=", ".join(pods)) if pods else ""
 
-        self._wait(missing)
+        self._wait(pending)
 
     def wait_started(self, replicas: int) -> None:
-        self._waiting.rollout(DEPLOYMENTS, CENTRAL, replicas)
+        self._waiter.rollout(DEPLOYMENTS, CENTRAL, replicas)
 
     def wait_serving(self, members: int) -> dict[str, int]:
         """Wait until both databases have a leader and all members, and ovn-northd has filled the southbound database.
@@ -189,7 +198,7 @@ class Central:
         """
         counts: dict[str, int] = {}
 
-        def missing() -> str:
+        def pending() -> str:
             self.cluster.answers.forget()
             for database in ("nb", "sb"):
                 if text := self._missing_members(database, members):
@@ -198,24 +207,22 @@ class Central:
                 counts[table] = self._count_rows("nb", table)
             expected = counts["Logical_Switch"] + counts["Logical_Router"]
             datapaths = self._count_rows("sb", "Datapath_Binding")
-            return (
-                tr(
-                    "ovn-northd has made {datapaths} of {expected} datapaths",
-                    datapaths=datapaths,
-                    expected=expected,
-                )
-                if datapaths < expected
-                else ""
+            if datapaths >= expected:
+                return ""
+            return tr(
+                "ovn-northd has made {datapaths} of {expected} datapaths",
+                datapaths=datapaths,
+                expected=expected,
             )
 
-        self._wait(missing)
+        self._wait(pending)
         return counts
 
     def _missing_members(self, database: Database, members: int) -> str:
-        answers = probe_members(self.cluster, database)
+        states = probe_members(self.cluster, database)
         if not self.cluster.leader(database).certain:
             return tr("No server of the {database} database reports itself as leader", database=database)
-        joined = sum(m.status.status == "cluster member" and not m.problem for m in answers)
+        joined = sum(state.status.status == "cluster member" and not state.problem for state in states)
         if joined < members:
             return tr(
                 "{joined} of {members} members of the {database} database have joined",
@@ -228,45 +235,48 @@ class Central:
     def _count_rows(self, database: Database, table: str) -> int:
         return len(self.cluster.rows(database, table, ("_uuid",), max_age=0.0).value)
 
-    def restart_ovs(self, mark: str) -> None:
-        """Restart every ovs pod once for this ``mark``."""
-        for name in OVS:
+    def restart_ovs(self, stamp: str) -> None:
+        """Restart every Open vSwitch pod. A second call with the same ``stamp`` only waits."""
+        for name in OVS_DAEMONSETS:
             try:
                 self.cluster.source.get(DAEMONSETS, self.cluster.namespace, name)
             except NotFound:
                 continue
-            self._waiting.restart(DAEMONSETS, name, mark)
+            self._waiter.restart(DAEMONSETS, name, stamp)
 
-    def _wait(self, missing: Callable[[], str]) -> None:
-        self._waiting.until(
-            missing,
+    def _wait(self, pending: Callable[[], str]) -> None:
+        self._waiter.until(
+            pending,
             tr("See kubectl describe and the events in {namespace}.", namespace=self.cluster.namespace),
         )
 
 
-def has_ended(pod: KubeObject) -> bool:
-    return pod.status.get("phase") in ("Succeeded", "Failed")
-
-
 def files_volume(deployment: KubeObject) -> dict[str, Any]:
-    """Return ovn-central's volume at /etc/ovn. Raises UsageError unless it is a directory of the node."""
+    """Return the volume of ovn-central at /etc/ovn. Raises UsageError unless it is a directory of the node."""
     spec = deployment.spec["template"]["spec"]
-    mounts = [m for c in spec.get("containers") or [] for m in c.get("volumeMounts") or []]
-    name = next((m.get("name") for m in mounts if m.get("mountPath") == PLACE), None)
-    volume = next((v for v in spec.get("volumes") or [] if name and v.get("name") == name), None)
-    if volume is None or "hostPath" not in volume:
-        raise UsageError(
-            tr("{central} does not keep its databases in a directory of its nodes.", central=CENTRAL),
-            tr("A control plane on volumes (single or hosted) is restored from a backup of the volume."),
-        )
-    return dict(volume)
+    name = _volume_name(spec, DATABASE_DIRECTORY)
+    for volume in spec.get("volumes") or []:
+        if name and volume.get("name") == name and "hostPath" in volume:
+            return dict(volume)
+    raise UsageError(
+        tr("{central} does not keep its databases in a directory of its nodes.", central=CENTRAL),
+        tr("A control plane on volumes (single or hosted) is restored from a backup of the volume."),
+    )
 
 
-def helper_body(deployment: KubeObject, node: str, name: str) -> JsonObject:
-    """Return a pod with ovn-central's access to /etc/ovn and no more."""
+def _volume_name(pod_spec: Mapping[str, Any], path: str) -> str:
+    for container in pod_spec.get("containers") or []:
+        for mount in container.get("volumeMounts") or []:
+            if mount.get("mountPath") == path:
+                return str(mount.get("name") or "")
+    return ""
+
+
+def helper_manifest(deployment: KubeObject, node: str, name: str) -> JsonObject:
+    """Return the manifest of a helper pod: it has the image of ovn-central and its volume at /etc/ovn."""
     spec = deployment.spec["template"]["spec"]
     volume = files_volume(deployment)
-    kept = ("priorityClassName", "serviceAccountName", "imagePullSecrets")
+    inherited = ("priorityClassName", "serviceAccountName", "imagePullSecrets")
     body = pod_manifest(
         name,
         (spec.get("containers") or [{}])[0].get("image", ""),
@@ -274,12 +284,12 @@ def helper_body(deployment: KubeObject, node: str, name: str) -> JsonObject:
         LIFE_SECONDS,
         container={
             "securityContext": {"runAsUser": 0},
-            "volumeMounts": [{"name": volume["name"], "mountPath": PLACE}],
+            "volumeMounts": [{"name": volume["name"], "mountPath": DATABASE_DIRECTORY}],
         },
         nodeName=node,
         hostNetwork=True,
         volumes=[volume],
-        **{key: spec[key] for key in kept if spec.get(key)},
+        **{key: spec[key] for key in inherited if spec.get(key)},
     )
     body["metadata"]["labels"] = {"app": HELPER_APP}
     return body

@@ -1,9 +1,10 @@
-"""The journal of a restore: what was decided, begun and done, so that a restore can resume after any crash."""
+"""The journal of a restore: its plan and the state of each step, so that it can be resumed after a crash."""
 
 from __future__ import annotations
 
 import contextlib
 import hashlib
+import re
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -24,7 +25,7 @@ StepState = Literal["begun", "done", "failed"]
 
 
 class StepEvent(msgspec.Struct, frozen=True):
-    """``begun`` is written before a step does anything, ``done`` or ``failed`` after."""
+    """A change in the state of a step. ``begun`` is written before the step does anything."""
 
     time: str
     step: str
@@ -33,7 +34,7 @@ class StepEvent(msgspec.Struct, frozen=True):
 
 
 class CentralNode(msgspec.Struct, frozen=True):
-    """A node of ovn-central. ``files`` are the database files that were there before anything was changed."""
+    """A node of ovn-central. ``files`` are the database files that it had before the restore."""
 
     node: str
     address: str
@@ -41,10 +42,10 @@ class CentralNode(msgspec.Struct, frozen=True):
 
 
 class RestoreJournal(msgspec.Struct):
-    """``members`` are in the order of NODE_IPS: the first creates the new cluster, the others join it.
+    """One restore. ``members`` are in the order of NODE_IPS: the first creates the new cluster, the others join it.
 
-    ``source`` is the node whose file is restored, or "" when the person gave one; ``file`` is what is restored, on
-    this machine (set once it is known), ``sha256`` and ``rows`` (by table) what it must be found to be.
+    The data comes from the local file ``given``, or else from the node ``source``. ``file`` is the name of the prepared
+    database on the first node; ``sha256`` and ``rows`` (by table) are used to verify it.
     """
 
     path: str
@@ -64,22 +65,24 @@ class RestoreJournal(msgspec.Struct):
 
     @property
     def done(self) -> list[str]:
-        """Return the finished steps in order."""
-        return [step for step in STEPS if any(e.step == step and e.what == "done" for e in self.events)]
+        """The finished steps, in order."""
+        finished = {event.step for event in self.events if event.what == "done"}
+        return [step for step in STEPS if step in finished]
 
     @property
     def following(self) -> str:
-        """Return the first step that is not finished; "" after the last."""
+        """The first step that is not finished; "" after the last."""
         done = self.done
         return next((step for step in STEPS if step not in done), "")
 
     @property
     def kept(self) -> Path:
-        """Return the local folder with the original files."""
+        """The local folder with the original files."""
         return Path(self.path).with_suffix("") / self.stamp
 
     def begun(self, step: str) -> bool:
-        return any(e.step == step for e in self.events)
+        """Return whether a step was started, whatever its outcome."""
+        return any(event.step == step for event in self.events)
 
     def note(self, step: str, what: StepState, detail: str = "") -> None:
         """Add an event and write the journal to the disk. Raises UsageError."""
@@ -88,18 +91,19 @@ class RestoreJournal(msgspec.Struct):
 
 
 def directory() -> Path:
+    """Return the folder of the journals."""
     return state_path() / "restore"
 
 
 def journal_path(info: SourceInfo) -> Path:
-    """Return the path of a cluster's journal. It depends on the server too: contexts can be renamed."""
-    safe = "".join(c if c.isascii() and (c.isalnum() or c in "-_") else "_" for c in info.label)[:60]
+    """Return the path of a cluster's journal. It includes the server, since a context name can be reused."""
+    safe = re.sub(r"[^A-Za-z0-9_-]", "_", info.label)[:60]
     digest = hashlib.sha256(f"{info.label}\n{info.server}".encode()).hexdigest()[:8]
     return directory() / f"{safe or 'cluster'}-{digest}.json"
 
 
 def load(path: Path) -> RestoreJournal | None:
-    """Return the journal of a cluster's last restore, finished or not; None for none. Raises UsageError."""
+    """Return the journal of a cluster's last restore, finished or not, or None. Raises UsageError."""
     try:
         return msgspec.json.decode(path.read_bytes(), type=RestoreJournal)
     except FileNotFoundError:
@@ -112,7 +116,7 @@ def load(path: Path) -> RestoreJournal | None:
 
 
 def save(journal: RestoreJournal) -> None:
-    """Write it whole and to the disk; the old one stays until the new one is complete. Raises UsageError."""
+    """Write a journal to disk atomically. Raises UsageError."""
     path = Path(journal.path)
     content = msgspec.json.format(msgspec.json.encode(journal, enc_hook=encode_phrase))
     with writable(
@@ -123,7 +127,7 @@ def save(journal: RestoreJournal) -> None:
 
 @contextlib.contextmanager
 def lock_restore(path: Path) -> Iterator[None]:
-    """Keep other ko-tui processes from this restore. Raises UsageError when another one works on it."""
+    """Lock a restore against other ko-tui processes. Raises UsageError if one of them has the lock."""
     with locked(path) as free:
         if not free:
             raise UsageError(
@@ -141,7 +145,7 @@ def is_busy(path: Path) -> bool:
 def unfinished_restores() -> list[RestoreJournal]:
     """Return the unfinished restores of this machine that no process works on.
 
-    A journal that cannot be read is passed over here: the restore itself says so.
+    An unreadable journal is skipped here. The restore command reports it.
     """
     journals = []
     for path in sorted(directory().glob("*.json")):

@@ -1,4 +1,4 @@
-"""x"""
+"""Examine the database files of ovn-central members, and choose the most recent one."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ from typing import Literal
 
 import msgspec
 from msgspec import Struct, field
+from msgspec.structs import replace
 
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.file import DatabaseFileError, loads, records
@@ -20,10 +21,10 @@ NB_SCHEMA = "OVN_Northbound"
 
 
 class MemberFile(Struct, frozen=True):
-    """``good`` bytes from the start can be read, of ``size``; ``rows`` by table are what they hold.
+    """A database file of ``size`` bytes. The first ``good`` bytes are valid, and hold ``rows`` rows by table.
 
-    ``term`` and ``index`` are those of the last entry: of two members the one with the higher pair knows more.
-    ``problem`` says why the rest, or all of it, cannot be read.
+    ``term`` and ``index`` are those of its last Raft entry: a higher pair means more recent data. ``problem`` is why
+    the rest of the file, or all of it, cannot be read.
     """
 
     node: str
@@ -42,73 +43,24 @@ class MemberFile(Struct, frozen=True):
     def __str__(self) -> str:
         if self.kind == "unusable":
             return f"{self.node}: {self.problem}"
-        where = (
-            tr("term {term}, index {index}, ", term=self.term, index=self.index)
-            if self.kind == "clustered"
-            else ""
-        )
-        lost = (
-            tr(
+        position = damage = ""
+        if self.kind == "clustered":
+            position = tr("term {term}, index {index}, ", term=self.term, index=self.index)
+        if self.problem:
+            damage = tr(
                 "; only {good} of {size} bytes can be read ({problem})",
                 good=self.good,
                 size=self.size,
                 problem=self.problem,
             )
-            if self.problem
-            else ""
-        )
+        total = sum(self.rows.values())
         return tr(
-            "{node}: {where}{total} rows{lost}",
-            node=self.node,
-            where=where,
-            total=sum(self.rows.values()),
-            lost=lost,
+            "{node}: {where}{total} rows{lost}", node=self.node, where=position, total=total, lost=damage
         )
 
 
-def examine(node: str, content: bytes, database: str) -> MemberFile:
-    """Return how far ``content`` can be read as a file of ``database``. Raises nothing."""
-    good = term = index = 0
-    clustered = False
-    problem = ""
-    stream = io.BytesIO(content)
-    try:
-        for magic, body in records(stream, tr("the file")):
-            if magic == "CLUSTER":
-                clustered = True
-                at = msgspec.json.decode(body, type=_Position)
-                if at.index is not None:
-                    term = at.term or term
-                    index = at.index
-                elif at.prev_index is not None:
-                    term = at.prev_term or 0
-                    index = at.prev_index
-            good = stream.tell()
-    except DatabaseFileError as error:
-        problem = error.what
-    except msgspec.DecodeError as error:
-        problem = tr("invalid record: {error}", error=error)
-    if good < len(content) and not problem:
-        problem = tr("its last record was not written to the end")
-    try:
-        if not good:
-            raise DatabaseFileError(problem or tr("it is empty"))
-        opened = loads(content[:good], tr("the file"))
-        if opened.name != database:
-            raise DatabaseFileError(
-                tr("it holds {name}, not {database}", name=opened.name, database=database)
-            )
-    except DatabaseFileError as error:
-        return MemberFile(node, "unusable", len(content), problem=error.what)
-    rows = {name: len(table) for name, table in opened.tables.items() if len(table)}
-    kind: FileKind = "clustered" if clustered else "standalone"
-    if not rows:
-        return MemberFile(node, "unusable", len(content), problem=tr("it holds no rows at all"))
-    return MemberFile(node, kind, len(content), good, term, index, rows, problem)
-
-
-class _Position(msgspec.Struct):
-    """Where a raft record stands in the log; the first record tells it for the snapshot before it."""
+class _RaftRecord(Struct):
+    """The position of a record in the Raft log. The first record has that of the snapshot before it (ovsdb(5))."""
 
     index: int | None = None
     term: int | None = None
@@ -116,7 +68,60 @@ class _Position(msgspec.Struct):
     prev_term: int | None = None
 
 
+def examine(node: str, content: bytes, database: str) -> MemberFile:
+    """Return how much of ``content`` is a valid file of the schema ``database``. Damage is reported, not raised."""
+    file = _scan_records(node, content)
+    try:
+        rows = _count_rows(file, content, database)
+    except DatabaseFileError as error:
+        return MemberFile(node, "unusable", len(content), problem=error.what)
+    return replace(file, rows=rows)
+
+
+def _scan_records(node: str, content: bytes) -> MemberFile:
+    """Return the kind, the valid length and the Raft position of a file, without its rows."""
+    kind: FileKind = "standalone"
+    good = term = index = 0
+    problem = ""
+    stream = io.BytesIO(content)
+    try:
+        for magic, body in records(stream, tr("the file")):
+            if magic == "CLUSTER":
+                kind = "clustered"
+                term, index = _advance(term, index, msgspec.json.decode(body, type=_RaftRecord))
+            good = stream.tell()
+    except DatabaseFileError as error:
+        problem = error.what
+    except msgspec.DecodeError as error:
+        problem = tr("invalid record: {error}", error=error)
+    if good < len(content) and not problem:
+        problem = tr("its last record was not written to the end")
+    return MemberFile(node, kind, len(content), good, term, index, problem=problem)
+
+
+def _advance(term: int, index: int, record: _RaftRecord) -> tuple[int, int]:
+    """Return the term and the index after a record."""
+    if record.index is not None:
+        return record.term or term, record.index
+    if record.prev_index is not None:
+        return record.prev_term or 0, record.prev_index
+    return term, index
+
+
+def _count_rows(file: MemberFile, content: bytes, database: str) -> dict[str, int]:
+    """Return the number of rows by table in the valid part of a file. Raises DatabaseFileError if it is unusable."""
+    if not file.good:
+        raise DatabaseFileError(file.problem or tr("it is empty"))
+    loaded = loads(content[: file.good], tr("the file"))
+    if loaded.name != database:
+        raise DatabaseFileError(tr("it holds {name}, not {database}", name=loaded.name, database=database))
+    rows = {name: len(table) for name, table in loaded.tables.items() if len(table)}
+    if not rows:
+        raise DatabaseFileError(tr("it holds no rows at all"))
+    return rows
+
+
 def most_recent(files: Sequence[MemberFile]) -> MemberFile | None:
-    """Return the most recent usable file, whole ones before damaged ones; None for none."""
-    usable = [f for f in files if f.kind == "clustered"]
-    return max(usable, key=lambda f: (f.term, f.index, f.whole), default=None)
+    """Return the clustered file with the latest data, or None. Of two equal ones, an undamaged one wins."""
+    usable = [file for file in files if file.kind == "clustered"]
+    return max(usable, key=lambda file: (file.term, file.index, file.whole), default=None)

@@ -1,4 +1,4 @@
-"""What a restore will do, what it needs, and what it has done so far."""
+"""Plan a restore of the northbound database, check that it is possible, and run it."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from pathlib import Path
 from msgspec import Struct
 
 from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.pods import CENTRAL, is_ready, node_of, ref
+from ko_tui.backend.cluster.pods import CENTRAL, ref
 from ko_tui.backend.finding import OnText
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.operations.members import describe_unreached, probe_members
@@ -32,13 +32,14 @@ from ko_tui.backend.operations.restore.member_files import (
 from ko_tui.backend.operations.restore.progress import restore_command
 from ko_tui.backend.operations.restore.steps import Restore
 from ko_tui.backend.source import DAEMONSETS, DEPLOYMENTS, NODES, PODS, Cancel, NotFound
+from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import tr
 from ko_tui.util.files import replace_file, writable
 
 
 class RestorePlan(Struct, frozen=True):
-    """``effect`` is said to the person, who types ``target`` (the cluster's context) to have it done."""
+    """A restore to confirm. ``effect`` is shown to the user, who types ``target``, the name of the context."""
 
     journal: RestoreJournal
     effect: str
@@ -48,8 +49,7 @@ class RestorePlan(Struct, frozen=True):
     undo: bool = False
 
     def begin(self) -> RestoreJournal:
-        """Called once the person has said yes: what was given is kept, for it may be gone when this goes on.
-        Raises UsageError."""
+        """Keep a copy of the given file, which may be gone on a resume, and return the journal. Raises UsageError."""
         if self.content:
             kept = self.journal.kept / "given.db"
             with writable(kept):
@@ -59,8 +59,10 @@ class RestorePlan(Struct, frozen=True):
 
 
 def plan_restore(cluster: Connection, file: Path | None) -> RestorePlan:
-    """Look, and decide; nothing in the cluster is changed. Raises UsageError when it cannot be done here, or when a
-    restore is under way already."""
+    """Return the plan to restore from ``file``, or from the member with the latest data. Nothing is changed.
+
+    Raises UsageError if a restore is not possible, or if one is in progress.
+    """
     if not cluster.live:
         raise UsageError(tr("This is a snapshot: it cannot be changed."))
     path = journal_path(cluster.info)
@@ -69,33 +71,33 @@ def plan_restore(cluster: Connection, file: Path | None) -> RestorePlan:
         raise UsageError(
             tr("A restore of this cluster is under way: {old}.", old=progress_text(old)),
             tr(
-                "Resume with: {value} - or undo with: {value2}",
-                value=restore_command(old, "--resume"),
-                value2=restore_command(old, "--abort"),
+                "Resume with: {resume} - or undo with: {undo}",
+                resume=restore_command(old, "--resume"),
+                undo=restore_command(old, "--abort"),
             ),
         )
     given = _read_given(file) if file is not None else None
-    deployment = _deployment(cluster)
-    members = _members(cluster, deployment)
-    _may(cluster)
+    deployment = _read_deployment(cluster)
+    members = _central_nodes(cluster, deployment)
+    _check_permissions(cluster)
     journal = RestoreJournal(
         path=str(path),
         context=cluster.info.label,
         server=cluster.info.server,
         stamp=time.strftime("%Y%m%d%H%M%S", time.gmtime()),
         namespace=cluster.namespace,
-        # 0 when somebody has stopped it already, kubectl-ko for one: then every member is wanted back.
+        # If it is scaled to 0 already, as after a failed kubectl-ko, every member is started.
         replicas=int(deployment.spec.get("replicas") or len(members)),
         members=members,
     )
-    notes = _notes(cluster, journal, int(deployment.spec.get("replicas") or 0))
+    notes = _warnings(cluster, journal, int(deployment.spec.get("replicas") or 0))
     content = b""
     if given is not None and file is not None:
         content, examined = given
         what: str = tr("{file} ({total} rows)", file=file, total=sum(examined.rows.values()))
     else:
-        what = _choose(cluster, journal)
-    return RestorePlan(journal, _effect(journal, what, notes), journal.context, content)
+        what = _describe_source(cluster, journal)
+    return RestorePlan(journal, _describe_restore(journal, what, notes), journal.context, content)
 
 
 def resume_plan(cluster: Connection, *, undo: bool = False) -> RestorePlan:
@@ -107,11 +109,11 @@ def resume_plan(cluster: Connection, *, undo: bool = False) -> RestorePlan:
         )
     if undo:
         effect = tr(
-            "Undo the restore of {context} ({journal}): ovn-central stops on {journal2}, the files "
+            "Undo the restore of {context} ({progress}): ovn-central stops on {nodes}, the files "
             "that were set aside get their names back, ovn-central starts.",
             context=journal.context,
-            journal=progress_text(journal),
-            journal2=_nodes(journal),
+            progress=progress_text(journal),
+            nodes=_node_names(journal),
         )
     else:
         progress = progress_text(journal)
@@ -132,9 +134,9 @@ def run_restore(
     cancel: Cancel,
     seconds: float = SECONDS,
 ) -> str:
-    """Do what ``plan`` says, from where its journal stands; each step may wait ``seconds``. Gives the result in words.
+    """Run a confirmed plan and return its outcome in words. Each step may wait ``seconds``.
 
-    Raises RestoreStopped, which says how to go on, and UsageError when another ko-tui has been at it since.
+    Raises RestoreStoppedError, and UsageError if another process has changed the restore since it was planned.
     """
     path = journal_path(cluster.info)
     with lock_restore(path):
@@ -146,15 +148,15 @@ def run_restore(
                 tr("Check its state: nb restore --status."),
             )
         journal = under_way or plan.begin()
-        work = Restore(
+        restore = Restore(
             Central(cluster, journal.stamp, on_text=on_text, cancel=cancel, seconds=seconds),
             journal,
             on_text=on_text,
         )
         if plan.undo:
-            work.put_back()
+            restore.put_back()
         else:
-            work.run()
+            restore.run()
     return result_text(journal)
 
 
@@ -164,7 +166,7 @@ def result_text(journal: RestoreJournal) -> str:
     if journal.kept.exists():
         lines.append(tr("what was there before: {kept}", kept=journal.kept))
     if journal.ended == "restored":
-        nodes = ", ".join(m.node for m in journal.members)
+        nodes = ", ".join(member.node for member in journal.members)
         lines.append(
             tr(
                 "and on {nodes}: /etc/ovn/*.ko-{stamp} (remove them once the cluster is healthy)",
@@ -220,7 +222,7 @@ def _read_given(file: Path) -> tuple[bytes, MemberFile]:
     return content, examined
 
 
-def _deployment(cluster: Connection) -> KubeObject:
+def _read_deployment(cluster: Connection) -> KubeObject:
     if context := cluster.options.central_context:
         raise UsageError(
             tr("ovn-central runs in another cluster."),
@@ -241,8 +243,8 @@ def _deployment(cluster: Connection) -> KubeObject:
     return deployment
 
 
-def _may(cluster: Connection) -> None:
-    """Ask first: a right that is missing half-way would leave ovn-central stopped."""
+def _check_permissions(cluster: Connection) -> None:
+    """Raise UsageError if a permission is missing: a failure halfway would leave ovn-central stopped."""
     needed = (
         ("patch", DEPLOYMENTS, "scale"),
         ("patch", DAEMONSETS, ""),
@@ -266,25 +268,20 @@ def _may(cluster: Connection) -> None:
         )
 
 
-def _members(cluster: Connection, deployment: KubeObject) -> list[CentralNode]:
+def _central_nodes(cluster: Connection, deployment: KubeObject) -> list[CentralNode]:
     """Return the nodes in the order of NODE_IPS: start-db.sh creates the new cluster on the first."""
-    addresses: list[str] = []
-    for container in deployment.spec["template"]["spec"].get("containers") or []:
-        for variable in container.get("env") or []:
-            if variable.get("name") == "NODE_IPS":
-                addresses = [a.strip() for a in str(variable.get("value") or "").split(",") if a.strip()]
+    addresses = _node_ips(deployment)
     if not addresses:
         raise UsageError(
             tr("NODE_IPS of ovn-central is empty: its database is standalone, not clustered."),
             tr("Restore its file from a backup while it is stopped."),
         )
     nodes = {
-        _same(str(address.get("address"))): node.name
+        _canonical(str(address.get("address"))): node.name
         for node in cluster.source.list(NODES).items
         for address in node.status.get("addresses") or []
     }
-    missing = [address for address in addresses if _same(address) not in nodes]
-    if missing:
+    if missing := [address for address in addresses if _canonical(address) not in nodes]:
         raise UsageError(
             tr(
                 "No node has the address {missing}, which NODE_IPS of ovn-central names.",
@@ -292,10 +289,21 @@ def _members(cluster: Connection, deployment: KubeObject) -> list[CentralNode]:
             ),
             tr("Correct NODE_IPS first: the members are found by it."),
         )
-    return [CentralNode(nodes[_same(address)], address) for address in addresses]
+    return [CentralNode(nodes[_canonical(address)], address) for address in addresses]
 
 
-def _same(address: str) -> str:
+def _node_ips(deployment: KubeObject) -> list[str]:
+    """Return the addresses in the environment variable NODE_IPS."""
+    environment = {
+        variable.get("name"): variable.get("value")
+        for container in deployment.spec["template"]["spec"].get("containers") or []
+        for variable in container.get("env") or []
+    }
+    addresses = (address.strip() for address in str(environment.get("NODE_IPS") or "").split(","))
+    return list(filter(None, addresses))
+
+
+def _canonical(address: str) -> str:
     """Return an address in its canonical form."""
     try:
         return str(ipaddress.ip_address(address))
@@ -303,39 +311,48 @@ def _same(address: str) -> str:
         return address
 
 
-def _choose(cluster: Connection, journal: RestoreJournal) -> str:
-    """Return which member will be restored, as far as running pods show their files.
+def _describe_source(cluster: Connection, journal: RestoreJournal) -> str:
+    """Return which member will probably be restored. The final choice is made when all have stopped.
 
-    It is chosen once all have stopped.
+    Raises UsageError if every file was read and none can be used.
     """
-    running = {node_of(p): ref(p) for p in cluster.app_pods(CENTRAL, max_age=0.0) if is_ready(p)}
-    files = Central(cluster, "", cancel=Cancel(), seconds=60.0, pods=running)
-    examined: list[MemberFile] = []
-    unseen = [m.node for m in journal.members if m.node not in running]
-    for node in (m.node for m in journal.members if m.node in running):
-        try:
-            if NB_FILE in files.names(node):
-                examined.append(examine(node, files.fetch(node, NB_FILE), NB_SCHEMA))
-            else:
-                examined.append(MemberFile(node, "unusable", problem=tr("it has no file")))
-        except KoError:
-            unseen.append(node)
-    details = "; ".join([*map(str, examined), *(tr("{node}: not seen yet", node=node) for node in unseen)])
-    chosen = most_recent(examined)
-    if chosen is None and not unseen:
+    files, unseen = _examine_running_members(cluster, journal)
+    details = "; ".join([*map(str, files), *(tr("{node}: not seen yet", node=node) for node in unseen)])
+    if unseen:
+        return tr("the member with the latest data once all are stopped ({details})", details=details)
+    latest = most_recent(files)
+    if latest is None:
         raise UsageError(
             tr("No member's file can be used: {details}.", details=details),
             tr("Name a backup: ko-tui --allow-write nb restore FILE."),
         )
-    if unseen:
-        return tr("the member with the latest data once all are stopped ({details})", details=details)
-    assert chosen is not None
     return tr(
-        "the member on {node}, which has the latest data ({details})", node=chosen.node, details=details
+        "the member on {node}, which has the latest data ({details})", node=latest.node, details=details
     )
 
 
-def _notes(cluster: Connection, journal: RestoreJournal, replicas: int) -> list[str]:
+def _examine_running_members(
+    cluster: Connection, journal: RestoreJournal
+) -> tuple[list[MemberFile], list[str]]:
+    """Return the northbound files that can be read through ready pods, and the other nodes."""
+    pods = map(Pod, cluster.app_pods(CENTRAL, max_age=0.0))
+    running = {pod.node: ref(pod.raw) for pod in pods if pod.is_ready}
+    central = Central(cluster, "", cancel=Cancel(), seconds=60.0, pods=running)
+    nodes = [member.node for member in journal.members]
+    files: list[MemberFile] = []
+    unseen = [node for node in nodes if node not in running]
+    for node in filter(running.__contains__, nodes):
+        try:
+            if NB_FILE in central.names(node):
+                files.append(examine(node, central.fetch(node, NB_FILE), NB_SCHEMA))
+            else:
+                files.append(MemberFile(node, "unusable", problem=tr("it has no file")))
+        except KoError:
+            unseen.append(node)
+    return files, unseen
+
+
+def _warnings(cluster: Connection, journal: RestoreJournal, replicas: int) -> list[str]:
     """Return warnings for the confirmation, such as a database that works or leftovers of an earlier restore."""
     notes: list[str] = []
     try:
@@ -348,7 +365,7 @@ def _notes(cluster: Connection, journal: RestoreJournal, replicas: int) -> list[
                 )
             )
     except KoError:
-        pass
+        pass  # A database without a leader is the usual reason for a restore.
     if silent := describe_unreached(probe_members(cluster, "nb")):
         notes.append(tr("{silent}: the database may be healthy, and no restore needed.", silent=silent))
     if not replicas:
@@ -373,11 +390,11 @@ def _notes(cluster: Connection, journal: RestoreJournal, replicas: int) -> list[
     return notes
 
 
-def _nodes(journal: RestoreJournal) -> str:
-    return ", ".join(m.node for m in journal.members)
+def _node_names(journal: RestoreJournal) -> str:
+    return ", ".join(member.node for member in journal.members)
 
 
-def _effect(journal: RestoreJournal, what: str, notes: list[str]) -> str:
+def _describe_restore(journal: RestoreJournal, what: str, notes: list[str]) -> str:
     head = " ".join(
         [
             tr(
@@ -390,13 +407,13 @@ def _effect(journal: RestoreJournal, what: str, notes: list[str]) -> str:
     )
     return tr(
         "{head} First, every file is copied to {kept} through a temporary pod on each of "
-        "{journal}. Then ovn-central stops; both databases' files are renamed to *.ko-{stamp}; "
+        "{nodes}. Then ovn-central stops; both databases' files are renamed to *.ko-{stamp}; "
         "{node} creates a new cluster from the restored file and the others join; ovn-northd "
         "rebuilds the SB database; every ovs pod restarts. Until then the network cannot be "
         "changed, and connections may be interrupted while the ovs pods restart.",
         head=head,
         kept=journal.kept,
-        journal=_nodes(journal),
+        nodes=_node_names(journal),
         stamp=journal.stamp,
         node=journal.members[0].node,
     )

@@ -1,4 +1,4 @@
-"""x"""
+"""The state of a restore in words, with the commands that resume or undo it."""
 
 from __future__ import annotations
 
@@ -9,22 +9,22 @@ from ko_tui.i18n import tr
 
 
 def restore_command(journal: RestoreJournal, option: str) -> str:
-    """Return the command line that continues this restore."""
-    context = tr(" --context {context}", context=shlex.quote(journal.context)) if journal.context else ""
-    return tr("ko-tui --allow-write{context} nb restore {option}", context=context, option=option)
+    """Return the command line for this restore with ``--resume`` or ``--abort``."""
+    context = ["--context", journal.context] if journal.context else []
+    return shlex.join(["ko-tui", "--allow-write", *context, "nb", "restore", option])
 
 
 def next_steps(journal: RestoreJournal) -> str:
-    """Return the state of the restore and how to resume or undo it."""
+    """Return the state of an unfinished restore, and how to resume or undo it."""
     if journal.begun(PUT_BACK):
         return tr("Continue undoing with: {value}", value=restore_command(journal, "--abort"))
-    down = tr("ovn-central is stopped. ") if journal.begun("stop") and "start" not in journal.done else ""
+    is_stopped = journal.begun("stop") and "start" not in journal.done
     return tr(
-        "{down}Resume with: {value} - or undo with: {value2} - No files were deleted: see {kept} "
+        "{down}Resume with: {resume} - or undo with: {undo} - No files were deleted: see {kept} "
         "here and *.ko-{stamp} in /etc/ovn of the nodes.",
-        down=down,
-        value=restore_command(journal, "--resume"),
-        value2=restore_command(journal, "--abort"),
+        down=tr("ovn-central is stopped. ") if is_stopped else "",
+        resume=restore_command(journal, "--resume"),
+        undo=restore_command(journal, "--abort"),
         kept=journal.kept,
         stamp=journal.stamp,
     )

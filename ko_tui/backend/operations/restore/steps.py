@@ -1,11 +1,10 @@
-"""``kubectl ko nb restore`` in steps that can be resumed or undone: nothing is deleted, everything is set aside.
+"""The steps of ``kubectl ko nb restore``. Old files are renamed and never deleted, so a restore can be undone.
 
-The order is that of kubectl-ko (dist/images/kubectl-ko) with a check after each step; kubectl-ko goes on blindly and
-leaves ovn-central stopped when anything fails. Kube-OVN's start-db.sh turns a standalone file on the first node of
-NODE_IPS into a new cluster, and the other nodes join it. Newer releases rebuild a missing file from ``*.hdr`` beside
-it, which would bring the old cluster back: those are set aside with it.
+The order is that of dist/images/kubectl-ko, with a check after each step. Kube-OVN's start-db.sh turns a standalone
+file on the first node of NODE_IPS into a new cluster, and the other nodes join it. Newer releases rebuild a missing
+file from its ``*.hdr`` file, which would bring the old cluster back, so those files are renamed too.
 
-Every step may be run again from its start, whatever it had done when it ended.
+Every step is idempotent: after an interruption it is run again from its start.
 """
 
 from __future__ import annotations
@@ -36,24 +35,24 @@ from ko_tui.util.files import replace_file
 
 
 class RestoreStoppedError(ClusterError):
-    """A step failed; the journal knows where, and ``next_step`` how to go on."""
+    """A step failed. The journal records which one, and ``next_step`` explains how to continue."""
 
     title = N_("The restore stopped half-way")
 
 
 class Restore:
-    """One restore, new or resumed. ``on_text`` is told each step and what came of it."""
+    """One restore, new or resumed. ``on_text`` receives each step and its outcome."""
 
     def __init__(self, central: Central, journal: RestoreJournal, *, on_text: OnText) -> None:
         self.central = central
         self.journal = journal
-        self._say = on_text
-        self._first = journal.members[0].node
-        self._nodes = [m.node for m in journal.members]
-        self._own = f"ko-restore-{journal.stamp}-"  # how the names of files begin that it makes
+        self._on_text = on_text
+        self._first_node = journal.members[0].node
+        self._nodes = [member.node for member in journal.members]
+        self._file_prefix = f"ko-restore-{journal.stamp}-"
 
     def run(self) -> None:
-        """Do what is not done yet. Raises RestoreStopped; the journal was on the disk before the first change."""
+        """Run the steps that are not finished. Raises RestoreStoppedError, and UsageError if the restore has ended."""
         journal = self.journal
         if journal.ended:
             raise UsageError(tr("That restore has ended: {ended}.", ended=journal.ended))
@@ -63,58 +62,70 @@ class Restore:
                 tr("Resume with: {value}", value=restore_command(journal, "--abort")),
             )
         save(journal)
-        while step := journal.following:  # "set aside" is done by _set_aside
-            self._step(step, getattr(self, f"_{step.replace(' ', '_')}"))
+        actions = {
+            "reach": self._reach,
+            "keep": self._keep,
+            "stop": self._stop,
+            "prepare": self._prepare,
+            "set aside": self._set_aside,
+            "place": self._place,
+            "start": self._start,
+            "verify": self._verify,
+            "restart ovs": self._restart_ovs,
+        }
+        while step := journal.following:
+            self._run_step(step, actions[step])
         journal.ended = "restored"
         save(journal)
 
     def put_back(self) -> None:
-        """Undo it: ovn-central down, every file where it was, ovn-central up. May be resumed by itself.
+        """Undo the restore: stop ovn-central, give every file its old name, and start ovn-central.
 
-        Raises RestoreStopped.
+        This can be resumed too. Raises RestoreStoppedError.
         """
         if self.journal.ended:
             raise UsageError(tr("That restore has ended: {ended}.", ended=self.journal.ended))
-        self._step(PUT_BACK, self._return_everything)
+        self._run_step(PUT_BACK, self._undo)
         self.journal.ended = "put back"
         save(self.journal)
 
-    def _step(self, name: str, do: Callable[[], str]) -> None:
+    def _run_step(self, name: str, action: Callable[[], str]) -> None:
+        """Run a step, whose action returns its outcome in words, and record it in the journal."""
         journal = self.journal
         number = f"{STEPS.index(name) + 1}/{len(STEPS)} " if name in STEPS else ""
         journal.note(name, "begun")
-        self._say(tr("{number}{name} ...", number=number, name=name))
+        self._on_text(tr("{number}{name} ...", number=number, name=name))
         try:
-            detail = do()
+            detail = action()
         except (KoError, OSError, KeyboardInterrupt) as error:
             what = error.what if isinstance(error, KoError) else str(error)
-            if isinstance(error, KeyboardInterrupt):  # of any signal that ends ko-tui in order
+            if isinstance(error, KeyboardInterrupt):  # raised for SIGTERM and SIGHUP too
                 what = tr("it was interrupted.")
-            self._failed(name, what)
-            more = error.next_step if isinstance(error, KoError) else ""
-            way = tr("{journal} {more}", journal=next_steps(journal), more=more).strip()
-            raise RestoreStoppedError(tr("Step {name!r}: {problem}", name=name, problem=what), way) from error
-        # a defect of ko-tui's own must not leave a person without a way on, either
-        except Exception as error:
-            self._failed(name, f"{type(error).__name__}: {error}")
-            self._say(next_steps(journal))
+            self._record_failure(name, what)
+            advice = next_steps(journal)
+            if isinstance(error, KoError) and error.next_step:
+                advice = f"{advice} {error.next_step}"
+            raise RestoreStoppedError(
+                tr("Step {name!r}: {problem}", name=name, problem=what), advice
+            ) from error
+        except Exception as error:  # After a defect in ko-tui, the user also needs to know how to continue.
+            self._record_failure(name, f"{type(error).__name__}: {error}")
+            self._on_text(next_steps(journal))
             raise
         journal.note(name, "done", detail)
-        self._say(tr("{number}{name}: {detail}", number=number, name=name, detail=detail))
+        self._on_text(tr("{number}{name}: {detail}", number=number, name=name, detail=detail))
 
-    def _failed(self, name: str, what: str) -> None:
+    def _record_failure(self, name: str, what: str) -> None:
         self.journal.note(name, "failed", what)
-        with contextlib.suppress(KoError):
+        with contextlib.suppress(KoError):  # Best effort: the pods also end by themselves.
             self.central.remove_helpers()
 
-    # -- steps --------------------------------------------------------------------------------------------------
-
     def _reach(self) -> str:
-        """Check that every node's files can be read, and note them for undoing."""
+        """Check that the files of every node can be read, and record their names for an undo."""
         journal = self.journal
         journal.members = [
-            structs.replace(m, files=sorted(self.central.names(m.node) & set(DATABASE_FILES)))
-            for m in journal.members
+            structs.replace(member, files=sorted(self.central.names(member.node) & set(DATABASE_FILES)))
+            for member in journal.members
         ]
         return tr("the files of {names} can be reached", names=", ".join(self._nodes))
 
@@ -123,7 +134,7 @@ class Restore:
         kept = 0
         for name in (NB_FILE, SB_FILE):
             for node, content in self._fetch_all(name).items():
-                self._write(f"{node}-{name}", content)
+                self._keep_locally(f"{node}-{name}", content)
                 kept += 1
         return tr(
             "{kept} files of {count} nodes are kept in {folder}",
@@ -146,24 +157,24 @@ class Restore:
     def _prepare(self) -> str:
         """Put the file to restore on the first node, read it back and compare it."""
         journal = self.journal
-        content, expected = self._given() if journal.given else self._from_members()
-        # Names for this attempt alone: the program of a killed ko-tui may still write to the last ones.
-        number = 2 * sum(e.step == "prepare" and e.what == "begun" for e in journal.events)
-        name = f"{self._own}{number}.db"
-        raw = f"{self._own}{number + 1}.db" if expected.kind == "clustered" else name
-        self.central.send(self._first, raw, content)
-        if self.central.digest(self._first, raw) != hashlib.sha256(content).hexdigest():
-            raise RestoreStoppedError(tr("The file on the node differs from the one that was sent."))
-        if raw != name:
-            self.central.to_standalone(self._first, raw, name)
-        back = self.central.fetch(self._first, name)
-        prepared = examine(self._first, back, NB_SCHEMA)
+        content, expected = self._read_given_file() if journal.given else self._read_latest_member_file()
+        # Each attempt uses new names, since a command of a killed ko-tui may still write to the old ones.
+        number = 2 * sum(event.step == "prepare" and event.what == "begun" for event in journal.events)
+        name = f"{self._file_prefix}{number}.db"
+        if expected.kind == "clustered":
+            clustered = f"{self._file_prefix}{number + 1}.db"
+            self._upload(clustered, content)
+            self.central.to_standalone(self._first_node, clustered, name)
+        else:
+            self._upload(name, content)
+        read_back = self.central.fetch(self._first_node, name)
+        prepared = examine(self._first_node, read_back, NB_SCHEMA)
         if prepared.kind != "standalone" or prepared.problem or prepared.rows != expected.rows:
             raise RestoreStoppedError(
                 tr("The prepared file differs from its source: {prepared}.", prepared=prepared)
             )
-        self._write("restored.db", back)
-        journal.sha256 = hashlib.sha256(back).hexdigest()
+        self._keep_locally("restored.db", read_back)
+        journal.sha256 = hashlib.sha256(read_back).hexdigest()
         journal.rows = prepared.rows
         journal.file = name
         return tr(
@@ -172,7 +183,12 @@ class Restore:
             source=journal.source or tr("the given file"),
         )
 
-    def _given(self) -> tuple[bytes, MemberFile]:
+    def _upload(self, name: str, content: bytes) -> None:
+        self.central.send(self._first_node, name, content)
+        if self.central.digest(self._first_node, name) != hashlib.sha256(content).hexdigest():
+            raise RestoreStoppedError(tr("The file on the node differs from the one that was sent."))
+
+    def _read_given_file(self) -> tuple[bytes, MemberFile]:
         content = Path(self.journal.given).read_bytes()
         examined = examine(tr("the given file"), content, NB_SCHEMA)
         if examined.kind == "unusable":
@@ -185,15 +201,15 @@ class Restore:
             )
         return content[: examined.good], examined
 
-    def _from_members(self) -> tuple[bytes, MemberFile]:
+    def _read_latest_member_file(self) -> tuple[bytes, MemberFile]:
         """Return the most recent of the files that the stopped servers left."""
         contents = self._fetch_all(NB_FILE)
         if not contents and self.journal.begun("set aside"):
             raise RestoreStoppedError(tr("No member has its file any more."))
         files = [examine(node, content, NB_SCHEMA) for node, content in contents.items()]
-        for each in files:
-            self._write(f"{each.node}-stopped-{NB_FILE}", contents[each.node])
-            self._say(tr("  {each}", each=each))
+        for file in files:
+            self._keep_locally(f"{file.node}-stopped-{NB_FILE}", contents[file.node])
+            self._on_text(f"  {file}")
         chosen = most_recent(files)
         if chosen is None:
             raise RestoreStoppedError(
@@ -203,13 +219,14 @@ class Restore:
         return contents[chosen.node][: chosen.good], chosen
 
     def _set_aside(self) -> str:
+        """Rename the database files on every node."""
         moved = 0
-        self._stay_stopped()
+        self._ensure_stopped()
         for node in self._nodes:
             names = self.central.names(node)
             for name in DATABASE_FILES:
                 if name in names:
-                    self.central.move(node, name, self._unused(f"{name}.ko-{self.journal.stamp}", names))
+                    self.central.move(node, name, self._unused_name(f"{name}.ko-{self.journal.stamp}", names))
             left = self.central.names(node)
             if left & set(DATABASE_FILES):
                 raise RestoreStoppedError(
@@ -219,7 +236,7 @@ class Restore:
                         left=", ".join(sorted(left & set(DATABASE_FILES))),
                     )
                 )
-            moved += sum(1 for n in left if n.endswith(f".ko-{self.journal.stamp}"))
+            moved += sum(name.endswith(f".ko-{self.journal.stamp}") for name in left)
         return tr(
             "{moved} files are now *.ko-{stamp} in /etc/ovn of their nodes",
             moved=moved,
@@ -227,20 +244,21 @@ class Restore:
         )
 
     def _place(self) -> str:
+        """Give the prepared file the name of the northbound database."""
         journal = self.journal
-        self._stay_stopped()
-        names = self.central.names(self._first)
+        self._ensure_stopped()
+        names = self.central.names(self._first_node)
         if NB_FILE not in names:
-            if self.central.digest(self._first, journal.file) != journal.sha256:
+            if self.central.digest(self._first_node, journal.file) != journal.sha256:
                 raise RestoreStoppedError(
-                    tr("{file} on {first} has been changed.", file=journal.file, first=self._first)
+                    tr("{file} on {first} has been changed.", file=journal.file, first=self._first_node)
                 )
-            self.central.move(self._first, journal.file, NB_FILE)
-        if self.central.digest(self._first, NB_FILE) != journal.sha256:
+            self.central.move(self._first_node, journal.file, NB_FILE)
+        if self.central.digest(self._first_node, NB_FILE) != journal.sha256:
             raise RestoreStoppedError(
-                tr("{nb} on {first} is not the verified file.", nb=NB_FILE, first=self._first)
+                tr("{nb} on {first} is not the verified file.", nb=NB_FILE, first=self._first_node)
             )
-        return tr("{file} on {first} is the verified file", file=NB_FILE, first=self._first)
+        return tr("{file} on {first} is the verified file", file=NB_FILE, first=self._first_node)
 
     def _start(self) -> str:
         self.central.scale(self.journal.replicas)
@@ -248,6 +266,7 @@ class Restore:
         return tr("{replicas} ovn-central pods are ready", replicas=self.journal.replicas)
 
     def _verify(self) -> str:
+        """Wait until the new cluster works, and compare its row counts with those of the restored file."""
         counts = self.central.wait_serving(min(len(self._nodes), self.journal.replicas))
         fewer = []
         for table, rows in counts.items():
@@ -262,7 +281,7 @@ class Restore:
                 )
             if rows < expected:
                 fewer.append(tr("{table} {rows} of {expected}", table=table, rows=rows, expected=expected))
-        # kube-ovn-controller works again by now: it removes what the cluster no longer has.
+        # Fewer rows are expected: kube-ovn-controller runs again, and removes rows of deleted objects.
         note = tr("; since removed by kube-ovn-controller: {names}", names=", ".join(fewer)) if fewer else ""
         summary = ", ".join(f"{table} {rows}" for table, rows in counts.items())
         return tr(
@@ -273,36 +292,34 @@ class Restore:
 
     def _restart_ovs(self) -> str:
         self.central.restart_ovs(self.journal.stamp)
-        self._clear()
+        self._remove_own_files()
         self.central.remove_helpers()
         return tr("every ovs pod runs on the new southbound database")
 
-    # -- undoing --------------------------------------------------------------------------------------------------
-
-    def _return_everything(self) -> str:
+    def _undo(self) -> str:
         journal = self.journal
         if not journal.begun("stop"):
             self.central.remove_helpers()
             return tr("nothing had been changed")
-        # A stop that was under way may still be carried out: it is ended first, and the files are then nobody's.
+        # An interrupted stop may still be in progress. Finish it, so that no server has the files open.
         self._stop()
         returned = 0
         for member in journal.members:
-            returned += self._return_files(member.node, set(member.files))
-        self._clear()
+            returned += self._restore_names(member.node, set(member.files))
+        self._remove_own_files()
         self.central.remove_helpers()
         self.central.scale(journal.replicas)
         try:
             self.central.wait_started(journal.replicas)
             state = tr("{replicas} ovn-central pods run", replicas=journal.replicas)
         except KoError as error:
-            # What was broken before is broken again: that is what was asked for.
+            # An undo also brings back the fault that the restore was meant to fix.
             state = tr("ovn-central is unhealthy, as it may have been before: {what}", what=error.what)
         if journal.begun("start"):
             self.central.restart_ovs(f"{journal.stamp}-undone")
         return tr("{returned} files are back; {state}", returned=returned, state=state)
 
-    def _return_files(self, node: str, before: set[str]) -> int:
+    def _restore_names(self, node: str, before: set[str]) -> int:
         """Rename the original files back; the files that replaced them get another name."""
         returned = 0
         for name in DATABASE_FILES:
@@ -310,29 +327,27 @@ class Restore:
             aside = f"{name}.ko-{self.journal.stamp}"
             came_later = aside in names or (name not in before and self.journal.begun("place"))
             if name in names and came_later:
-                self.central.move(node, name, self._unused(f"{aside}-undone", names))
+                self.central.move(node, name, self._unused_name(f"{aside}-undone", names))
             if aside in names:
                 self.central.move(node, aside, name)
-                self._say(tr("  {node}: {name} is back", node=node, name=name))
+                self._on_text(tr("  {node}: {name} is back", node=node, name=name))
                 returned += 1
         return returned
 
-    # -- names ------------------------------------------------------------------------------------------------------
+    def _unused_name(self, name: str, names: set[str]) -> str:
+        candidates = [name, *(f"{name}-{number}" for number in range(2, 100))]
+        return next(candidate for candidate in candidates if candidate not in names)
 
-    def _unused(self, name: str, names: set[str]) -> str:
-        taken = [name, *(f"{name}-{number}" for number in range(2, 100))]
-        return next(n for n in taken if n not in names)
+    def _remove_own_files(self) -> None:
+        """Remove the files that this restore created on the first node."""
+        for name in sorted(self.central.names(self._first_node)):
+            if name.startswith(self._file_prefix):
+                self.central.remove(self._first_node, name)
 
-    def _clear(self) -> None:
-        """Remove what ko-tui itself made on the first node; what was there before stays."""
-        for name in sorted(self.central.names(self._first)):
-            if name.startswith(self._own):
-                self.central.remove(self._first, name)
-
-    def _stay_stopped(self) -> None:
-        """Stop ovn-central again if it was scaled up meanwhile: files change only while nothing runs."""
+    def _ensure_stopped(self) -> None:
+        """Stop ovn-central again if it was scaled up meanwhile: files may only change while no server runs."""
         if self.central.central_pods():
             self._stop()
 
-    def _write(self, name: str, content: bytes) -> None:
+    def _keep_locally(self, name: str, content: bytes) -> None:
         replace_file(self.journal.kept / name.replace("/", "_"), content, lasting=True)

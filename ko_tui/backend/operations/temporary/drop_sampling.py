@@ -1,4 +1,8 @@
-"""x"""
+"""Turn on the drop sampling of OVN for the duration of a run.
+
+While NB_Global names a collector set (``debug_drop_collector_set``, ovn-nb(5)), each flow that drops a packet also
+reports it to the IPFIX collectors of that set on its node. ko-tui adds one collector, on the loopback of the node.
+"""
 
 from __future__ import annotations
 
@@ -10,22 +14,23 @@ from functools import partial
 from msgspec import Struct
 
 from ko_tui.backend.cluster.all_nodes import ask_all
-from ko_tui.backend.cluster.connection import Connection, check
-from ko_tui.backend.cluster.pods import OVS_LABELS, node_of
+from ko_tui.backend.cluster.connection import Connection
 from ko_tui.backend.guard.tables import OWN_FLOWS
 from ko_tui.backend.operations.temporary.collectors import (
-    ABOVE_LAST,
     BRIDGE,
     COLLECTOR,
     COLLECTOR_SET,
     DOMAIN,
-    LABEL,
-    OPTIONS_ID,
-    OWNER_ID,
-    TABLE_ID,
-    UNTIL_ID,
+    FLOW_PRIORITY,
+    OPTIONS_KEY,
+    OWNER_KEY,
+    RUN_KEY,
+    TABLE_KEY,
+    UNTIL_KEY,
     collector_sets,
     global_options,
+    ovs_nodes,
+    run_on_node,
     set_options,
 )
 from ko_tui.backend.operations.temporary.journal import (
@@ -44,91 +49,99 @@ from ko_tui.i18n import N_, tr
 from ko_tui.ovn.output.dump_flows import OpenFlow, parse_line
 from ko_tui.util.regex import regex
 
-# While NB_Global names a collector set (``debug_drop_collector_set``, ovn-nb(5)), each flow that drops also reports the
-# packet to the IPFIX collectors of that set on its node (Flow_Sample_Collector_Set in ovs-vswitchd.conf.db(5)). Here
-# the only collector of a node is on its loopback. Every change is in the journal of the run before it is made.
-
-OWN_DOMAIN = "1"  # any number below 255
-OLDEST = (22, 12)
-MAX_NODES = 30  # each takes one of the long execs that a session has
-READY_SECONDS = 30.0  # within which a node has the flows that sample
-EFFECT = (
-    tr(
-        "Turns on OVN's drop sampling: two options of the northbound database, and a collector "
-        "on the loopback of each node."
-    ),
-    tr("OVN replaces its flows that drop, so their counters restart at 0."),
-    tr("Each dropped packet costs ovs-vswitchd some CPU time."),
-    tr("Everything is restored at the end."),
-)
+OBSERVATION_DOMAIN = "1"  # Any number below 255 works.
+OLDEST_RELEASE = (22, 12)
+MAX_NODES = 30  # Each node takes one of the long-running execs of a session.
+READY_SECONDS = 30.0  # How long a node may take to install the flows that sample.
 _RELEASE = regex(r"^(\d\d)\.(\d\d)\b")
 
 
 class SamplingInUseError(ClusterError):
-    """Somebody else receives the samples."""
+    """Another collector receives the samples."""
 
     title = N_("Drop sampling is in use")
 
 
 class SamplingPlan(Struct, frozen=True):
-    """``number``: of the collector set. ``options``: what changes in NB_Global; none when it names the set already."""
+    """The nodes, the ID of the collector set, and the changes to NB_Global: none if it names the set already."""
 
     nodes: tuple[str, ...]
     number: int
     options: tuple[ChangedSetting, ...]
 
-    target = "drops"  # what a person types to agree
+    target = "drops"
+    """What the user types to confirm."""
 
-    effect = "\n".join(EFFECT)
+    @property
+    def effect(self) -> str:
+        """The text of the confirmation, one sentence on each line."""
+        lines = (
+            tr(
+                "Turns on OVN's drop sampling: two options of the northbound database, and a collector "
+                "on the loopback of each node."
+            ),
+            tr("OVN replaces its flows that drop, so their counters restart at 0."),
+            tr("Each dropped packet costs ovs-vswitchd some CPU time."),
+            tr("Everything is restored at the end."),
+        )
+        return "\n".join(lines)
 
 
 def plan_sampling(cluster: Connection, nodes: Sequence[str] = ()) -> SamplingPlan:
-    """Return what to change for samples from ``nodes`` (all when empty).
+    """Return what must change to get samples from ``nodes``, or from all nodes if none are given.
 
-    Raises UsageError for an unknown node or an old OVN, SamplingInUse, and the errors of the source.
+    Raises UsageError for an unknown node or an old OVN, SamplingInUseError, and other ClusterErrors.
     """
     require_write_access(cluster, tr("Drop sampling changes the configuration of OVN"))
-    present = sorted({node_of(pod) for pod in cluster.app_pods(*OVS_LABELS)} - {""})
-    for node in nodes:
-        if node not in present:
+    all_nodes = ovs_nodes(cluster)
+    selected = _select_nodes(nodes, all_nodes)
+    options = global_options(cluster)
+    _check_release(options.get("northd_internal_version", ""))
+    configured = options.get(COLLECTOR_SET, "0")
+    if configured != "0":
+        _check_unused(cluster, all_nodes, configured)
+        return SamplingPlan(selected, int(configured), ())
+    number = 1 + secrets.randbelow(2**31 - 1)
+    values = {COLLECTOR_SET: str(number)}
+    if options.get(DOMAIN, "0") == "0":
+        values[DOMAIN] = OBSERVATION_DOMAIN
+    changes = tuple(ChangedSetting("", name, value, options.get(name, "")) for name, value in values.items())
+    return SamplingPlan(selected, number, changes)
+
+
+def _select_nodes(named: Sequence[str], all_nodes: Sequence[str]) -> tuple[str, ...]:
+    for node in named:
+        if node not in all_nodes:
             raise UsageError(
                 tr("Node {node} has no Open vSwitch pod.", node=node),
-                tr("Nodes: {present}", present=", ".join(present)),
+                tr("Nodes: {present}", present=", ".join(all_nodes)),
             )
-    chosen = tuple(nodes or present)
-    if len(chosen) > MAX_NODES:
+    selected = tuple(named or all_nodes)
+    if len(selected) > MAX_NODES:
         raise UsageError(
-            tr("{count} nodes are too many to receive from at once.", count=len(chosen)),
+            tr("{count} nodes are too many to receive from at once.", count=len(selected)),
             tr("Name up to {most} of them: --node NAME", most=MAX_NODES),
         )
-    options = global_options(cluster)
-    release = _RELEASE.match(options.get("northd_internal_version", ""))
-    if release is not None and (int(release[1]), int(release[2])) < OLDEST:
+    return selected
+
+
+def _check_release(northd_version: str) -> None:
+    release = _RELEASE.match(northd_version)
+    if release is not None and (int(release[1]), int(release[2])) < OLDEST_RELEASE:
         raise UsageError(
             tr(
                 "This cluster runs OVN {release}. Drop sampling needs OVN 22.12 or later.", release=release[0]
             ),
             tr("Without --packets, drops counts the packets of each rule."),
         )
-    used = options.get(COLLECTOR_SET, "0")
-    if used != "0":
-        _check_unused(cluster, present, used)
-        return SamplingPlan(chosen, int(used), ())
-    number = 1 + secrets.randbelow(2**31 - 1)
-    wanted = {COLLECTOR_SET: str(number)}
-    if options.get(DOMAIN, "0") == "0":
-        wanted[DOMAIN] = OWN_DOMAIN
-    changes = tuple(ChangedSetting("", name, value, options.get(name, "")) for name, value in wanted.items())
-    return SamplingPlan(chosen, number, changes)
 
 
 def _check_unused(cluster: Connection, nodes: Sequence[str], number: str) -> None:
-    """Raise SamplingInUse when a node has a collector set of that number: a second collector would get no templates."""
-    for node, answer in ask_all(nodes, partial(collector_sets, cluster, condition=f"id={number}")):
-        if isinstance(answer, KoError) or not answer:
+    """Raise SamplingInUseError if a node has this collector set: a second collector would get no IPFIX templates."""
+    for node, rows in ask_all(nodes, partial(collector_sets, cluster, condition=f"id={number}")):
+        if isinstance(rows, KoError) or not rows:
             continue
-        run = (answer[0]["external_ids"] or {}).get(LABEL)
-        if run:
+        if (rows[0]["external_ids"] or {}).get(RUN_KEY):
             raise SamplingInUseError(
                 tr("Another ko-tui receives the dropped packets, or was killed while it did."),
                 tr("Wait for it. If none runs: ko-tui --allow-write cleanup"),
@@ -144,77 +157,81 @@ def _check_unused(cluster: Connection, nodes: Sequence[str], number: str) -> Non
 
 
 def enable_sampling(run: TemporaryObjects, plan: SamplingPlan, ports: Mapping[str, int]) -> dict[str, str]:
-    """Have the dropped packets of each node sent to a UDP port of its loopback; return node -> why that failed."""
-    run.change(plan.options)
-    answers = dict(ask_all(ports, lambda node: _add_collector(run, plan, node, ports[node])))
-    failed = {node: answer.what for node, answer in answers.items() if isinstance(answer, KoError)}
+    """Send the samples of each node in ``ports`` to that UDP port of its loopback. Return the errors by node."""
+    run.record(plan.options)
+    outcomes = ask_all(ports, lambda node: _add_collector(run, plan, node, ports[node]))
+    failed = {node: outcome.what for node, outcome in outcomes if isinstance(outcome, KoError)}
     if plan.options and len(failed) < len(ports):
-        set_options(run.cluster, {setting.name: setting.value for setting in plan.options})
+        set_options(run.cluster, {option.name: option.value for option in plan.options})
     return failed
 
 
-def _own_flows(cluster: Connection, node: str) -> list[OpenFlow]:
-    """Return the flows that ovn-controller makes by itself."""
-    argv = ("ovs-ofctl", "--timeout=10", "--no-stats", "dump-flows", BRIDGE, OWN_FLOWS)
-    lines = check(cluster.run(cluster.ovs(node), argv, timeout=15)).stdout.splitlines()
-    return [parse_line(line) for line in lines if "actions=" in line]
-
-
 def table_behind_tunnels(cluster: Connection, node: str) -> int:
-    """Return the table where OVN drops what it has sent through a tunnel, and finds no receiver for here; 0 for none.
+    """Return the table that drops the local copy of a packet after it was sent into a tunnel; 0 if it is not found.
 
-    Its number differs by release. Three tables end with a drop that ovn-controller adds by itself: where packets come
-    in, this one, and where they leave for an interface (physical.c of OVN 22.12 to 26.03).
+    Its number depends on the release. Three tables end with a drop that ovn-controller adds: the one where packets
+    enter, this one, and the one where they leave for an interface (physical.c of OVN 22.12 to 26.03).
     """
     tables = {
         flow.table or 0
-        for flow in _own_flows(cluster, node)
+        for flow in _physical_flows(cluster, node)
         if not flow.match and not flow.priority and flow.actions.startswith(("drop", "sample("))
     }
     return sorted(tables)[1] if len(tables) == 3 and 0 in tables else 0
 
 
+def _physical_flows(cluster: Connection, node: str) -> list[OpenFlow]:
+    """Return the flows of a node that do not come from a logical flow."""
+    output = run_on_node(
+        cluster, node, ("ovs-ofctl", "--timeout=10", "--no-stats", "dump-flows", BRIDGE, OWN_FLOWS)
+    )
+    return [parse_line(line) for line in output.splitlines() if "actions=" in line]
+
+
 def _add_collector(run: TemporaryObjects, plan: SamplingPlan, node: str, port: int) -> None:
-    """Add a collector set, behind a flow that keeps tunnelled packets out of the samples: those are no drops."""
+    """Add a collector set to a node. A flow before it keeps tunnelled packets, which are not lost, from the samples."""
     table = table_behind_tunnels(run.cluster, node)
-    run.change([ChangedSetting(node, COLLECTOR, str(table))])
-    notes = {
-        LABEL: run.run,
-        OWNER_ID: local_user(),
-        UNTIL_ID: run.until,
-        OPTIONS_ID: " ".join(setting.name for setting in plan.options),
-        TABLE_ID: table,
-    }
-    pod = run.cluster.ovs(node)
+    run.record([ChangedSetting(node, COLLECTOR, str(table))])
     if table:
-        flow = f"table={table},priority={ABOVE_LAST},actions=drop"
-        argv: tuple[str, ...] = ("ovs-ofctl", "--timeout=10", "add-flow", BRIDGE, flow)
-        check(run.cluster.run(pod, argv, timeout=15, writes=True))
-    argv = (
-        "ovs-vsctl", "--no-wait", "--timeout=10",  # waiting would raise next_cfg
-        "--", "--id=@bridge", "get", "Bridge", BRIDGE,
-        "--", "--id=@ipfix", "create", "IPFIX", f'targets="127.0.0.1:{port}"',
-        "--", "create", "Flow_Sample_Collector_Set", f"id={plan.number}", "bridge=@bridge", "ipfix=@ipfix",
-        *(f'external_ids:{name}="{value}"' for name, value in notes.items()),
-    )  # fmt: skip
-    check(run.cluster.run(pod, argv, timeout=15, writes=True))
+        flow = f"table={table},priority={FLOW_PRIORITY},actions=drop"
+        run_on_node(run.cluster, node, ("ovs-ofctl", "--timeout=10", "add-flow", BRIDGE, flow), writes=True)
+    external_ids = {
+        RUN_KEY: run.run,
+        OWNER_KEY: local_user(),
+        UNTIL_KEY: run.until,
+        OPTIONS_KEY: " ".join(option.name for option in plan.options),
+        TABLE_KEY: table,
+    }
+    argv = ["ovs-vsctl", "--no-wait", "--timeout=10"]  # Waiting would raise next_cfg.
+    argv += ["--", "--id=@bridge", "get", "Bridge", BRIDGE]
+    argv += ["--", "--id=@ipfix", "create", "IPFIX", f'targets="127.0.0.1:{port}"']
+    argv += [
+        "--",
+        "create",
+        "Flow_Sample_Collector_Set",
+        f"id={plan.number}",
+        "bridge=@bridge",
+        "ipfix=@ipfix",
+    ]
+    argv += [f'external_ids:{name}="{value}"' for name, value in external_ids.items()]
+    run_on_node(run.cluster, node, argv, writes=True)
 
 
 def wait_for_flows(cluster: Connection, nodes: Sequence[str], number: int, cancel: Cancel) -> list[str]:
-    """Wait until the flows of each node sample; return the nodes where they do not within READY_SECONDS.
+    """Wait until the flows of each node sample to the collector set ``number``.
 
-    Cancelled, it returns none.
+    Return the nodes that are not ready after READY_SECONDS; none if it was cancelled.
     """
     deadline = time.monotonic() + READY_SECONDS
-    sample = f"collector_set_id={number},"
+    sample_action = f"collector_set_id={number},"
 
-    def samples(node: str) -> bool:
+    def wait_for_node(node: str) -> bool:
         while not cancel.cancelled and time.monotonic() < deadline:
-            # These are written together with those of the databases.
-            if any(sample in flow.actions for flow in _own_flows(cluster, node)):
+            # ovn-controller installs these together with the logical flows, and they are few.
+            if any(sample_action in flow.actions for flow in _physical_flows(cluster, node)):
                 return True
             cancel.wait(POLL_SECONDS)
         return False
 
-    late = sorted(node for node, answer in ask_all(nodes, samples) if answer is not True)
+    late = sorted(node for node, is_ready in ask_all(nodes, wait_for_node) if is_ready is not True)
     return [] if cancel.cancelled else late

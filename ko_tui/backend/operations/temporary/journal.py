@@ -1,4 +1,7 @@
-"""x"""
+"""The local journal of a run: what it has created and changed in a cluster.
+
+An entry is written before the change is made, so that the change can be undone after a crash.
+"""
 
 from __future__ import annotations
 
@@ -16,15 +19,15 @@ from ko_tui.backend.source import (
     SERVICES,
     Resource,
 )
-from ko_tui.catalog import text_for
 from ko_tui.i18n import encode_phrase, plural, tr
 from ko_tui.util.files import locked, replace_file, state_path, writable
 
 KINDS = (PODS, SERVICES, DAEMONSETS)
+"""The kinds of objects that ko-tui creates."""
 
 
 class ObjectKey(msgspec.Struct, frozen=True):
-    """One object by the plural of its kind and its name; the name is known before the object is made."""
+    """An object, by the plural of its kind, its namespace and its name."""
 
     plural: str
     namespace: str
@@ -39,7 +42,7 @@ class ObjectKey(msgspec.Struct, frozen=True):
 
 
 class ChangedSetting(msgspec.Struct, frozen=True):
-    """A setting on a node, or an option of NB_Global (``node`` is ""). ``before``: its old value, "" for none."""
+    """A setting on a node, or an option of NB_Global if ``node`` is "". ``before`` is its old value, "" for none."""
 
     node: str
     name: str
@@ -47,17 +50,15 @@ class ChangedSetting(msgspec.Struct, frozen=True):
     before: str = ""
 
     def __str__(self) -> str:
-        return (
-            tr("{name} on {node}", name=self.name, node=self.node)
-            if self.node
-            else tr("{name} in NB_Global", name=self.name)
-        )
+        if self.node:
+            return tr("{name} on {node}", name=self.name, node=self.node)
+        return tr("{name} in NB_Global", name=self.name)
 
 
 class RunJournal(msgspec.Struct):
-    """What a run has made and changed. ``run`` is the value of the label on its objects, ``started`` a UTC time.
+    """The objects and settings of a run. ``run`` is the value of the label on its objects; ``started`` is RFC 3339.
 
-    ``owner`` is "" for a run of this machine. Another may be under way there: it is ``busy`` until its time is over.
+    ``owner`` is "" for a run of this machine. A run of another machine is ``busy`` until its time limit has passed.
     """
 
     run: str
@@ -66,7 +67,7 @@ class RunJournal(msgspec.Struct):
     server: str
     namespace: str
     started: str
-    things: list[ObjectKey] = []
+    objects: list[ObjectKey] = msgspec.field(default_factory=list, name="things")
     settings: list[ChangedSetting] = []
     owner: str = ""
     busy: bool = False
@@ -84,32 +85,34 @@ class RunJournal(msgspec.Struct):
             "here": not self.owner,
             "busy": self.busy,
             "things": [
-                {"kind": key.plural, "namespace": key.namespace, "name": key.name} for key in self.things
+                {"kind": key.plural, "namespace": key.namespace, "name": key.name} for key in self.objects
             ],
-            "settings": [{"node": each.node, "name": each.name} for each in self.settings],
+            "settings": [{"node": setting.node, "name": setting.name} for setting in self.settings],
         }
 
     def __str__(self) -> str:
         when = tr(" of {started}", started=self.started) if self.started else ""
-        note = tr("; {owner} may still be running it", owner=self.owner) if self.busy else ""
+        warning = tr("; {owner} may still be running it", owner=self.owner) if self.busy else ""
         if self.settings:
-            return f"{self.operation}{when}: {describe_settings(self.settings)}{note}"
-        count = plural(len(self.things), "{count} object", "{count} objects")
-        return f"{self.operation}{when}: {count} ({', '.join(t.name for t in self.things)}){note}"
+            return f"{self.operation}{when}: {describe_settings(self.settings)}{warning}"
+        count = plural(len(self.objects), "{count} object", "{count} objects")
+        names = ", ".join(key.name for key in self.objects)
+        return f"{self.operation}{when}: {count} ({names}){warning}"
 
 
 def describe_settings(settings: Sequence[ChangedSetting]) -> str:
-    """Return what was changed: ``debug_drop_domain_id in NB_Global, collector set on 3 nodes``."""
-    changed = [str(each) for each in settings if not each.node]
-    on_nodes = Counter(each.name for each in settings if each.node)
-    changed += [text_for("operations.on_nodes", name=name, count=count) for name, count in on_nodes.items()]
-    return ", ".join(changed)
+    """Return a summary such as ``debug_drop_domain_id in NB_Global, collector set on 3 nodes``."""
+    parts = [str(setting) for setting in settings if not setting.node]
+    node_counts = Counter(setting.name for setting in settings if setting.node)
+    for name, count in node_counts.items():
+        parts.append(plural(count, "{name} on {count} node", "{name} on {count} nodes", name=name))
+    return ", ".join(parts)
 
 
 def read_journals() -> tuple[list[RunJournal], set[str]]:
-    """Return the runs on this machine whose process has ended, oldest first, and the names of those still running.
+    """Return the local journals whose process has ended, oldest first, and the IDs of the runs that are in progress.
 
-    A file that is no journal of its name is skipped: the label in the cluster still marks the objects of its run.
+    An invalid file is skipped: the objects of its run are still found by their label.
     """
     ended: list[RunJournal] = []
     running: set[str] = set()
@@ -118,29 +121,30 @@ def read_journals() -> tuple[list[RunJournal], set[str]]:
             journal = msgspec.json.decode(path.read_bytes(), type=RunJournal)
             if journal.path != path:
                 continue
-            with locked(path) as free:
-                if not free:
+            with locked(path) as is_free:
+                if not is_free:
                     running.add(journal.run)
                 elif path.exists():
                     ended.append(journal)
-                else:  # it finished since the file was read
+                else:  # The run finished after the file was read.
                     path.with_suffix(".lock").unlink(missing_ok=True)
-    return sorted(ended, key=lambda j: j.started), running
+    return sorted(ended, key=lambda journal: journal.started), running
 
 
 def save(journal: RunJournal) -> None:
-    """Write the journal to the disk. Raises UsageError; then nothing may be created."""
+    """Write a journal to disk. Raises UsageError; the caller must then not create anything."""
     advice = tr("Created objects are recorded there first. Free disk space, or set XDG_STATE_HOME.")
     with writable(journal.path, advice):
         replace_file(journal.path, msgspec.json.encode(journal, enc_hook=encode_phrase), lasting=True)
 
 
 def discard(journal: RunJournal) -> None:
-    """Delete the journal of a run whose objects are gone."""
+    """Delete the journal of a run that has been undone."""
     for path in (journal.path, journal.path.with_suffix(".lock")):
         with contextlib.suppress(OSError):
             path.unlink()
 
 
 def directory() -> Path:
+    """Return the folder of the journals."""
     return state_path() / "created"

@@ -1,4 +1,4 @@
-"""x"""
+"""Find and remove what killed runs have left in a cluster, by local journals and by labels."""
 
 from __future__ import annotations
 
@@ -7,19 +7,20 @@ from functools import partial
 
 from ko_tui.backend.cluster.all_nodes import ask_all
 from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.pods import OVS_LABELS, node_of
 from ko_tui.backend.finding import OnText, quiet
+from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.operations.temporary.collectors import (
     COLLECTOR,
     COLLECTOR_SET,
     DOMAIN,
-    LABEL,
-    OPTIONS_ID,
-    OWNER_ID,
-    TABLE_ID,
-    UNTIL_ID,
+    OPTIONS_KEY,
+    OWNER_KEY,
+    RUN_KEY,
+    TABLE_KEY,
+    UNTIL_KEY,
     collector_sets,
     global_options,
+    ovs_nodes,
 )
 from ko_tui.backend.operations.temporary.journal import (
     KINDS,
@@ -48,75 +49,35 @@ from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.util.regex import regex
 
-_TABLE = regex(r"\d{1,3}")
+_TABLE_NUMBER = regex(r"\d{1,3}")
 
 
 def find_leftovers(cluster: Connection, *, unread: list[str] | None = None) -> list[RunJournal]:
-    """Return what killed runs left in this cluster, found by local journals and by labels.
+    """Return the runs that have left something in this cluster. Discards local journals of which nothing is left.
 
-    A journal of which nothing is there any more is discarded. Raises the source's errors, except that a kind that
-    may not be listed is known by journals alone. With ``unread``, every node is read, and what cannot be
-    is added there.
+    For a kind that the user may not list, only the journals count. With ``unread``, the collector sets of every node
+    are read, and a message is added to it for each failure. Raises a ClusterError if objects cannot be listed.
     """
     ended, running = read_journals()
-    namespace = cluster.namespace
-    hidden: set[str] = set()
-    labelled: dict[str, RunJournal] = {}
-    for kind in KINDS:
-        try:
-            items = cluster.source.list(
-                kind, namespace=namespace, label_selector=f"{MANAGED_BY_LABEL}={MANAGER}"
-            ).items
-        except Forbidden:
-            hidden.add(kind.plural)
-            continue
-        for item in items:
-            run = item.labels.get(RUN_LABEL, "")
-            if RUN_ID.fullmatch(run) and run not in running and not item.metadata.owner_references:
-                if run not in labelled:
-                    who, until = (
-                        item.annotations.get(name, "") for name in (OWNER_ANNOTATION, UNTIL_ANNOTATION)
-                    )
-                    labelled[run] = _of_others(
-                        cluster, run, item.labels.get(OPERATION_LABEL, "?"), who, until
-                    )
-                    labelled[run].started = item.metadata.creation_timestamp
-                labelled[run].things.append(ObjectKey(kind.plural, item.namespace, item.name))
+    labelled, forbidden_kinds = _labelled_runs(cluster, running)
     leftovers = []
     for journal in ended:
         if journal.server != cluster.info.server:
             continue
-        seen = labelled.pop(journal.run, None)
-        unseen = [key for key in journal.things if key.plural in hidden or key.namespace != namespace]
-        journal.things = [*dict.fromkeys((*unseen, *(seen.things if seen else ())))]
-        if journal.things or journal.settings:
+        listed = labelled.pop(journal.run, None)
+        journal.objects = _remaining_objects(journal, listed, forbidden_kinds, cluster.namespace)
+        if journal.objects or journal.settings:
             leftovers.append(journal)
         else:
             discard(journal)
-    leftovers += labelled.values()
-    if cluster.options.mode == "strict":
-        return leftovers
-    try:
-        known = {*running, *(journal.run for journal in ended)}
-        leftovers += _sampling_of_others(cluster, known, unread)
-    except KoError as error:  # who may not read the databases has changed nothing there
-        if unread is not None:
-            unread.append(error.what)
-    return leftovers
-
-
-def _of_others(cluster: Connection, run: str, operation: str, who: str, until: str) -> RunJournal:
-    """Return an empty journal for a run that has none here. ``until``: the time when it is over."""
-    journal = RunJournal(run, operation, cluster.info.label, cluster.info.server, cluster.namespace, "")
-    journal.owner = who or "somebody"
-    journal.busy = until > time_from_now()
-    return journal
+    local_runs = {*running, *(journal.run for journal in ended)}
+    return [*leftovers, *labelled.values(), *_foreign_sampling(cluster, local_runs, unread)]
 
 
 def remove_leftovers(
     cluster: Connection, leftovers: Sequence[RunJournal], *, on_text: OnText = quiet
 ) -> list[str]:
-    """Remove what killed runs left and return what could not be removed. Needs --allow-write."""
+    """Undo runs, and return a message for each thing that could not be removed. Needs --allow-write."""
     require_write_access(cluster, tr("Removing objects changes the cluster"))
     left: list[str] = []
     for leftover in leftovers:
@@ -125,38 +86,114 @@ def remove_leftovers(
     return left
 
 
-def _sampling_of_others(
-    cluster: Connection, known: Collection[str], unread: list[str] | None
-) -> Iterator[RunJournal]:
-    """Yield the drop sampling that runs of other machines have turned on, from the collector sets of the nodes.
-
-    Anybody in the cluster can write these rows: only what a run writes there is accepted. Raises the errors of the
-    source; a node that does not answer is left out, and named in ``unread``.
-    """
-    options = global_options(cluster)
-    if unread is None and options.get(COLLECTOR_SET, "0") == "0":
-        return
-    nodes = sorted({node_of(pod) for pod in cluster.app_pods(*OVS_LABELS)} - {""})
-    found: dict[str, RunJournal] = {}
-    ask = partial(collector_sets, cluster, condition=f'external_ids:{LABEL}!=""')
-    for node, rows in ask_all(nodes, ask):
-        if isinstance(rows, KoError) and unread is not None:
-            unread.append(tr("{node}: {problem}", node=node, problem=rows.what))
-        for row in rows if not isinstance(rows, KoError) else ():
-            ids: Mapping[str, str] = row["external_ids"] or {}
-            run = ids.get(LABEL, "")
-            if not RUN_ID.fullmatch(run) or run in known:
+def _labelled_runs(cluster: Connection, running: Collection[str]) -> tuple[dict[str, RunJournal], set[str]]:
+    """Return the runs that have labelled objects, by ID, and the plurals of the kinds that may not be listed."""
+    selector = f"{MANAGED_BY_LABEL}={MANAGER}"
+    runs: dict[str, RunJournal] = {}
+    forbidden_kinds = set()
+    for kind in KINDS:
+        try:
+            items = cluster.source.list(kind, namespace=cluster.namespace, label_selector=selector).items
+        except Forbidden:
+            forbidden_kinds.add(kind.plural)
+            continue
+        for item in items:
+            run = item.labels.get(RUN_LABEL, "")
+            if not RUN_ID.fullmatch(run) or run in running or item.metadata.owner_references:
                 continue
-            if run not in found:
-                who = ids.get(OWNER_ID, "")
-                until = ids.get(UNTIL_ID, "")
-                found[run] = _of_others(cluster, run, "drops --packets", who, until)
-                names = {COLLECTOR_SET, DOMAIN}.intersection(ids.get(OPTIONS_ID, "").split()) & {*options}
-                found[run].settings = [
-                    ChangedSetting("", name, options.get(name, "")) for name in sorted(names)
-                ]
-            table = ids.get(TABLE_ID, "")
-            found[run].settings.append(
-                ChangedSetting(node, COLLECTOR, table if _TABLE.fullmatch(table) else "0")
+            if run not in runs:
+                runs[run] = _journal_from_object(cluster, run, item)
+            runs[run].objects.append(ObjectKey(kind.plural, item.namespace, item.name))
+    return runs, forbidden_kinds
+
+
+def _remaining_objects(
+    journal: RunJournal, listed: RunJournal | None, forbidden_kinds: Collection[str], namespace: str
+) -> list[ObjectKey]:
+    """Return the objects of a run that were listed, and those of its journal that a list could not show."""
+    unlisted = [key for key in journal.objects if key.plural in forbidden_kinds or key.namespace != namespace]
+    return list(dict.fromkeys(unlisted + (listed.objects if listed else [])))
+
+
+def _journal_from_object(cluster: Connection, run: str, item: KubeObject) -> RunJournal:
+    journal = _foreign_journal(
+        cluster,
+        run,
+        operation=item.labels.get(OPERATION_LABEL, "?"),
+        owner=item.annotations.get(OWNER_ANNOTATION, ""),
+        until=item.annotations.get(UNTIL_ANNOTATION, ""),
+    )
+    journal.started = item.metadata.creation_timestamp
+    return journal
+
+
+def _foreign_journal(cluster: Connection, run: str, *, operation: str, owner: str, until: str) -> RunJournal:
+    """Return an empty journal for a run of another machine, whose time limit ends at ``until``."""
+    return RunJournal(
+        run,
+        operation,
+        cluster.info.label,
+        cluster.info.server,
+        cluster.namespace,
+        started="",
+        owner=owner or "somebody",
+        busy=until > time_from_now(),
+    )
+
+
+def _foreign_sampling(
+    cluster: Connection, local_runs: Collection[str], unread: list[str] | None
+) -> list[RunJournal]:
+    """Return the runs of other machines that have turned on drop sampling, from the collector sets of the nodes."""
+    if cluster.options.mode == "strict":
+        return []
+    try:
+        options = global_options(cluster)
+        if unread is None and options.get(COLLECTOR_SET, "0") == "0":
+            return []
+        collectors = list(_labelled_collectors(cluster, [] if unread is None else unread))
+    except KoError as error:
+        # A user who may not read the databases cannot have changed them, so only cleanup reports this.
+        if unread is not None:
+            unread.append(error.what)
+        return []
+    return _sampling_runs(cluster, collectors, options, local_runs)
+
+
+def _labelled_collectors(cluster: Connection, unread: list[str]) -> Iterator[tuple[str, Mapping[str, str]]]:
+    """Yield the node and the ``external_ids`` of each collector set that ko-tui created."""
+    read = partial(collector_sets, cluster, condition=f'external_ids:{RUN_KEY}!=""')
+    for node, rows in ask_all(ovs_nodes(cluster), read):
+        if isinstance(rows, KoError):
+            unread.append(tr("{node}: {problem}", node=node, problem=rows.what))
+        else:
+            yield from ((node, row["external_ids"] or {}) for row in rows)
+
+
+def _sampling_runs(
+    cluster: Connection,
+    collectors: Sequence[tuple[str, Mapping[str, str]]],
+    options: Mapping[str, str],
+    local_runs: Collection[str],
+) -> list[RunJournal]:
+    """Group collector sets by run. Anyone in the cluster can write these rows, so each value is validated."""
+    runs: dict[str, RunJournal] = {}
+    for node, ids in collectors:
+        run = ids.get(RUN_KEY, "")
+        if not RUN_ID.fullmatch(run) or run in local_runs:
+            continue
+        if run not in runs:
+            runs[run] = _foreign_journal(
+                cluster,
+                run,
+                operation="drops --packets",
+                owner=ids.get(OWNER_KEY, ""),
+                until=ids.get(UNTIL_KEY, ""),
             )
-    yield from found.values()
+            changed = {COLLECTOR_SET, DOMAIN} & set(ids.get(OPTIONS_KEY, "").split()) & options.keys()
+            runs[run].settings = [ChangedSetting("", name, options[name]) for name in sorted(changed)]
+        table = ids.get(TABLE_KEY, "")
+        runs[run].settings.append(
+            ChangedSetting(node, COLLECTOR, table if _TABLE_NUMBER.fullmatch(table) else "0")
+        )
+    return list(runs.values())

@@ -1,4 +1,4 @@
-"""x"""
+"""Manifests of temporary objects, and the labels and annotations by which they are found later."""
 
 from __future__ import annotations
 
@@ -20,8 +20,10 @@ RUN_LABEL = "ko-tui/run"
 OPERATION_LABEL = "ko-tui/operation"
 OWNER_ANNOTATION = "ko-tui/owner"
 UNTIL_ANNOTATION = "ko-tui/until"
-CONTAINER = "ko-tui"  # of the pods that it makes
-RUN_ID = regex(r"[0-9a-f]{8}|\d{14}")  # of a restore the time when it began
+CONTAINER = "ko-tui"
+"""The name of the only container of a temporary pod."""
+RUN_ID = regex(r"[0-9a-f]{8}|\d{14}")
+"""The value of RUN_LABEL: random digits, or the time when a restore began."""
 
 
 def pod_manifest(
@@ -33,33 +35,38 @@ def pod_manifest(
     container: JsonObject | None = None,
     **spec: Any,
 ) -> JsonObject:
-    """Return a pod that runs a command for so many seconds at most, on any node, without access to the API.
+    """Return a pod that runs a command for at most ``seconds``, tolerates every taint, and has no API token.
 
-    ``spec`` and ``container`` are further fields of the pod and its only container, CONTAINER.
+    ``spec`` adds fields to the pod, and ``container`` to its container.
     """
-    own = {"name": CONTAINER, "image": image, "imagePullPolicy": "IfNotPresent", "command": [*command]}
-    fields = {
+    base_container = {
+        "name": CONTAINER,
+        "image": image,
+        "imagePullPolicy": "IfNotPresent",
+        "command": [*command],
+    }
+    base_spec = {
         "restartPolicy": "Never",
         "activeDeadlineSeconds": seconds,
         "terminationGracePeriodSeconds": 0,
         "automountServiceAccountToken": False,
         "enableServiceLinks": False,
         "tolerations": [{"operator": "Exists"}],
-        "containers": [{**own, **(container or {})}],
+        "containers": [{**base_container, **(container or {})}],
     }
-    return {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": {**fields, **spec}}
+    return {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name}, "spec": {**base_spec, **spec}}
 
 
-def with_run_metadata(body: JsonObject, run: str, operation: str, until: str) -> JsonObject:
-    """Return an object with the labels and annotations by which it is found when its run was killed."""
-    metadata = body["metadata"]
+def with_run_metadata(manifest: JsonObject, run: str, operation: str, until: str) -> JsonObject:
+    """Return a manifest with the labels and annotations of a run. ``until`` is when the run ends at the latest."""
+    metadata = manifest["metadata"]
     labels = {**metadata.get("labels", {}), **run_labels(run, operation)}
-    notes = {**metadata.get("annotations", {}), OWNER_ANNOTATION: local_user(), UNTIL_ANNOTATION: until}
-    return {**body, "metadata": {**metadata, "labels": labels, "annotations": notes}}
+    annotations = {**metadata.get("annotations", {}), OWNER_ANNOTATION: local_user(), UNTIL_ANNOTATION: until}
+    return {**manifest, "metadata": {**metadata, "labels": labels, "annotations": annotations}}
 
 
 def run_labels(run: str, operation: str) -> dict[str, str]:
-    """Return the labels of everything that a run creates, pods of a DaemonSet too."""
+    """Return the labels of everything that a run creates, including the pods of a DaemonSet."""
     return {MANAGED_BY_LABEL: MANAGER, RUN_LABEL: run, OPERATION_LABEL: operation}
 
 
@@ -71,6 +78,6 @@ def local_user() -> str:
         return f"unknown@{socket.gethostname()}"
 
 
-def time_from_now(after: float = 0.0) -> str:
-    """Return the time in so many seconds, as Kubernetes writes it."""
-    return utc_time(time.time() + after)
+def time_from_now(seconds: float = 0.0) -> str:
+    """Return now + ``seconds`` in RFC 3339 form."""
+    return utc_time(time.time() + seconds)

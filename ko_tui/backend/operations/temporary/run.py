@@ -1,7 +1,7 @@
-"""What ko-tui creates or changes in a cluster for a while: noted on disk first, and always undone.
+"""Create objects and change settings for the duration of a ``with`` block.
 
-``with TemporaryObjects(cluster, "perf") as objects`` removes them at the end, also after an error. What a killed run
-left is found by its journal on this machine or by the label in the cluster.
+``with TemporaryObjects(cluster, "perf") as objects`` undoes everything at the end, even after an error. If the process
+is killed, ``leftovers.py`` finds what remains.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ from ko_tui.util.files import locked
 
 
 def require_write_access(cluster: Connection, what: str) -> None:
-    """Raise PolicyRefusal without --allow-write, and UsageError on a saved cluster."""
+    """Raise PolicyRefusal without --allow-write, and UsageError on a saved cluster. ``what`` begins the message."""
     if cluster.options.mode != "allow-write":
         raise PolicyRefusal(
             tr("{problem}, and ko-tui is read-only.", problem=what), tr("Start it with --allow-write.")
@@ -48,9 +48,9 @@ def require_write_access(cluster: Connection, what: str) -> None:
 
 
 class TemporaryObjects:
-    """A run that makes objects in Kube-OVN's namespace. ``left`` says, at the end, what could not be removed.
+    """One run that creates objects in the namespace of Kube-OVN. Afterwards, ``left`` lists what was not undone.
 
-    ``seconds`` is how long the run takes at most: until then others take it to be under way.
+    ``seconds`` is the time limit of the run: until then, other machines treat it as in progress.
     """
 
     def __init__(
@@ -60,56 +60,55 @@ class TemporaryObjects:
         self.cluster = cluster
         self.operation = operation
         self.run = secrets.token_hex(4)
+        self.until = time_from_now(seconds)
         self.left: list[str] = []
         self._on_text = on_text
-        self.until = time_from_now(seconds)
-        info = cluster.info
         self._journal = RunJournal(
-            self.run, operation, info.label, info.server, cluster.namespace, time_from_now()
+            self.run, operation, cluster.info.label, cluster.info.server, cluster.namespace, time_from_now()
         )
         self._doubtful: set[ObjectKey] = set()
-        self._lock = locked(self._journal.path)
-        self._noting = threading.Lock()
+        self._file_lock = locked(self._journal.path)
+        self._settings_lock = threading.Lock()
 
     def __enter__(self) -> TemporaryObjects:
-        self._lock.__enter__()
+        self._file_lock.__enter__()
         return self
 
     def __exit__(self, *_: object) -> None:
-        journal = self._journal
         try:
-            if journal.things:
+            if self._journal.objects:
                 self._on_text(tr("removing the created objects"))
-            if journal.settings:
+            if self._journal.settings:
                 self._on_text(tr("restoring the configuration"))
-            self.left = undo(self.cluster, journal, doubtful=self._doubtful, on_text=self._on_text)
+            self.left = undo(self.cluster, self._journal, doubtful=self._doubtful, on_text=self._on_text)
         finally:
-            self._lock.__exit__(None, None, None)
+            self._file_lock.__exit__(None, None, None)
 
-    def name(self, word: str) -> str:
-        """Return a name unique to this run, of at most 63 characters."""
-        return f"ko-tui-{word[:40].rstrip('-.')}-{self.run}"
+    def name(self, purpose: str) -> str:
+        """Return an object name of at most 63 characters that is unique to this run."""
+        return f"ko-tui-{purpose[:40].rstrip('-.')}-{self.run}"
 
     def labels(self) -> dict[str, str]:
-        """Return the labels of everything that this run creates, pods of a DaemonSet too."""
+        """Return the labels of everything that this run creates."""
         return run_labels(self.run, self.operation)
 
-    def change(self, settings: Sequence[ChangedSetting]) -> None:
-        """Note settings in the journal, before they are changed. They are put back at the end. Safe for threads."""
-        with self._noting:
+    def record(self, settings: Sequence[ChangedSetting]) -> None:
+        """Write settings to the journal. Call this before changing them; it is thread-safe."""
+        with self._settings_lock:
             self._journal.settings += settings
             save(self._journal)
 
-    def create(self, resource: Resource, body: JsonObject) -> KubeObject:
-        """Note an object in the journal, then create it. It is removed at the end, even after an error here."""
-        body = with_run_metadata(body, self.run, self.operation, self.until)
-        body["metadata"]["namespace"] = namespace = self._journal.namespace
-        key = ObjectKey(resource.plural, namespace, body["metadata"]["name"])
-        self._journal.things.append(key)
+    def create(self, resource: Resource, manifest: JsonObject) -> KubeObject:
+        """Write an object to the journal, then create it. It is removed at the end, even if this raises an error."""
+        namespace = self._journal.namespace
+        manifest = with_run_metadata(manifest, self.run, self.operation, self.until)
+        manifest["metadata"]["namespace"] = namespace
+        key = ObjectKey(resource.plural, namespace, manifest["metadata"]["name"])
+        self._journal.objects.append(key)
         save(self._journal)
         self._on_text(tr("creating {name}", name=key))
         try:
-            return self.cluster.source.create(resource, namespace, body)
+            return self.cluster.source.create(resource, namespace, manifest)
         except ApiUnavailable:
-            self._doubtful.add(key)  # it may have been made all the same, or be made any moment
+            self._doubtful.add(key)  # The request may have arrived, or may still arrive.
             raise
