@@ -45,7 +45,7 @@ def run(args: argparse.Namespace) -> int:
         if session.options.mode != "allow-write":
             note(N_("read-only mode: to remove it, run ko-tui --allow-write cleanup"))
             return 1
-        things = [str(thing) for leftover in chosen for thing in leftover.things]
+        things = [str(thing) for leftover in chosen for thing in leftover.objects]
         effect = [f"Delete {', '.join(things)}."] if things else []
         effect += [f"Restore {describe_settings(each.settings)}." for each in chosen if each.settings]
         confirm("\n  ".join(effect), target=TARGET, given=args.yes)
@@ -95,7 +95,7 @@ def _tell_created() -> None:
     from ko_tui.backend.operations.temporary.journal import describe_settings, read_journals
 
     for journal in read_journals()[0]:
-        names = ", ".join(thing.name for thing in journal.things) or describe_settings(journal.settings)
+        names = ", ".join(thing.name for thing in journal.objects) or describe_settings(journal.settings)
         note(
             f"{journal.operation} of {journal.started} was killed before it removed what it had made in "
             f"{journal.context}, namespace {journal.namespace}: {names}.\n"

@@ -10,14 +10,14 @@ from typing import TYPE_CHECKING, cast
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.pods import SCHEMA, Database
+from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName
 from ko_tui.cli.messages import confirm, note, progress
 from ko_tui.cli.options import ONE_OF, Options, opened, refuse_read_only, refuse_saved
 from ko_tui.cli.output import exit_status, layout_width, print_lines
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
-from ko_tui.render.report import member_lines
-from ko_tui.render.status.health import finding_lines
+from ko_tui.render.finding import finding_lines
+from ko_tui.render.members import member_lines
 from ko_tui.util.escaping import visible
 from ko_tui.util.files import output_path
 
@@ -47,7 +47,7 @@ OPTIONS: Options = {
 
 
 def run(args: argparse.Namespace) -> int:
-    database = cast(Database, args.word)
+    database = cast(DatabaseName, args.word)
     if args.action == "restore":
         check_words(args)
     if args.action == "kick" or (args.action == "restore" and not args.status):
@@ -78,10 +78,10 @@ def run(args: argparse.Namespace) -> int:
         return _status(session, database, args)
 
 
-def _status(session: Session, database: Database, args: argparse.Namespace) -> int:
+def _status(session: Session, database: DatabaseName, args: argparse.Namespace) -> int:
     from ko_tui.backend.operations.members import probe_members
 
-    wanted: tuple[Database, ...] = ("nb", "sb") if args.action == "dbstatus" else (database,)
+    wanted: tuple[DatabaseName, ...] = ("nb", "sb") if args.action == "dbstatus" else (database,)
     with ThreadPoolExecutor(len(wanted)) as pool:  # a silent pod holds up both questions only once
         answers = dict(zip(wanted, pool.map(lambda name: probe_members(session, name), wanted), strict=True))
     findings = _raft_findings(session, answers)
@@ -93,7 +93,7 @@ def _status(session: Session, database: Database, args: argparse.Namespace) -> i
             # The servers' own words, as kubectl ko prints the leader's; the leader first.
             for member in sorted(members, key=lambda m: m.status.role != "leader"):
                 print(visible(f"# {SCHEMA[name]} of {member.pod} on {member.node}"))
-                print("\n".join(map(visible, (member.said or member.problem).splitlines())))
+                print("\n".join(map(visible, (member.output or member.problem).splitlines())))
     elif args.json:
         print(json.dumps({SCHEMA[n]: [m.facts() for m in ms] for n, ms in answers.items()}, indent=2))
     else:
@@ -107,24 +107,24 @@ def _status(session: Session, database: Database, args: argparse.Namespace) -> i
 
 def _is_well(member: RaftMember) -> bool | None:
     """Return None when it, or its storage, did not respond."""
-    if member.unreached or (member.well and not member.storage):
+    if member.unreached or (member.is_healthy and not member.storage):
         return None
-    return member.well and member.storage == "ok"
+    return member.is_healthy and member.storage == "ok"
 
 
-def _raft_findings(session: Session, members: dict[Database, list[RaftMember]]) -> list[Finding]:
+def _raft_findings(session: Session, members: dict[DatabaseName, list[RaftMember]]) -> list[Finding]:
     """Return what is wrong with these databases as ``ko-tui status`` finds it, such as a lost quorum."""
     from ko_tui.backend.cluster.pods import CENTRAL
-    from ko_tui.backend.status.findings_databases import raft
+    from ko_tui.backend.status.findings_databases import check_raft
     from ko_tui.backend.status.model import Health
 
     health = Health(time.time(), session.namespace, members=members)
     health.central_namespace = next((pod.namespace for pod in session.app_pods(CENTRAL)), session.namespace)
-    aimed = session.options.aimed_within
-    return [replace(finding, next_step=aimed(finding.next_step)) for finding in raft(health)]
+    aimed = session.options.add_cluster_flags_in
+    return [replace(finding, next_step=aimed(finding.next_step)) for finding in check_raft(health)]
 
 
-def _backup(session: Session, database: Database, args: argparse.Namespace) -> int:
+def _backup(session: Session, database: DatabaseName, args: argparse.Namespace) -> int:
     from ko_tui.backend.operations.backup import backup, default_path
 
     path = output_path(args.argument, default_path(database))
@@ -148,7 +148,7 @@ def _backup(session: Session, database: Database, args: argparse.Namespace) -> i
     return 0
 
 
-def _kick(session: Session, database: Database, args: argparse.Namespace) -> int:
+def _kick(session: Session, database: DatabaseName, args: argparse.Namespace) -> int:
     from ko_tui.backend.operations.kick import describe_kick, kick, plan_kick
 
     plan = plan_kick(session, database, args.argument)

@@ -27,7 +27,7 @@ OPTIONS: Options = {
 
 
 def run(args: argparse.Namespace) -> int:
-    from ko_tui.backend.trace.lookup import find_destination
+    from ko_tui.backend.cluster.lookup import find_destination
     from ko_tui.backend.trace.request import check_request, parse_line
     from ko_tui.backend.what_if.repairs import find_repairs, repairs_json
     from ko_tui.cli.output import print_json, print_lines
@@ -48,7 +48,7 @@ def run(args: argparse.Namespace) -> int:
     if args.json:
         print_json(repairs_json(found, repairs))
     elif not args.manifest:
-        print_lines(repair_lines(request, found, repairs, session.options.aimed))
+        print_lines(repair_lines(request, found, repairs, session.options.add_cluster_flags))
     elif 0 < args.manifest <= len(repairs):
         return _print_manifest(repairs[args.manifest - 1])
     else:

@@ -15,10 +15,10 @@ from ko_tui.cli.options import opened, warn_of_file
 from ko_tui.errors import KoError, UsageError, reason_of
 from ko_tui.i18n import tr
 from ko_tui.ovn.output.trace_model import Trace, Verdict
-from ko_tui.util.escaping import json_text, shallow
+from ko_tui.util.escaping import check_nesting_depth, json_text
 
 if TYPE_CHECKING:
-    from ko_tui.ovn.explain.objects import NbRows
+    from ko_tui.ovn.explain.northbound import NbRows
     from ko_tui.ovn.simulate import Options, Simulation, Simulator
 
 
@@ -78,7 +78,8 @@ def _one(simulator: Simulator, args: argparse.Namespace, options: Options, north
     if made.failed:
         raise UsageError(made.text.strip(), tr("Write the packet as ovn-trace(8) takes it."))
 
-    from ko_tui.backend.trace.local import Replay, correction_notes, equal_priority_notes, why_not_json
+    from ko_tui.backend.trace.local import correction_notes, equal_priority_notes
+    from ko_tui.backend.trace.replay import Replay, why_not_json
     from ko_tui.cli.output import layout_width, print_result
     from ko_tui.ovn.explain.model import to_json
     from ko_tui.ovn.explain.trace import explain_trace
@@ -143,7 +144,7 @@ def _request(line: str) -> tuple[str | None, str, Options]:
     from ko_tui.ovn.simulate import Options
 
     try:
-        asked = shallow(json.loads(line))
+        asked = check_nesting_depth(json.loads(line))
     except (ValueError, RecursionError) as error:
         raise UsageError(tr("not JSON: {error}", error=reason_of(error))) from None
     if not isinstance(asked, dict) or not isinstance(asked.get("microflow"), str):

@@ -17,14 +17,14 @@ if TYPE_CHECKING:
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
     from ko_tui.backend.trace.request import TraceRequest
-    from ko_tui.backend.what_if.trial import Applied
+    from ko_tui.backend.what_if.trial import AppliedChange
 
 
 def what_if(words: str, session: Session, cancel: Cancel) -> list[Line]:
     """Return the effects of a file of manifests, or of ``nbctl COMMAND``, in lines. Raises as ``try_change`` does."""
     from ko_tui.backend.what_if.manifests import read_manifests, read_text
     from ko_tui.backend.what_if.ovn_copy import OvnCopy
-    from ko_tui.backend.what_if.trial import applying, try_change
+    from ko_tui.backend.what_if.trial import prepare_change, try_change
     from ko_tui.render.what_if import comparison_lines
 
     given = read_words("what-if", words)
@@ -37,10 +37,10 @@ def what_if(words: str, session: Session, cancel: Cancel) -> list[Line]:
     if first == "-":  # standard input is the keyboard
         raise UsageError(tr("Name a file, or commands of ovn-nbctl."), tr("For example: policy.yaml"))
     copy = OvnCopy(session, cancel=cancel)
-    change: Callable[[], Applied | None] = partial(copy.nbctl, others)
+    change: Callable[[], AppliedChange | None] = partial(copy.nbctl, others)
     if first not in NBCTL:
         manifests = read_manifests(read_text(first), first, given.value("-n") or session.default_namespace)
-        change = applying(session, copy, manifests, delete="--delete" in given.options)
+        change = prepare_change(session, copy, manifests, delete="--delete" in given.options)
     comparison = try_change(session, copy, change, partial(_check, cancel))
     return comparison_lines(comparison, everyone="--all" in given.options)
 
@@ -52,15 +52,15 @@ def fix(request: TraceRequest, session: Session, cancel: Cancel) -> list[Line]:
     from ko_tui.render.what_if import repair_lines
 
     found, repairs = find_repairs(session, OvnCopy(session, cancel=cancel), request, partial(_check, cancel))
-    return repair_lines(request, found, repairs, session.options.aimed)
+    return repair_lines(request, found, repairs, session.options.add_cluster_flags)
 
 
 def _check(cancel: Cancel, _done: int, _all: int) -> None:
-    """Raise ExecCancelled when nobody waits for the comparison any more."""
-    from ko_tui.backend.source import ExecCancelled
+    """Raise ExecCancelledError when nobody waits for the comparison any more."""
+    from ko_tui.backend.source import ExecCancelledError
 
     if cancel.cancelled:
-        raise ExecCancelled(tr("The comparison was cancelled."))
+        raise ExecCancelledError(tr("The comparison was cancelled."))
 
 
 class WhatIfScreen(TextScreen):
@@ -87,7 +87,7 @@ class WhatIfScreen(TextScreen):
     def hints(self) -> Sequence[tuple[str, str]]:
         return (("enter", self.enter),)
 
-    def arrive(self, words: str) -> None:
+    def apply_args(self, words: str) -> None:
         self.crumb = words
         self.topic = "what-if"
         self.taken_at = 0.0

@@ -114,7 +114,7 @@ def test_it_ends_though_a_thread_waits_forever() -> None:
     waiting = (
         "import threading\n"
         "from ko_tui import __main__, cli\n"
-        "__main__.LAST_SECONDS = 0.1\n"
+        "__main__.SHUTDOWN_SECONDS = 0.1\n"
         "cli.main = lambda: threading.Thread(target=threading.Event().wait).start() or 1\n"
         "__main__.main()\n"
     )
@@ -125,7 +125,7 @@ def test_a_defect_is_told_in_a_line_and_its_details_go_to_a_file(tmp_path: Path)
     broken = (
         "import sys\n"
         "from ko_tui.cli import main\n"
-        "from ko_tui.screens.pods import PodsScreen\n"
+        "from ko_tui.screens.inventory.pods import PodsScreen\n"
         "def fail(self, token='SECRET'): raise ValueError('of nobody')\n"
         "PodsScreen.action_trace_to = fail\n"
         "sys.exit(main(['--demo']))\n"

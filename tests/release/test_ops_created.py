@@ -15,7 +15,7 @@ import pytest
 import yaml
 
 from ko_tui.backend.finding import Severity
-from ko_tui.backend.guard.rbac import objects
+from ko_tui.backend.guard.rbac import rbac_objects
 from ko_tui.backend.kube.client import open_live
 from ko_tui.backend.operations.perf.failover import UnsafeFailoverError, check_members_healthy
 from ko_tui.backend.operations.perf.plan import plan_perf
@@ -23,7 +23,7 @@ from ko_tui.backend.operations.temporary.journal import ObjectKey, RunJournal, d
 from ko_tui.backend.operations.temporary.manifests import MANAGED_BY_LABEL, MANAGER
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.source import Cancel
-from ko_tui.backend.status.diagnose import TCP, UDP, diagnose_creating, plan_probe
+from ko_tui.backend.status.diagnose import TCP, UDP, diagnose_with_probes, plan_probe
 from ko_tui.cli import main
 from tests.e2e.terminal import PROGRAM, Terminal, why_unavailable
 from tests.integration.test_preflight import RBAC
@@ -52,7 +52,7 @@ def state(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 def operator(lab: RunningLab, tmp_path_factory: pytest.TempPathFactory) -> Path:
     """The kubeconfig of a member of the printed operator role, and of nothing else."""
     admin = open_live(str(lab.kubeconfig), "admin")
-    for item in objects("operator"):
+    for item in rbac_objects("operator"):
         if item["kind"] in RBAC:
             admin.create(RBAC[item["kind"]], item["metadata"].get("namespace", ""), item)
     admin.close()
@@ -157,7 +157,7 @@ def test_the_screen_tells_of_a_killed_run_and_removes_its_own_when_the_terminal_
 ) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))  # as the terminal has it
     gone = RunJournal("0badcafe", "perf", "admin", lab.url, NAMESPACE, "2026-01-02T03:04:05Z")
-    gone.things.append(ObjectKey("pods", NAMESPACE, "ko-tui-perf-client-0badcafe"))
+    gone.objects.append(ObjectKey("pods", NAMESPACE, "ko-tui-perf-client-0badcafe"))
     save(gone)
     argv = [*PROGRAM, "--kubeconfig", str(lab.kubeconfig), "--context", "admin", "--allow-write"]
     with Terminal(argv, tmp_path, width=120, height=40) as terminal:
@@ -243,7 +243,7 @@ def test_diagnose_tries_servers_in_the_subnet_and_a_node_port(lab: RunningLab) -
                 )
 
     asked = len(lab.audit)
-    report = diagnose_creating(
+    report = diagnose_with_probes(
         session, plan_probe(session, "subnet", "ovn-default"), on_checks=look, cancel=Cancel()
     )
     session.close()

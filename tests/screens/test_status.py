@@ -13,16 +13,17 @@ from msgspec.structs import replace
 
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.operations.members import RaftMember
-from ko_tui.backend.source import ApiUnavailable
-from ko_tui.backend.status.collect import collect
+from ko_tui.backend.source import ApiUnavailableError
+from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.status.model import ChassisHealth, ComponentHealth, Health, NorthdHealth
 from ko_tui.config import Settings
 from ko_tui.errors import KoError
 from ko_tui.ovn.output.cluster_status import RaftStatus
 from ko_tui.render.lines import plain
-from ko_tui.render.status.health import health_lines, sparkline
-from ko_tui.screens.questions import Answered
-from ko_tui.screens.status import StatusScreen
+from ko_tui.render.sparkline import sparkline
+from ko_tui.render.status.health import health_lines
+from ko_tui.screens.status.dashboard import StatusScreen
+from ko_tui.screens.worker import TaskResult
 from ko_tui.terminal.shown_cells import ShownCells
 from ko_tui.util.clock import now
 from ko_tui.widgets.prompt import PromptLine
@@ -163,9 +164,9 @@ def _looked(monkeypatch: pytest.MonkeyPatch) -> None:
     """Let a session of ``Looked`` answer itself."""
 
     def ask(session: Any, *, cancel: Any) -> Health:
-        return session.told() if hasattr(session, "told") else collect(session, cancel=cancel)
+        return session.told() if hasattr(session, "told") else collect_health(session, cancel=cancel)
 
-    monkeypatch.setattr("ko_tui.backend.status.overview.collect", ask)
+    monkeypatch.setattr("ko_tui.backend.status.overview.collect_health", ask)
 
 
 async def at_status(driven: Driven) -> StatusScreen:
@@ -180,7 +181,7 @@ async def test_findings_are_walked_found_and_the_looking_paused(running: Running
     looked = Looked()
     async with running((100, 30), open_session=looked.open) as driven:
         screen = await at_status(driven)
-        assert [m for m in driven.heard(Answered) if m.topic == "health"]
+        assert [m for m in driven.heard(TaskResult) if m.topic == "health"]
         places = []
         for _ in range(4):
             await driven.press("u")
@@ -244,7 +245,7 @@ async def test_a_new_look_leaves_the_cursor_and_a_failed_one_all_that_is_there(r
         await driven.until(lambda: looked.looks > looks)
         await driven.settled()
         assert screen.board.selected.check.key == "f2"
-        looked.error = ApiUnavailable("The connection was refused.")
+        looked.error = ApiUnavailableError("The connection was refused.")
         await driven.press("r")
         await driven.sees("The connection was refused", "Something is wrong, number 0", "NB 3/3")
         assert "✔" not in await driven.sees("UNKNOWN", "No new result since")
@@ -334,7 +335,7 @@ async def test_what_is_old_has_no_tick(running: Running) -> None:
         screen = await at_status(driven)
         await driven.sees("✔ NB 3/3")
         screen.taken_at -= 180
-        screen.show_place()  # as its timer does
+        screen.update_title()  # as its timer does
         assert "✔" not in await driven.sees("UNKNOWN", "NB 3/3")
         assert screen.has_class("-old")
         await driven.press("2")
@@ -342,5 +343,5 @@ async def test_what_is_old_has_no_tick(running: Running) -> None:
         reader = driven.app.screen.state_reader
         await driven.until(lambda: "findings" in reader.parts_read)
         reader.known.read_at["connections"] = now() - 190
-        driven.app.screen.show_place()
+        driven.app.screen.update_title()
         await driven.sees("checked 3 min ago")

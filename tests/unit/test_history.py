@@ -15,14 +15,16 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.history.connection_history import fate
-from ko_tui.backend.history.database_log import Past, changes_since, moment
+from ko_tui.backend.database_log.changes import changes_since
+from ko_tui.backend.database_log.log import DatabaseLog
+from ko_tui.backend.database_log.times import parse_time
+from ko_tui.backend.history.connection_history import connection_history
 from ko_tui.backend.kube.lists import read_object
 from ko_tui.backend.session import SessionOptions, open_session
 from ko_tui.backend.trace.request import parse_words
 from ko_tui.cli import main
 from ko_tui.errors import UsageError
-from ko_tui.ovn.explain.changes import changes, learned, moves
+from ko_tui.ovn.explain.changes import find_changes, find_learned_macs, find_moves
 from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.ovsdb.file import records
 from ko_tui.ovn.ovsdb.history import History, Transaction, read_history
@@ -41,9 +43,9 @@ def history(content: bytes) -> History:
 
 
 def told(known: History, **options: Any) -> list[str]:
-    found = changes(known, SERVICES, **options).listed
+    found = find_changes(known, SERVICES, **options).listed
     return [
-        " ".join([f"{each.thing.kind} {each.thing.path}: {'; '.join(each.parts)}", *each.commands])
+        " ".join([f"{each.object.kind} {each.object.path}: {'; '.join(each.parts)}", *each.commands])
         for each in found
     ]
 
@@ -90,7 +92,7 @@ def test_each_object_that_changed_is_a_line() -> None:
 def test_pods_that_come_and_go_are_counted() -> None:
     known = history(recorded("nb"))
     later = known.after(known.transactions[17].time)
-    found = changes(later, SERVICES)
+    found = find_changes(later, SERVICES)
     assert (found.pods_added, found.pods_removed) == (2, 1)
     listed = [line for line in told(later, everything=True) if "job-" in line]
     assert listed[-2:] == ["Pod default/job-2: created", "Pod default/job-1: created"]
@@ -154,9 +156,9 @@ def test_a_gateway_that_moved_and_a_neighbour_with_another_mac_address() -> None
     ]
     made = [Transaction(n, n, "", msgspec.Raw(json.dumps(rows).encode())) for n, rows in enumerate(written)]
     south = History(now, 0.0, made)
-    (moved,) = moves(south)
-    assert moved.thing.kind == "GatewayPort" and moved.parts[0].endswith(f" to {other['hostname']}")
-    assert [(each.time, each.thing.name, *each.parts) for each in learned(south)] == [
+    (moved,) = find_moves(south)
+    assert moved.object.kind == "GatewayPort" and moved.parts[0].endswith(f" to {other['hostname']}")
+    assert [(each.time, each.object.name, *each.parts) for each in find_learned_macs(south)] == [
         (3, "203.0.113.9", "edge learned 02:00:00:00:00:02, before 02:00:00:00:00:01"),
         (1, "203.0.113.9", "edge learned 02:00:00:00:00:01"),
     ]
@@ -164,19 +166,19 @@ def test_a_gateway_that_moved_and_a_neighbour_with_another_mac_address() -> None
 
 def test_times_that_people_write() -> None:
     now = 1798007137.0
-    assert moment("2h", now) == now - 7200
-    assert moment("90s", now) == now - 90
-    assert now - 86400 < moment("14:00", now) <= now
-    assert moment("2026-12-22 14:00", now) < moment("2026-12-22 14:01", now)
+    assert parse_time("2h", now) == now - 7200
+    assert parse_time("90s", now) == now - 90
+    assert now - 86400 < parse_time("14:00", now) <= now
+    assert parse_time("2026-12-22 14:00", now) < parse_time("2026-12-22 14:01", now)
     with pytest.raises(UsageError):
-        moment("yesterday", now)
+        parse_time("yesterday", now)
 
 
 def test_when_names_the_change_that_broke_a_connection() -> None:
     session = open_session(SessionOptions(demo=True))  # the lab has the same pods
     for name in ("nb", "sb"):
-        session.answers.get(("history", name), partial(Past, history(recorded(name))))
-    found = fate(session, parse_words(["default/client", "prod/api-6b9f7", "tcp", "80"]))
+        session.cache.get(("history", name), partial(DatabaseLog, history(recorded(name))))
+    found = connection_history(session, parse_words(["default/client", "prod/api-6b9f7", "tcp", "80"]))
     broken, before = found.turns[:2]
     assert (broken.works, before.works) == (False, True)
     assert broken.text == "Dropped on ovn-default in ls_out_acl: blocked by NetworkPolicy prod/np1."
@@ -191,15 +193,19 @@ def test_a_connection_that_never_changed_has_no_cause() -> None:
     session = open_session(SessionOptions(demo=True))
     for name in ("nb", "sb"):
         known = history(recorded(name))
-        session.answers.get(("history", name), partial(Past, known.after(1798007000.0)))
-    (only,) = fate(session, parse_words(["default/client", "default/server", "tcp", "80"])).turns
+        session.cache.get(("history", name), partial(DatabaseLog, known.after(1798007000.0)))
+    (only,) = connection_history(
+        session, parse_words(["default/client", "default/server", "tcp", "80"])
+    ).turns
     assert only.works and not only.causes
     session.close()
 
 
 def test_the_demo_has_a_service_that_worked_the_day_before() -> None:
     session = open_session(SessionOptions(demo=True))
-    broken, before = fate(session, parse_words(["default/client", "svc/default/empty", "tcp", "80"])).turns
+    broken, before = connection_history(
+        session, parse_words(["default/client", "svc/default/empty", "tcp", "80"])
+    ).turns
     assert (broken.works, before.works) == (False, True)
     (cause,) = broken.causes
     assert cause.commands == [
@@ -210,14 +216,16 @@ def test_the_demo_has_a_service_that_worked_the_day_before() -> None:
 
 def test_who_changed_an_object_is_known_of_its_latest_change(monkeypatch: pytest.MonkeyPatch) -> None:
     known = history(recorded("nb"))
-    times = [c.time for c in changes(known, SERVICES).listed if c.thing.path == "prod/np1"]
+    times = [c.time for c in find_changes(known, SERVICES).listed if c.object.path == "prod/np1"]
     writers = {"kubectl-edit": times[-1], "argocd-controller": times[0] - 1, "kube-ovn-controller": times[0]}
     written = [{"manager": manager, "time": utc_time(time)} for manager, time in writers.items()]
     metadata = {"name": "np1", "namespace": "prod", "managedFields": written}
     item = read_object(json.dumps({"kind": "NetworkPolicy", "metadata": metadata}).encode(), "get")
     with closing(open_session(SessionOptions(demo=True))) as session:
         monkeypatch.setattr(session.source, "get", lambda *_: item)
-        monkeypatch.setattr("ko_tui.backend.history.database_log.past", lambda *_, **__: Past(known))
+        monkeypatch.setattr(
+            "ko_tui.backend.database_log.log.read_database_log", lambda *_, **__: DatabaseLog(known)
+        )
         found, _ = changes_since(session, about="NetworkPolicy/prod/np1")
     first, *others = (change.writer for change in found.listed)
     assert first == "argocd-controller" and not any(others)

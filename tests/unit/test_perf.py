@@ -16,7 +16,7 @@ from ko_tui.cli import main
 from ko_tui.cli.perf import parts_of, sizes_of
 from ko_tui.errors import UsageError
 from ko_tui.render.lines import plain
-from ko_tui.render.report import result_lines
+from ko_tui.render.perf import result_lines
 
 RECORDED = Path(__file__).parent.parent / "fixtures" / "perf"
 
@@ -153,7 +153,7 @@ def test_a_result_is_shown_whole() -> None:
     unicast = PerfSection("pod", "a 10.16.0.2", "10.16.0.3")
     unicast.rows.append(PerfRow(64, 12.0, 9.4e9, 13.0, 1e9, 4.0))
     unicast.rows.append(PerfRow(128, problems=("iperf3: \x1b[31mrefused",)))
-    group = PerfSection("multicast", "a 10.16.0.2", tools.GROUP)
+    group = PerfSection("multicast", "a 10.16.0.2", tools.MULTICAST_GROUP)
     group.rows.append(PerfRow(64, udp_bits=1e6, udp_lost=0.0, jitter_ms=0.01))
     result = PerfResult("image", "a", "b", [unicast, group])
     result.recoveries.append(Recovery("nb", "old", "new", 1.25, 3.5))

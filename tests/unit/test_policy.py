@@ -11,7 +11,10 @@ from hypothesis import strategies as st
 
 from ko_tui.backend.capture.tcpdump import CaptureRequest
 from ko_tui.backend.follow.kernel import COUNTERS
-from ko_tui.backend.guard.check import ALLOW_WRITE, STRICT, TOOLS, check, check_argv, guard_for, tables
+from ko_tui.backend.guard import tables
+from ko_tui.backend.guard.check import check, check_argv, guard_for
+from ko_tui.backend.guard.checkers import CHECKERS
+from ko_tui.backend.guard.modes import ALLOW_WRITE, STRICT
 from ko_tui.backend.guard.tables import DROPPING, FIXED, find_fixed
 from ko_tui.errors import PolicyRefusal
 
@@ -257,10 +260,11 @@ def test_the_guard_refuses_everything_else(argv: tuple[str, ...]) -> None:
 def test_what_the_operations_run_by_themselves_passes_the_guard() -> None:
     """Each way of building an argv in the backend: a change there must not meet the guard only on a cluster."""
     from ko_tui.backend.capture.tcpdump import tcpdump_argv
-    from ko_tui.backend.cluster.connection import RowQuery
+    from ko_tui.backend.cluster.leader import role_command
     from ko_tui.backend.cluster.long_running import long_command
-    from ko_tui.backend.cluster.pods import role_command
-    from ko_tui.backend.cluster.southbound import MONITOR, backup_argv
+    from ko_tui.backend.cluster.row_query import RowQuery
+    from ko_tui.backend.cluster.southbound import backup_argv
+    from ko_tui.backend.cluster.southbound_monitor import MONITOR
     from ko_tui.backend.operations import backup
     from ko_tui.backend.operations import log_archive as logs
 
@@ -275,7 +279,7 @@ def test_what_the_operations_run_by_themselves_passes_the_guard() -> None:
         RowQuery("nb", "Logical_Switch", ("name", "_uuid"), where).argv(),
         RowQuery("sb", "Port_Binding", record="x").argv(leader_only=False),
         capture.argv,
-        capture.ender,
+        capture.kill_argv,
     ]
     assert [a for a in argvs if not check_argv(a).allowed] == []
 
@@ -426,10 +430,15 @@ def test_whatever_a_ctl_tool_may_run_is_a_chain_of_listed_commands(tool: str, wo
 
 
 @given(
-    st.sampled_from(sorted(TOOLS)),
+    st.sampled_from(sorted(CHECKERS)),
     st.lists(st.one_of(st.sampled_from(VOCABULARY), st.text(max_size=12)), max_size=6),
 )
 def test_no_argv_breaks_the_policy(tool: str, words: list[str]) -> None:
     for mode in ("read-only", "allow-write", "strict"):
         decision = check(tool, words, mode=mode, capture=True)  # type: ignore[arg-type]
         assert decision.allowed or "read-only" in decision.reason
+
+
+def test_a_refusal_for_every_mode_is_not_lifted_by_allow_write() -> None:
+    decision = check("ovsdb-tool", ["db-name", "not-a-database"], mode=ALLOW_WRITE)
+    assert not decision.allowed

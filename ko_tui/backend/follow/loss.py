@@ -12,24 +12,28 @@ from itertools import takewhile
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.endpoints import Endpoint, within
-from ko_tui.backend.cluster.node_state import silent_controllers, silent_switch
-from ko_tui.backend.cluster.policies import host_of
-from ko_tui.backend.cluster.port_bindings import BRIDGE, switch_ports, tunnel_address
-from ko_tui.backend.diagnosis.cause import acl_match, gateway_node
-from ko_tui.backend.drops.counters import OWN, Drop, Drops, look
+from ko_tui.backend.cluster.addresses import in_networks
+from ko_tui.backend.cluster.chassis import tunnel_address
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.node_state import unresponsive_controllers, vswitchd_problem
+from ko_tui.backend.cluster.services import host_of
+from ko_tui.backend.cluster.switch_ports import BRIDGE, switch_ports
+from ko_tui.backend.diagnosis.next_steps import gateway_node
+from ko_tui.backend.diagnosis.policy_rules import acl_match
+from ko_tui.backend.drops.counters import OWN, DropReport, RuleDrops, read_drop_counters
 from ko_tui.backend.follow.counts import addresses_of, server_ports
 from ko_tui.backend.follow.kernel import Kernel, KernelDrops, stale_mac, wrong_inside, wrong_settings
-from ko_tui.backend.follow.model import ANY_MAC, Cause, Followed, Loss, Mark, Place, cause
+from ko_tui.backend.follow.model import ANY_MAC, CapturePoint, Cause, Loss, PacketId, PathCapture, cause
 from ko_tui.backend.follow.segments import is_stalled, missing_packets
-from ko_tui.backend.status.collect import collect
+from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.status.model import Health, UnreadyObject
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.next_hop import NoDestinationMac
 from ko_tui.backend.trace.ofproto import trace_datapath
 from ko_tui.backend.trace.plan import make_plan
-from ko_tui.backend.trace.run import run_trace, trace_way_back
+from ko_tui.backend.trace.return_path import trace_return_path
+from ko_tui.backend.trace.run import run_trace
 from ko_tui.errors import KoError
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.explain.verdict import main_outcome, next_hop
@@ -52,7 +56,7 @@ _METER = regex(r"\bset_meter\((\d+)")
 _LIMIT = regex(r"^zone=(\d+),limit=(\d+),count=(\d+)", re.MULTILINE)
 
 
-def predicted(cluster: Connection, way: Followed) -> Cause | None:
+def predicted(cluster: Cluster, way: PathCapture) -> Cause | None:
     """Return why OVN does not deliver the packets, by their trace; None when it does."""
     plan = way.result.plan
     known = way.result.explained.endpoints
@@ -77,7 +81,7 @@ def predicted(cluster: Connection, way: Followed) -> Cause | None:
     return why, next(iter(explained.next_steps), "")
 
 
-def explain_difference(cluster: Connection, way: Followed) -> Cause | None:
+def explain_difference(cluster: Cluster, way: PathCapture) -> Cause | None:
     """Return why packets arrive that OVN should drop; None when it should not."""
     if len(way.places) < 2 or not way.requests or not way.requests[-1] or way.kept:
         return None
@@ -86,7 +90,7 @@ def explain_difference(cluster: Connection, way: Followed) -> Cause | None:
         if why is None or way.result.explained.verdict is not Verdict.DROPPED:
             return None
         nodes = dict.fromkeys(place.node for place in way.places)
-        if silent := silent_controllers(cluster, nodes):
+        if silent := unresponsive_controllers(cluster, nodes):
             return cause("old_flows", why=why[0], node=silent[0])
         if findings := trace_datapath(cluster, way.result, seconds=SWITCH_SECONDS).findings:
             return cause("other_flows", why=why[0], finding=findings[0].what, step=findings[0].next_step)
@@ -101,14 +105,14 @@ def unknown_hop(result: TraceResult) -> str:
     return next_hop(outcome, result.explained.stages) if waits and outcome else ""
 
 
-def status_of(cluster: Connection, nodes: Collection[str]) -> Health:
+def status_of(cluster: Cluster, nodes: Collection[str]) -> Health:
     """Return Status of these nodes, an empty one when it cannot be read. It is read while packets are counted."""
     with suppress(KoError):
-        return cluster.answers.get(STATUS, lambda: collect(cluster, nodes=nodes, packets=True)).value
+        return cluster.cache.get(STATUS, lambda: collect_health(cluster, nodes=nodes, packets=True)).value
     return Health(time.time())
 
 
-def from_status(cluster: Connection, way: Followed, *nodes: str) -> Cause | None:
+def from_status(cluster: Cluster, way: PathCapture, *nodes: str) -> Cause | None:
     """Return the first finding of Status on these nodes, or on the ends of the packets, that loses packets."""
     passed = {*nodes, *(place.node for place in way.places), *way.sent_to.values()}
     both = (way.result.plan.source, way.result.plan.destination)
@@ -122,7 +126,7 @@ def from_status(cluster: Connection, way: Followed, *nodes: str) -> Cause | None
     return None
 
 
-def few(cluster: Connection, way: Followed) -> Cause | None:
+def few(cluster: Cluster, way: PathCapture) -> Cause | None:
     """Return a finding on the ends of too few packets, else that they tell no cause; None when they are ENOUGH."""
     count = len(way.sent)
     if (way.probed and not way.others) or (count + way.others >= ENOUGH and count >= ENOUGH_OF_ONE):
@@ -136,7 +140,7 @@ def may_be_missed(count: int) -> int:
 
 
 def find_loss(
-    cluster: Connection, way: Followed, before: Drops, kernels: KernelDrops | None = None
+    cluster: Cluster, way: PathCapture, before: DropReport, kernels: KernelDrops | None = None
 ) -> Loss | None:
     """Return where packets are lost first, and why; None when none is missing or none was seen."""
     kernels = kernels or KernelDrops(cluster)
@@ -192,7 +196,7 @@ def find_loss(
     return Loss(0, True, lost, lost, *found) if found else None
 
 
-def shared_port(cluster: Connection, place: Place) -> Cause | None:
+def shared_port(cluster: Cluster, place: CapturePoint) -> Cause | None:
     """Return that several interfaces of a node have the logical port of a place; None when only one has it."""
     with suppress(KoError):
         ports = switch_ports(cluster, place.node).ports
@@ -206,14 +210,14 @@ def shared_port(cluster: Connection, place: Place) -> Cause | None:
 class _Leg(Struct, frozen=True):
     """The way between two places, with the packets that did not pass it, and the sizes of those that did."""
 
-    cluster: Connection
-    way: Followed
-    before: Drops
+    cluster: Cluster
+    way: PathCapture
+    before: DropReport
     kernels: KernelDrops
     at: int
     following: int
     answer: bool
-    missing: Mapping[Mark, int]
+    missing: Mapping[PacketId, int]
     arrived: Sequence[int]
 
     def explain(self) -> Loss:
@@ -222,17 +226,17 @@ class _Leg(Struct, frozen=True):
         there = places[self.following]
         sent_to = Counter(filter(None, (self.way.sent_to.get((here.node, mark)) for mark in self.missing)))
         if here.kind == "tunnel" and sent_to:
-            there = Place("tunnel", sent_to.most_common(1)[0][0], "tunnel")
+            there = CapturePoint("tunnel", sent_to.most_common(1)[0][0], "tunnel")
         sent = self.way.answers[self.way.watched[-1]] if self.answer else self.way.sent
         count = max(len(sent), len(self.missing) + len(self.arrived))
         return Loss(self.at, self.answer, len(self.missing), count, *self._cause(here, there))
 
-    def _cause(self, here: Place, there: Place) -> Cause:
+    def _cause(self, here: CapturePoint, there: CapturePoint) -> Cause:
         """Return what is known of the way and its nodes, else what their counters show, else the place alone."""
         if known := self._known():
             return known
         for node in dict.fromkeys((here.node, there.node)):
-            if silent_switch(self.cluster, node):
+            if vswitchd_problem(self.cluster, node):
                 return cause("ovs_silent", node=node)
         if not is_stalled(self.way) and (too_few := few(self.cluster, self.way)):
             return too_few
@@ -264,7 +268,7 @@ class _Leg(Struct, frozen=True):
         packet = self.way.result.plan.packet
         return (packet.ip_dst, packet.ip_src) if self.answer else (packet.ip_src, packet.ip_dst)
 
-    def _stale_mac(self, here: Place) -> Cause | None:
+    def _stale_mac(self, here: CapturePoint) -> Cause | None:
         """Return that replies from outside go to an old MAC address; None for others. A probe has no more packets."""
         if here.kind != "outside" or not self.answer or self.way.probed:
             return None
@@ -276,7 +280,7 @@ class _Leg(Struct, frozen=True):
         """Return why OVN takes replies elsewhere, such as a route; None when it does not."""
         with suppress(KoError):
             one = replace(self.way.result, explained=replace(self.way.result.explained, endpoints={}))
-            back = trace_way_back(self.cluster, one)
+            back = trace_return_path(self.cluster, one)
             end = main_outcome(back.result.explained.trace) if back is not None and back.why else None
             if back and end and (end.verdict is not Verdict.DROPPED or end.reason in NOT_IN_TEXT):
                 return cause("lost_reply", why=back.why)
@@ -292,7 +296,7 @@ class _Leg(Struct, frozen=True):
         source, target = (tunnel_address(self.cluster, node) for node in (here, there))
         return cause("tunnel", here=here, there=there, source=source, target=target)
 
-    def _kernel(self, here: Place) -> Cause:
+    def _kernel(self, here: CapturePoint) -> Cause:
         """Return why the kernel of a node, or that of the gateway pod of a VPC, does not forward packets."""
         source, target = self._ends
         setting = "net.ipv6.conf.all.forwarding" if ":" in source else "net.ipv4.ip_forward"
@@ -309,7 +313,7 @@ class _Leg(Struct, frozen=True):
         key = "gateway" if here.netns else "kernel_interface" if here.name else "kernel"
         return cause(key, name=name, interface=here.name)
 
-    def _switch(self, here: Place, there: Place) -> Cause:
+    def _switch(self, here: CapturePoint, there: CapturePoint) -> Cause:
         """Return why a node's Open vSwitch does not pass packets on."""
         node = here.node
         if here.kind == "tunnel" and (origin := self.way.strangers.get(node)):
@@ -326,7 +330,7 @@ class _Leg(Struct, frozen=True):
             match = acl_match(hottest.logical) if hottest.reason == "acl" else match
             if hottest.reason == "implicit" or (hottest.reason == "no_interface" and there.interface):
                 return cause("no_flow", node=node, table=hottest.flow.table)
-            key = "old_rule" if silent_controllers(self.cluster, [node]) else "rule"
+            key = "old_rule" if unresponsive_controllers(self.cluster, [node]) else "rule"
             return stale or cause(key, node=node, rule=hottest.rule + (f" ({match})" if match else ""))
         if found := self._dropped_by_node(here):
             return found
@@ -340,7 +344,7 @@ class _Leg(Struct, frozen=True):
                 return traced.findings[0].what, traced.findings[0].next_step
         return cause("switch", node=node)
 
-    def _dropped_by_node(self, here: Place) -> Cause | None:
+    def _dropped_by_node(self, here: CapturePoint) -> Cause | None:
         """Return why the kernel of a node drops the packets of its tunnel; None when no counter shows that."""
         if here.node not in self.kernels.before:
             return None
@@ -350,17 +354,17 @@ class _Leg(Struct, frozen=True):
             source = tunnel_address(self.cluster, sender.node)
         return self.kernels.cause(here.node, len(self.missing), source=source, passed=self.way.places)
 
-    def _drops(self, node: str, there: Place) -> list[Drop]:
+    def _drops(self, node: str, there: CapturePoint) -> list[RuleDrops]:
         """Return the rules that may have dropped the missing packets; a switch counts them with a delay."""
         for _look in range(LOOKS):
             with suppress(KoError):
-                rows = look(self.cluster, self.before, only={node}).rows
+                rows = read_drop_counters(self.cluster, self.before, only={node}).rows
                 if own := [drop for drop in rows if self._may_be_ours(drop, there)]:
                     return own
             time.sleep(COUNTED_AFTER)
         return []
 
-    def _distance(self, drop: Drop) -> tuple[bool, bool, int]:
+    def _distance(self, drop: RuleDrops) -> tuple[bool, bool, int]:
         """Return how far a rule is from the missing packets: one that names their addresses is the nearest.
 
         Where only large packets are missing, it is the one against those.
@@ -370,7 +374,7 @@ class _Leg(Struct, frozen=True):
         names = own & {*re.split("[,=/]", drop.flow.match)}
         return by_size and drop.reason != "too_big", not names, abs((drop.new or 0) - len(self.missing))
 
-    def _may_be_ours(self, drop: Drop, there: Place) -> bool:
+    def _may_be_ours(self, drop: RuleDrops, there: CapturePoint) -> bool:
         """Return whether a rule may have dropped the missing packets: on their way, and about as many."""
         lost = len(self.missing)
         passed = lost + len(self.arrived) * (drop.reason == "too_big")  # one datapath flow is for all sizes
@@ -418,11 +422,11 @@ class _Leg(Struct, frozen=True):
         return _node(self.cluster, self.way.places[self.at].node).read(self.cluster, *argv).strip()
 
 
-def _node(cluster: Connection, name: str) -> Kernel:
+def _node(cluster: Cluster, name: str) -> Kernel:
     return Kernel(name, name, cluster.ovs(name))
 
 
-def _no_answer(cluster: Connection, way: Followed, kernels: KernelDrops, lost: int) -> Cause | None:
+def _no_answer(cluster: Cluster, way: PathCapture, kernels: KernelDrops, lost: int) -> Cause | None:
     """Return why packets arrive and are not answered; None when they may need no answer."""
     last = way.places[-1]
     packet = way.result.plan.packet
@@ -449,7 +453,7 @@ def _no_answer(cluster: Connection, way: Followed, kernels: KernelDrops, lost: i
     return cause("gateway_answer" if passes_on else "no_answer", name=name)
 
 
-def _no_answer_from_outside(cluster: Connection, way: Followed, last: Place) -> Cause:
+def _no_answer_from_outside(cluster: Cluster, way: PathCapture, last: CapturePoint) -> Cause:
     """Return why nothing answers packets that left the cluster."""
     plan = way.result.plan
     stages = way.result.explained.stages
@@ -469,16 +473,16 @@ def _no_answer_from_outside(cluster: Connection, way: Followed, last: Place) -> 
     return found or cause("outside", node=node, source=", ".join(sorted(way.outside)))
 
 
-def _unready_rule(cluster: Connection, source: Endpoint, address: str) -> UnreadyObject | None:
+def _unready_rule(cluster: Cluster, source: Endpoint, address: str) -> UnreadyObject | None:
     """Return the NAT rule of an endpoint that is not ready; None when there is none or it cannot be read."""
     own = {address, source.switch, source.lsp, source.cidr}
     for one in status_of(cluster, [source.node]).unready:
-        if one.serves in own or ("/" in one.serves and within(address, one.serves)):
+        if one.serves in own or ("/" in one.serves and in_networks(address, one.serves)):
             return one
     return None
 
 
-def _is_known_outside(cluster: Connection, node: str, mac: str) -> bool:
+def _is_known_outside(cluster: Cluster, node: str, mac: str) -> bool:
     """Return whether a bridge of the node to the physical network has learned a MAC address; True when unknown."""
     kernel = _node(cluster, node)
     bridges = {*kernel.read(cluster, "ovs-vsctl", "--timeout=10", "list-br").split()} - {BRIDGE}

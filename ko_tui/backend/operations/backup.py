@@ -14,10 +14,11 @@ from pathlib import Path
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName
 from ko_tui.backend.cluster.heavy_reads import is_heavy
-from ko_tui.backend.cluster.pods import SCHEMA, Database, Leader
-from ko_tui.backend.cluster.runner import TO_A_FILE
+from ko_tui.backend.cluster.pods import DatabaseLeader
+from ko_tui.backend.cluster.runner import MAX_FILE_OUTPUT
 from ko_tui.backend.cluster.southbound import SOCKETS
 from ko_tui.backend.source import Cancel
 from ko_tui.errors import ClusterError
@@ -50,14 +51,14 @@ class Backup(Struct, frozen=True):
     why: str
 
 
-def default_path(database: Database) -> Path:
+def default_path(database: DatabaseName) -> Path:
     """Return a name such as ``ovnnb_db.20261123-034108.backup`` in the working directory."""
     return Path(f"ovn{database}_db.{time.strftime('%Y%m%d-%H%M%S')}.backup")
 
 
 def backup(
-    cluster: Connection,
-    database: Database,
+    cluster: Cluster,
+    database: DatabaseName,
     path: Path,
     *,
     on_progress: Callable[[int], None] = lambda _: None,
@@ -99,12 +100,12 @@ def backup(
 
 
 def _stream(
-    cluster: Connection,
-    database: Database,
+    cluster: Cluster,
+    database: DatabaseName,
     write: Callable[[bytes], None],
     rewind: Callable[[], None],
     cancel: Cancel | None,
-) -> tuple[Leader, bool]:
+) -> tuple[DatabaseLeader, bool]:
     """Stream a database. Return the member that sent it, and whether that member lost the leadership meanwhile."""
     for _ in range(ATTEMPTS):
         run, leader = cluster.run_on_leader(
@@ -114,7 +115,7 @@ def _stream(
             cancel=cancel,
             on_stdout=write,
             begin=rewind,
-            max_output=TO_A_FILE,
+            max_output=MAX_FILE_OUTPUT,
         )
         if run.exit_code != 0:
             lines = run.stderr.strip().splitlines() or [tr("no message")]
@@ -126,20 +127,20 @@ def _stream(
                 )
             )
         # With a single remote, ovsdb-client does not check the role of the server.
-        leader_changed = leader.certain and not cluster.leads_still(database, leader)
+        leader_changed = leader.certain and not cluster.is_still_leader(database, leader)
         if not leader_changed or is_heavy(run):  # A heavy read may have caused the election.
             break
     return leader, leader_changed
 
 
-def backup_argv(database: Database, *, leader_only: bool = True) -> tuple[str, ...]:
+def backup_argv(database: DatabaseName, *, leader_only: bool = True) -> tuple[str, ...]:
     """Return the command that prints a database as a standalone file. Without ``leader_only``, a follower can."""
     options = () if leader_only else ("--no-leader-only",)
     limit = ("timeout", "-k", "2", str(int(SECONDS)))
     return (*limit, "ovsdb-client", *options, "backup", SOCKETS[database], SCHEMA[database])
 
 
-def _verify(file: Path, database: Database) -> dict[str, int]:
+def _verify(file: Path, database: DatabaseName) -> dict[str, int]:
     """Read a database file, which checks its checksums, and return the number of rows by table."""
     content = load(file)
     if content.name != SCHEMA[database]:

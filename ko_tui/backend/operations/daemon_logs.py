@@ -7,8 +7,8 @@ from collections.abc import Mapping, Sequence
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.pods import CONTAINERS, CONTROLLER, ref
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.pods import CONTAINERS, CONTROLLER, tool_container
 from ko_tui.backend.source import PodRef
 from ko_tui.backend.views import Pod
 from ko_tui.ovn.explain.logs import LogMessage, parse_messages
@@ -39,7 +39,7 @@ class LogLine(Struct, frozen=True):
         return message and replace(message, first=self.time[:19], last=self.time[:19])
 
 
-def daemon_pods(cluster: Connection, subject: str) -> dict[str, PodRef]:
+def daemon_pods(cluster: Cluster, subject: str) -> dict[str, PodRef]:
     """Return the containers, by label, whose logs concern ``subject``: a node, or a text with several names.
 
     For such a text, these are the named pods, else the pods of the named components, else the daemons of the named
@@ -52,7 +52,7 @@ def daemon_pods(cluster: Connection, subject: str) -> dict[str, PodRef]:
     if not selected and node:
         return {"ovn-controller": cluster.ovs(node), "kube-ovn-cni": cluster.cni(node)}
     selected = selected or [pod for pod in pods if pod.labels["app"] == CONTROLLER]
-    return {pod.name: ref(pod.raw) for pod in selected[:MAX_PODS]}
+    return {pod.name: tool_container(pod.raw) for pod in selected[:MAX_PODS]}
 
 
 def _named_node(pods: Sequence[Pod], names: Sequence[str]) -> str:
@@ -65,7 +65,7 @@ def _named_pods(pods: Sequence[Pod], names: Sequence[str], node: str) -> list[Po
     return by_name or [pod for pod in pods if pod.labels["app"] in names and node in ("", pod.node)]
 
 
-def read_daemon_logs(cluster: Connection, subject: str) -> dict[str, list[LogLine]]:
+def read_daemon_logs(cluster: Cluster, subject: str) -> dict[str, list[LogLine]]:
     """Return the last TAIL lines of each container of :func:`daemon_pods`. Raises a ClusterError."""
     logs = {}
     for daemon, pod in daemon_pods(cluster, subject).items():

@@ -6,11 +6,8 @@ from collections.abc import Mapping, Sequence
 
 from msgspec import Struct
 
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.pods import (
-    SCHEMA,
-    Database,
-)
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName
 from ko_tui.backend.operations.members import RaftMember, control_socket, probe_members
 from ko_tui.errors import ClusterError, UsageError
 from ko_tui.i18n import N_, plural, tr
@@ -27,14 +24,14 @@ class UnsafeKickError(ClusterError):
 class KickPlan(Struct, frozen=True):
     """The server to remove. ``nick`` is the first four digits of its ID; ``effect`` is the text to confirm."""
 
-    database: Database
+    database: DatabaseName
     server_id: str
     nick: str
     address: str
     effect: str
 
 
-def plan_kick(cluster: Connection, database: Database, server: str) -> KickPlan:
+def plan_kick(cluster: Cluster, database: DatabaseName, server: str) -> KickPlan:
     """Return the plan to remove ``server``, which is an ID or its first digits.
 
     Raises UsageError for an unknown server. Raises UnsafeKickError for the leader, and if the remaining servers that
@@ -112,13 +109,13 @@ def _check_quorum(leader: RaftStatus, target: RaftServer, schema: str) -> str:
     )
 
 
-def kick(cluster: Connection, plan: KickPlan) -> list[RaftMember]:
+def kick(cluster: Cluster, plan: KickPlan) -> list[RaftMember]:
     """Remove a member through the leader, and return the state of all members afterwards. Needs --allow-write.
 
     The confirmation may have taken minutes, so the plan is checked again. Raises UnsafeKickError.
     """
     plan_kick(cluster, plan.database, plan.server_id)
-    cluster.answers.forget(("leader", plan.database))
+    cluster.cache.forget(("leader", plan.database))
     leader = cluster.leader(plan.database)
     appctl = ("ovn-appctl", "-T", "20", "-t", control_socket(plan.database))
     run = cluster.run(

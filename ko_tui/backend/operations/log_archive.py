@@ -18,12 +18,12 @@ from typing import IO, Literal
 
 from msgspec import Struct
 
-from ko_tui.backend.cluster.all_nodes import SilentNodes, ask_all
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.pods import CNI, OVS_LABELS, ref
-from ko_tui.backend.cluster.runner import TO_A_FILE
+from ko_tui.backend.cluster.all_nodes import UnresponsiveNodes, map_parallel
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.pods import CNI, OVS_LABELS, tool_container
+from ko_tui.backend.cluster.runner import MAX_FILE_OUTPUT
 from ko_tui.backend.finding import OnText, quiet
-from ko_tui.backend.source import Cancel, CouldNotStart, ExecCancelled, ExecTimeout, PodRef
+from ko_tui.backend.source import Cancel, ExecCancelledError, ExecTimeoutError, PodRef, ProgramStartError
 from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import tr
@@ -64,12 +64,12 @@ class CollectedLogs(Struct, frozen=True):
 
 
 def collect_logs(
-    cluster: Connection, part: LogPart, path: Path, *, on_text: OnText = quiet, cancel: Cancel | None = None
+    cluster: Cluster, part: LogPart, path: Path, *, on_text: OnText = quiet, cancel: Cancel | None = None
 ) -> CollectedLogs:
     """Collect the logs of all nodes in ``path`` (.tar.gz), which appears only when it is complete.
 
     Nodes that do not respond are listed in the result. Raises UsageError if the file cannot be written, and
-    ExecCancelled.
+    ExecCancelledError.
     """
     archive = LogArchive(path)
     collector = _Collector(cluster, archive)
@@ -78,7 +78,7 @@ def collect_logs(
     with archive:
         failed = collector.collect([*DIRECTORIES, "linux"] if part == "all" else [part], on_text)
         if cancel is not None and cancel.cancelled:
-            raise ExecCancelled(tr("Stopped; no archive was written."))
+            raise ExecCancelledError(tr("Stopped; no archive was written."))
         if failed:
             archive.add("FAILED.txt", "".join(f"{missing}\n" for missing in failed).encode())
         archive.finish()
@@ -88,22 +88,22 @@ def collect_logs(
 class _Collector:
     """Copies parts of the logs from the nodes into an archive. Its methods return what is missing."""
 
-    def __init__(self, cluster: Connection, archive: LogArchive) -> None:
+    def __init__(self, cluster: Cluster, archive: LogArchive) -> None:
         self.cancel = Cancel()
         self._cluster = cluster
         self._archive = archive
-        self._silent_nodes = SilentNodes()
+        self._silent_nodes = UnresponsiveNodes()
         cni_pods = [Pod(item) for item in cluster.app_pods(CNI)]
         ovs_pods = [Pod(item) for item in cluster.app_pods(*OVS_LABELS)]
-        self._cni = {pod.node: ref(pod.raw, CNI) for pod in cni_pods if pod.is_ready}
-        self._ovs = {pod.node: ref(pod.raw) for pod in ovs_pods if pod.is_ready}
+        self._cni = {pod.node: tool_container(pod.raw, CNI) for pod in cni_pods if pod.is_ready}
+        self._ovs = {pod.node: tool_container(pod.raw) for pod in ovs_pods if pod.is_ready}
         self._unready_nodes = sorted({pod.node for pod in cni_pods + ovs_pods if not pod.is_ready})
 
     def collect(self, parts: Sequence[str], on_text: OnText) -> list[MissingLog]:
         failed = [MissingLog(node, "", tr("its pods are not ready")) for node in self._unready_nodes]
         # One part of all nodes at a time, so that a silent node is known before its second part.
         jobs = [(node, part) for part in parts for node in sorted(self._cni | self._ovs)]
-        outcomes = ask_all(jobs, lambda job: self._collect_part(*job), parallel=8, cancel=self.cancel)
+        outcomes = map_parallel(jobs, lambda job: self._collect_part(*job), parallel=8, cancel=self.cancel)
         with contextlib.closing(outcomes):
             for done, ((node, part), outcome) in enumerate(outcomes, 1):
                 if isinstance(outcome, UsageError):  # The archive cannot be written.
@@ -133,7 +133,12 @@ class _Collector:
                     spool.write(chunk)
 
             run = self._cluster.run(
-                pod, argv, timeout=FILE_SECONDS, cancel=self.cancel, on_stdout=write, max_output=TO_A_FILE
+                pod,
+                argv,
+                timeout=FILE_SECONDS,
+                cancel=self.cancel,
+                on_stdout=write,
+                max_output=MAX_FILE_OUTPUT,
             )
             missing = []
             if run.exit_code not in (0, 1):  # With status 1, a file grew while it was read (tar(1)).
@@ -179,12 +184,12 @@ class _Collector:
             output += f"$ {' '.join(argv)}\n"
             try:
                 run = self._cluster.run(pod, argv, timeout=COMMAND_SECONDS, cancel=self.cancel)
-            except CouldNotStart:
+            except ProgramStartError:
                 reasons.append(tr("{program} is not in this image", program=argv[0]))
                 output += f"[{reasons[-1]}]\n"
                 break
             except KoError as error:
-                if isinstance(error, ExecTimeout) and not error.begun:  # The node does not respond.
+                if isinstance(error, ExecTimeoutError) and not error.begun:  # The node does not respond.
                     raise
                 reasons.append(error.what)
                 output += f"[{error.title}: {error.what}]\n"

@@ -12,18 +12,18 @@ from typing import Any
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.all_nodes import ask_all
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.pods import (
-    CENTRAL,
-    SCHEMA,
-    Database,
-    ref,
-    role_command,
-    why_down,
-)
+from ko_tui.backend.cluster.all_nodes import map_parallel
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName
+from ko_tui.backend.cluster.leader import role_command
+from ko_tui.backend.cluster.pods import CENTRAL, tool_container, why_not_running
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.source import ENDPOINT_SLICES, Forbidden, NoSuchContainer, advice_for_inconclusive
+from ko_tui.backend.source import (
+    ENDPOINT_SLICES,
+    ContainerNotFoundError,
+    ForbiddenError,
+    advice_for_inconclusive,
+)
 from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
@@ -77,7 +77,7 @@ class RaftMember(Struct, frozen=True):
         }
 
 
-def probe_members(cluster: Connection, database: Database) -> list[RaftMember]:
+def probe_members(cluster: Cluster, database: DatabaseName) -> list[RaftMember]:
     """Return the state of every ovn-central pod, sorted by name. A failed query becomes the member's ``problem``.
 
     Each query gets its whole time limit, however fast the other members are.
@@ -85,7 +85,7 @@ def probe_members(cluster: Connection, database: Database) -> list[RaftMember]:
     pods = cluster.app_pods(CENTRAL, max_age=2.0)
     members = [
         _failed_member(pod, outcome) if isinstance(outcome, KoError) else outcome
-        for pod, outcome in ask_all(pods, partial(_probe, cluster, database))
+        for pod, outcome in map_parallel(pods, partial(_probe, cluster, database))
     ]
     if any(member.status.kind == "clustered" for member in members):
         members = [
@@ -94,8 +94,8 @@ def probe_members(cluster: Connection, database: Database) -> list[RaftMember]:
     return sorted(members, key=lambda member: member.pod)
 
 
-def _probe(cluster: Connection, database: Database, pod: KubeObject) -> RaftMember:
-    run = cluster.run(ref(pod), role_command(database), timeout=SECONDS)
+def _probe(cluster: Cluster, database: DatabaseName, pod: KubeObject) -> RaftMember:
+    run = cluster.run(tool_container(pod), role_command(database), timeout=SECONDS)
     status = parse_status(run.stdout, run.stderr)
     if status.kind == "silent":  # A second query would wait just as long.
         return _member(pod, status, problem=status.problem, ended=status.problem.startswith(NOT_RUNNING))
@@ -112,12 +112,14 @@ def _probe(cluster: Connection, database: Database, pod: KubeObject) -> RaftMemb
     )
 
 
-def _probe_storage(cluster: Connection, database: Database, pod: KubeObject) -> tuple[str, str]:
+def _probe_storage(cluster: Cluster, database: DatabaseName, pod: KubeObject) -> tuple[str, str]:
     """Return the storage status of a server ("" if it is unknown), and its output after a line break."""
     appctl = ("ovn-appctl", "-T", "5", "-t", control_socket(database))
     try:
         run = cluster.run(
-            ref(pod), (*appctl, "ovsdb-server/get-db-storage-status", SCHEMA[database]), timeout=SECONDS
+            tool_container(pod),
+            (*appctl, "ovsdb-server/get-db-storage-status", SCHEMA[database]),
+            timeout=SECONDS,
         )
     except KoError:  # The Raft status is still valid.
         return "", ""
@@ -132,13 +134,13 @@ def _member(pod: KubeObject, status: RaftStatus, **fields: Any) -> RaftMember:
 
 def _failed_member(pod: KubeObject, error: KoError) -> RaftMember:
     """Return the member for a failed query. It only counts as ended if Kubernetes reports why it is down."""
-    if isinstance(error, NoSuchContainer) and (reason := why_down(pod)):
+    if isinstance(error, ContainerNotFoundError) and (reason := why_not_running(pod)):
         return _member(pod, RaftStatus("silent", problem=reason), problem=reason, ended=True)
     return _member(
         pod,
         RaftStatus("silent", problem=error.what),
         problem=f"{error.title}: {error.what}",
-        forbidden=isinstance(error, Forbidden),
+        forbidden=isinstance(error, ForbiddenError),
         unreached=advice_for_inconclusive(error) or error.next_step,
     )
 
@@ -151,7 +153,7 @@ def _as_removed(member: RaftMember) -> RaftMember:
     return replace(member, problem=problem, removed=True)
 
 
-def control_socket(database: Database) -> str:
+def control_socket(database: DatabaseName) -> str:
     """Return the path of a server's control socket in an ovn-central pod."""
     return f"/var/run/ovn/ovn{database}_db.ctl"
 
@@ -164,7 +166,7 @@ def describe_unreached(members: Sequence[RaftMember]) -> str:
     return tr("{missing} of {count} members did not respond", missing=missing, count=len(members))
 
 
-def describe_servers(cluster: Connection, database: Database) -> list[tuple[str, str]]:
+def describe_servers(cluster: Cluster, database: DatabaseName) -> list[tuple[str, str]]:
     """Return the short ID and a description of every server, those that do not respond first."""
     rows = []
     for nick, address, member in _listed_servers(probe_members(cluster, database)):
@@ -191,7 +193,7 @@ def _listed_servers(members: Sequence[RaftMember]) -> list[tuple[str, str, RaftM
     return [(nick, address, responding.get(nick)) for nick, address in addresses.items()]
 
 
-def leader_endpoints(cluster: Connection) -> dict[str, tuple[str, ...]]:
+def leader_endpoints(cluster: Cluster) -> dict[str, tuple[str, ...]]:
     """Return the ready addresses of each leader Service that has EndpointSlices. Raises a ClusterError."""
     addresses: dict[str, set[str]] = {}
     for endpoint_slice in cluster.source.list(ENDPOINT_SLICES, namespace=cluster.namespace).items:

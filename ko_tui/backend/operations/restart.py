@@ -7,8 +7,9 @@ from typing import Literal
 
 from msgspec import Struct
 
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.pods import CENTRAL, SCHEMA, Database, NoSuchPart
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName
+from ko_tui.backend.cluster.pods import CENTRAL, ComponentNotFoundError
 from ko_tui.backend.finding import OnText
 from ko_tui.backend.operations.rollout import Waiter, find_workload, rollout_of, selector_of
 from ko_tui.backend.source import (
@@ -30,7 +31,7 @@ COMPONENTS: tuple[tuple[str, RestartMethod], ...] = (
 )
 """The order of kubectl-ko: the databases first, then their clients."""
 SECONDS = 300.0
-DATABASES: tuple[Database, ...] = ("nb", "sb")
+DATABASES: tuple[DatabaseName, ...] = ("nb", "sb")
 
 
 class ReloadStep(Struct, frozen=True):
@@ -52,7 +53,7 @@ def describe_reload() -> str:
 
 
 def reload(
-    cluster: Connection, *, on_text: OnText, cancel: Cancel, seconds: float = SECONDS
+    cluster: Cluster, *, on_text: OnText, cancel: Cancel, seconds: float = SECONDS
 ) -> list[ReloadStep]:
     """Restart each component, and return a step for each. Stops at the first failure. Needs --allow-write.
 
@@ -87,7 +88,7 @@ def _restart_component(waiter: Waiter, component: str, method: RestartMethod) ->
     else:
         state = waiter.restart(resource, component, utc_time(time.time()), down=down)
     waiter.on_text(str(state))
-    waiter.cluster.answers.forget()
+    waiter.cluster.cache.forget()
     if component == CENTRAL:
         waiter.on_text(tr("ovn-central: waiting for a leader of both databases"))
         advice = tr("See ko-tui status for all members, and the ovn-central logs.")
@@ -95,14 +96,14 @@ def _restart_component(waiter: Waiter, component: str, method: RestartMethod) ->
     return ReloadStep(component, "done", state.counts)
 
 
-def _missing_leader(cluster: Connection) -> str:
+def _missing_leader(cluster: Cluster) -> str:
     """Return which database has no leader and why, or "" if both have one."""
     for database in DATABASES:
-        cluster.answers.forget(("leader", database), ("pods", (CENTRAL,)))
+        cluster.cache.forget(("leader", database), ("pods", (CENTRAL,)))
         try:
             leader = cluster.leader(database)
             problem = "" if leader.certain else leader.why
-        except NoSuchPart as error:
+        except ComponentNotFoundError as error:
             problem = error.what
         if problem:
             return tr(

@@ -7,8 +7,9 @@ from collections.abc import Callable
 from functools import partial
 
 from msgspec import Struct
+from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.finding import OnText, quiet
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import (
@@ -17,8 +18,8 @@ from ko_tui.backend.source import (
     PODS,
     STATEFULSETS,
     Cancel,
-    ExecCancelled,
-    NotFound,
+    ExecCancelledError,
+    NotFoundError,
     Resource,
 )
 from ko_tui.errors import ClusterError, KoError
@@ -85,7 +86,7 @@ class Waiter(Struct, frozen=True):
     If it is ``patient``, it also waits through errors, such as an outage of the API server.
     """
 
-    cluster: Connection
+    cluster: Cluster
     seconds: float
     cancel: Cancel
     on_text: OnText = quiet
@@ -98,7 +99,7 @@ class Waiter(Struct, frozen=True):
     def until(self, pending: Callable[[], str], advice: str = "", *, poll: float = POLL_SECONDS) -> None:
         """Call ``pending`` every ``poll`` seconds until it returns "". Until then it describes what is missing.
 
-        Raises RolloutStuckError with the last description and ``advice``, and ExecCancelled.
+        Raises RolloutStuckError with the last description and ``advice``, and ExecCancelledError.
         """
         began = time.monotonic()
         previous = ""
@@ -111,12 +112,12 @@ class Waiter(Struct, frozen=True):
                     tr("After {seconds:.0f} s: {text}.", seconds=self.seconds, text=text), advice
                 )
             if self.cancel.wait(poll):
-                raise ExecCancelled(tr("Stopped waiting. The change continues in the cluster."))
+                raise ExecCancelledError(tr("Stopped waiting. The change continues in the cluster."))
 
     def _poll(self, pending: Callable[[], str]) -> str:
         try:
             return pending()
-        except ExecCancelled:
+        except ExecCancelledError:
             raise
         except KoError as error:
             if not self.patient:
@@ -183,11 +184,11 @@ def selector_of(workload: KubeObject) -> str:
     return ",".join(f"{name}={value}" for name, value in labels.items())
 
 
-def find_workload(cluster: Connection, name: str) -> tuple[Resource, KubeObject] | None:
+def find_workload(cluster: Cluster, name: str) -> tuple[Resource, KubeObject] | None:
     """Return the kind and the object of Kube-OVN's Deployment, DaemonSet or StatefulSet of this name, or None."""
     for resource in (DEPLOYMENTS, DAEMONSETS, STATEFULSETS):
         try:
             return resource, cluster.source.get(resource, cluster.namespace, name)
-        except NotFound:
+        except NotFoundError:
             continue
     return None

@@ -17,10 +17,11 @@ from typing import Literal
 
 from msgspec import Struct
 
-from ko_tui.backend.cluster.all_nodes import SilentNodes, ask_all, run_within
-from ko_tui.backend.cluster.connection import Connection, check
-from ko_tui.backend.cluster.pods import is_ready, node_of, ref
-from ko_tui.backend.cluster.policies import LIST_INTERFACES
+from ko_tui.backend.cluster.all_nodes import UnresponsiveNodes, map_parallel, node_runner
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.pods import is_ready, node_of, tool_container
+from ko_tui.backend.cluster.switch_ports import LIST_INTERFACES
+from ko_tui.backend.cluster.tool_errors import require_success
 from ko_tui.backend.finding import Finding, OnFindings, OnText, Report, Severity, make_finding, quiet, unread
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.operations.rollout import RolloutStuckError, Waiter, rollout_of
@@ -36,14 +37,14 @@ from ko_tui.backend.source import (
     SERVICES,
     SUBNETS,
     Cancel,
-    CouldNotStart,
-    Forbidden,
+    ForbiddenError,
     JsonObject,
-    NotFound,
+    NotFoundError,
+    ProgramStartError,
     Resource,
 )
 from ko_tui.backend.status.check_groups import CheckGroup, run_groups
-from ko_tui.backend.status.collect import collect, node_messages
+from ko_tui.backend.status.collect import collect_health, node_messages
 from ko_tui.backend.status.findings import passed
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import join, tr
@@ -52,7 +53,7 @@ from ko_tui.util.files import fill_manifests
 from ko_tui.util.regex import regex
 
 NAMESPACE = "kube-system"
-Scope = Literal["all", "node", "subnet", "IPPorts"]
+DiagnoseScope = Literal["all", "node", "subnet", "IPPorts"]
 _TITLES = {"node": tr("Diagnosis of node"), "subnet": tr("Diagnosis of subnet")}
 SERVICE_ACCOUNTS = Resource("", "v1", "serviceaccounts")
 CLUSTER_ROLES = Resource("rbac.authorization.k8s.io", "v1", "clusterroles", False)
@@ -61,8 +62,8 @@ _ERROR_LINE = regex(r"^E\d{4} ")  # klog: severity, then month and day
 
 
 def diagnose(
-    cluster: Connection,
-    scope: Scope = "all",
+    cluster: Cluster,
+    scope: DiagnoseScope = "all",
     target: str = "",
     *,
     probes: bool = True,
@@ -77,7 +78,7 @@ def diagnose(
     """
     report = Report(_TITLES.get(scope, tr("Diagnosis")) + (f" {target}" if target else ""))
     not_saved: list[str] = []
-    silent = SilentNodes()
+    silent = UnresponsiveNodes()
 
     def take(checks: Sequence[Finding]) -> None:
         report.checks += checks
@@ -94,7 +95,9 @@ def diagnose(
         take([subnet(find_subnet(cluster, target))])  # first: without the subnet nothing else is checked
 
     def status() -> list[Finding]:
-        health = collect(cluster, nodes=nodes, subnet=target if scope == "subnet" else "", cancel=cancel)
+        health = collect_health(
+            cluster, nodes=nodes, subnet=target if scope == "subnet" else "", cancel=cancel
+        )
         for node in health.chassis:
             if node.unreached:
                 silent.add(node.node, node.problem)
@@ -128,7 +131,7 @@ def diagnose(
     return report
 
 
-def find_nodes(cluster: Connection, scope: Scope, target: str) -> list[str]:
+def find_nodes(cluster: Cluster, scope: DiagnoseScope, target: str) -> list[str]:
     """Return the names of all nodes, or that of the target. Raises UsageError."""
     names = [n.name for n in cluster.source.list(NODES).items]
     if scope != "node":
@@ -141,11 +144,11 @@ def find_nodes(cluster: Connection, scope: Scope, target: str) -> list[str]:
     return [target]
 
 
-def kinds(cluster: Connection) -> list[Finding]:
+def kinds(cluster: Cluster) -> list[Finding]:
     """Check that the API server has Kube-OVN's kinds."""
     try:
         known = {crd.name for crd in cluster.source.list(CRDS).items}
-    except Forbidden as error:
+    except ForbiddenError as error:
         why = tr("listing kinds is not allowed")
         return [make_finding("kinds.missing", "skipped", why=why, advice=error.next_step)]
     missing = [r.plural for r in KUBE_OVN_KINDS.values() if f"{r.plural}.{r.group}" not in known]
@@ -156,7 +159,7 @@ def kinds(cluster: Connection) -> list[Finding]:
     ]
 
 
-def accounts(cluster: Connection) -> list[Finding]:
+def accounts(cluster: Cluster) -> list[Finding]:
     """Check Kube-OVN's service account and roles, and the Services that its pods use."""
     checks = []
     for resource, namespace, name in (
@@ -170,16 +173,16 @@ def accounts(cluster: Connection) -> list[Finding]:
         why = ""
         try:
             cluster.source.get(resource, namespace, name)
-        except NotFound:
+        except NotFoundError:
             case = name
-        except Forbidden as error:
+        except ForbiddenError as error:
             case = "skipped"
             why = error.what
         checks.append(make_finding("account.missing", case, plural=resource.plural, name=name, why=why))
     return checks
 
 
-def services(cluster: Connection) -> list[Finding]:
+def services(cluster: Cluster) -> list[Finding]:
     """Check CoreDNS and kube-proxy; WITHOUT_KUBE_PROXY=true skips the second, as in kubectl ko."""
     skip = os.environ.get("WITHOUT_KUBE_PROXY") == "true"
     return [
@@ -190,13 +193,13 @@ def services(cluster: Connection) -> list[Finding]:
     ]
 
 
-def _workload(cluster: Connection, name: str, resources: Sequence[Resource]) -> Finding:
+def _workload(cluster: Cluster, name: str, resources: Sequence[Resource]) -> Finding:
     for resource in resources:
         try:
             state = rollout_of(cluster.source.get(resource, NAMESPACE, name), resource)
-        except NotFound:
+        except NotFoundError:
             continue
-        except Forbidden as error:
+        except ForbiddenError as error:
             return make_finding("workload.available", "skipped", name=name, why=error.what)
         return make_finding(
             "workload.available",
@@ -209,7 +212,7 @@ def _workload(cluster: Connection, name: str, resources: Sequence[Resource]) -> 
     return make_finding(f"absent.{name}")
 
 
-def northbound(cluster: Connection) -> list[Finding]:
+def northbound(cluster: Cluster) -> list[Finding]:
     """Check the router and the switch that Kube-OVN makes first."""
     columns = ("name", "policies", "static_routes")
     routers = cluster.rows("nb", "Logical_Router", columns, where=("name=ovn-cluster",)).value
@@ -232,10 +235,10 @@ def northbound(cluster: Connection) -> list[Finding]:
     return [*checks, make_finding("northbound.rows", sets=sets, acls=acls)]
 
 
-def controller_log(cluster: Connection) -> list[Finding]:
+def controller_log(cluster: Cluster) -> list[Finding]:
     checks = []
     for pod in filter(is_ready, cluster.app_pods("kube-ovn-controller")):
-        text = cluster.source.logs(ref(pod), tail=200).decode("utf-8", "replace")
+        text = cluster.source.logs(tool_container(pod), tail=200).decode("utf-8", "replace")
         errors = [line for line in text.splitlines() if _ERROR_LINE.match(line)]
         last = errors[-1] if errors else ""
         case = "" if errors else "ok"
@@ -243,11 +246,11 @@ def controller_log(cluster: Connection) -> list[Finding]:
     return checks
 
 
-def find_subnet(cluster: Connection, name: str) -> KubeObject:
+def find_subnet(cluster: Cluster, name: str) -> KubeObject:
     """Raises UsageError."""
     try:
         return cluster.source.get(SUBNETS, "", name)
-    except NotFound as error:
+    except NotFoundError as error:
         raise UsageError(
             tr("Subnet {name!r} not found.", name=name), tr("See kubectl get subnets.")
         ) from error
@@ -260,17 +263,17 @@ def subnet(item: KubeObject) -> Finding:
     return make_finding("subnet.addresses", about=item.name, name=item.name, cidr=cidr, vpc=vpc, free=free)
 
 
-def check_node(cluster: Connection, node: str, *, cancel: Cancel | None = None) -> list[Finding]:
-    """Raises NoSuchPart or an exec error when the node's pod cannot be asked."""
-    listed = run_within(cluster, node, cancel)(cluster.ovs(node), LIST_INTERFACES)
-    checks = _interfaces(cluster, node, parse_table(check(listed).stdout))
+def check_node(cluster: Cluster, node: str, *, cancel: Cancel | None = None) -> list[Finding]:
+    """Raises ComponentNotFoundError or an exec error when the node's pod cannot be asked."""
+    listed = node_runner(cluster, node, cancel)(cluster.ovs(node), LIST_INTERFACES)
+    checks = _interfaces(cluster, node, parse_table(require_success(listed).stdout))
     with contextlib.suppress(KoError):
         for one in [one for one in node_messages(cluster, node) if one.weight != "info"][:1]:
             checks.append(make_finding("log.errors", about=node, lines=one.count, line=one.words()[0]))
     return checks
 
 
-def _interfaces(cluster: Connection, node: str, rows: Sequence[Row]) -> list[Finding]:
+def _interfaces(cluster: Cluster, node: str, rows: Sequence[Row]) -> list[Finding]:
     """Check interfaces with an error: those of pods that run on the node, and what deleted pods left behind."""
     working = {_pod_of(row) for row in rows if not row["error"]}
     broken = [row for row in rows if row["error"]]
@@ -316,7 +319,7 @@ MOST_NODES = 50  # whose addresses go into one command line
 class ProbePlan(Struct, frozen=True):
     """What will be made. ``target`` is what a person types to agree; ``pinger`` the DaemonSet whose image is used."""
 
-    scope: Scope
+    scope: DiagnoseScope
     argument: str
     namespace: str
     image: str
@@ -347,7 +350,7 @@ class ProbePlan(Struct, frozen=True):
         return "\n".join(lines)
 
 
-def plan_probe(cluster: Connection, scope: Scope, argument: str = "") -> ProbePlan:
+def plan_probe(cluster: Cluster, scope: DiagnoseScope, argument: str = "") -> ProbePlan:
     """Check what can be checked before. Raises UsageError when there is no such node, subnet or pinger."""
     if scope == "node":
         find_nodes(cluster, scope, argument)
@@ -364,7 +367,7 @@ def plan_probe(cluster: Connection, scope: Scope, argument: str = "") -> ProbePl
             )
     try:
         pinger = cluster.source.get(DAEMONSETS, cluster.namespace, PINGER)
-    except NotFound as error:
+    except NotFoundError as error:
         raise UsageError(
             tr(
                 "DaemonSet {pinger} not found in {namespace}; it is needed to send probes.",
@@ -386,8 +389,8 @@ def plan_probe(cluster: Connection, scope: Scope, argument: str = "") -> ProbePl
     )
 
 
-def diagnose_creating(
-    cluster: Connection,
+def diagnose_with_probes(
+    cluster: Cluster,
     plan: ProbePlan,
     *,
     on_checks: OnFindings = quiet,
@@ -435,7 +438,7 @@ def diagnose_creating(
 
 
 def _make(
-    cluster: Connection,
+    cluster: Cluster,
     plan: ProbePlan,
     objects: TemporaryObjects,
     checks: list[Finding],
@@ -475,7 +478,7 @@ def _make(
             targets += [f"tcp-{address}-{TCP}", f"udp-{address}-{UDP}"]
 
 
-def _node_addresses(cluster: Connection) -> Sequence[tuple[str, str]]:
+def _node_addresses(cluster: Cluster) -> Sequence[tuple[str, str]]:
     return [
         (node.name, str(address.get("address")))
         for node in cluster.source.list(NODES).items
@@ -513,17 +516,17 @@ _GOOD = regex(r"success|loss count 0|^resolve dns|(is|are) up$")
 
 
 def run_pingers(
-    cluster: Connection,
+    cluster: Cluster,
     take: Callable[[Sequence[Finding]], None],
     *,
     node: str = "",
     target_ip_ports: str = "",
     probes: bool = True,
     cancel: Cancel | None = None,
-    silent: SilentNodes | None = None,
+    silent: UnresponsiveNodes | None = None,
 ) -> None:
     """Run the pinger on every node (or one) and ``take`` what it says. ``silent`` are not asked."""
-    known = silent or SilentNodes()
+    known = silent or UnresponsiveNodes()
     if not probes or cluster.options.mode == "strict":
         take([make_finding("pinger.run", "skipped")])
         return
@@ -541,12 +544,13 @@ def run_pingers(
 
     def one(pod: KubeObject) -> list[Finding]:
         run = known.ask(
-            node_of(pod), lambda: cluster.run(ref(pod), limited, timeout=PINGER_SECONDS + 10, cancel=cancel)
+            node_of(pod),
+            lambda: cluster.run(tool_container(pod), limited, timeout=PINGER_SECONDS + 10, cancel=cancel),
         )
         return read_pinger(run.stdout + run.stderr, run.exit_code, node_of(pod))
 
-    for pod, answer in ask_all(ready, one, cancel=cancel):
-        if isinstance(answer, CouldNotStart):
+    for pod, answer in map_parallel(ready, one, cancel=cancel):
+        if isinstance(answer, ProgramStartError):
             answer = [make_finding("pinger.run", "no_program", about=node_of(pod))]
         elif isinstance(answer, KoError):
             answer = [unread(tr("Pinger"), answer.what, about=node_of(pod))]

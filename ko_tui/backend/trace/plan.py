@@ -5,36 +5,35 @@ from __future__ import annotations
 import ipaddress
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import chain
-from typing import NamedTuple
 
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.database_size import max_flows
-from ko_tui.backend.cluster.endpoints import Endpoint, node_endpoint, pod_endpoints, service_endpoint, within
-from ko_tui.backend.cluster.node_state import ask_switches, silent_controllers
-from ko_tui.backend.cluster.pods import node_is_ready
-from ko_tui.backend.cluster.policies import nodes_behind
-from ko_tui.backend.cluster.port_bindings import PortBindings, port_bindings
-from ko_tui.backend.diagnosis.endpoints import decided_by_ends
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.source import ENDPOINT_SLICES, NODES, PODS, SERVICES, kube_ovn
-from ko_tui.backend.trace.lookup import (
+from ko_tui.backend.cluster.addresses import in_networks
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.endpoints import Endpoint, node_endpoint, pod_endpoints, service_endpoint
+from ko_tui.backend.cluster.lookup import (
     NotTraceable,
     find_destination,
     find_endpoint,
     find_source,
-    listed,
+    list_or_empty,
     pods_of,
     service_ports,
 )
-from ko_tui.backend.trace.model import Reason, TracePlan
-from ko_tui.backend.trace.nat_gateway import object_of_dnat, rules_of
+from ko_tui.backend.cluster.node_state import prefetch_node_state, unresponsive_controllers
+from ko_tui.backend.cluster.pods import node_is_ready
+from ko_tui.backend.cluster.port_bindings import PortBindings, port_bindings
+from ko_tui.backend.cluster.services import backend_nodes
+from ko_tui.backend.diagnosis.endpoints import decided_by_ends
+from ko_tui.backend.objects import KubeObject
+from ko_tui.backend.source import ENDPOINT_SLICES, NODES, PODS, SERVICES, kube_ovn
+from ko_tui.backend.trace.model import FieldReason, TracePlan
+from ko_tui.backend.trace.nat_gateway import object_of_dnat, read_nat_rules
 from ko_tui.backend.trace.next_hop import ChosenMac, NoDestinationMac, choose_mac
-from ko_tui.backend.trace.request import Engine, TraceRequest, check_request, is_address
+from ko_tui.backend.trace.request import TraceRequest, check_request
 from ko_tui.catalog import text_for
-from ko_tui.errors import KoError, UsageError
+from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.output.nat_rules import Flow, translating_rule
 from ko_tui.ovn.ovsdb.rows import Row, many
@@ -44,6 +43,7 @@ from ko_tui.ovn.packet import (
     PORT_PROTOCOLS,
     Packet,
     Protocol,
+    is_address,
     link_local,
     split_port,
     with_port,
@@ -73,7 +73,7 @@ def dhcp_client(
     return port, str(ipaddress.IPv6Address(link_local(mac)))
 
 
-def make_plan(cluster: Connection, request: TraceRequest) -> TracePlan:
+def make_plan(cluster: Cluster, request: TraceRequest) -> TracePlan:
     """Return the plan for a request. Raises UsageError and ClusterError kinds; both ends are looked up in parallel."""
     request = check_request(request)
     if cluster.live:
@@ -85,19 +85,19 @@ def make_plan(cluster: Connection, request: TraceRequest) -> TracePlan:
     return plan_between(cluster, request, source, destination.result())
 
 
-def ask_nodes(cluster: Connection, source: Endpoint, destination: Endpoint) -> None:
+def ask_nodes(cluster: Cluster, source: Endpoint, destination: Endpoint) -> None:
     """Ask the nodes of both ends at once, and those of all endpoints of a Service where these will be traced."""
     nodes = {source.node, destination.node} - {""}
     for node in nodes:
-        cluster.pool.submit(silent_controllers, cluster, (node,))
+        cluster.pool.submit(unresponsive_controllers, cluster, (node,))
     if (ahead := cluster.read_ahead) and destination.kind == "service":
         cluster.pool.submit(lambda: ahead.result() and pods_of(cluster, destination.namespace))  # to simulate
-        nodes |= nodes_behind(cluster, destination)
-    ask_switches(cluster, nodes)
+        nodes |= backend_nodes(cluster, destination)
+    prefetch_node_state(cluster, nodes)
 
 
 def plan_between(
-    cluster: Connection, request: TraceRequest, source: Endpoint, destination: Endpoint
+    cluster: Cluster, request: TraceRequest, source: Endpoint, destination: Endpoint
 ) -> TracePlan:
     """Return the plan for a checked request between known endpoints. Raises as ``make_plan`` does."""
     if not destination.ips:
@@ -118,18 +118,18 @@ class _Planner:
     """Chooses the fields of a packet between known endpoints, and notes the reason for each."""
 
     def __init__(
-        self, cluster: Connection, request: TraceRequest, source: Endpoint, destination: Endpoint
+        self, cluster: Cluster, request: TraceRequest, source: Endpoint, destination: Endpoint
     ) -> None:
         self.cluster = cluster
         self.request = request
         self.source = source
         self.destination = destination
-        self.reasons: list[Reason] = []
+        self.reasons: list[FieldReason] = []
         self.warnings: list[str] = []
 
     def because(self, field: str, value: object, why: str, /, **values: object) -> None:
         """Note why a field has its value."""
-        self.reasons.append(Reason(field, str(value), text_for(why, **values)))
+        self.reasons.append(FieldReason(field, str(value), text_for(why, **values)))
 
     def warn(self, key: str, **values: object) -> None:
         self.warnings.append(text_for(key, **values))
@@ -151,8 +151,8 @@ class _Planner:
         except NoDestinationMac as error:
             unknown = error
             chosen = ChosenMac(UNKNOWN_MAC, error.what)
-        self.reasons.append(Reason(N_("dst MAC"), chosen.mac, chosen.why))
-        self.reasons.insert(0, Reason(N_("inport"), source.lsp, _about_port(source, request)))
+        self.reasons.append(FieldReason(N_("dst MAC"), chosen.mac, chosen.why))
+        self.reasons.insert(0, FieldReason(N_("inport"), source.lsp, _about_port(source, request)))
         if request.src_mac and request.src_mac != source.mac:
             self.warn("note.source_mac", mac=request.src_mac, end=source.key, own=source.mac)
         backend = self._backend(dst_ip, port) if request.backend and self._is_balanced(port) else ""
@@ -205,7 +205,7 @@ class _Planner:
             dst_port=entrance.port or request.dst_port,
             backend="" if taken else request.backend,
         )
-        self.reasons.append(Reason(N_("way in"), self.source.lsp, entrance.why))
+        self.reasons.append(FieldReason(N_("way in"), self.source.lsp, entrance.why))
 
     def _family(self) -> int:
         request = self.request
@@ -240,7 +240,7 @@ class _Planner:
         dst_ip = destination.ip(family)
         if source.kind == "node" and not request.src_ip and request.protocol is Protocol.ARP_REQUEST:
             # A node asks with its address in the join subnet.
-            src_ip = next((ip for ip in source.ips if within(ip, source.cidr)), src_ip)
+            src_ip = next((ip for ip in source.ips if in_networks(ip, source.cidr)), src_ip)
         for name, endpoint, ip in (("source", source, src_ip), ("destination", destination, dst_ip)):
             if not ip:
                 raise UsageError(
@@ -338,35 +338,6 @@ def _about_port(source: Endpoint, request: TraceRequest) -> str:
 # -- The engine: ovn-trace in the pod that leads, or the simulator here --
 
 
-class Proposal(NamedTuple):
-    engine: Engine
-    flows: int | None  # rows of Logical_Flow at most, None when that is not known
-    why: str  # a sentence
-
-
-def propose_engine(cluster: Connection, threshold: int) -> Proposal:
-    """Return the engine that suits the size of the cluster: ovn-trace reads the whole southbound database each time.
-
-    ``threshold`` in logical flows, 0 for ovn-trace always. Never raises.
-    """
-    if not cluster.live:
-        return Proposal("local", None, tr("Snapshots are always traced by ko-tui."))
-    try:
-        flows = max_flows(cluster)
-    except KoError:
-        flows = None
-    if flows is None:
-        return Proposal("ovn-trace", None, tr("The size of the southbound database is not known."))
-    size = tr("The southbound database has at most {flows:,} logical flows", flows=flows)
-    if not threshold or flows <= threshold:
-        return Proposal("ovn-trace", flows, tr("{size}.", size=size))
-    return Proposal(
-        "local",
-        flows,
-        tr("{size}; ovn-trace would read them all each time, in the pod that leads.", size=size),
-    )
-
-
 # -- Where a packet from outside of the cluster enters OVN: through the physical network, a NAT gateway or a node --
 
 STRANGER = "0a:00:00:00:00:01"  # the MAC address of a sender that OVN does not know
@@ -388,7 +359,7 @@ class Entrance(Struct, frozen=True):
 class _Outside(Struct, frozen=True):
     """Looks for the way by which packets from an address outside enter on their way to a destination."""
 
-    cluster: Connection
+    cluster: Cluster
     request: TraceRequest
     source: Endpoint
     destination: Endpoint
@@ -424,7 +395,7 @@ class _Outside(Struct, frozen=True):
     def _by_physical_network(self, ports: PortBindings, wanted: set[str]) -> Iterator[Entrance]:
         """Yield the ways to ports of underlay subnets."""
         for port in ports.ports.values():
-            if (way_in := ports.way_out(port.name)) and port.mac and not port.peer:
+            if (way_in := ports.localnet_of(port.name)) and port.mac and not port.peer:
                 inside = replace(self.source, lsp=way_in, mac=STRANGER)
                 for address in wanted & set(port.addresses):
                     why = tr("{port} is on the physical network.", port=port.name)
@@ -437,7 +408,7 @@ class _Outside(Struct, frozen=True):
         for router in self._rows("Logical_Router", "name", "ports", "nat", "load_balancer").values():
             gates = []  # the port to the physical network, and the router's MAC address there
             for row in (router_ports[key] for key in map(str, many(router["ports"])) if key in router_ports):
-                if way_in := ports.way_out(str(row["name"])):
+                if way_in := ports.localnet_of(str(row["name"])):
                     gates.append((replace(self.source, lsp=way_in, mac=STRANGER), str(row["mac"])))
             for row in (nats[key] for key in map(str, many(router["nat"])) if gates and key in nats):
                 external = str(row["external_ip"])
@@ -471,7 +442,7 @@ class _Outside(Struct, frozen=True):
         """Yield the ways through the NAT gateway of a VPC, by the rules in its pod."""
         cluster = self.cluster
         request = self.request
-        for eip in listed(cluster, kube_ovn("iptables-eips")):
+        for eip in list_or_empty(cluster, kube_ovn("iptables-eips")):
             address = next(iter(eip.values("ip v4ip")), "")
             if (six := str(eip.spec.get("v6ip") or "")) and six in wanted:
                 raise NotTraceable(
@@ -487,7 +458,7 @@ class _Outside(Struct, frozen=True):
             pods = cluster.source.list(PODS, label_selector=of_gateway).items if address in wanted else ()
             for pod in pods[:1]:
                 flow = Flow(self.source.ips[0], address, str(request.protocol), request.dst_port)
-                rule = translating_rule(rules_of(cluster, pod), "PREROUTING", flow)
+                rule = translating_rule(read_nat_rules(cluster, pod), "PREROUTING", flow)
                 if rule is None:
                     step = tr("Add an IptablesFIPRule or IptablesDnatRule.")
                     if asking := object_of_dnat(cluster, flow):
@@ -571,7 +542,7 @@ class _Outside(Struct, frozen=True):
             )
 
 
-def _ready_endpoints(cluster: Connection, service: KubeObject, port: str) -> Iterator[tuple[str, int, str]]:
+def _ready_endpoints(cluster: Cluster, service: KubeObject, port: str) -> Iterator[tuple[str, int, str]]:
     """Yield address, port and node of each ready endpoint of a Service's port."""
     of_service = f"kubernetes.io/service-name={service.name}"
     slices = cluster.source.list(ENDPOINT_SLICES, namespace=service.namespace, label_selector=of_service)

@@ -6,22 +6,22 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
+from ko_tui.backend.cluster.lookup import check_port, known_names
 from ko_tui.backend.diagnosis.bindings import stop_at_unbound_ports
 from ko_tui.backend.diagnosis.endpoints import conclude, verdict_of_ends
-from ko_tui.backend.trace.local import at_hand, borrowed
-from ko_tui.backend.trace.lookup import check_port, known_names
+from ko_tui.backend.trace.deciding_packet import trace_deciding_packet, trace_worst_next_hop
 from ko_tui.backend.trace.model import TraceFailed, TracePlan, TraceResult
 from ko_tui.backend.trace.plan import UNKNOWN_MAC, plan_between
-from ko_tui.backend.trace.request import TraceRequest, is_address
-from ko_tui.backend.trace.run import by_all_hops, settled
+from ko_tui.backend.trace.request import TraceRequest
+from ko_tui.backend.trace.simulator_cache import lock_simulator, southbound_is_cached
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.trace import explain_trace
-from ko_tui.ovn.packet import IP_PROTOCOLS
+from ko_tui.ovn.packet import IP_PROTOCOLS, is_address
 from ko_tui.ovn.simulate import Options
 from ko_tui.ovn.simulate.simulator import in_network
 
 if TYPE_CHECKING:
-    from ko_tui.backend.cluster.connection import Connection
+    from ko_tui.backend.cluster.connection import Cluster
     from ko_tui.ovn.simulate.packet_state import Tracker
 
 
@@ -36,7 +36,7 @@ def can_adapt(plan: TracePlan, request: TraceRequest) -> bool:
     return is_ip and all(getattr(before, name) == getattr(request, name) for name in same)
 
 
-def adapt_plan(cluster: Connection, plan: TracePlan, request: TraceRequest) -> TracePlan:
+def adapt_plan(cluster: Cluster, plan: TracePlan, request: TraceRequest) -> TracePlan:
     """Return the plan for a request that :func:`can_adapt` accepts. Raises UsageError."""
     with_mac = replace(request, dst_mac=plan.packet.eth_dst)
     adapted = plan_between(cluster, with_mac, plan.source, plan.destination)
@@ -45,29 +45,29 @@ def adapt_plan(cluster: Connection, plan: TracePlan, request: TraceRequest) -> T
     return replace(adapted, request=request, reasons=reasons, commands=plan.commands)
 
 
-def trace_by_flows(cluster: Connection, plan: TracePlan) -> TraceResult | None:
+def trace_by_flows(cluster: Cluster, plan: TracePlan) -> TraceResult | None:
     """Return what the flows alone do with a packet; None unless a current copy of them is loaded.
 
     Raises as ``run_local`` does.
     """
-    loaded = cluster.answers.peek("simulator")
-    if loaded is None or loaded.value.doubt or not at_hand(cluster):
+    loaded = cluster.cache.peek("simulator")
+    if loaded is None or loaded.value.doubt or not southbound_is_cached(cluster):
         return None
 
     def simulate(plan: TracePlan, connections: Tracker | None = None) -> TraceResult:
         return _simulate(cluster, plan, connections)
 
-    result = settled(by_all_hops(simulate(plan), simulate), simulate)
+    result = trace_deciding_packet(trace_worst_next_hop(simulate(plan), simulate), simulate)
     conclude(result.explained, verdict_of_ends(plan))
     return result
 
 
-def _simulate(cluster: Connection, plan: TracePlan, connections: Tracker | None) -> TraceResult:
+def _simulate(cluster: Cluster, plan: TracePlan, connections: Tracker | None) -> TraceResult:
     """Simulate a plan without asking nodes or Kubernetes what else may stop the packet."""
     options = Options(plan.packet.ct, plan.lb_dst, plan.request.select_id)
     if connections is not None:
         options = replace(options, ct=(), lb_dst="", tracker=connections)
-    with borrowed(cluster) as simulator:
+    with lock_simulator(cluster) as simulator:
         simulation = simulator.run(None, plan.packet.microflow(), options)
         if connections is None:
             simulation = in_network(simulator, simulation, begins=not plan.request.ct) or simulation
@@ -77,7 +77,7 @@ def _simulate(cluster: Connection, plan: TracePlan, connections: Tracker | None)
             simulation.text.strip(), tr("The datapath or the port is not in these southbound contents.")
         )
     trace = simulation.trace()
-    bindings = cluster.answers.peek("port-bindings")
+    bindings = cluster.cache.peek("port-bindings")
     if bindings is not None and plan.source.node != plan.destination.node:
         stop_at_unbound_ports(trace, plan.packet.inport, bindings.value)
     explained = explain_trace(trace, names=known_names(cluster, plan.source, plan.destination))

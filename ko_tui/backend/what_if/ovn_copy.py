@@ -18,23 +18,25 @@ from contextlib import suppress
 from pathlib import Path
 from typing import IO, Any, Unpack
 
-from ko_tui.backend.cluster.connection import Connection, check
-from ko_tui.backend.cluster.pods import CENTRAL, SCHEMA, Database
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName
+from ko_tui.backend.cluster.pods import CENTRAL
 from ko_tui.backend.cluster.runner import CommandRun, RunOptions
 from ko_tui.backend.cluster.southbound import MAX_BYTES, back_up
+from ko_tui.backend.cluster.tool_errors import require_success
 from ko_tui.backend.finding import OnText, quiet
 from ko_tui.backend.operations.rollout import Waiter
 from ko_tui.backend.operations.temporary.manifests import CONTAINER, pod_manifest
 from ko_tui.backend.operations.temporary.pods import wait_for_pods
 from ko_tui.backend.operations.temporary.run import TemporaryObjects
 from ko_tui.backend.source import PODS, Cancel, PodRef
-from ko_tui.backend.what_if.northbound import Transaction
+from ko_tui.backend.what_if.northbound import NorthboundTransaction
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.ovsdb.file import Database as Contents
 from ko_tui.ovn.ovsdb.file import loads, read_log
 
-DATABASES: tuple[Database, ...] = ("nb", "sb")
+DATABASES: tuple[DatabaseName, ...] = ("nb", "sb")
 SCHEMAS = Path("/usr/share/ovn")
 PROGRAMS = ("ovsdb-server", "ovn-northd", "ovn-nbctl")
 NORTHD_SECONDS = 120
@@ -69,7 +71,7 @@ ovn-northd --ovnnb-db=unix:"$0"/db.sock --ovnsb-db=unix:"$0"/db.sock --unixctl="
 """
 
 
-class MissingPrograms(KoError):
+class MissingProgramsError(KoError):
     """OVN's own programs are not on this machine."""
 
     title = N_("OVN is not installed here")
@@ -77,7 +79,7 @@ class MissingPrograms(KoError):
     exit_code = 2
 
 
-class CopyFailed(KoError):
+class CopyFailedError(KoError):
     """A program that works on the copy failed."""
 
     title = N_("The change cannot be simulated")
@@ -86,7 +88,7 @@ class CopyFailed(KoError):
 class OvnCopy:
     """Use it with ``with``; everything ends and is removed at its end."""
 
-    def __init__(self, cluster: Connection, *, cancel: Cancel | None = None) -> None:
+    def __init__(self, cluster: Cluster, *, cancel: Cancel | None = None) -> None:
         self._cluster = cluster
         self._cancel = cancel
         self._directory = Path()
@@ -115,7 +117,7 @@ class OvnCopy:
         """Return what the northbound (``nb``) and the southbound (``sb``) database hold now."""
         return {name: self.database(name) for name in DATABASES}
 
-    def database(self, name: Database) -> Contents:
+    def database(self, name: DatabaseName) -> Contents:
         """Return a database of the copy; it shares with the one read before what did not change."""
         with (self._directory / f"{name}.db").open("rb") as stream:
             empty, entries = read_log(stream, name)
@@ -136,7 +138,7 @@ class OvnCopy:
         """Wait until ovn-northd has written the flows. Raises CopyFailed."""
         status, message = self._nbctl(("--wait=sb", "sync"))
         if status:
-            raise CopyFailed(
+            raise CopyFailedError(
                 tr("ovn-northd did not finish: {message}", message=message.strip() or tr("no message"))
             )
 
@@ -144,20 +146,20 @@ class OvnCopy:
         """Carry out operations on the northbound database in one transaction (RFC 7047, section 4.1.3)."""
         results = self._transact([SCHEMA["nb"], *operations])
         if failed := next((result for result in results if result and result.get("error")), None):
-            raise CopyFailed(
+            raise CopyFailedError(
                 tr("The northbound database refused the change: {error}", error=json.dumps(failed))
             )
 
     def restore(self, database: Contents) -> None:
         """Undo all changes of the northbound database since it had these contents."""
-        transaction = Transaction(self.database("nb"), (0, 0))
+        transaction = NorthboundTransaction(self.database("nb"), (0, 0))
         transaction.restore(database)
         self.transact(transaction.operations)
 
     def _begin(self) -> None:
         missing = [name for name in PROGRAMS if not shutil.which(name, path=self._environment["PATH"])]
         if missing:
-            raise MissingPrograms(
+            raise MissingProgramsError(
                 tr("Not found: {missing}.", missing=", ".join(missing)),
                 tr(
                     "Run apt install ovn-central or dnf install ovn-central, or use ko-tui --allow-write "
@@ -183,7 +185,7 @@ class OvnCopy:
         deadline = time.monotonic() + START_SECONDS
         while not _listens(self._directory / "db.sock"):
             if self._servers.poll() is not None or time.monotonic() > deadline:
-                raise CopyFailed(tr("ovsdb-server cannot serve the copied databases."))
+                raise CopyFailedError(tr("ovsdb-server cannot serve the copied databases."))
             time.sleep(0.02)
         self._start_next(self._servers)
 
@@ -206,14 +208,16 @@ class OvnCopy:
         command = ["ovsdb-tool", "convert", str(path), str(schema)]
         run = self._program(command)
         if run.returncode:
-            raise CopyFailed(
+            raise CopyFailedError(
                 tr("{name} cannot be converted: {message}", name=path.name, message=run.stderr.strip())
             )
 
     def _transact(self, parameters: list[Any]) -> list[Any]:
         reply = _ask(self._directory / "db.sock", {"method": "transact", "params": parameters, "id": 0})
         if reply.get("error"):
-            raise CopyFailed(tr("The northbound database refused the change: {error}", error=reply["error"]))
+            raise CopyFailedError(
+                tr("The northbound database refused the change: {error}", error=reply["error"])
+            )
         return reply.get("result") or []
 
     def _nbctl(self, words: Sequence[str]) -> tuple[int, str]:
@@ -244,7 +248,7 @@ class OvnCopy:
 
 
 def copy_database(
-    cluster: Connection, name: Database, target: IO[bytes], *, cancel: Cancel | None = None
+    cluster: Cluster, name: DatabaseName, target: IO[bytes], *, cancel: Cancel | None = None
 ) -> None:
     """Write a database of a live or saved cluster as a standalone file. Raises ClusterError kinds, and CopyFailed for
     the file of a cluster member: its server would listen on the address in it, and connect to the others."""
@@ -254,7 +258,7 @@ def copy_database(
         cluster.source.copy_database(name, target)  # type: ignore[attr-defined]  # only saved clusters have it
     target.seek(0)
     if target.read(len(STANDALONE)) != STANDALONE:
-        raise CopyFailed(
+        raise CopyFailedError(
             tr("The copy of {database} is the file of a cluster member.", database=SCHEMA[name]),
             tr("Save the cluster with ko-tui snapshot save."),
             exit_code=2,
@@ -279,7 +283,7 @@ def _ask(path: Path, request: dict[str, Any]) -> dict[str, Any]:
         while True:
             part = connection.recv(1 << 20)
             if not part:
-                raise CopyFailed(tr("ovsdb-server closed the connection."))
+                raise CopyFailedError(tr("ovsdb-server closed the connection."))
             received += part.decode()
             try:
                 reply: dict[str, Any] = decoder.raw_decode(received)[0]
@@ -294,7 +298,7 @@ class PodCopy(OvnCopy):
     Needs --allow-write; a person has agreed.
     """
 
-    def __init__(self, cluster: Connection, *, image: str = "", on_text: OnText = quiet) -> None:
+    def __init__(self, cluster: Cluster, *, image: str = "", on_text: OnText = quiet) -> None:
         super().__init__(cluster)
         self._objects = TemporaryObjects(cluster, "what-if", seconds=LIFE_SECONDS, on_text=on_text)
         self._image = image or ovn_image(cluster)
@@ -313,14 +317,16 @@ class PodCopy(OvnCopy):
         self._objects.create(PODS, pod_manifest(name, self._image, command, LIFE_SECONDS))
         wait_for_pods(Waiter(self._cluster, READY_SECONDS, self._cancel or Cancel()), [name])
         self._pod = PodRef(self._cluster.namespace, name, CONTAINER)
-        check(self._run("mkdir", "-m", "700", self._place))
+        require_success(self._run("mkdir", "-m", "700", self._place))
         for database in DATABASES:
             content = io.BytesIO()
             copy_database(self._cluster, database, content, cancel=self._cancel)
             size = f"count={content.tell()}"
             how = ("bs=64K", size, "iflag=count_bytes,fullblock", "status=none")
-            check(self._run("dd", f"of={self._place}/{database}.db", *how, stdin=content.getvalue()))
-        check(self._run("sh", "-c", _START, self._place))
+            require_success(
+                self._run("dd", f"of={self._place}/{database}.db", *how, stdin=content.getvalue())
+            )
+        require_success(self._run("sh", "-c", _START, self._place))
 
     def _end(self) -> None:
         if self._pod is not None:
@@ -341,29 +347,31 @@ class PodCopy(OvnCopy):
     def _transact(self, parameters: list[Any]) -> list[Any]:
         text = json.dumps(parameters).encode()
         if len(text) > MAX_CHANGE:
-            raise CopyFailed(tr("The change is too large for the pod."), tr("Install OVN on this machine."))
+            raise CopyFailedError(
+                tr("The change is too large for the pod."), tr("Install OVN on this machine.")
+            )
         # The size is given because before Kubernetes 1.30 the end of the input cannot be told.
         script = 'exec ovsdb-client transact unix:"$0"/db.sock "$(head -c "$1")"'
         results: list[Any] = json.loads(
-            check(self._run("sh", "-c", script, self._place, str(len(text)), stdin=text)).stdout
+            require_success(self._run("sh", "-c", script, self._place, str(len(text)), stdin=text)).stdout
         )
         return results
 
-    def database(self, name: Database) -> Contents:
+    def database(self, name: DatabaseName) -> Contents:
         """Return what a database of the copy holds now."""
         received = bytearray()
         where = f"unix:{self._place}/db.sock"
         words = ("ovsdb-client", "-t", "120", "backup", where, SCHEMA[name])
-        check(self._run(*words, on_stdout=received.extend, max_output=MAX_BYTES))
+        require_success(self._run(*words, on_stdout=received.extend, max_output=MAX_BYTES))
         return loads(bytes(received), tr("the copy of {database}", database=SCHEMA[name]))
 
 
-def ovn_image(cluster: Connection) -> str:
+def ovn_image(cluster: Cluster) -> str:
     """Return the image of ovn-central, which has ovn-northd. Raises CopyFailed when no such pod is there."""
     for pod in cluster.app_pods(CENTRAL):
         for container in pod.spec.get("containers") or []:
             if container.get("image"):
                 return str(container["image"])
-    raise CopyFailed(
+    raise CopyFailedError(
         tr("No ovn-central pod shows which image has ovn-northd."), tr("Install OVN on this machine.")
     )

@@ -8,13 +8,19 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint, pod_endpoints
-from ko_tui.backend.cluster.label_selectors import selector_words
-from ko_tui.backend.cluster.policies import selects
+from ko_tui.backend.cluster.label_selectors import format_selector, selector_matches
 from ko_tui.backend.source import NAMESPACES, NODES, PODS, SUBNETS
-from ko_tui.backend.what_if.manifests import Manifest, Unsupported, cannot_apply
-from ko_tui.backend.what_if.northbound import DENY_ALL, TIERED, Acl, Direction, Transaction, dhcp_matches
+from ko_tui.backend.what_if.manifests import ObjectManifest, UnsupportedChangeError, cannot_apply
+from ko_tui.backend.what_if.northbound import (
+    DENY_ALL,
+    TIERED,
+    AclDirection,
+    AclSpec,
+    NorthboundTransaction,
+    dhcp_matches,
+)
 from ko_tui.catalog import text_for
 from ko_tui.i18n import tr
 
@@ -35,7 +41,7 @@ ADMIN_TOP = 30000
 BASELINE_TOP = 1800
 ADMIN_TIER = 1
 BASELINE_TIER = 3
-WAYS: tuple[tuple[str, str, Direction, str, str], ...] = (
+WAYS: tuple[tuple[str, str, AclDirection, str, str], ...] = (
     ("ingress", "from", "to-lport", "outport", "src"),
     ("egress", "to", "from-lport", "inport", "dst"),
 )
@@ -45,11 +51,11 @@ FAMILIES = (("IPv4", "ip4", "0.0.0.0/0"), ("IPv6", "ip6", "::/0"))
 class Workloads:
     """The pods and namespaces of a cluster, selected by their labels."""
 
-    def __init__(self, cluster: Connection, notes: list[str] | None = None) -> None:
+    def __init__(self, cluster: Cluster, notes: list[str] | None = None) -> None:
         self._cluster = cluster
         self._notes = [] if notes is None else notes  # on peers and names of ports that no pod has
         ask = lambda: [cluster.source.list(each).items for each in (PODS, NAMESPACES)]  # noqa: E731
-        self._pods, self._namespaces = cluster.answers.get("workloads", ask, max_age=10).value
+        self._pods, self._namespaces = cluster.cache.get("workloads", ask, max_age=10).value
 
     def pods(
         self, selector: Mapping[str, Any] | None, namespaces: Mapping[str, Any] | None, own: str = ""
@@ -58,9 +64,13 @@ class Workloads:
         names = (
             {own}
             if namespaces is None
-            else {n.name for n in self._namespaces if selects(namespaces, n.labels)}
+            else {n.name for n in self._namespaces if selector_matches(namespaces, n.labels)}
         )
-        pods = (pod for pod in self._pods if pod.namespace in names and selects(selector or {}, pod.labels))
+        pods = (
+            pod
+            for pod in self._pods
+            if pod.namespace in names and selector_matches(selector or {}, pod.labels)
+        )
         known = {end.key: (end, *end.attached) for end in self._cluster.inventory().endpoints}
         return [
             end for pod in pods for end in known.get(pod.key) or pod_endpoints(pod) if end.lsp and end.ips
@@ -69,7 +79,7 @@ class Workloads:
     def peers(self, selector: Any, namespaces: Any, own: str = "") -> list[Endpoint]:
         """Return as ``pods`` does, and note when there are none."""
         found = self.pods(selector, namespaces, own)
-        if not found and (labels := "; ".join(filter(None, map(selector_words, (selector, namespaces))))):
+        if not found and (labels := "; ".join(filter(None, map(format_selector, (selector, namespaces))))):
             self._notes.append(tr("A peer selects no pod ({labels}).", labels=labels))
         return found
 
@@ -98,7 +108,7 @@ class Workloads:
         return [
             str(address["address"])
             for node in self._cluster.source.list(NODES).items
-            if selects(selector, node.labels)
+            if selector_matches(selector, node.labels)
             for address in node.status.get("addresses") or []
             if address.get("type") == "InternalIP"
         ]
@@ -107,7 +117,7 @@ class Workloads:
 # -- NetworkPolicy --
 
 
-def put_network_policy(cluster: Connection, policy: Manifest, to: Transaction) -> None:
+def put_network_policy(cluster: Cluster, policy: ObjectManifest, to: NorthboundTransaction) -> None:
     """Write a NetworkPolicy, new or changed. Raises Unsupported."""
     if FOR_NETWORKS in policy.annotations and to.release >= (1, 16):
         raise cannot_apply(f"NetworkPolicy {policy.key}: metadata.annotations.{FOR_NETWORKS}")
@@ -121,18 +131,20 @@ def put_network_policy(cluster: Connection, policy: Manifest, to: Transaction) -
     families = _families(chosen)
     lax = to.release >= SEPARATE_BLOCKS and _is_lax(policy, to)
     types = policy.spec.get("policyTypes") or ["Ingress", *(["Egress"] if policy.spec.get("egress") else [])]
-    acls: list[Acl] = []
+    acls: list[AclSpec] = []
     for way, peers, direction, port, end in WAYS:
         # the API drops empty lists
         if not families or not (way.capitalize() in types or policy.spec.get(way)):
             continue
         after = direction == "from-lport"
         what = "(tcp || udp || sctp)" if lax else "ip"
-        acls.append(Acl(direction, DROP, f"{port} == @{group} && {what}", "drop", policy.key, after_lb=after))
+        acls.append(
+            AclSpec(direction, DROP, f"{port} == @{group} && {what}", "drop", policy.key, after_lb=after)
+        )
         if lax:
             begin = f"{port} == @{group} && "
             acls += [
-                Acl(direction, ALLOW, f"{begin}{match}", name=policy.key, after_lb=after)
+                AclSpec(direction, ALLOW, f"{begin}{match}", name=policy.key, after_lb=after)
                 for match in dhcp_matches(direction)
             ]
         for number, rule in enumerate(policy.spec.get(way) or []):
@@ -154,7 +166,7 @@ def put_network_policy(cluster: Connection, policy: Manifest, to: Transaction) -
                 if blocks:
                     matches.append((_blocks_match(field, blocks), f"{title}/ipBlock"))
                 acls += [
-                    Acl(direction, ALLOW, f"{begin} && {match}{ports_match}", name=title, after_lb=after)
+                    AclSpec(direction, ALLOW, f"{begin} && {match}{ports_match}", name=title, after_lb=after)
                     for match, title in matches
                     for ports_match in ports
                 ]
@@ -168,16 +180,18 @@ def put_network_policy(cluster: Connection, policy: Manifest, to: Transaction) -
         )
 
 
-def note_selected(policy: Manifest, ends: Sequence[Endpoint], selector: Any, to: Transaction) -> None:
+def note_selected(
+    policy: ObjectManifest, ends: Sequence[Endpoint], selector: Any, to: NorthboundTransaction
+) -> None:
     """Note whom an object applies to, by a label selector or by addresses."""
-    labels = selector if isinstance(selector, str) else selector_words(selector)
+    labels = selector if isinstance(selector, str) else format_selector(selector)
     facts = {"thing": f"{policy.kind} {policy.key}", "count": len(ends), "labels": labels}
     names = [end.key for end in ends[:NAMED]] + ["..."] * (len(ends) > NAMED)
     none = "what_if.selects_none" if facts["labels"] else "what_if.no_pods"
     to.notes.append(text_for("what_if.selected" if ends else none, names=", ".join(names), **facts))
 
 
-def delete_policy(policy: Manifest, to: Transaction) -> None:
+def delete_policy(policy: ObjectManifest, to: NorthboundTransaction) -> None:
     """Delete what belongs to a policy of any kind."""
     kind, key, group = _names(policy)
     to.delete("Port_Group", {"name": group})
@@ -185,7 +199,7 @@ def delete_policy(policy: Manifest, to: Transaction) -> None:
         to.delete_address_sets(kind, f"{key}/{way}")
 
 
-def _names(policy: Manifest) -> tuple[str, str, str]:
+def _names(policy: ObjectManifest) -> tuple[str, str, str]:
     """Return the kind and key of a policy as Kube-OVN's external IDs have them, and the name of its port group."""
     kind = KINDS[policy.kind]
     name = policy.name if policy.name[:1].isalpha() else f"{kind.removeprefix('b')}{policy.name}"
@@ -199,7 +213,7 @@ def _families(ends: Iterable[Endpoint]) -> list[tuple[str, str, str]]:
     return [family for family in FAMILIES if (family[0] == "IPv6") in sixes]
 
 
-def _is_lax(policy: Manifest, to: Transaction) -> bool:
+def _is_lax(policy: ObjectManifest, to: NorthboundTransaction) -> bool:
     """Return whether the policy blocks TCP, UDP and SCTP alone, by its annotation or as the others do."""
     if ENFORCEMENT in policy.annotations:
         return policy.annotations[ENFORCEMENT] == "lax"
@@ -212,17 +226,17 @@ def _is_lax(policy: Manifest, to: Transaction) -> bool:
 
 
 def _gateway_acls(
-    cluster: Connection,
+    cluster: Cluster,
     ends: Sequence[Endpoint],
     families: Sequence[tuple[str, str, str]],
     release: tuple[int, int],
-) -> Iterator[Acl]:
+) -> Iterator[AclSpec]:
     """Yield what lets a pod find its gateway: until 1.14 the gateway's address, then all ICMPv6."""
     v6 = any(family == "IPv6" for family, *_ in families)
     if release >= SEPARATE_BLOCKS:
         if v6:
-            yield Acl("from-lport", ALLOW, "icmp6", "allow-stateless", after_lb=True)
-            yield Acl("to-lport", ALLOW, "icmp6", "allow-stateless")
+            yield AclSpec("from-lport", ALLOW, "icmp6", "allow-stateless", after_lb=True)
+            yield AclSpec("to-lport", ALLOW, "icmp6", "allow-stateless")
         return
     gateways = {gateway for end in ends for gateway in end.gateway.split(",") if gateway}
     for switch in sorted({end.switch for end in ends}):
@@ -230,10 +244,10 @@ def _gateway_acls(
         gateways |= set(filter(None, str(status.get("u2oInterconnectionIP") or "").split(",")))
     for gateway in sorted(gateways):
         ip = "ip6" if ":" in gateway else "ip4"
-        yield Acl("to-lport", ALLOW, f"{ip}.src == {gateway}", "allow-stateless")
-        yield Acl("from-lport", ALLOW, f"{ip}.dst == {gateway}", "allow-stateless", after_lb=True)
+        yield AclSpec("to-lport", ALLOW, f"{ip}.src == {gateway}", "allow-stateless")
+        yield AclSpec("from-lport", ALLOW, f"{ip}.dst == {gateway}", "allow-stateless", after_lb=True)
     if any(":" in gateway for gateway in gateways):
-        yield Acl("from-lport", ALLOW, "nd || nd_ra || nd_rs", "allow-stateless", after_lb=True)
+        yield AclSpec("from-lport", ALLOW, "nd || nd_ra || nd_rs", "allow-stateless", after_lb=True)
 
 
 def _peers(
@@ -291,12 +305,12 @@ def _port_matches(ports: Sequence[Mapping[str, Any]], workloads: Workloads, name
 # -- Policies of the whole cluster: AdminNetworkPolicy, BaselineAdminNetworkPolicy and ClusterNetworkPolicy --
 
 
-def put_admin_policy(cluster: Connection, policy: Manifest, to: Transaction) -> None:
+def put_admin_policy(cluster: Cluster, policy: ObjectManifest, to: NorthboundTransaction) -> None:
     """Write a policy of the whole cluster, new or changed. Raises Unsupported."""
     if to.release < TIERED:
-        raise Unsupported(tr("{kind} needs Kube-OVN 1.13 or later.", kind=policy.kind))
+        raise UnsupportedChangeError(tr("{kind} needs Kube-OVN 1.13 or later.", kind=policy.kind))
     if _is_ignored(cluster):
-        raise Unsupported(
+        raise UnsupportedChangeError(
             tr("kube-ovn-controller ignores {kind}.", kind=policy.kind),
             tr("Start it with --enable-anp=true."),
         )
@@ -305,7 +319,7 @@ def put_admin_policy(cluster: Connection, policy: Manifest, to: Transaction) -> 
     delete_policy(policy, to)
     kind, name, group = _names(policy)
     subject = policy.spec.get("subject") or {}
-    acls: list[Acl] = []
+    acls: list[AclSpec] = []
     first = BASELINE_TOP
     if policy.kind in RULES:
         first = ADMIN_TOP - RULES[policy.kind] * int(policy.spec.get("priority") or 0)
@@ -324,7 +338,7 @@ def put_admin_policy(cluster: Connection, policy: Manifest, to: Transaction) -> 
                 title = f"{kind}/{name}/{way}/{family}/{number}"
                 tier = BASELINE_TIER if baseline else ADMIN_TIER
                 acls += [
-                    Acl(direction, first - number, f"{match}{ports}", action, title, tier, after_lb=True)
+                    AclSpec(direction, first - number, f"{match}{ports}", action, title, tier, after_lb=True)
                     for ports in _port_matches(numbers, workloads, "")
                 ]
     ends = [each for each in _selected(subject, workloads.pods) if not each.traceable]
@@ -334,7 +348,7 @@ def put_admin_policy(cluster: Connection, policy: Manifest, to: Transaction) -> 
     note_selected(policy, ends, selector, to)
 
 
-def _is_ignored(cluster: Connection) -> bool:
+def _is_ignored(cluster: Cluster) -> bool:
     """Return whether kube-ovn-controller runs without --enable-anp. A snapshot does not have its arguments."""
     containers = [
         c for pod in cluster.app_pods("kube-ovn-controller") for c in pod.spec.get("containers") or []

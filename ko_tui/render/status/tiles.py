@@ -13,21 +13,22 @@ from typing import TYPE_CHECKING, NamedTuple
 from rich.cells import cell_len
 
 from ko_tui.backend.status.findings import NB_CFG_LAG
-from ko_tui.backend.status.findings_databases import is_led, is_unknown, leads
+from ko_tui.backend.status.findings_databases import has_leader, is_unknown, leads
 from ko_tui.i18n import plural, tr
 from ko_tui.render.lines import BLANK, Line, Piece, cut, glyphs, padded
-from ko_tui.render.status.health import DAY, counts, short_name, since, sparkline
+from ko_tui.render.sparkline import sparkline
+from ko_tui.render.status.health import DAY, counts, short_name, since
 from ko_tui.render.status.problems import DNS, EMPTY, TESTS, Assessment, clock, dns_state, empty_services
 from ko_tui.render.status.signs import RANKS, fitted, sign, signed, worst
 from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:
-    from ko_tui.backend.cluster.pods import Database
+    from ko_tui.backend.cluster.databases import DatabaseName
     from ko_tui.backend.operations.members import RaftMember
     from ko_tui.backend.status.model import ChassisHealth, Health, NorthdHealth
 
 SUMMARY_ROWS = 3
-DATABASES: tuple[Database, ...] = ("nb", "sb")
+DATABASES: tuple[DatabaseName, ...] = ("nb", "sb")
 # Tile -> how the keys of its checks begin.
 _KEYS = {
     "databases": ("raft.", "database.", "storage.", "label.", "endpoint.", "central.", "restore.", "growth."),
@@ -96,28 +97,28 @@ def _last_election(health: Health, now: float) -> Line:
     return [(tr("elected {when}", when=when), "dim")]
 
 
-def _database(health: Health, database: Database) -> Line:
+def _database(health: Health, database: DatabaseName) -> Line:
     members = health.members.get(database, [])
     name = database.upper()
     if not members or is_unknown(members):
         return signed("unknown", tr("{name} unknown", name=name))
-    if not is_led(health, database):
+    if not has_leader(health, database):
         return signed("critical", tr("{name} no leader", name=name))
     leaders = [short_name(member.pod) for member in members if leads(member)]
     if len(leaders) > 1:
         return signed("critical", tr("{name} {count} leaders", name=name, count=len(leaders)))
-    well = sum(member.well for member in members)
+    well = sum(member.is_healthy for member in members)
     return signed("ok" if well == len(members) else "warning", f"{name} {well}/{len(members)}", *leaders)
 
 
-def _member(database: Database, member: RaftMember, width: int) -> Line:
+def _member(database: DatabaseName, member: RaftMember, width: int) -> Line:
     name = f"{database.upper()} {short_name(member.pod)}"
     if member.unreached:
         return _row("unknown", name, tr("unknown"), width)
     if member.problem:
         return _row("critical", name, tr("no reply"), width)
     role = member.status.role or member.status.kind
-    return _row("ok" if member.well and role != "candidate" else "warning", name, role, width)
+    return _row("ok" if member.is_healthy and role != "candidate" else "warning", name, role, width)
 
 
 def _row(state: str, name: str, value: str, width: int) -> Line:
@@ -198,7 +199,7 @@ def _node_state(node: ChassisHealth, health: Health, *, faulty: bool) -> tuple[s
         return "unknown", tr("unknown")
     if not node.registered:
         return "critical", tr("no chassis")
-    if not node.well or node.flows == 0:
+    if not node.is_healthy or node.flows == 0:
         return "critical", tr("down")
     if (node.lag or 0) > NB_CFG_LAG:
         return "warning", tr("lag {count:,}", count=node.lag)

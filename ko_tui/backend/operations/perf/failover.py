@@ -5,9 +5,10 @@ from __future__ import annotations
 import time
 from typing import Literal
 
-from ko_tui.backend.cluster.all_nodes import ask_all
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.pods import CENTRAL, Database, ref
+from ko_tui.backend.cluster.all_nodes import map_parallel
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.databases import DatabaseName
+from ko_tui.backend.cluster.pods import CENTRAL, tool_container
 from ko_tui.backend.finding import OnText
 from ko_tui.backend.operations.members import RaftMember, probe_members
 from ko_tui.backend.operations.perf.model import (
@@ -39,13 +40,13 @@ class UnsafeFailoverError(ClusterError):
     exit_code = 2
 
 
-def check_members_healthy(cluster: Connection) -> None:
+def check_members_healthy(cluster: Cluster) -> None:
     """Raise UnsafeFailoverError unless every member of ovn-central is healthy."""
     pods = [Pod(item) for item in cluster.app_pods(CENTRAL, max_age=0.0)]
     if not pods:
         raise UnsafeFailoverError(tr("No ovn-central pod found in this cluster."))
     problems = {tr("{name} is not ready", name=pod.name) for pod in pods if not pod.is_ready}
-    databases: tuple[Database, ...] = ("nb", "sb")
+    databases: tuple[DatabaseName, ...] = ("nb", "sb")
     for database in databases:
         problems |= {
             _member_problem(member, database, len(pods)) for member in probe_members(cluster, database)
@@ -57,7 +58,7 @@ def check_members_healthy(cluster: Connection) -> None:
         )
 
 
-def _member_problem(member: RaftMember, database: Database, pod_count: int) -> str:
+def _member_problem(member: RaftMember, database: DatabaseName, pod_count: int) -> str:
     status = member.status
     if member.problem:
         return f"{member.pod}: {member.problem}"
@@ -77,7 +78,7 @@ def _member_problem(member: RaftMember, database: Database, pod_count: int) -> s
 
 
 def measure_recovery(
-    cluster: Connection,
+    cluster: Cluster,
     role: LeaderRole,
     *,
     on_text: OnText,
@@ -86,7 +87,7 @@ def measure_recovery(
 ) -> Recovery:
     """Delete the pod that has a role, and time the recovery. Each phase may take ``seconds``.
 
-    Raises UnsafeFailoverError before anything is deleted, and ExecCancelled while waiting.
+    Raises UnsafeFailoverError before anything is deleted, and ExecCancelledError while waiting.
     """
     check_members_healthy(cluster)
     duty = tr(ROLES[role])
@@ -96,7 +97,7 @@ def measure_recovery(
     on_text(tr("deleting {name}, which {roles}", name=old.name, roles=duty))
     began = time.monotonic()
     cluster.source.delete(PODS, cluster.namespace, old.name)
-    cluster.answers.forget()
+    cluster.cache.forget()
 
     waiter = Waiter(cluster, seconds, cancel, patient=True)
     successor = _wait_for_leader(waiter, role, other_than=old.uid)
@@ -135,19 +136,21 @@ def _wait_for_leader(waiter: Waiter, role: LeaderRole, *, other_than: str = "") 
     return leader
 
 
-def _leading_pod(cluster: Connection, role: LeaderRole) -> Pod | None:
+def _leading_pod(cluster: Cluster, role: LeaderRole) -> Pod | None:
     pods = [pod for pod in map(Pod, cluster.app_pods(CENTRAL, max_age=0.0)) if pod.is_ready]
     if role == "northd":
-        for pod, run in ask_all(pods, lambda pod: cluster.run(ref(pod.raw), _NORTHD_STATUS, timeout=8)):
+        for pod, run in map_parallel(
+            pods, lambda pod: cluster.run(tool_container(pod.raw), _NORTHD_STATUS, timeout=8)
+        ):
             if not isinstance(run, KoError) and parse_northd(run.stdout, run.stderr).state == "active":
                 return pod
         return None
-    cluster.answers.forget(("leader", role))
+    cluster.cache.forget(("leader", role))
     leader = cluster.leader(role)
     return next((pod for pod in pods if leader.certain and pod.name == leader.pod.name), None)
 
 
-def _pending_recovery(cluster: Connection, deleted_uid: str) -> str:
+def _pending_recovery(cluster: Cluster, deleted_uid: str) -> str:
     """Return what ovn-central still lacks, or "". Raises UnsafeFailoverError while a member is unhealthy."""
     pods = [Pod(item) for item in cluster.app_pods(CENTRAL, max_age=0.0)]
     existing = find_workload(cluster, CENTRAL)

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from msgspec import Struct
 
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.pods import CENTRAL, CNI
 from ko_tui.backend.operations.perf.failover import check_members_healthy
 from ko_tui.backend.operations.perf.model import (
@@ -104,7 +104,7 @@ def _duration_text(seconds: int) -> str:
 
 
 def plan_perf(
-    cluster: Connection,
+    cluster: Cluster,
     *,
     image: str = "",
     client: str = "",
@@ -131,7 +131,7 @@ def plan_perf(
     )
 
 
-def _ready_nodes(cluster: Connection) -> list[str]:
+def _ready_nodes(cluster: Cluster) -> list[str]:
     """Return the names of the ready nodes. Workers come first: traffic there disturbs the control plane least."""
     nodes = [node for node in map(Node, cluster.source.list(NODES).items) if node.is_ready]
     return [node.name for node in sorted(nodes, key=lambda node: (_CONTROL_PLANE in node.labels, node.name))]
@@ -152,7 +152,7 @@ def _choose_nodes(ready: Sequence[str], client: str, server: str) -> tuple[str, 
     return client, server
 
 
-def _default_image(cluster: Connection) -> str:
+def _default_image(cluster: Cluster) -> str:
     """Return the test image in the registry that Kube-OVN came from, since the cluster may not reach others."""
     for pod in cluster.app_pods(CNI):
         for image in Pod(pod).images:

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.finding import OnText
 from ko_tui.backend.operations.perf.failover import ROLES, measure_recovery
 from ko_tui.backend.operations.perf.model import (
@@ -30,7 +30,7 @@ from ko_tui.backend.operations.rollout import Waiter
 from ko_tui.backend.operations.temporary.manifests import CONTAINER, pod_manifest
 from ko_tui.backend.operations.temporary.pods import wait_for_pods
 from ko_tui.backend.operations.temporary.run import TemporaryObjects, require_write_access
-from ko_tui.backend.source import NODES, PODS, SERVICES, Cancel, ExecCancelled, JsonObject, PodRef
+from ko_tui.backend.source import NODES, PODS, SERVICES, Cancel, ExecCancelledError, JsonObject, PodRef
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 
@@ -42,7 +42,7 @@ _HOSTNAME_LABEL = "kubernetes.io/hostname"
 
 
 def run_perf(
-    cluster: Connection,
+    cluster: Cluster,
     plan: PerfPlan,
     *,
     on_text: OnText,
@@ -129,7 +129,7 @@ def _create_pods(plan: PerfPlan, objects: TemporaryObjects, cancel: Cancel) -> d
         hostname = objects.cluster.source.get(NODES, "", node).labels.get(_HOSTNAME_LABEL) or node
         names[role] = objects.create(PODS, perf_pod(objects, role, node=hostname, image=plan.image)).name
         if cancel.cancelled:
-            raise ExecCancelled(tr("It was cancelled."))
+            raise ExecCancelledError(tr("It was cancelled."))
     return names
 
 

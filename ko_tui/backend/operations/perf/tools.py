@@ -13,12 +13,12 @@ from typing import Any
 from msgspec import Struct, field
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.long_running import long_command
 from ko_tui.backend.operations.perf.model import (
     PerfRow,
 )
-from ko_tui.backend.source import Cancel, ExecCancelled, PodRef
+from ko_tui.backend.source import Cancel, ExecCancelledError, PodRef
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.util.regex import regex
@@ -54,11 +54,11 @@ class Throughput(Struct, frozen=True):
 class Meter(Struct):
     """Measures from the pod ``source`` to the address ``target`` of the pod ``listener``, ``seconds`` for each value.
 
-    A failure is reported in the row; only ExecCancelled is raised. A node can have several NICs, so on the host network
+    Failures are reported in the row; only ExecCancelledError is raised. On the host network,
     multicast is sent from ``address`` and received on ``device``.
     """
 
-    cluster: Connection
+    cluster: Cluster
     source: PodRef
     listener: PodRef
     target: str
@@ -86,7 +86,7 @@ class Meter(Struct):
                 cancel=self.cancel,
                 writes=True,
             )
-        except ExecCancelled:
+        except ExecCancelledError:
             raise
         except KoError as error:
             self.problems.append(f"{argv[0]}: {error.title}: {error.what}")
@@ -180,7 +180,7 @@ class Meter(Struct):
                 self.cancel.wait(LISTEN_AFTER_SECONDS)
             finally:
                 with suppress(KoError):  # Best effort: the server also ends at its time limit.
-                    self.cluster.run(self.listener, server.ender, timeout=GRACE_SECONDS, writes=True)
+                    self.cluster.run(self.listener, server.kill_argv, timeout=GRACE_SECONDS, writes=True)
         return output.decode("utf-8", "replace"), errors.result()
 
 

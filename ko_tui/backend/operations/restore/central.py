@@ -10,8 +10,9 @@ import zlib
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Unpack
 
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.pods import CENTRAL, Database
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.databases import DatabaseName
+from ko_tui.backend.cluster.pods import CENTRAL
 from ko_tui.backend.cluster.runner import RunOptions
 from ko_tui.backend.finding import OnText, quiet
 from ko_tui.backend.objects import KubeObject
@@ -26,7 +27,7 @@ from ko_tui.backend.operations.temporary.manifests import (
     with_run_metadata,
 )
 from ko_tui.backend.operations.temporary.pods import start_problem
-from ko_tui.backend.source import DAEMONSETS, DEPLOYMENTS, PODS, Cancel, JsonObject, NotFound, PodRef
+from ko_tui.backend.source import DAEMONSETS, DEPLOYMENTS, PODS, Cancel, JsonObject, NotFoundError, PodRef
 from ko_tui.backend.views import Pod
 from ko_tui.errors import ClusterError, UsageError
 from ko_tui.i18n import tr
@@ -47,7 +48,7 @@ class Central:
 
     def __init__(
         self,
-        cluster: Connection,
+        cluster: Cluster,
         stamp: str,
         *,
         cancel: Cancel,
@@ -167,7 +168,7 @@ class Central:
         """Delete the helper pods of this restore, including those of a process that was killed."""
         self._pods.clear()
         for pod in self._helpers():
-            with contextlib.suppress(NotFound):
+            with contextlib.suppress(NotFoundError):
                 self.cluster.source.delete(PODS, self.cluster.namespace, pod.name)
 
     def scale(self, replicas: int) -> None:
@@ -199,7 +200,7 @@ class Central:
         counts: dict[str, int] = {}
 
         def pending() -> str:
-            self.cluster.answers.forget()
+            self.cluster.cache.forget()
             for database in ("nb", "sb"):
                 if text := self._missing_members(database, members):
                     return text
@@ -218,7 +219,7 @@ class Central:
         self._wait(pending)
         return counts
 
-    def _missing_members(self, database: Database, members: int) -> str:
+    def _missing_members(self, database: DatabaseName, members: int) -> str:
         states = probe_members(self.cluster, database)
         if not self.cluster.leader(database).certain:
             return tr("No server of the {database} database reports itself as leader", database=database)
@@ -232,7 +233,7 @@ class Central:
             )
         return ""
 
-    def _count_rows(self, database: Database, table: str) -> int:
+    def _count_rows(self, database: DatabaseName, table: str) -> int:
         return len(self.cluster.rows(database, table, ("_uuid",), max_age=0.0).value)
 
     def restart_ovs(self, stamp: str) -> None:
@@ -240,7 +241,7 @@ class Central:
         for name in OVS_DAEMONSETS:
             try:
                 self.cluster.source.get(DAEMONSETS, self.cluster.namespace, name)
-            except NotFound:
+            except NotFoundError:
                 continue
             self._waiter.restart(DAEMONSETS, name, stamp)
 

@@ -8,8 +8,8 @@ from pathlib import Path
 
 from msgspec import Struct
 
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.pods import CENTRAL, ref
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.pods import CENTRAL, tool_container
 from ko_tui.backend.finding import OnText
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.operations.members import describe_unreached, probe_members
@@ -31,7 +31,7 @@ from ko_tui.backend.operations.restore.member_files import (
 )
 from ko_tui.backend.operations.restore.progress import restore_command
 from ko_tui.backend.operations.restore.steps import Restore
-from ko_tui.backend.source import DAEMONSETS, DEPLOYMENTS, NODES, PODS, Cancel, NotFound
+from ko_tui.backend.source import DAEMONSETS, DEPLOYMENTS, NODES, PODS, Cancel, NotFoundError
 from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import tr
@@ -58,7 +58,7 @@ class RestorePlan(Struct, frozen=True):
         return self.journal
 
 
-def plan_restore(cluster: Connection, file: Path | None) -> RestorePlan:
+def plan_restore(cluster: Cluster, file: Path | None) -> RestorePlan:
     """Return the plan to restore from ``file``, or from the member with the latest data. Nothing is changed.
 
     Raises UsageError if a restore is not possible, or if one is in progress.
@@ -100,7 +100,7 @@ def plan_restore(cluster: Connection, file: Path | None) -> RestorePlan:
     return RestorePlan(journal, _describe_restore(journal, what, notes), journal.context, content)
 
 
-def resume_plan(cluster: Connection, *, undo: bool = False) -> RestorePlan:
+def resume_plan(cluster: Cluster, *, undo: bool = False) -> RestorePlan:
     """Return the plan to continue or undo a stopped restore. Raises UsageError when there is none."""
     journal = load(journal_path(cluster.info))
     if journal is None or journal.ended:
@@ -127,7 +127,7 @@ def resume_plan(cluster: Connection, *, undo: bool = False) -> RestorePlan:
 
 
 def run_restore(
-    cluster: Connection,
+    cluster: Cluster,
     plan: RestorePlan,
     *,
     on_text: OnText,
@@ -185,7 +185,7 @@ def result_text(journal: RestoreJournal) -> str:
     return "\n".join(lines)
 
 
-def is_in_progress(cluster: Connection) -> bool:
+def is_in_progress(cluster: Cluster) -> bool:
     """Return whether a restore of this cluster was begun here and has not ended."""
     journal = load(journal_path(cluster.info))
     return journal is not None and not journal.ended
@@ -222,7 +222,7 @@ def _read_given(file: Path) -> tuple[bytes, MemberFile]:
     return content, examined
 
 
-def _read_deployment(cluster: Connection) -> KubeObject:
+def _read_deployment(cluster: Cluster) -> KubeObject:
     if context := cluster.options.central_context:
         raise UsageError(
             tr("ovn-central runs in another cluster."),
@@ -230,7 +230,7 @@ def _read_deployment(cluster: Connection) -> KubeObject:
         )
     try:
         deployment = cluster.source.get(DEPLOYMENTS, cluster.namespace, CENTRAL)
-    except NotFound as error:
+    except NotFoundError as error:
         raise UsageError(
             tr(
                 "Deployment {central} not found in {namespace}.", central=CENTRAL, namespace=cluster.namespace
@@ -243,7 +243,7 @@ def _read_deployment(cluster: Connection) -> KubeObject:
     return deployment
 
 
-def _check_permissions(cluster: Connection) -> None:
+def _check_permissions(cluster: Cluster) -> None:
     """Raise UsageError if a permission is missing: a failure halfway would leave ovn-central stopped."""
     needed = (
         ("patch", DEPLOYMENTS, "scale"),
@@ -268,7 +268,7 @@ def _check_permissions(cluster: Connection) -> None:
         )
 
 
-def _central_nodes(cluster: Connection, deployment: KubeObject) -> list[CentralNode]:
+def _central_nodes(cluster: Cluster, deployment: KubeObject) -> list[CentralNode]:
     """Return the nodes in the order of NODE_IPS: start-db.sh creates the new cluster on the first."""
     addresses = _node_ips(deployment)
     if not addresses:
@@ -311,7 +311,7 @@ def _canonical(address: str) -> str:
         return address
 
 
-def _describe_source(cluster: Connection, journal: RestoreJournal) -> str:
+def _describe_source(cluster: Cluster, journal: RestoreJournal) -> str:
     """Return which member will probably be restored. The final choice is made when all have stopped.
 
     Raises UsageError if every file was read and none can be used.
@@ -331,12 +331,10 @@ def _describe_source(cluster: Connection, journal: RestoreJournal) -> str:
     )
 
 
-def _examine_running_members(
-    cluster: Connection, journal: RestoreJournal
-) -> tuple[list[MemberFile], list[str]]:
+def _examine_running_members(cluster: Cluster, journal: RestoreJournal) -> tuple[list[MemberFile], list[str]]:
     """Return the northbound files that can be read through ready pods, and the other nodes."""
     pods = map(Pod, cluster.app_pods(CENTRAL, max_age=0.0))
-    running = {pod.node: ref(pod.raw) for pod in pods if pod.is_ready}
+    running = {pod.node: tool_container(pod.raw) for pod in pods if pod.is_ready}
     central = Central(cluster, "", cancel=Cancel(), seconds=60.0, pods=running)
     nodes = [member.node for member in journal.members]
     files: list[MemberFile] = []
@@ -352,7 +350,7 @@ def _examine_running_members(
     return files, unseen
 
 
-def _warnings(cluster: Connection, journal: RestoreJournal, replicas: int) -> list[str]:
+def _warnings(cluster: Cluster, journal: RestoreJournal, replicas: int) -> list[str]:
     """Return warnings for the confirmation, such as a database that works or leftovers of an earlier restore."""
     notes: list[str] = []
     try:

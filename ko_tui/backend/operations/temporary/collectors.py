@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from ko_tui.backend.cluster.all_nodes import ask_all
-from ko_tui.backend.cluster.connection import TOOL_SECONDS, Connection, check
+from ko_tui.backend.cluster.all_nodes import map_parallel
+from ko_tui.backend.cluster.connection import TOOL_SECONDS, Cluster, require_success
 from ko_tui.backend.cluster.pods import OVS_LABELS
 from ko_tui.backend.operations.temporary.journal import (
     ChangedSetting,
@@ -38,13 +38,13 @@ TABLE_KEY = "ko-tui-table"
 _COLLECTOR_TABLE = "Flow_Sample_Collector_Set"
 
 
-def global_options(cluster: Connection) -> Mapping[str, str]:
+def global_options(cluster: Cluster) -> Mapping[str, str]:
     """Return the current options of NB_Global, without using the cache."""
     rows = cluster.rows("nb", "NB_Global", ("options",), max_age=0).value
     return dict(rows[0]["options"] or {}) if rows else {}
 
 
-def set_options(cluster: Connection, values: Mapping[str, str]) -> None:
+def set_options(cluster: Cluster, values: Mapping[str, str]) -> None:
     """Set options of NB_Global in one transaction. An option with the value "" is removed."""
     assignments = [f"options:{name}={value}" for name, value in values.items() if value]
     commands = ["--", "set", "NB_Global", ".", *assignments] if assignments else []
@@ -53,20 +53,20 @@ def set_options(cluster: Connection, values: Mapping[str, str]) -> None:
             commands += ["--", "remove", "NB_Global", ".", "options", name]
     argv = ("ovn-nbctl", f"--timeout={TOOL_SECONDS}", *commands)
     run, _ = cluster.run_on_leader("nb", lambda _: argv, timeout=TOOL_SECONDS + 5, writes=True)
-    check(run)
+    require_success(run)
 
 
-def ovs_nodes(cluster: Connection) -> list[str]:
+def ovs_nodes(cluster: Cluster) -> list[str]:
     """Return the names of the nodes that have an Open vSwitch pod, sorted."""
     return sorted({Pod(pod).node for pod in cluster.app_pods(*OVS_LABELS)} - {""})
 
 
-def run_on_node(cluster: Connection, node: str, argv: Sequence[str], *, writes: bool = False) -> str:
+def run_on_node(cluster: Cluster, node: str, argv: Sequence[str], *, writes: bool = False) -> str:
     """Run a tool in the Open vSwitch pod of a node and return its output. Raises a ClusterError if it fails."""
-    return check(cluster.run(cluster.ovs(node), tuple(argv), timeout=15, writes=writes)).stdout
+    return require_success(cluster.run(cluster.ovs(node), tuple(argv), timeout=15, writes=writes)).stdout
 
 
-def collector_sets(cluster: Connection, node: str, *, condition: str) -> list[Row]:
+def collector_sets(cluster: Cluster, node: str, *, condition: str) -> list[Row]:
     """Return ``_uuid`` and ``external_ids`` of a node's collector sets that meet a condition of ovs-vsctl find."""
     options = ("--timeout=10", "--format=json", "--columns=_uuid,external_ids")
     return parse_table(
@@ -74,7 +74,7 @@ def collector_sets(cluster: Connection, node: str, *, condition: str) -> list[Ro
     )
 
 
-def restore_settings(cluster: Connection, run: str, settings: Sequence[ChangedSetting]) -> list[str]:
+def restore_settings(cluster: Cluster, run: str, settings: Sequence[ChangedSetting]) -> list[str]:
     """Restore the settings of a run, and return a message for each one that could not be restored."""
     failures = []
     if options := [setting for setting in settings if not setting.node]:
@@ -83,13 +83,15 @@ def restore_settings(cluster: Connection, run: str, settings: Sequence[ChangedSe
         except KoError as error:
             failures.append(f"{options[0]}: {error.title}: {error.what}")
     collectors = [setting for setting in settings if setting.node]
-    for setting, outcome in ask_all(collectors, lambda setting: _remove_collector(cluster, setting, run)):
+    for setting, outcome in map_parallel(
+        collectors, lambda setting: _remove_collector(cluster, setting, run)
+    ):
         if isinstance(outcome, KoError):
             failures.append(f"{setting}: {outcome.title}: {outcome.what}")
     return failures
 
 
-def _restore_options(cluster: Connection, options: Sequence[ChangedSetting]) -> None:
+def _restore_options(cluster: Cluster, options: Sequence[ChangedSetting]) -> None:
     """Restore options of NB_Global, except those that have been changed again by someone else."""
     current = global_options(cluster)
     old_values = {
@@ -99,7 +101,7 @@ def _restore_options(cluster: Connection, options: Sequence[ChangedSetting]) -> 
         set_options(cluster, old_values)
 
 
-def _remove_collector(cluster: Connection, setting: ChangedSetting, run: str) -> None:
+def _remove_collector(cluster: Cluster, setting: ChangedSetting, run: str) -> None:
     """Remove the collector set of a run from a node, with its IPFIX row and its flow. A deleted node is skipped."""
     node = setting.node
     try:

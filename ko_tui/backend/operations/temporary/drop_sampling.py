@@ -13,8 +13,8 @@ from functools import partial
 
 from msgspec import Struct
 
-from ko_tui.backend.cluster.all_nodes import ask_all
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.all_nodes import map_parallel
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.guard.tables import OWN_FLOWS
 from ko_tui.backend.operations.temporary.collectors import (
     BRIDGE,
@@ -87,7 +87,7 @@ class SamplingPlan(Struct, frozen=True):
         return "\n".join(lines)
 
 
-def plan_sampling(cluster: Connection, nodes: Sequence[str] = ()) -> SamplingPlan:
+def plan_sampling(cluster: Cluster, nodes: Sequence[str] = ()) -> SamplingPlan:
     """Return what must change to get samples from ``nodes``, or from all nodes if none are given.
 
     Raises UsageError for an unknown node or an old OVN, SamplingInUseError, and other ClusterErrors.
@@ -136,9 +136,9 @@ def _check_release(northd_version: str) -> None:
         )
 
 
-def _check_unused(cluster: Connection, nodes: Sequence[str], number: str) -> None:
+def _check_unused(cluster: Cluster, nodes: Sequence[str], number: str) -> None:
     """Raise SamplingInUseError if a node has this collector set: a second collector would get no IPFIX templates."""
-    for node, rows in ask_all(nodes, partial(collector_sets, cluster, condition=f"id={number}")):
+    for node, rows in map_parallel(nodes, partial(collector_sets, cluster, condition=f"id={number}")):
         if isinstance(rows, KoError) or not rows:
             continue
         if (rows[0]["external_ids"] or {}).get(RUN_KEY):
@@ -159,14 +159,14 @@ def _check_unused(cluster: Connection, nodes: Sequence[str], number: str) -> Non
 def enable_sampling(run: TemporaryObjects, plan: SamplingPlan, ports: Mapping[str, int]) -> dict[str, str]:
     """Send the samples of each node in ``ports`` to that UDP port of its loopback. Return the errors by node."""
     run.record(plan.options)
-    outcomes = ask_all(ports, lambda node: _add_collector(run, plan, node, ports[node]))
+    outcomes = map_parallel(ports, lambda node: _add_collector(run, plan, node, ports[node]))
     failed = {node: outcome.what for node, outcome in outcomes if isinstance(outcome, KoError)}
     if plan.options and len(failed) < len(ports):
         set_options(run.cluster, {option.name: option.value for option in plan.options})
     return failed
 
 
-def table_behind_tunnels(cluster: Connection, node: str) -> int:
+def table_behind_tunnels(cluster: Cluster, node: str) -> int:
     """Return the table that drops the local copy of a packet after it was sent into a tunnel; 0 if it is not found.
 
     Its number depends on the release. Three tables end with a drop that ovn-controller adds: the one where packets
@@ -180,7 +180,7 @@ def table_behind_tunnels(cluster: Connection, node: str) -> int:
     return sorted(tables)[1] if len(tables) == 3 and 0 in tables else 0
 
 
-def _physical_flows(cluster: Connection, node: str) -> list[OpenFlow]:
+def _physical_flows(cluster: Cluster, node: str) -> list[OpenFlow]:
     """Return the flows of a node that do not come from a logical flow."""
     output = run_on_node(
         cluster, node, ("ovs-ofctl", "--timeout=10", "--no-stats", "dump-flows", BRIDGE, OWN_FLOWS)
@@ -217,7 +217,7 @@ def _add_collector(run: TemporaryObjects, plan: SamplingPlan, node: str, port: i
     run_on_node(run.cluster, node, argv, writes=True)
 
 
-def wait_for_flows(cluster: Connection, nodes: Sequence[str], number: int, cancel: Cancel) -> list[str]:
+def wait_for_flows(cluster: Cluster, nodes: Sequence[str], number: int, cancel: Cancel) -> list[str]:
     """Wait until the flows of each node sample to the collector set ``number``.
 
     Return the nodes that are not ready after READY_SECONDS; none if it was cancelled.
@@ -233,5 +233,5 @@ def wait_for_flows(cluster: Connection, nodes: Sequence[str], number: int, cance
             cancel.wait(POLL_SECONDS)
         return False
 
-    late = sorted(node for node, is_ready in ask_all(nodes, wait_for_node) if is_ready is not True)
+    late = sorted(node for node, is_ready in map_parallel(nodes, wait_for_node) if is_ready is not True)
     return [] if cancel.cancelled else late

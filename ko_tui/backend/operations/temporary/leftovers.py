@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from functools import partial
 
-from ko_tui.backend.cluster.all_nodes import ask_all
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.all_nodes import map_parallel
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.finding import OnText, quiet
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.operations.temporary.collectors import (
@@ -43,7 +43,7 @@ from ko_tui.backend.operations.temporary.manifests import (
 from ko_tui.backend.operations.temporary.run import require_write_access
 from ko_tui.backend.operations.temporary.undo import undo
 from ko_tui.backend.source import (
-    Forbidden,
+    ForbiddenError,
 )
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
@@ -52,7 +52,7 @@ from ko_tui.util.regex import regex
 _TABLE_NUMBER = regex(r"\d{1,3}")
 
 
-def find_leftovers(cluster: Connection, *, unread: list[str] | None = None) -> list[RunJournal]:
+def find_leftovers(cluster: Cluster, *, unread: list[str] | None = None) -> list[RunJournal]:
     """Return the runs that have left something in this cluster. Discards local journals of which nothing is left.
 
     For a kind that the user may not list, only the journals count. With ``unread``, the collector sets of every node
@@ -75,7 +75,7 @@ def find_leftovers(cluster: Connection, *, unread: list[str] | None = None) -> l
 
 
 def remove_leftovers(
-    cluster: Connection, leftovers: Sequence[RunJournal], *, on_text: OnText = quiet
+    cluster: Cluster, leftovers: Sequence[RunJournal], *, on_text: OnText = quiet
 ) -> list[str]:
     """Undo runs, and return a message for each thing that could not be removed. Needs --allow-write."""
     require_write_access(cluster, tr("Removing objects changes the cluster"))
@@ -86,7 +86,7 @@ def remove_leftovers(
     return left
 
 
-def _labelled_runs(cluster: Connection, running: Collection[str]) -> tuple[dict[str, RunJournal], set[str]]:
+def _labelled_runs(cluster: Cluster, running: Collection[str]) -> tuple[dict[str, RunJournal], set[str]]:
     """Return the runs that have labelled objects, by ID, and the plurals of the kinds that may not be listed."""
     selector = f"{MANAGED_BY_LABEL}={MANAGER}"
     runs: dict[str, RunJournal] = {}
@@ -94,7 +94,7 @@ def _labelled_runs(cluster: Connection, running: Collection[str]) -> tuple[dict[
     for kind in KINDS:
         try:
             items = cluster.source.list(kind, namespace=cluster.namespace, label_selector=selector).items
-        except Forbidden:
+        except ForbiddenError:
             forbidden_kinds.add(kind.plural)
             continue
         for item in items:
@@ -115,7 +115,7 @@ def _remaining_objects(
     return list(dict.fromkeys(unlisted + (listed.objects if listed else [])))
 
 
-def _journal_from_object(cluster: Connection, run: str, item: KubeObject) -> RunJournal:
+def _journal_from_object(cluster: Cluster, run: str, item: KubeObject) -> RunJournal:
     journal = _foreign_journal(
         cluster,
         run,
@@ -127,7 +127,7 @@ def _journal_from_object(cluster: Connection, run: str, item: KubeObject) -> Run
     return journal
 
 
-def _foreign_journal(cluster: Connection, run: str, *, operation: str, owner: str, until: str) -> RunJournal:
+def _foreign_journal(cluster: Cluster, run: str, *, operation: str, owner: str, until: str) -> RunJournal:
     """Return an empty journal for a run of another machine, whose time limit ends at ``until``."""
     return RunJournal(
         run,
@@ -142,7 +142,7 @@ def _foreign_journal(cluster: Connection, run: str, *, operation: str, owner: st
 
 
 def _foreign_sampling(
-    cluster: Connection, local_runs: Collection[str], unread: list[str] | None
+    cluster: Cluster, local_runs: Collection[str], unread: list[str] | None
 ) -> list[RunJournal]:
     """Return the runs of other machines that have turned on drop sampling, from the collector sets of the nodes."""
     if cluster.options.mode == "strict":
@@ -160,10 +160,10 @@ def _foreign_sampling(
     return _sampling_runs(cluster, collectors, options, local_runs)
 
 
-def _labelled_collectors(cluster: Connection, unread: list[str]) -> Iterator[tuple[str, Mapping[str, str]]]:
+def _labelled_collectors(cluster: Cluster, unread: list[str]) -> Iterator[tuple[str, Mapping[str, str]]]:
     """Yield the node and the ``external_ids`` of each collector set that ko-tui created."""
     read = partial(collector_sets, cluster, condition=f'external_ids:{RUN_KEY}!=""')
-    for node, rows in ask_all(ovs_nodes(cluster), read):
+    for node, rows in map_parallel(ovs_nodes(cluster), read):
         if isinstance(rows, KoError):
             unread.append(tr("{node}: {problem}", node=node, problem=rows.what))
         else:
@@ -171,7 +171,7 @@ def _labelled_collectors(cluster: Connection, unread: list[str]) -> Iterator[tup
 
 
 def _sampling_runs(
-    cluster: Connection,
+    cluster: Cluster,
     collectors: Sequence[tuple[str, Mapping[str, str]]],
     options: Mapping[str, str],
     local_runs: Collection[str],

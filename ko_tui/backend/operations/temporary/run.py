@@ -10,7 +10,7 @@ import secrets
 import threading
 from collections.abc import Sequence
 
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.finding import OnText, quiet
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.operations.temporary.journal import (
@@ -26,7 +26,7 @@ from ko_tui.backend.operations.temporary.manifests import (
 )
 from ko_tui.backend.operations.temporary.undo import undo
 from ko_tui.backend.source import (
-    ApiUnavailable,
+    ApiUnavailableError,
     JsonObject,
     Resource,
 )
@@ -35,7 +35,7 @@ from ko_tui.i18n import tr
 from ko_tui.util.files import locked
 
 
-def require_write_access(cluster: Connection, what: str) -> None:
+def require_write_access(cluster: Cluster, what: str) -> None:
     """Raise PolicyRefusal without --allow-write, and UsageError on a saved cluster. ``what`` begins the message."""
     if cluster.options.mode != "allow-write":
         raise PolicyRefusal(
@@ -54,7 +54,7 @@ class TemporaryObjects:
     """
 
     def __init__(
-        self, cluster: Connection, operation: str, *, seconds: float = 3600.0, on_text: OnText = quiet
+        self, cluster: Cluster, operation: str, *, seconds: float = 3600.0, on_text: OnText = quiet
     ) -> None:
         require_write_access(cluster, tr("{operation} makes objects in the cluster", operation=operation))
         self.cluster = cluster
@@ -109,6 +109,6 @@ class TemporaryObjects:
         self._on_text(tr("creating {name}", name=key))
         try:
             return self.cluster.source.create(resource, namespace, manifest)
-        except ApiUnavailable:
+        except ApiUnavailableError:
             self._doubtful.add(key)  # The request may have arrived, or may still arrive.
             raise

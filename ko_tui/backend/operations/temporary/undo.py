@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Collection
 
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.finding import OnText, quiet
 from ko_tui.backend.operations.temporary.collectors import (
     restore_settings,
@@ -22,8 +22,8 @@ from ko_tui.backend.operations.temporary.pods import POLL_SECONDS
 from ko_tui.backend.source import (
     DAEMONSETS,
     PODS,
-    ApiUnavailable,
-    NotFound,
+    ApiUnavailableError,
+    NotFoundError,
 )
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
@@ -37,7 +37,7 @@ DOUBT_SECONDS = 2.0
 
 
 def undo(
-    cluster: Connection, journal: RunJournal, *, doubtful: Collection[ObjectKey] = (), on_text: OnText = quiet
+    cluster: Cluster, journal: RunJournal, *, doubtful: Collection[ObjectKey] = (), on_text: OnText = quiet
 ) -> list[str]:
     """Undo a run, and return a message for each thing that is left. If nothing is left, discard its journal.
 
@@ -53,7 +53,7 @@ def undo(
 class _Deletion:
     """Deletes the objects of one run, and outlasts a short outage of the API server."""
 
-    def __init__(self, cluster: Connection, run: str, on_text: OnText) -> None:
+    def __init__(self, cluster: Cluster, run: str, on_text: OnText) -> None:
         self._source = cluster.source
         self._run = run
         self._on_text = on_text
@@ -83,7 +83,7 @@ class _Deletion:
         """Return whether an object may still exist after one attempt. Raises a KoError if retrying is useless."""
         try:
             exists = self._delete(key)
-        except ApiUnavailable:
+        except ApiUnavailableError:
             if time.monotonic() > self._last_response + RETRY_SECONDS:
                 raise
             if not self._outage_reported:
@@ -102,7 +102,7 @@ class _Deletion:
                 return False
             if not item.metadata.deletion_timestamp:
                 self._source.delete(key.resource, key.namespace, key.name)
-        except NotFound:
+        except NotFoundError:
             if key.resource != DAEMONSETS:
                 return False
             selector = f"{RUN_LABEL}={self._run}"

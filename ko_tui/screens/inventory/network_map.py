@@ -1,0 +1,195 @@
+"""The map of the network: VPCs, subnets, gateways and physical networks, with what is wrong."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, ClassVar
+
+from textual import events
+from textual.widget import Widget
+
+from ko_tui.i18n import N_, plural, tr
+from ko_tui.render.lines import Line
+from ko_tui.render.network_map import MapRow, entry_key, map_rows, wrapped_rows
+from ko_tui.screens.base import BaseScreen
+from ko_tui.screens.table import filter_command
+from ko_tui.util.escaping import json_text
+from ko_tui.widgets.commands import Command, object_command
+from ko_tui.widgets.line_view import LineView
+from ko_tui.widgets.panel import ListPanel
+from ko_tui.widgets.search import Filter, read_filter
+
+if TYPE_CHECKING:
+    from ko_tui.backend.inventory.network_map import MapEntry
+    from ko_tui.backend.session import Session
+    from ko_tui.backend.source import Cancel
+    from ko_tui.screens.links import ObjectLookup
+
+
+MANY = 40  # lines of a map that begins closed
+
+
+class MapView(LineView):
+    """``current`` is the entry under the cursor."""
+
+    def __init__(self, *, id: str | None = None) -> None:
+        super().__init__(id=id)
+        self.empty = N_("Reading VPCs and subnets.")
+        self.entries: Sequence[MapEntry] = ()
+        self.closed: set[str] = set()
+        self._rows: list[MapRow] = []
+        self._width = 0
+
+    def show(self, entries: Sequence[MapEntry]) -> None:
+        """Show another map. A large one begins with one line for each VPC."""
+        if not self.entries and sum(1 for entry in entries for _ in entry.walk()) > MANY:
+            self.closed = {entry_key(entry) for entry in entries}
+        self.entries = entries
+        self._draw()
+
+    def _draw(self, cursor: int | None = None) -> None:
+        self._width = self.size.width
+        rows = map_rows(self.entries, self._width, closed=self.closed, test=self.filter.test)
+        self._rows = wrapped_rows(rows, self._width - self.styles.scrollbar_size_vertical)
+        self.lines_changed(cursor=cursor)
+
+    def on_resize(self, event: events.Resize) -> None:
+        if self.size.width != self._width:
+            self._draw()
+        super().on_resize(event)
+
+    @property
+    def current(self) -> MapEntry | None:
+        return self._rows[self.cursor].entry if self.cursor < len(self._rows) else None
+
+    @property
+    def is_closed(self) -> bool:
+        """Return whether the current line stands for others that are hidden."""
+        here = self.current
+        return here is not None and not self.filter.words and entry_key(here) in self.closed
+
+    def set_filter(self, text: str) -> Filter:
+        """Show entries that match, with those around and below them."""
+        self.filter = read_filter(text)
+        self.pattern = self.filter.pattern
+        self._draw(cursor=0)
+        return self.filter
+
+    def toggle(self) -> None:
+        """Close or open the entry of the first level that the cursor is in."""
+        here = self.current
+        top = next((e for e in self.entries if any(each is here for each in e.walk())), None)
+        if top is not None:
+            self.closed ^= {entry_key(top)}
+            self._draw()
+            self.move_to(next(index for index, row in enumerate(self._rows) if row.entry is top))
+
+    def toggle_all(self) -> None:
+        """Open all entries; when all are open, close them."""
+        here = self.current
+        self.closed = set() if self.closed else {entry_key(entry) for entry in self.entries}
+        self._draw()
+        self.move_to(next((index for index, row in enumerate(self._rows) if row.entry is here), 0))
+
+    def line_count(self) -> int:
+        return max(1, len(self._rows))
+
+    def line(self, index: int) -> Line:
+        if not self._rows:
+            return [(tr("No match. Esc clears the filter.") if self.entries else tr(self.empty), "dim")]
+        return self._rows[index].line
+
+    def selectable(self, index: int) -> bool:
+        return not self._rows or self._rows[index].entry is not None
+
+
+class MapScreen(BaseScreen):
+    """Enter opens the object of a line."""
+
+    mode = "map"
+    enter = "open"
+    topic = "map"
+    doing = tr("reading VPCs and subnets")
+    file_suffixes = (".txt", ".json")
+    commands: ClassVar[tuple[Command, ...]] = (
+        Command("map.trace", "t", N_("Trace a packet from here"), N_("trace from"), action="trace_from"),
+        Command("map.pods", "M", N_("Show the pods of this subnet or VPC"), N_("pods"), action="pods"),
+        Command("map.fold", "v", N_("Close or open this VPC"), N_("fold"), action="fold"),
+        Command("map.fold-all", "V", N_("Close or open all VPCs"), action="fold_all"),
+        object_command("map"),
+        filter_command("map"),
+    )
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.entries: list[MapEntry] = []
+
+    def body(self) -> Iterable[Widget]:
+        yield ListPanel(MapView(id="map"), title=tr("VPCs, subnets and physical networks"))
+
+    @property
+    def map(self) -> MapView:
+        return self.query_one(MapView)
+
+    def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> list[MapEntry]:
+        from ko_tui.backend.inventory.network_map import network_map
+
+        return network_map(session, cancel=cancel)
+
+    def arrived(self, entries: list[MapEntry]) -> None:
+        self.entries = entries
+        self.map.show(entries)
+        found = [p.serious for top in entries for entry in top.walk() for p in entry.problems]
+        count = plural(sum(found), "{count} problem", "{count} problems", none="no problems")
+        if found and not any(found):
+            count = plural(len(found), "{count} warning", "{count} warnings")
+        self.had(count)
+
+    # -- one line ---------------------------------------------------------------------------------------------
+
+    def current_object(self) -> ObjectLookup:
+        return self.map.current.thing if self.map.current is not None else None
+
+    def open_line(self) -> None:
+        if self.map.is_closed:
+            self.map.toggle()
+        else:
+            self.action_object()
+
+    def action_trace_from(self) -> None:
+        entry = self.map.current
+        if entry is not None and entry.sender:
+            self.begin_visit("trace", f"from {entry.sender}")
+        else:
+            self.tell(tr("No running pod here. Choose a subnet with ports."), "warn")
+
+    def action_pods(self) -> None:
+        entry = self.map.current
+        if entry is not None and entry.kind in ("subnet", "vpc"):
+            self.begin_visit("pods", f"/{entry.name}")
+        else:
+            self.tell(tr("Choose a subnet or VPC."), "warn")
+
+    def action_fold(self) -> None:
+        self.map.toggle()
+
+    def action_fold_all(self) -> None:
+        self.map.toggle_all()
+
+    # -- what is copied and saved -----------------------------------------------------------------------------
+
+    def save_text(self) -> str:
+        from ko_tui.render.lines import plain
+        from ko_tui.render.network_map import map_lines
+
+        return "\n".join(plain(line).rstrip() for line in map_lines(self.entries, 120)) + "\n"
+
+    def file_text(self, path: Path) -> str:
+        return self.raw_text()[0] + "\n" if path.suffix == ".json" else self.save_text()
+
+    def raw_text(self) -> tuple[str, str]:
+        return json_text([entry.to_json() for entry in self.entries], indent=2), "plain"
+
+    def exact_commands(self) -> list[str]:
+        return ["ko-tui map"]

@@ -1,0 +1,209 @@
+"""The on-call dashboard: a banner, four tiles, the problems and the last hour."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
+from typing import TYPE_CHECKING, ClassVar
+
+from textual.widget import Widget
+
+from ko_tui.errors import KoError
+from ko_tui.i18n import N_, plural, tr
+from ko_tui.render.finding import finding_page, finding_text
+from ko_tui.render.lines import plain
+from ko_tui.render.status.health import health_lines
+from ko_tui.screens.age import is_old
+from ko_tui.screens.links import object_named_in
+from ko_tui.screens.status.board import CHECKING, Board
+from ko_tui.screens.status.tables import FIND, PAUSE, OverviewScreen, StatusTablesScreen
+from ko_tui.screens.worker import short_switch_interval
+from ko_tui.util.clock import now
+from ko_tui.widgets.bars import age_words
+from ko_tui.widgets.commands import Command, object_command
+from ko_tui.widgets.line_view import LineView, TextView
+
+if TYPE_CHECKING:
+    from ko_tui.backend.finding import Finding
+    from ko_tui.backend.session import Session
+    from ko_tui.backend.source import Cancel
+    from ko_tui.backend.status.overview import Overview, RecentChanges
+    from ko_tui.screens.links import ObjectLookup
+
+CHANGE_SECONDS = 60.0  # after which the changes are read again: that takes the whole northbound log
+SECTIONS = ("databases", "control", "nodes")  # the tiles that open their tables
+PLACES = {"pods": "pods", "hour": "changes"}  # the parts that open another mode
+
+
+class StatusScreen(OverviewScreen):
+    """The state of the cluster at a glance, refreshed every few seconds."""
+
+    VERTICAL_BREAKPOINTS = [(0, "-tiny"), (14, "-short"), (23, "-medium"), (32, "-roomy"), (44, "-tall")]
+    enter = "open"
+    commands: ClassVar[tuple[Command, ...]] = (
+        Command("status.tables", "d", N_("Show the tables of databases, components and nodes"), N_("tables")),
+        Command("status.pane", "tab", N_("Next tile or panel"), N_("tiles"), action="app.focus_next"),
+        PAUSE,
+        object_command("status"),
+        Command(
+            "status.logs", "L", N_("Follow the logs of what the problem names"), N_("logs"), colon=("logs",)
+        ),
+        Command("status.next-finding", "u", N_("Next problem"), action="next_finding"),
+        FIND,
+    )
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.board = Board()
+        self._tests: Finding | None = None  # of the file of connectivity tests
+        self._changes: RecentChanges | None = None
+        self._changes_read = 0.0
+
+    def body(self) -> Iterable[Widget]:
+        yield self.board.set_class(self.ko.dashboard, "-dashboard")
+
+    def crumbs(self) -> Sequence[str]:
+        return (tr("dashboard") if self.ko.dashboard else "",)
+
+    @property
+    def view(self) -> TextView:
+        return self.board.problems
+
+    def list_view(self) -> LineView:
+        return self.board.problems
+
+    def load(self, *, fresh: bool = False) -> None:
+        super().load(fresh=fresh)
+        if self.ko.settings.network_tests and "tests" not in self.tasks:
+            self.run_task("tests", self._run_tests, self._tests_arrived)
+        if fresh or now() - self._changes_read > CHANGE_SECONDS:
+            self._changes_read = now()
+            self.run_task("changes", _read_changes, self._changes_arrived)
+
+    def _run_tests(self, session: Session, cancel: Cancel) -> Finding:
+        from ko_tui.render.status.problems import network_tests_error, network_tests_finding
+
+        try:
+            return network_tests_finding(session.network_tests(self.ko.settings.network_tests, cancel=cancel))
+        except KoError as error:
+            return network_tests_error(error)
+
+    def _tests_arrived(self, check: Finding) -> None:
+        self._tests = check
+        self._draw()
+
+    def _changes_arrived(self, changes: RecentChanges | None) -> None:
+        self._changes = changes
+        self._draw()
+
+    def arrived(self, answer: Overview) -> None:
+        if self.overview is None and self.session is not None and not self.session.live:
+            self.set_timer(self.ko.timing.connections_delay, self._trace_dns)
+        self._take(answer)
+        if self.ko.guided_to.startswith("svc/"):  # the guide of the demo has come to its third fault
+            self.guide("status")
+
+    def _take(self, overview: Overview) -> None:
+        self.overview = overview
+        self.had(self.count_text)
+        self._draw()
+
+    def _trace_dns(self) -> None:
+        """Trace who reaches DNS. That costs a saved cluster nothing; on a live one only Pods does it."""
+
+        def question(session: Session, cancel: Cancel) -> None:
+            from ko_tui.backend.inventory.port_states import trace_dns
+
+            with short_switch_interval():
+                trace_dns(session, cancel)
+
+        self.run_task("dns", question, lambda _: self.load())
+
+    def _draw(self) -> None:
+        if self.overview is None:
+            return
+        from ko_tui.render.status.model import StatusModel  # it imports the cluster's side
+
+        model = self.board.model or StatusModel(self.overview)
+        dns = self.overview.dns
+        dns_age = age_words(dns.taken_at) if dns is not None and is_old(self.session, dns.taken_at) else ""
+        model.add(self.overview, self._tests, dns_age)
+        model.changes = self._changes
+        self.board.show(model)
+        if self.health is not None:
+            count = model.assessment.problems
+            self.count_text = plural(count, "{count} problem", "{count} problems")
+        self.update_title()
+
+    def update_title(self) -> None:
+        """Update the title line, and let a result look old once it is, or once a query has failed."""
+        super().update_title()
+        if not self.is_attached or not self.board.is_mounted:
+            return
+        model = self.board.model
+        looks_old = self._trouble is not None or is_old(self.session, self.taken_at)
+        if model is None:
+            self.board.show_waiting(self._trouble.title if self._trouble is not None else CHECKING)
+        elif looks_old != model.is_old:
+            model.is_old = looks_old
+            self.board.show(model)
+
+    def open_line(self) -> None:
+        """Open the tables behind a tile, Pods or Changes, or more about the selected problem."""
+        part = (self.focused or self.view).id or ""
+        entry = self.board.selected if part == "problems" else None
+        may_leave = not self.ko.dashboard
+        if part in PLACES and may_leave:
+            self.begin_visit(PLACES[part], "")
+        elif entry is None:
+            self.action_tables(part if part in SECTIONS else "summary")
+        elif entry.command and may_leave:
+            self.run_line(entry.command)
+        else:
+            self.show_text(tr("problem"), lines=finding_page(entry.check))
+
+    def action_tables(self, section: str = "summary") -> None:
+        if self.health is not None:
+            self.app.push_screen(StatusTablesScreen(self, section, self._take))
+        else:
+            self.tell(tr("Not recorded for this time.") if self.overview else tr("No result yet."), "warn")
+
+    def action_next_finding(self) -> None:
+        if not self.board.select_next():
+            self.tell(*((N_("No problems found"), "good") if self.health else (N_("No result yet."), "warn")))
+
+    def current_object(self) -> ObjectLookup:
+        """Return what finds the object of the selected problem."""
+        entry = self.board.selected
+        if entry is None:
+            return None
+        text = f"{entry.check.object} svc/{entry.check.object} {finding_text(entry.check)}"
+        return lambda session: object_named_in(session, text)
+
+    def current_node(self) -> str:
+        """Return the text of the selected problem, which names pods, components or a node."""
+        entry = self.board.selected
+        return finding_text(entry.check) if entry is not None else ""
+
+    def copy_text(self) -> str:
+        """Return the whole selected problem, or the text of the focused tile."""
+        if isinstance(self.focused, TextView) and self.focused is not self.board.problems:
+            return self.focused.as_text()
+        return self.current_node() or super().copy_text()
+
+    def save_text(self) -> str:
+        """Return what ``ko-tui status`` prints, and the problems that only this screen has."""
+        if self.health is None:
+            return ""
+        lines = health_lines(self.health, self.app.size.width)
+        more = [entry.check for entry in self.board.entries if entry.check not in self.health.findings]
+        return "\n".join([*map(plain, lines), "", *map(finding_text, more)])
+
+
+def _read_changes(session: Session, cancel: Cancel) -> RecentChanges | None:
+    """Return the changes in the northbound log; None when it cannot be read, or is large."""
+    from ko_tui.backend.status.overview import read_changes
+
+    with suppress(KoError):
+        return read_changes(session, cancel)
+    return None

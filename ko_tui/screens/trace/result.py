@@ -1,0 +1,329 @@
+"""The trace of a packet through the logical flows: its verdict, its rail, and where to go from there."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from typing import TYPE_CHECKING, ClassVar
+
+from msgspec.structs import replace
+from textual.widget import Widget
+from textual.widgets import Static
+
+from ko_tui.backend.trace.service import with_endpoint
+from ko_tui.i18n import N_, tr
+from ko_tui.ovn.explain.model import Weight
+from ko_tui.ovn.explain.rail import make_rail
+from ko_tui.render import export
+from ko_tui.render.lines import Line, plain
+from ko_tui.render.trace.comparison import describe_retrace
+from ko_tui.render.trace.rail import rail_lines
+from ko_tui.render.trace.stages import stage_lines
+from ko_tui.screens.links import datapath_object, flow_object
+from ko_tui.screens.registry import keys_of, make_screen
+from ko_tui.screens.trace.packet_actions import TracedPacketScreen
+from ko_tui.widgets.commands import Command, logs_command, object_command
+from ko_tui.widgets.rail_view import RailView
+from ko_tui.widgets.trace_view import TraceView
+
+if TYPE_CHECKING:
+    from ko_tui.backend.session import Session
+    from ko_tui.backend.source import Cancel
+    from ko_tui.backend.trace.model import ServiceEndpoint, TraceResult
+    from ko_tui.ovn.explain.model import ObjectRef
+    from ko_tui.screens.links import ObjectLookup
+
+COPIED_CELLS = 100
+
+
+class TraceScreen(TracedPacketScreen):
+    """One result. ``kind`` names it in the title line: "", or "reply"."""
+
+    file_suffixes = (".txt", ".md", ".json", ".html")
+    commands: ClassVar[tuple[Command, ...]] = (
+        Command("trace.why-not", "w", N_("Show why other flows did not match"), N_("why not")),
+        Command(
+            "trace.fix",
+            "full_stop",
+            N_("Show which objects to change so that it connects"),
+            N_("fix"),
+            colon=("fix",),
+        ),
+        Command("trace.edit", "E", N_("Edit the packet and trace again"), N_("edit")),
+        object_command("trace"),
+        Command(
+            "trace.follow",
+            "f",
+            N_("Count the real packets at each point of the path"),
+            N_("follow"),
+            colon=("follow",),
+        ),
+        Command("trace.probe", "X", N_("Send a few packets and count them at each point"), colon=("probe",)),
+        Command("trace.logical", "P", N_("Open its logical flow"), N_("flow")),
+        Command(
+            "trace.openflow",
+            "O",
+            N_("Trace the packet through the nodes' OpenFlow"),
+            N_("OpenFlow"),
+            colon=("ofproto",),
+        ),
+        Command(
+            "trace.compare",
+            "equals_sign",
+            N_("Compare with another packet"),
+            N_("compare"),
+            colon=("compare",),
+            usage="SOURCE | PACKET",
+            complete="trace",
+        ),
+        Command("trace.reply", "b", N_("Trace the reply"), N_("reply")),
+        Command(
+            "trace.since",
+            "J",
+            N_("Show since when it works or not, and by which change"),
+            N_("since"),
+            colon=("when",),
+        ),
+        Command("trace.again", "a", N_("Repeat the trace"), action="again"),
+        Command("trace.counts", "number_sign", N_("Show packet counters (again: delta)"), N_("counts")),
+        Command("trace.no-counts", "", N_("Hide counters"), colon=("no-counts",)),
+        logs_command("trace"),
+        Command("trace.details", "d", N_("Hide or show the selected stage")),
+        Command(
+            "trace.filter",
+            "slash",
+            N_("Find in the stages; n next, N previous"),
+            N_("/find"),
+            action="filter",
+        ),
+        Command("trace.name", "", N_("Give this trace a name"), action="name", colon=("name",), usage="NAME"),
+        Command(
+            "trace.export",
+            "",
+            N_("Save to FILE: .txt, .md, .json or .html"),
+            action="save",
+            colon=("export",),
+            usage="FILE.html",
+            complete="file",
+        ),
+    )
+
+    def __init__(self, result: TraceResult, kind: str = "") -> None:
+        super().__init__(result)
+        self.kind = kind
+        self._wanted_endpoint: ServiceEndpoint | None = None  # while its trace runs
+
+    def body(self) -> Iterable[Widget]:
+        yield Static(id="verdict", markup=False)
+        yield TraceView(make_rail(self.result.whole), unfolded=self.ko.settings.show_quiet_stages)
+
+    @property
+    def trace_view(self) -> TraceView:
+        return self.query_one(TraceView)
+
+    @property
+    def stages(self) -> RailView:
+        return self.trace_view.rail_view
+
+    def hints(self) -> Sequence[tuple[str, str]]:
+        keys = {name: shown[0] for name, shown in keys_of(self).items()}
+        registers = f"{keys.get('stages.setter', '')} {keys.get('stages.reader', '')}"
+        return ((keys.get("stages.unfold", ""), tr("unfold")), (registers, tr("register")))
+
+    def crumbs(self) -> Sequence[str]:
+        line = self.result.plan.request.line()
+        return (tr("{name}: {text}", name=tr(self.kind), text=line) if self.kind else line,)
+
+    def on_mount(self) -> None:
+        super().on_mount()
+        self.trace_view.show(self.stages.rail)
+        self.show_head()
+        self.guide("result", self.result.plan.request.destination)
+        self.count_regularly()
+
+    def load(self, *, fresh: bool = False) -> None:
+        if fresh:
+            self.action_again()
+            return
+        self.had("", self.taken_at or None)
+        self._find_objects()
+        if str(self.result.explained.verdict) == "dropped":
+            self.explain_drop()
+        elif not self.kind:
+            self.check_reply()
+
+    def _find_objects(self) -> None:
+        """Find the objects behind the flows, once the trace is on the screen."""
+        result = self.result
+
+        def question(session: Session, _cancel: Cancel) -> list[dict[str, ObjectRef]]:
+            return [
+                where.objects([stage.stage.uuid for stage in part.explained.stages if stage.stage.uuid])
+                for where, part in session.places(result)
+            ]
+
+        def arrived(found: list[dict[str, ObjectRef]]) -> None:
+            for part, objects in zip(result.parts, found, strict=True):
+                for stage in part.explained.stages:
+                    if not stage.objects and (thing := objects.get(stage.stage.uuid)) is not None:
+                        stage.objects = [thing]
+            self.show_details()
+
+        self.run_task("objects", question, arrived)
+
+    def _show(self, result: TraceResult) -> None:
+        """Show another trace of the same request."""
+        for topic in ("way-back", "why-dropped", "objects", "datapath"):  # of the packet as it went before
+            self.cancel_task(topic)
+        self.result = result
+        self.counted = self.stages.counts = None
+        self.trace_view.show(make_rail(result.whole))
+        self.show_head()
+        self.load()
+
+    def show_details(self) -> None:
+        self.trace_view.show_stage()
+
+    def open_line(self) -> None:
+        """Show all that is known of the selected stage."""
+        if (stage := self.stages.current) is not None:
+            rail = self.stages.rail
+            trace = replace(rail.trace, stages=list(rail.stages), outcomes=rail.ending.outcomes)
+            self.show_text(stage.stage.name, lines=stage_lines(trace, self.stages.current_number))
+
+    def action_details(self) -> None:
+        self.trace_view.toggle_details()
+
+    def on_rail_view_refused(self, event: RailView.Refused) -> None:
+        self.tell(event.reason)
+
+    def on_rail_view_endpoint_wanted(self, event: RailView.EndpointWanted) -> None:
+        result = self.result
+        choices = self.result.choices
+        if not choices:
+            self.tell(tr("This trace has no other endpoints to choose from."))
+            return
+        current = self._wanted_endpoint if "trace" in self.tasks else result.shown_endpoint(choices)
+        position = choices.index(current) + event.step if current in choices else 0
+        self._wanted_endpoint = wanted = choices[position % len(choices)]
+
+        def question(session: Session, cancel: Cancel) -> TraceResult:
+            return with_endpoint(session, result, wanted.address, cancel=cancel)
+
+        self.run_task("trace", question, self._show, label=tr("tracing"))
+
+    def _stage_elsewhere(self) -> bool:
+        """Return whether the current stage is in another cluster than this screen, and say so."""
+        cluster = self.stages.current.cluster if self.stages.current is not None else ""
+        if cluster:
+            self.tell(
+                tr("This stage is in cluster {cluster}. Open that cluster with :ctx.", cluster=cluster),
+                "warn",
+            )
+        return bool(cluster)
+
+    def action_again(self) -> None:
+        if self._began_elsewhere():
+            return
+        request = self.result.plan.request
+
+        def question(session: Session, cancel: Cancel) -> TraceResult:
+            session.cache.renew()
+            return session.trace(session.plan(request), cancel=cancel)
+
+        def renewed(result: TraceResult) -> None:
+            self.before = self.result
+            self.taken_at = 0.0
+            self._show(result)
+            self.tell(*describe_retrace(self.before, result))
+
+        self.run_task("trace", question, renewed, label=tr("tracing"))
+
+    def action_why_not(self) -> None:
+        """Show which flows of a stage came near."""
+        if self.stages.current is None or self.stages.current.assumed:
+            self.tell(tr("Select a stage that the packet is known to reach."))
+            return
+        result = self.result
+        number = self.stages.current_number
+        found = self.current_object()
+        stage = result.whole.stages[number].stage.name
+
+        def question(session: Session, cancel: Cancel) -> list[Line]:
+            from ko_tui.backend.trace.replay import replay_trace
+            from ko_tui.render.trace.why_not import stage_why_not_lines
+
+            where, part = session.places(result)[number >= len(result.explained.stages)]
+            with replay_trace(where, part, cancel=cancel) as replay:
+                return stage_why_not_lines(replay, stage)
+
+        def arrived(lines: list[Line]) -> None:
+            title = tr("why not: {stage}", stage=stage)
+            self.app.push_screen(make_screen(N_("why not"), self.mode, title, lines, found))
+
+        self.run_task(
+            "why-not", question, arrived, label=tr("comparing with every flow of the stage"), opens=True
+        )
+
+    async def action_logical(self) -> None:
+        stage = self.stages.current
+        if stage is None or not stage.stage.uuid:
+            self.tell(tr("No flow matched here."), "warn")
+        elif not self._stage_elsewhere():
+            await self.visit("pipeline", f"{stage.datapath} {stage.stage.name} /{stage.stage.uuid}")
+
+    def action_object(self) -> None:
+        if not self._stage_elsewhere():
+            super().action_object()
+
+    def current_object(self) -> ObjectLookup:
+        stage = self.stages.current
+        if stage is None:
+            return None
+        decided = self.result.explained.cause_object
+        if decided is not None and self._is_decisive():
+            return decided
+        named = stage.objects[0] if stage.objects else None
+        uuid = stage.stage.uuid
+        return lambda session: (
+            (flow_object(session, uuid) if uuid else None)
+            or named
+            or datapath_object(session, stage.datapath)
+        )
+
+    def _is_decisive(self) -> bool:
+        """Return whether the selected stage decides on the packet, or ends it."""
+        rail = self.stages.rail
+        return self.stages.current_number in (rail.deciding_stage(), rail.path[-1])
+
+    def current_node(self) -> str:
+        """Return the node of the selected stage; if that is not known, the receiver's or the sender's."""
+        plan = self.result.plan
+        stage = self.stages.current
+        if stage is not None and stage.cluster:
+            return ""
+        if stage is not None and stage.node:
+            return stage.node
+        receives = stage is not None and stage.pipeline == "egress"
+        return (plan.destination.node if receives else "") or plan.source.node
+
+    def current_port(self) -> str:
+        plan = self.result.plan
+        return (plan.source if plan.source.node == self.current_node() else plan.destination).lsp
+
+    def action_openflow(self) -> None:
+        stage = self.stages.current_number
+
+        self.with_datapath(lambda result: self.app.push_screen(make_screen("datapath", result, stage)))
+
+    def show_counts(self) -> None:
+        self.stages.counts = self.counted.stages if self.counted is not None else None
+        self.stages.refresh()
+
+    def action_no_counts(self) -> None:
+        self.counted = None
+        self.show_counts()
+
+    def copy_text(self) -> str:
+        """Return the verdict and the folded rail."""
+        rows = rail_lines(self.stages.rail, COPIED_CELLS, Weight.MINOR)
+        return "\n".join([*export.head_lines(self.result), *(plain(row).rstrip() for row in rows)]) + "\n"
