@@ -19,8 +19,8 @@ from pathlib import Path
 
 from bench._big_ovn import fill, microflow, replicate, save
 from ko_tui.ovn.ovsdb.file import load
-from ko_tui.ovn.simulate import Options, Simulator
-from ko_tui.ovn.simulate.simulator import without_flow
+from ko_tui.ovn.simulate.options import Options
+from ko_tui.ovn.simulate.simulator import Simulator, without_flow
 from tests.differential.ovn import ScratchOvn
 
 SWITCHES, PORTS, SERVICES = 20, 1650, 500

@@ -19,7 +19,8 @@ from ko_tui.util.escaping import check_nesting_depth, json_text
 
 if TYPE_CHECKING:
     from ko_tui.ovn.explain.northbound import NbRows
-    from ko_tui.ovn.simulate import Options, Simulation, Simulator
+    from ko_tui.ovn.simulate.options import Options
+    from ko_tui.ovn.simulate.simulator import Simulation, Simulator
 
 
 REACHED = frozenset({Verdict.DELIVERED, Verdict.REPLIED})
@@ -27,7 +28,8 @@ REACHED = frozenset({Verdict.DELIVERED, Verdict.REPLIED})
 
 def run_offline(args: argparse.Namespace) -> int:
     """Trace on the database of ``--snapshot``; gives the exit status (see ko_tui.cli)."""
-    from ko_tui.ovn.simulate import Options, Simulator
+    from ko_tui.ovn.simulate.options import Options
+    from ko_tui.ovn.simulate.simulator import Simulator
 
     options = Options(
         ct=tuple(args.ct), lb_dst=args.backend, select_id=_select_id(args.select_id or None), version=""
@@ -141,7 +143,7 @@ def answer_line(simulator: Simulator, line: str) -> dict[str, Any]:
 
 
 def _request(line: str) -> tuple[str | None, str, Options]:
-    from ko_tui.ovn.simulate import Options
+    from ko_tui.ovn.simulate.options import Options
 
     try:
         asked = check_nesting_depth(json.loads(line))

@@ -17,8 +17,9 @@ from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.language.actions import Call
 from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.ovn.ovsdb.file import loads
-from ko_tui.ovn.simulate import Options, Simulation, Simulator
+from ko_tui.ovn.simulate.options import Options
 from ko_tui.ovn.simulate.packet_state import Eth, Proto, State, Tracker, renew
+from ko_tui.ovn.simulate.simulator import Simulation, Simulator
 from tests.differential.cluster import Maker
 from tests.differential.dataplane import DataPlane
 from tests.differential.frames import Frame, decode, encode

@@ -14,7 +14,7 @@ from pathlib import Path
 
 from ko_tui.ovn.language.symbols import Symbol, table
 from ko_tui.ovn.ovsdb.file import loads
-from ko_tui.ovn.simulate import Simulator
+from ko_tui.ovn.simulate.simulator import Simulator
 from tests.differential.ovn import ScratchOvn
 
 FIXTURES = Path(__file__).parents[1] / "fixtures" / "simulate"

@@ -9,8 +9,8 @@ from dataclasses import dataclass, field
 from random import Random
 
 from ko_tui.ovn.ovsdb.file import loads
-from ko_tui.ovn.simulate import Options, Simulation, Simulator
-from ko_tui.ovn.simulate.simulator import closest, without_flow
+from ko_tui.ovn.simulate.options import Options
+from ko_tui.ovn.simulate.simulator import Simulation, Simulator, closest, without_flow
 from tests.differential.cluster import Maker
 from tests.differential.harvest import Harvester
 from tests.differential.layout import SCENES, lay_out, scene

@@ -9,10 +9,10 @@ from random import Random
 import pytest
 
 from ko_tui.ovn.ovsdb.file import loads
-from ko_tui.ovn.simulate import Options, Simulator
 from ko_tui.ovn.simulate.equivalence import Likeness
 from ko_tui.ovn.simulate.flow_index import Step
-from ko_tui.ovn.simulate.simulator import in_network
+from ko_tui.ovn.simulate.options import Options
+from ko_tui.ovn.simulate.simulator import Simulator, in_network
 from tests.differential.cluster import Maker
 from tests.differential.model import Cluster, Nic
 from tests.differential.ovn import ScratchOvn

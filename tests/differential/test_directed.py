@@ -10,8 +10,8 @@ import pytest
 
 from ko_tui.ovn.ovsdb.file import loads
 from ko_tui.ovn.ovsdb.order import chain, growths, hash_bytes, mask_for
-from ko_tui.ovn.simulate import Options, Simulator
-from ko_tui.ovn.simulate.simulator import closest
+from ko_tui.ovn.simulate.options import Options
+from ko_tui.ovn.simulate.simulator import Simulator, closest
 from tests.differential.layout import lay_out
 from tests.differential.ovn import ScratchOvn
 

@@ -10,7 +10,7 @@ from random import Random
 import pytest
 
 from ko_tui.ovn.ovsdb.file import loads
-from ko_tui.ovn.simulate import Simulator
+from ko_tui.ovn.simulate.simulator import Simulator
 from tests.differential.ovn import ScratchOvn
 
 # ruff: noqa: SIM905 (words are easier to read than a list of strings)

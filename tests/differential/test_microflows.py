@@ -9,7 +9,7 @@ from itertools import product
 import pytest
 
 from ko_tui.ovn.ovsdb.file import loads
-from ko_tui.ovn.simulate import Simulator
+from ko_tui.ovn.simulate.simulator import Simulator
 from tests.differential.ovn import ScratchOvn
 
 pytestmark = pytest.mark.skipif(shutil.which("ovn-trace") is None, reason="OVN is not installed here")

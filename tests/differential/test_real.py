@@ -10,9 +10,9 @@ import pytest
 
 from ko_tui.ovn.output.trace_model import recirculations
 from ko_tui.ovn.ovsdb.file import loads
-from ko_tui.ovn.simulate import Options, Simulator
+from ko_tui.ovn.simulate.options import Options
 from ko_tui.ovn.simulate.packet_state import Tracker
-from ko_tui.ovn.simulate.simulator import in_network
+from ko_tui.ovn.simulate.simulator import Simulator, in_network
 from tests.differential.dataplane import DataPlane
 from tests.differential.layout import lay_out
 from tests.differential.packets import Request

@@ -31,7 +31,7 @@ from ko_tui.backend.source import (
     SourceInfo,
 )
 from ko_tui.errors import UsageError
-from ko_tui.ovn.simulate import Simulator
+from ko_tui.ovn.simulate.simulator import Simulator
 from tests.differential.ovn import ScratchOvn
 from tests.unit.test_snapshot import pod
 

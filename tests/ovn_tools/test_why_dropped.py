@@ -10,8 +10,9 @@ import pytest
 
 from ko_tui.i18n import set_language
 from ko_tui.ovn.ovsdb.file import DEMO, Database, load, load_database, loads
-from ko_tui.ovn.simulate import Options, Simulator
 from ko_tui.ovn.simulate.drop_reason import Drop, FlowNames, explain_drop, lost, near_misses, saved_rows
+from ko_tui.ovn.simulate.options import Options
+from ko_tui.ovn.simulate.simulator import Simulator
 from tests.differential.ovn import ScratchOvn
 
 pytestmark = pytest.mark.skipif(shutil.which("ovn-northd") is None, reason="OVN is not installed here")

@@ -9,8 +9,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from ko_tui.ovn.simulate import Options
 from ko_tui.ovn.simulate.flow_index import Flow, Step, signature
+from ko_tui.ovn.simulate.options import Options
 from ko_tui.ovn.simulate.packet_state import State
 from tests.unit.test_simulate_recorded import VERSIONS, asked, member, simulator
 

@@ -9,7 +9,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from ko_tui.i18n import set_language
-from ko_tui.ovn.explain.state.outputs import KINDS, ExplainedState, explain_state
+from ko_tui.ovn.explain.model import ExplainedState
+from ko_tui.ovn.explain.state.outputs import KINDS, explain_state
 from ko_tui.render.explanation import Known, explain_outputs
 
 STATES = Path(__file__).parent.parent / "fixtures" / "states"

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from ko_tui.ovn.ovsdb.file import loads
-from ko_tui.ovn.simulate import Simulator
+from ko_tui.ovn.simulate.simulator import Simulator
 
 FILES = sorted((Path(__file__).parents[1] / "fixtures" / "simulate").glob("microflows-*.json.xz"))
 # A negated predicate of another protocol holds, which ovn-trace does not see.

@@ -9,8 +9,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from ko_tui.errors import ClusterError
-from ko_tui.ovn.ovsdb.file import Database, Table, columns_of
-from ko_tui.ovn.ovsdb.rows import Change, UpdateLines
+from ko_tui.ovn.ovsdb.file import Database, Table
+from ko_tui.ovn.ovsdb.rows import Change, UpdateLines, columns_of
 
 RECORDED = (Path(__file__).parents[1] / "fixtures" / "updates" / "acl-23.03.jsonl").read_bytes()
 

@@ -20,8 +20,8 @@ from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.output.nat_rules import NatRule
-from ko_tui.ovn.simulate import Simulator
 from ko_tui.ovn.simulate.equivalence import Likeness
+from ko_tui.ovn.simulate.simulator import Simulator
 from tests.changed_demo import Change, changed_demo
 
 

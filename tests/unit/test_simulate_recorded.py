@@ -13,8 +13,8 @@ import pytest
 
 from ko_tui.errors import UsageError
 from ko_tui.ovn.ovsdb.file import loads
-from ko_tui.ovn.simulate import Options, Simulator
-from ko_tui.ovn.simulate.simulator import closest
+from ko_tui.ovn.simulate.options import Options
+from ko_tui.ovn.simulate.simulator import Simulator, closest
 
 FIXTURES = Path(__file__).parent.parent / "fixtures" / "simulate"
 VERSIONS = ("22.03.8", "25.03.3")

@@ -11,7 +11,8 @@ import pytest
 
 from ko_tui.ovn.language.match import MAX_PARENTHESES
 from ko_tui.ovn.ovsdb.file import loads
-from ko_tui.ovn.simulate import Options, Simulation, Simulator
+from ko_tui.ovn.simulate.options import Options
+from ko_tui.ovn.simulate.simulator import Simulation, Simulator
 from ko_tui.ovn.simulate.walker import TABLES_PER_THREAD, Walker
 from tests.unit.test_simulate_recorded import member
 

@@ -27,7 +27,7 @@ from ko_tui.cli import main
 from ko_tui.errors import KoError, UsageError
 from ko_tui.ovn.ovsdb.file import loads
 from ko_tui.ovn.ovsdb.history import read_history
-from ko_tui.ovn.simulate import Simulator
+from ko_tui.ovn.simulate.simulator import Simulator
 from tests.unit.test_simulate_recorded import member
 
 

@@ -32,8 +32,8 @@ from ko_tui.ovn.explain.northbound import HINT_LENGTH, NbRows, find_owner
 from ko_tui.ovn.explain.objects import describe_object
 from ko_tui.ovn.ovsdb.file import Database
 from ko_tui.ovn.ovsdb.history import History, Transaction
-from ko_tui.ovn.simulate import Simulator
 from ko_tui.ovn.simulate.flow_index import Flow, Passed, tables_passed
+from ko_tui.ovn.simulate.simulator import Simulator
 from ko_tui.ovn.simulate.southbound import READ
 from ko_tui.util.regex import regex
 

@@ -17,7 +17,7 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName
 from ko_tui.backend.cluster.heavy_reads import is_heavy
-from ko_tui.backend.cluster.pods import DatabaseLeader
+from ko_tui.backend.cluster.leader import DatabaseLeader
 from ko_tui.backend.cluster.runner import MAX_FILE_OUTPUT
 from ko_tui.backend.cluster.southbound import SOCKETS
 from ko_tui.backend.source import Cancel

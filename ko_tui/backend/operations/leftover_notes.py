@@ -5,8 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.operations.temporary.leftovers import find_leftovers
-from ko_tui.backend.operations.temporary_objects import remove_leftovers
+from ko_tui.backend.operations.temporary.leftovers import find_leftovers, remove_leftovers
 from ko_tui.backend.query import Frontend
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr

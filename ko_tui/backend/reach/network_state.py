@@ -20,11 +20,12 @@ from ko_tui.errors import KoError
 from ko_tui.ovn.ovsdb.file import Database
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.ovn.packet import DEFAULT_SOURCE_PORT, TCP_SYN, Packet, Protocol, split_port
-from ko_tui.ovn.simulate import Options, Simulation, Simulator
 from ko_tui.ovn.simulate.clauses import state_of
 from ko_tui.ovn.simulate.equivalence import Likeness
 from ko_tui.ovn.simulate.flow_index import Step
+from ko_tui.ovn.simulate.options import Options
 from ko_tui.ovn.simulate.packet_state import Tracker, laid_out
+from ko_tui.ovn.simulate.simulator import Simulation, Simulator
 from ko_tui.util.regex import regex
 
 GATEWAY_RULES = ("IptablesFIPRule", "IptablesSnatRule", "IptablesDnatRule")

@@ -41,10 +41,10 @@ from ko_tui.i18n import Phrase, tr
 from ko_tui.ovn.explain.model import Diagnosis, ObjectRef
 from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.ovn.packet import split_port
-from ko_tui.ovn.simulate import Simulator
 from ko_tui.ovn.simulate.equivalence import Likeness
 from ko_tui.ovn.simulate.flow_index import Step
 from ko_tui.ovn.simulate.packet_state import Tracker
+from ko_tui.ovn.simulate.simulator import Simulator
 from ko_tui.util.regex import regex
 
 # An address, also before a port, or the name of a pod or port.

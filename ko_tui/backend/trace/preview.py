@@ -17,7 +17,7 @@ from ko_tui.backend.trace.simulator_cache import lock_simulator, southbound_is_c
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.packet import IP_PROTOCOLS, is_address
-from ko_tui.ovn.simulate import Options
+from ko_tui.ovn.simulate.options import Options
 from ko_tui.ovn.simulate.simulator import in_network
 
 if TYPE_CHECKING:

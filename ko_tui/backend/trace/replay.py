@@ -17,10 +17,9 @@ from ko_tui.backend.trace.simulator_cache import lock_simulator
 from ko_tui.ovn.explain.model import fields_of
 from ko_tui.ovn.explain.verdict import main_outcome
 from ko_tui.ovn.output.trace_model import NOT_IN_TEXT, Verdict
-from ko_tui.ovn.simulate import Simulation, Simulator
 from ko_tui.ovn.simulate.clauses import clause_json
 from ko_tui.ovn.simulate.drop_reason import Drop, FlowNames, Lost, explain_drop, lost
-from ko_tui.ovn.simulate.simulator import closest, in_network
+from ko_tui.ovn.simulate.simulator import Simulation, Simulator, closest, in_network
 
 
 def _again(simulator: Simulator, plan: TracePlan, text: str) -> tuple[Simulation, Simulation | None]:

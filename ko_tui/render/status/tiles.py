@@ -199,7 +199,7 @@ def _node_state(node: ChassisHealth, health: Health, *, faulty: bool) -> tuple[s
         return "unknown", tr("unknown")
     if not node.registered:
         return "critical", tr("no chassis")
-    if not node.is_healthy or node.flows == 0:
+    if not node.well or node.flows == 0:
         return "critical", tr("down")
     if (node.lag or 0) > NB_CFG_LAG:
         return "warning", tr("lag {count:,}", count=node.lag)

@@ -8,8 +8,9 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from ko_tui.backend.cluster.all_nodes import map_parallel
-from ko_tui.backend.cluster.connection import TOOL_SECONDS, Cluster, require_success
+from ko_tui.backend.cluster.connection import TOOL_SECONDS, Cluster
 from ko_tui.backend.cluster.pods import OVS_LABELS
+from ko_tui.backend.cluster.tool_errors import require_success
 from ko_tui.backend.operations.temporary.journal import (
     ChangedSetting,
 )
