@@ -6,17 +6,17 @@ from typing import Literal
 
 from textual.app import App
 
-from ko_tui.backend.operations.restore_journal import stopped
-from ko_tui.backend.operations.temporary_objects import read_all
 from ko_tui.i18n import tr
 from ko_tui.util.escaping import visible
+from ko_tui.backend.operations.restore.journal import unfinished_restores
+from ko_tui.backend.operations.temporary.journal import read_journals
 
 NOTIFICATION_SECONDS = 15.0
 
 
 def notify_of_leftovers(app: App[int]) -> None:
     """Show a notification for each unfinished journal on this machine. No cluster is contacted."""
-    for restore in stopped():
+    for restore in unfinished_restores():
         text = tr(
             "The restore of {context}, started {time}, was interrupted at {following!r}. To resume or "
             "undo it: operations restore nb and restore undo (need --allow-write). Details: Status.",
@@ -25,13 +25,13 @@ def notify_of_leftovers(app: App[int]) -> None:
             following=restore.following,
         )
         _notify(app, tr("Interrupted restore"), text, "error")
-    for journal in read_all()[0]:
+    for journal in read_journals()[0]:
         text = tr(
             "{operation} (started {started}) was killed and left {count} objects in {context}, "
             "namespace {namespace}. To remove them: operation cleanup (needs --allow-write).",
             operation=journal.operation,
             started=journal.started,
-            count=len(journal.things),
+            count=len(journal.objects),
             context=journal.context,
             namespace=journal.namespace,
         )

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, ClassVar
 
 from textual.widget import Widget
 
-from ko_tui.backend.operations.logs import LogLine, daemon_pods, new_lines, read_daemon_logs
+from ko_tui.backend.operations.daemon_logs import LogLine, daemon_pods, new_lines, read_daemon_logs
 from ko_tui.i18n import N_, tr
 from ko_tui.render.lines import Line, Tone, glyphs, text_lines
 from ko_tui.screens.text import TextScreen, line_count_text
@@ -94,7 +94,7 @@ class NodeLogsScreen(TextScreen):
     def _format(self, line: LogLine) -> Line:
         """Return a line with the sign of its severity, and remember its message for the pane."""
         message = line.message()
-        text = line.words()
+        text = line.formatted()
         tone = _TONES.get(message.weight if message else "", "")
         sign = getattr(glyphs(), tone, " ")
         self._messages[f"{sign} {text}"] = message

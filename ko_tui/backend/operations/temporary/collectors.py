@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from ko_tui.backend.cluster.all_nodes import map_parallel
-from ko_tui.backend.cluster.connection import TOOL_SECONDS, Cluster
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.pods import OVS_LABELS
 from ko_tui.backend.cluster.tool_errors import require_success
 from ko_tui.backend.operations.temporary.journal import (
@@ -18,6 +18,7 @@ from ko_tui.backend.source import (
     NODES,
 )
 from ko_tui.backend.views import Pod
+from ko_tui.backend.cluster.row_query import TOOL_SECONDS
 from ko_tui.errors import KoError
 from ko_tui.ovn.ovsdb.rows import Row, parse_table
 
