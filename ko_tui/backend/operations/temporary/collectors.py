@@ -10,6 +10,7 @@ from collections.abc import Mapping, Sequence
 from ko_tui.backend.cluster.all_nodes import map_parallel
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.pods import OVS_LABELS
+from ko_tui.backend.cluster.row_query import TOOL_SECONDS
 from ko_tui.backend.cluster.tool_errors import require_success
 from ko_tui.backend.operations.temporary.journal import (
     ChangedSetting,
@@ -18,7 +19,6 @@ from ko_tui.backend.source import (
     NODES,
 )
 from ko_tui.backend.views import Pod
-from ko_tui.backend.cluster.row_query import TOOL_SECONDS
 from ko_tui.errors import KoError
 from ko_tui.ovn.ovsdb.rows import Row, parse_table
 
