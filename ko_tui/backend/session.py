@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Sequence
+from copy import copy
 from pathlib import Path
 from typing import TYPE_CHECKING, cast
 
@@ -144,6 +145,21 @@ def open_session(options: SessionOptions) -> Session:
     if options.continue_in:
         session.other = _open_one(_options_of_other(options))
     return session
+
+
+def read_only_view(cluster: Cluster, namespace: str = "") -> Cluster:
+    """Return an open cluster for one query: with the same connections and cache, but without write access.
+
+    ``namespace`` replaces that of ``-n``. What the query sets on the view, such as contents that were read ahead, does
+    not stay on the cluster. The view is not closed.
+    """
+    options = cluster.options
+    mode = "read-only" if options.mode == "allow-write" else options.mode
+    view = copy(cluster)
+    view.pool = cluster.pool
+    view.options = replace(options, mode=mode, namespace=namespace or options.namespace, stays=False)
+    view.runner = cluster.runner.read_only()
+    return view
 
 
 def in_context(options: SessionOptions, context: str) -> SessionOptions:

@@ -1,4 +1,4 @@
-"""``ko-tui mcp`` limits its processes."""
+"""``ko-tui mcp`` limits its calls, and cancels those that take too long."""
 
 from __future__ import annotations
 
@@ -10,31 +10,50 @@ from mcp.client.session import ClientSession
 from mcp.client.stdio import StdioServerParameters, stdio_client
 
 import ko_tui
-from ko_tui.cli.mcp import MAX_PROCESSES
+from ko_tui.cli.mcp.server import MAX_CALLS
 
 ENVIRONMENT = {"PYTHONPATH": str(Path(ko_tui.__file__).parents[1])}
-# The server, which writes to a file how many of its processes run whenever it starts one.
+# The server, which writes to a file how many calls run whenever it starts one.
 COUNTING = """
-import sys, anyio
+import sys, time
 from ko_tui.cli import main
+from ko_tui.cli.mcp import server
 
-run_process, running = anyio.run_process, []
+call_tool, running = server.call_tool, []
 
-async def counted(*words, **options):
-    running.append(words)
+def counted(*args):
+    running.append(args)
     with open(sys.argv[1], "a") as log:
         print(len(running), file=log)
     try:
-        return await run_process(*words, **options)
+        time.sleep(0.1)
+        return call_tool(*args)
     finally:
         running.pop()
 
-anyio.run_process = counted
+server.call_tool = counted
+main(["--demo", "mcp"])
+"""
+# The server, whose whois runs until it is cancelled, and then creates a file.
+HANGING = """
+import pathlib, sys
+from ko_tui.backend.source import RequestCancelledError
+from ko_tui.cli import main
+from ko_tui.cli.mcp import server
+from ko_tui.queries import QUERIES
+
+def execute(self, cluster, cancel, frontend):
+    if cancel.wait(30):
+        pathlib.Path(sys.argv[1]).touch()
+    raise RequestCancelledError("cancelled")
+
+QUERIES["whois"].load_query().execute = execute
+server.TIMEOUT_SECONDS = 0.5
 main(["--demo", "mcp"])
 """
 
 
-def test_calls_wait_for_a_free_process(tmp_path: Path) -> None:
+def test_calls_wait_for_a_free_thread(tmp_path: Path) -> None:
     log = tmp_path / "running"
     server = StdioServerParameters(command=sys.executable, args=["-c", COUNTING, str(log)], env=ENVIRONMENT)
     failed: list[bool] = []
@@ -50,5 +69,20 @@ def test_calls_wait_for_a_free_process(tmp_path: Path) -> None:
                     calls.start_soon(call, session)
 
     anyio.run(call_all)
-    assert max(map(int, log.read_text().split())) <= MAX_PROCESSES
+    assert 1 < max(map(int, log.read_text().split())) <= MAX_CALLS
     assert failed == [False] * 10
+
+
+def test_a_call_that_takes_too_long_is_cancelled(tmp_path: Path) -> None:
+    marker = tmp_path / "cancelled"
+    server = StdioServerParameters(command=sys.executable, args=["-c", HANGING, str(marker)], env=ENVIRONMENT)
+
+    async def call() -> None:
+        async with stdio_client(server) as streams, ClientSession(*streams) as session:
+            await session.initialize()
+            assert (await session.call_tool("whois", {"text": "web"})).is_error
+            with anyio.fail_after(20):
+                while not marker.exists():
+                    await anyio.sleep(0.05)
+
+    anyio.run(call)

@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.databases import DatabaseName
 from ko_tui.backend.cluster.pods import NO_OVS
 from ko_tui.backend.finding import Finding, Severity
-from ko_tui.backend.operations.members import Member
+from ko_tui.backend.operations.members import RaftMember
 from ko_tui.backend.status.components import HealthTrends
 from ko_tui.backend.status.findings import evaluate_health
 from ko_tui.backend.status.findings_databases import CUT_OFF, is_unknown
@@ -36,9 +36,9 @@ FIXTURE = Path(__file__).parent.parent / "fixtures" / "raft" / "cluster-status.j
 RELEASES = (0, 1)  # the fixture holds each situation of 22.03 first, then of 25.03
 
 
-def recorded(release: int) -> dict[str, Member]:
+def recorded(release: int) -> dict[str, RaftMember]:
     """Every recorded member of one release, by the name of its record."""
-    found: list[dict[str, Member]] = [{}, {}]
+    found: list[dict[str, RaftMember]] = [{}, {}]
     with lzma.open(FIXTURE, "rt") as lines:
         for line in lines:
             row = json.loads(line)
@@ -48,7 +48,7 @@ def recorded(release: int) -> dict[str, Member]:
             node = re.search(r"node\d", name)
             pod = f"ovn-central-{node[0] if node else name}"
             storage = "ok" if status.kind == "clustered" else ""
-            found[name in found[0]][name] = Member(pod, "n", True, status, storage, problem)
+            found[name in found[0]][name] = RaftMember(pod, "n", True, status, storage, problem)
     return found[release]
 
 
@@ -81,7 +81,7 @@ def test_recorded_raft_clusters(release: int, database: DatabaseName) -> None:
     )
 
 
-def alone(name: str, *more: Member) -> Health:
+def alone(name: str, *more: RaftMember) -> Health:
     health = Health(0.0)
     health.members["nb"] = [recorded(1)[name], *more]
     return health

@@ -24,7 +24,7 @@ from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.databases import DatabaseName
-    from ko_tui.backend.operations.members import Member
+    from ko_tui.backend.operations.members import RaftMember
     from ko_tui.backend.status.model import ChassisHealth, Health, NorthdHealth
 
 SUMMARY_ROWS = 3
@@ -107,18 +107,18 @@ def _database(health: Health, database: DatabaseName) -> Line:
     leaders = [short_name(member.pod) for member in members if leads(member)]
     if len(leaders) > 1:
         return signed("critical", tr("{name} {count} leaders", name=name, count=len(leaders)))
-    well = sum(member.well for member in members)
+    well = sum(member.is_healthy for member in members)
     return signed("ok" if well == len(members) else "warning", f"{name} {well}/{len(members)}", *leaders)
 
 
-def _member(database: DatabaseName, member: Member, width: int) -> Line:
+def _member(database: DatabaseName, member: RaftMember, width: int) -> Line:
     name = f"{database.upper()} {short_name(member.pod)}"
     if member.unreached:
         return _row("unknown", name, tr("unknown"), width)
     if member.problem:
         return _row("critical", name, tr("no reply"), width)
     role = member.status.role or member.status.kind
-    return _row("ok" if member.well and role != "candidate" else "warning", name, role, width)
+    return _row("ok" if member.is_healthy and role != "candidate" else "warning", name, role, width)
 
 
 def _row(state: str, name: str, value: str, width: int) -> Line:

@@ -52,10 +52,10 @@ class OverviewScreen(BaseScreen):
         if self.health is None:
             return "", "plain"
         servers = [
-            f"# {database.upper()} on {member.pod}, node {member.node}\n{member.said.strip()}\n"
+            f"# {database.upper()} on {member.pod}, node {member.node}\n{member.output.strip()}\n"
             for database, members in self.health.members.items()
             for member in members
-            if member.said.strip()
+            if member.output.strip()
         ]
         collected = json_text(self.health.to_json(), indent=2)
         return "\n".join([*servers, "# all that was collected", collected]), "plain"
