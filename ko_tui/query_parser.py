@@ -39,7 +39,9 @@ class QueryParser(GroupedParser):
         exclusive = None
         for field in query_fields(query_type):
             parameter = field.parameter
-            group: argparse._ActionsContainer = self.group(ARGUMENTS if parameter.is_positional else parameter.group)
+            group: argparse._ActionsContainer = self.group(
+                ARGUMENTS if parameter.is_positional else parameter.group
+            )
             if parameter.exclusive:
                 group = exclusive = exclusive or group.add_mutually_exclusive_group()
             group.add_argument(*(field.flags or [field.name]), **_settings(field))
@@ -67,7 +69,9 @@ class QueryParser(GroupedParser):
     def _describe_missing(self, message: str) -> list[str]:
         """Return a line with the names of the missing arguments, and one with the help of each."""
         labels = message.removeprefix(_MISSING).split(", ")
-        missing = [field for field in query_fields(self.query_type) if field.required and field.label in labels]
+        missing = [
+            field for field in query_fields(self.query_type) if field.required and field.label in labels
+        ]
         lines = [tr("missing argument: {names}", names=", ".join(field.label for field in missing))]
         for field in missing:
             if field.choices:
@@ -82,7 +86,9 @@ def _settings(field: QueryField) -> dict[str, Any]:
     parameter = field.parameter
     settings: dict[str, Any] = {"help": argparse.SUPPRESS if parameter.hidden else str(tr(parameter.help))}
     if field.value_type is not bool:
-        settings.update(type=field.value_type, choices=field.choices or None, metavar=parameter.metavar or None)
+        settings.update(
+            type=field.value_type, choices=field.choices or None, metavar=parameter.metavar or None
+        )
     return settings | (_argument_settings(field) if parameter.is_positional else _option_settings(field))
 
 

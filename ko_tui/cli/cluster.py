@@ -31,7 +31,9 @@ def open_cluster(options: SessionOptions, frontend: Frontend) -> Iterator[Cluste
 def open_for_command(args: Any, frontend: Frontend) -> Iterator[Cluster]:
     """Yield the cluster that the parsed options select, at the time of ``--at``. Signals end its requests."""
     with open_cluster(session_options(args), frontend) as cluster, cancel_requests_on_signal(cluster):
-        cluster.confirm_large_read = (lambda *_: True) if getattr(args, "large", False) else confirm_large_read
+        cluster.confirm_large_read = (
+            (lambda *_: True) if getattr(args, "large", False) else confirm_large_read
+        )
         if getattr(args, "at", ""):
             from ko_tui.cli.past import open_past  # loads the readers of database logs
 

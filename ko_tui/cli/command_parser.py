@@ -31,7 +31,9 @@ class CommandParser(QueryParser):
     def __init__(self, name: str) -> None:
         query_type = QUERIES[name].load_query()
         # argparse makes a formatter for each option, and one without a width looks up that of the terminal.
-        super().__init__(f"ko-tui {name}", query_type, usage="", formatter_class=partial(HelpFormatter, width=80))
+        super().__init__(
+            f"ko-tui {name}", query_type, usage="", formatter_class=partial(HelpFormatter, width=80)
+        )
         self._name = name
         add_global_options(self, [*optional_options(query_type.cluster_options), *COMMON_OPTIONS])
 
@@ -42,7 +44,9 @@ class CommandParser(QueryParser):
             self.description = tool_help(self._name)
         else:
             self.usage = self._own_usage()
-            self.description = "\n".join(fold_help(tr(self.query_type.help()), get_terminal_size().columns - 2))
+            self.description = "\n".join(
+                fold_help(tr(self.query_type.help()), get_terminal_size().columns - 2)
+            )
         return super().format_help()
 
     def _own_usage(self) -> str:

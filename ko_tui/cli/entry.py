@@ -31,7 +31,9 @@ def main(argv: Sequence[str] | None = None) -> int:
     try:
         _open_missing_streams()
         args = list(sys.argv[1:] if argv is None else argv)
-        set_language(pick_language(peek_option(args, "--lang"), "", os.environ))  # for the parser's messages too
+        set_language(
+            pick_language(peek_option(args, "--lang"), "", os.environ)
+        )  # for the parser's messages too
         return _dispatch(args)
     except KoError as error:
         report(error)

@@ -36,7 +36,9 @@ class GlobalOption(NamedTuple):
         if not self.takes_value:
             return {"dest": dest, "action": "store_true", "default": False}
         settings = {"dest": dest, "metavar": self.metavar or None, "choices": self.choices or None}
-        return settings | ({"action": "append", "default": []} if self.repeated else {"default": self.default})
+        return settings | (
+            {"action": "append", "default": []} if self.repeated else {"default": self.default}
+        )
 
 
 _CLUSTER = N_("cluster")
@@ -45,25 +47,62 @@ _WRITE = N_("write access")
 COMMON_OPTIONS = (
     GlobalOption("--kubeconfig", N_("path to the kubeconfig file"), "KUBECONFIG", _CLUSTER),
     GlobalOption("--context", N_("kubeconfig context to use"), "CONTEXT", _CLUSTER),
-    GlobalOption("--central-context", N_("kubeconfig context where ovn-central runs, if in another cluster"), "CONTEXT", _CLUSTER),
-    GlobalOption("--namespace", N_("namespace of pods and Services (default: that of the context)"), "NAMESPACE", _CLUSTER, short="-n"),
-    GlobalOption("--kube-ovn-namespace", N_("namespace of Kube-OVN (default: KUBE_OVN_NS, else detected)"), "NAMESPACE", _CLUSTER, default=None),
+    GlobalOption(
+        "--central-context",
+        N_("kubeconfig context where ovn-central runs, if in another cluster"),
+        "CONTEXT",
+        _CLUSTER,
+    ),
+    GlobalOption(
+        "--namespace",
+        N_("namespace of pods and Services (default: that of the context)"),
+        "NAMESPACE",
+        _CLUSTER,
+        short="-n",
+    ),
+    GlobalOption(
+        "--kube-ovn-namespace",
+        N_("namespace of Kube-OVN (default: KUBE_OVN_NS, else detected)"),
+        "NAMESPACE",
+        _CLUSTER,
+        default=None,
+    ),
     GlobalOption("--as", N_("user to impersonate"), "AS_USER", _CLUSTER, attribute="as_user"),
-    GlobalOption("--as-group", N_("group to impersonate; may be repeated"), "AS_GROUP", _CLUSTER, repeated=True),
+    GlobalOption(
+        "--as-group", N_("group to impersonate; may be repeated"), "AS_GROUP", _CLUSTER, repeated=True
+    ),
     GlobalOption("--as-uid", N_("UID to impersonate"), "AS_UID", _CLUSTER),
     GlobalOption("--snapshot", N_("read a snapshot file instead of a live cluster"), "FILE", _CLUSTER),
-    GlobalOption("--history", N_("an earlier snapshot, for a longer history; may be repeated"), "FILE", _CLUSTER, repeated=True),
+    GlobalOption(
+        "--history",
+        N_("an earlier snapshot, for a longer history; may be repeated"),
+        "FILE",
+        _CLUSTER,
+        repeated=True,
+    ),
     GlobalOption("--demo", N_("read the built-in demo snapshot"), group=_CLUSTER),
-    GlobalOption("--allow-write", N_("allow commands that change the cluster; each asks for confirmation"), group=_WRITE),
-    GlobalOption("--read-only-strict", N_("block active probes and all but a short list of commands"), group=_WRITE),
+    GlobalOption(
+        "--allow-write",
+        N_("allow commands that change the cluster; each asks for confirmation"),
+        group=_WRITE,
+    ),
+    GlobalOption(
+        "--read-only-strict", N_("block active probes and all but a short list of commands"), group=_WRITE
+    ),
     GlobalOption("--yes", N_("confirm a change without a prompt: the name of its target"), "TARGET", _WRITE),
     GlobalOption("--lang", N_("language of the output (default: from the locale)"), choices=LANGUAGES),
     GlobalOption("--config", N_("configuration file"), "FILE"),
 )
 """Every command takes these, before or after its name."""
 
-CONTINUE_IN = GlobalOption("--continue-in", N_("trace on in the cluster of this context or snapshot file where a packet leaves by a transit switch"), "CONTEXT")
-AT = GlobalOption("--at", N_("use the OVN databases of an earlier time: 20m, 14:03:22, or the number of a change"), "TIME")
+CONTINUE_IN = GlobalOption(
+    "--continue-in",
+    N_("trace on in the cluster of this context or snapshot file where a packet leaves by a transit switch"),
+    "CONTEXT",
+)
+AT = GlobalOption(
+    "--at", N_("use the OVN databases of an earlier time: 20m, 14:03:22, or the number of a change"), "TIME"
+)
 LARGE = GlobalOption("--large", N_("read a log of more than 100 MB without a question"))
 
 SCREEN_OPTIONS = (

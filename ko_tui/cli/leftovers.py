@@ -30,7 +30,7 @@ def _note_objects() -> None:
                 started=journal.started,
                 context=journal.context,
                 namespace=journal.namespace,
-                names=", ".join(key.name for key in journal.things) or describe_settings(journal.settings),
+                names=", ".join(key.name for key in journal.objects) or describe_settings(journal.settings),
                 target=journal.context,
             )
         )

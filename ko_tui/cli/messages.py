@@ -55,7 +55,9 @@ def confirm(effect: str, *, target: str, given: str = "") -> None:
         return
     answer = ask(tr("Type {target} to continue: ", target=target))
     if answer is None:
-        raise NotConfirmed(tr("Confirmation needs a terminal."), tr("Confirm with --yes {target}.", target=target))
+        raise NotConfirmed(
+            tr("Confirmation needs a terminal."), tr("Confirm with --yes {target}.", target=target)
+        )
     if answer != target:
         raise NotConfirmed(tr("The typed name does not match."))
 

@@ -82,7 +82,9 @@ def print_lines(lines: list[Line], *, fold: bool = True, max_rows: int = 0) -> N
 def _limited(rows: list[Line], max_rows: int) -> list[Line]:
     if not 0 < max_rows < len(rows):
         return rows
-    more = tr("{count} more lines. Enlarge the terminal, or run ko-tui status.", count=len(rows) - max_rows + 1)
+    more = tr(
+        "{count} more lines. Enlarge the terminal, or run ko-tui status.", count=len(rows) - max_rows + 1
+    )
     return [*rows[: max_rows - 1], [(f"... {more}", "dim")]]
 
 
@@ -93,4 +95,7 @@ def _uses_colours() -> bool:
 
 
 def _with_colours(row: Line) -> str:
-    return "".join(f"\x1b[{STYLES[tone]}m{text}\x1b[0m" if text.strip() and tone in STYLES else text for text, tone in row)
+    return "".join(
+        f"\x1b[{STYLES[tone]}m{text}\x1b[0m" if text.strip() and tone in STYLES else text
+        for text, tone in row
+    )

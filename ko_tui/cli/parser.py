@@ -9,7 +9,7 @@ from typing import Any
 
 from ko_tui import __version__
 from ko_tui.cli.global_options import SCREEN_OPTIONS, GlobalOption
-from ko_tui.i18n import N_, tr
+from ko_tui.i18n import tr
 from ko_tui.queries import QUERIES
 from ko_tui.util.arguments import GroupedParser
 
@@ -50,7 +50,9 @@ def parse_screen_args(args: Sequence[str]) -> argparse.Namespace:
     )
     add_global_options(parser, SCREEN_OPTIONS)
     version_help = str(tr("show program's version number and exit"))
-    parser.group().add_argument("--version", action="store_true", default=argparse.SUPPRESS, help=version_help)
+    parser.group().add_argument(
+        "--version", action="store_true", default=argparse.SUPPRESS, help=version_help
+    )
     options = parser.parse_args(args)
     if "version" in options:
         print(f"ko-tui {__version__}", flush=True)

@@ -36,7 +36,12 @@ def run_command(name: str, before: list[str], after: list[str]) -> int:
 
 def _run_parsed(name: str, query: Query[Result], args: Any) -> int:
     if args.namespace and "--namespace" not in query.cluster_options:
-        note(tr("-n has no effect on {word}. To name the namespace of Kube-OVN, use --kube-ovn-namespace.", word=name))
+        note(
+            tr(
+                "-n has no effect on {word}. To name the namespace of Kube-OVN, use --kube-ovn-namespace.",
+                word=name,
+            )
+        )
     _note_leftovers(name)
     language = current_language()
     if query.prints_json:
@@ -60,7 +65,9 @@ def _run_query(name: str, query: Query[Result], args: Any) -> int:
     frontend = TerminalFrontend(QUERIES[name], query, options, args.yes)
     try:
         if query.uses_cluster(options):
-            from ko_tui.cli.cluster import open_for_command  # refusals and offline commands do not wait for it
+            from ko_tui.cli.cluster import (
+                open_for_command,  # refusals and offline commands do not wait for it
+            )
 
             with open_for_command(args, frontend) as cluster:
                 frontend.options = cluster.options

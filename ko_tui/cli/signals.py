@@ -15,7 +15,6 @@ from typing import TYPE_CHECKING
 from ko_tui.backend.kube.cancel import Abort
 from ko_tui.backend.source import Cancel, ExecCancelledError, RequestCancelledError
 from ko_tui.cli.messages import note, progress
-from ko_tui.i18n import tr
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.connection import Cluster

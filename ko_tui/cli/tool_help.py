@@ -18,7 +18,11 @@ def tool_help(name: str) -> str:
     node = "NODE " if tool.place == "node" else ""
     paragraphs = [
         f"usage: ko-tui {name} {node}COMMAND [ARGUMENT ...]",
-        tr("Runs {program} in the right pod. Options of ko-tui come before {word}.", program=tool.program, word=name),
+        tr(
+            "Runs {program} in the right pod. Options of ko-tui come before {word}.",
+            program=tool.program,
+            word=name,
+        ),
         tr("Read-only commands; the others need --allow-write:") + "\n" + "\n\n".join(_command_lists(name)),
         tr("Their arguments: man {program}", program=tool.program),
     ]

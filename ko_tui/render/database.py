@@ -23,7 +23,9 @@ def render_database(result: DatabaseResult, query: DatabaseQuery, page: Page) ->
         case BackupResult():
             return [text_block(_backup_texts(result))]
         case RestoreResult(message, events):
-            rows = [f"{event.time}  {event.what:<7} {event.step}  {event.detail}".rstrip() for event in events]
+            rows = [
+                f"{event.time}  {event.what:<7} {event.step}  {event.detail}".rstrip() for event in events
+            ]
             return [text_block([*rows, message])]
         case MembersResult():
             is_raw = query.raw and query.action != "kick"
@@ -44,7 +46,7 @@ def _raw_texts(result: MembersResult) -> Iterator[str]:
     for database, members in result.members.items():
         for member in sorted(members, key=lambda member: member.status.role != "leader"):
             yield f"# {SCHEMA[database]} of {member.pod} on {member.node}"
-            yield "\n".join((member.said or member.problem).splitlines())
+            yield "\n".join((member.output or member.problem).splitlines())
 
 
 def _backup_texts(result: BackupResult) -> list[str]:

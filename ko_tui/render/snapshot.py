@@ -23,7 +23,9 @@ def render_snapshot(result: SnapshotResult, query: SnapshotQuery, page: Page) ->
     match result:
         case SavedSnapshot(path, size, manifest):
             count = len(manifest.members)
-            yield text_block([tr("Saved {path}: {size:.1f} MB, {count} parts.", path=path, size=size / 1e6, count=count)])
+            yield text_block(
+                [tr("Saved {path}: {size:.1f} MB, {count} parts.", path=path, size=size / 1e6, count=count)]
+            )
             yield from (Note(text, bare=True) for text in _failure_texts(manifest))
         case SnapshotContents(label, manifest):
             yield text_block([*_manifest_texts(label, manifest), *_failure_texts(manifest)])

@@ -94,7 +94,9 @@ class AppCommands:
 
     def take_pick_context(self, name: str) -> None:
         """Open another cluster. The name is checked before the current session is closed."""
-        from ko_tui.screens.completion_names import read_names  # the first paint must not wait for the backend
+        from ko_tui.screens.completion_names import (
+            read_names,  # the first paint must not wait for the backend
+        )
 
         ko = self._screen.ko
         if not name or ko.reopen is None:

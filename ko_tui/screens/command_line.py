@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-from functools import partial
 from typing import TYPE_CHECKING, Any, Protocol
 
 from ko_tui.backend.trace.request import check_request, parse_words
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 from ko_tui.render.lines import FRAME
-from ko_tui.screens.command_words import SCREEN_FLAGS, GivenWords, read_words, split_words, trace_line
 from ko_tui.screens.command_routes import INLINE_COMMANDS, find_route
+from ko_tui.screens.command_words import SCREEN_FLAGS, GivenWords, read_words, split_words, trace_line
 from ko_tui.screens.inline_query import run_inline
 from ko_tui.screens.registry import every_command, make_screen
 from ko_tui.widgets.commands import KINDS_BY_NAME, Command
@@ -127,7 +126,7 @@ def _screen_words(mode: str, name: str, words: str, given: GivenWords) -> str:
 
 
 def open_reach(screen: CommandHost, given: GivenWords) -> None:
-    """Open the sources that reach ``DESTINATION [PROTOCOL] [PORT]``, or the table of all Services. Raises UsageError."""
+    """Open the sources that reach ``DESTINATION [PROTOCOL] [PORT]``, or the table of Services. Raises UsageError."""
     if not given.rest:
         screen.app.push_screen(make_screen("reach", str(given)))
         return

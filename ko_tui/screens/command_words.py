@@ -6,12 +6,12 @@ import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
+from ko_tui.backend.query_fields import query_fields
 from ko_tui.backend.trace.request import SETTINGS
 from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, tr
-from ko_tui.queries import QUERIES
-from ko_tui.backend.query_fields import query_fields
 from ko_tui.ovn.packet import is_address
+from ko_tui.queries import QUERIES
 from ko_tui.util.regex import regex
 
 
@@ -35,7 +35,11 @@ SCREEN_FLAGS: Mapping[str, Sequence[str]] = {
 }
 """The options that each mode honours. Their other names and their values come from the query of the mode."""
 _QUERY_NAMES = {"capture": "tcpdump"}
-_NOT_FIELDS = {"-n": ScreenOption(("-n", "--namespace")), "-l": ScreenOption(("-l",)), "-k": ScreenOption(("-k",))}
+_NOT_FIELDS = {
+    "-n": ScreenOption(("-n", "--namespace")),
+    "-l": ScreenOption(("-l",)),
+    "-k": ScreenOption(("-k",)),
+}
 
 SCREEN_EQUIVALENTS: Mapping[str, str] = {
     "--at": N_("Run :at TIME first."),

@@ -133,7 +133,9 @@ def _setting_values(typed: str) -> list[Suggestion]:
     name, _, value = typed.partition("=")
     setting = BY_NAME.get(name.replace("-", "_"))
     choices = setting.choices if setting is not None else ()
-    return [(f"{name}={choice}", "setting") for choice in choices if choice.startswith(value) and choice != "auto"]
+    return [
+        (f"{name}={choice}", "setting") for choice in choices if choice.startswith(value) and choice != "auto"
+    ]
 
 
 def _reach_words(screen: WorkerScreen, words: Sequence[str], last: str) -> list[Suggestion]:

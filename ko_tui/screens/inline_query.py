@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Sequence
 from typing import Any
 
 from ko_tui.backend.cluster.connection import Cluster
@@ -15,12 +15,14 @@ from ko_tui.queries import QUERIES
 from ko_tui.query_parser import QueryParser
 from ko_tui.render.blocks import block_lines, verbatim_lines
 from ko_tui.render.lines import Line
-from ko_tui.render.page import Block, Note, Page, Unfolded, Verbatim
+from ko_tui.render.page import Page
 from ko_tui.screens.command_words import SCREEN_EQUIVALENTS
-from ko_tui.util.escaping import json_text, visible
+from ko_tui.util.escaping import json_text
 
 
-def run_inline(args: Sequence[str], present: Cluster, columns: int, cluster: Cluster, cancel: Cancel) -> list[Line]:
+def run_inline(
+    args: Sequence[str], present: Cluster, columns: int, cluster: Cluster, cancel: Cancel
+) -> list[Line]:
     """Return the lines of a command and its arguments, such as ``("whois", "web")``. Raises KoError.
 
     ``cluster`` is the one on the screen, which may be of an earlier time; ``present`` is that of now. Nothing is

@@ -18,7 +18,9 @@ class GroupedParser(argparse.ArgumentParser):
         super().__init__(prog, add_help=False, **settings)
         self._groups_by_title: dict[str, argparse._ArgumentGroup] = {}
         self.group(ARGUMENTS)
-        self.group().add_argument("-h", "--help", action="help", help=str(tr("show this help message and exit")))
+        self.group().add_argument(
+            "-h", "--help", action="help", help=str(tr("show this help message and exit"))
+        )
 
     def group(self, title: str = "") -> argparse._ArgumentGroup:
         """Return the group under an English heading; for "" that of the general options."""

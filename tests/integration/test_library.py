@@ -26,6 +26,11 @@ def test_the_example_of_the_docs_runs(tmp_path: Path) -> None:
     assert run(example[1], tmp_path).startswith("Delivered to api-6b9f7.prod")
 
 
+def test_the_example_of_a_query_runs(tmp_path: Path) -> None:
+    examples = re.findall(r"```python\n(.*?)```", (ROOT / "docs/usage.md").read_text(), re.DOTALL)
+    assert run(examples[1], tmp_path) == "True found web-0\n"
+
+
 def test_the_example_of_the_docstring_runs(tmp_path: Path) -> None:
     example = re.search(r"((?:^(?: {4}.*)?\n)+)^- ", ovn.__doc__ or "", re.MULTILINE)
     assert example is not None

@@ -6,14 +6,12 @@ import hashlib
 import importlib.util
 import os
 import subprocess
-import sys
 import tarfile
 from pathlib import Path
 from types import ModuleType
 
 import pytest
 import yaml
-
 
 BUILD = Path(__file__).parents[2] / "packaging" / "build.py"
 

@@ -6,7 +6,6 @@ import os
 import shutil
 import subprocess
 import sys
-from contextlib import closing
 from pathlib import Path
 
 import anyio
@@ -15,8 +14,6 @@ from mcp.client.session import ClientSession
 from mcp.client.stdio import StdioServerParameters, stdio_client
 
 import ko_tui
-from ko_tui.backend.session import SessionOptions, open_session
-from ko_tui.backend.source import Cancel
 
 PACKAGE = Path(ko_tui.__file__).parent
 WHOIS = ("--demo", "whois", "10.16.0.12")

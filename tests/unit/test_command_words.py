@@ -3,16 +3,15 @@
 from __future__ import annotations
 
 import re
-from importlib import import_module
 
 import pytest
 
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.cli.command_parser import CommandParser
-from ko_tui.queries import QUERIES
 from ko_tui.errors import UsageError
-from ko_tui.screens.command_words import read_words, screen_options, split_words, trace_line
+from ko_tui.queries import QUERIES
 from ko_tui.screens.command_routes import find_route
+from ko_tui.screens.command_words import read_words, screen_options, split_words, trace_line
 from ko_tui.screens.inventory.pod_filter import read_wanted, row_pattern
 from ko_tui.widgets.commands import PLACES
 

@@ -48,4 +48,4 @@ def test_errors_are_the_documented_ones(tmp_path: Path) -> None:
 
 
 def test_types_are_published() -> None:
-    assert (Path(ovn.__file__).parent / "py.typed").is_file()
+    assert (Path(ovn.__file__).parents[1] / "py.typed").is_file()

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from pathlib import Path
 from typing import Any
 
@@ -14,8 +13,8 @@ from ko_tui.backend.source import Cancel
 from ko_tui.cli.mcp.call import call_tool
 from ko_tui.cli.mcp.shorten import MAX_TEXT, shorten
 from ko_tui.cli.mcp.tools import TOOLS
-from ko_tui.queries import QUERIES
 from ko_tui.errors import UsageError
+from ko_tui.queries import QUERIES
 from ko_tui.util.escaping import json_text
 
 API = {"source": "default/server", "destination": "prod/api-6b9f7", "port": 80}
@@ -48,7 +47,9 @@ def test_the_tools_and_their_parameters() -> None:
         return " ".join(key if key in schema["required"] else f"[{key}]" for key in schema["properties"])
 
     assert {name: signature(name).removesuffix("[most]").strip() for name in TOOLS} == {
-        **dict.fromkeys(("trace", "why_not", "follow", "when", "fix"), "source destination [protocol] [port]"),
+        **dict.fromkeys(
+            ("trace", "why_not", "follow", "when", "fix"), "source destination [protocol] [port]"
+        ),
         **dict.fromkeys(("status", "pods", "map"), ""),
         **dict.fromkeys(("drops", "changes"), "[time]"),
         **dict.fromkeys(("whois", "explain"), "text"),
@@ -66,7 +67,9 @@ def test_nothing_that_writes_is_offered(name: str, tmp_path: Path) -> None:
     assert not any(isinstance(need, Write) for need in query.needs())
 
 
-@pytest.mark.parametrize(("name", "parameter"), [("what_if", "manifests"), ("check", "tests"), ("explain", "text")])
+@pytest.mark.parametrize(
+    ("name", "parameter"), [("what_if", "manifests"), ("check", "tests"), ("explain", "text")]
+)
 def test_a_client_gives_the_content_of_a_file(name: str, parameter: str, tmp_path: Path) -> None:
     query = TOOLS[name].make_query({parameter: "network.toml"}, tmp_path)
     assert query.file == str(tmp_path / parameter)
@@ -91,7 +94,10 @@ def test_the_cluster_is_never_writable(given: Any, used: str, monkeypatch: pytes
     monkeypatch.setattr(whois, "execute", record)
     answer = call_tool("whois", {"text": "10.16.0.12"}, SessionOptions(demo=True, mode=given), Cancel())
     assert modes == [used]
-    assert answer.content["data"].keys() <= TOOLS["whois"].output_schema()["properties"]["data"]["properties"].keys()
+    assert (
+        answer.content["data"].keys()
+        <= TOOLS["whois"].output_schema()["properties"]["data"]["properties"].keys()
+    )
 
 
 def test_a_long_answer_is_cut_and_says_so() -> None:

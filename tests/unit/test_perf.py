@@ -11,9 +11,9 @@ from hypothesis import strategies as st
 
 from ko_tui.backend.operations.perf import tools
 from ko_tui.backend.operations.perf.model import PARTS, PerfResult, PerfRow, PerfSection, Recovery
+from ko_tui.backend.operations.perf.query import parse_parts, parse_sizes
 from ko_tui.backend.operations.perf.units import bits_text, latency_text, row_cells
 from ko_tui.cli import main
-from ko_tui.backend.operations.perf.query import parse_parts, parse_sizes
 from ko_tui.errors import UsageError
 from ko_tui.render.lines import plain
 from ko_tui.render.perf import result_lines
@@ -109,7 +109,9 @@ def test_the_device_of_an_address() -> None:
 def test_sizes_and_parts() -> None:
     assert parse_sizes("64,1k,64") == (64, 1024) and len(parse_sizes("")) == 5
     assert (
-        parse_parts("host,pod") == ("host", "pod") and parse_parts("none") == () and set(parse_parts("")) == set(PARTS)
+        parse_parts("host,pod") == ("host", "pod")
+        and parse_parts("none") == ()
+        and set(parse_parts("")) == set(PARTS)
     )
     for wrong in ("x", "64,", "-1", "1kk", "٣"):
         with pytest.raises(UsageError):

@@ -86,9 +86,9 @@ class CommandRunner:
         self._mode = mode
         self._audit = audit
 
-    def read_only(self) -> Runner:
+    def read_only(self) -> CommandRunner:
         """Return a runner with the same audit log that cannot write, whatever the mode of this one."""
-        return Runner(self._source, None, self._audit, READ_ONLY) if self._mode == ALLOW_WRITE else self
+        return CommandRunner(self._source, None, self._audit, READ_ONLY) if self._mode == ALLOW_WRITE else self
 
     def over(self, source: Source) -> CommandRunner:
         """Return a runner with the same guard and audit log, for another source of the same cluster."""

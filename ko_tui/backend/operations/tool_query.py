@@ -50,7 +50,9 @@ class RunTool(Query[ToolResult], frozen=True):
         prepare_call(self.args, options.mode)
 
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> ToolResult:
-        from ko_tui.backend.cluster.tools import run_tool  # a refused call does not wait for the cluster's modules
+        from ko_tui.backend.cluster.tools import (
+            run_tool,  # a refused call does not wait for the cluster's modules
+        )
 
         call = prepare_call(self.args, cluster.options.mode)
         if call.decision.writes:
@@ -59,7 +61,12 @@ class RunTool(Query[ToolResult], frozen=True):
         if run.exit_code == 0:
             return ToolResult(0, ok=True)
         frontend.note(
-            tr("{argv} ended with status {status} in {pod}.", argv=call.argv[0], status=run.exit_code, pod=run.pod)
+            tr(
+                "{argv} ended with status {status} in {pod}.",
+                argv=call.argv[0],
+                status=run.exit_code,
+                pod=run.pod,
+            )
         )
         _explain_missing_leader(cluster, call, frontend)
         return ToolResult(run.exit_code, ok=None)

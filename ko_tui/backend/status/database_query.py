@@ -98,11 +98,15 @@ class DatabaseQuery(Query[DatabaseResult], frozen=True):
     ]
     target: Annotated[
         str,
-        argument("server ID for kick, a file (or directory) for backup, a file for restore", metavar="argument"),
+        argument(
+            "server ID for kick, a file (or directory) for backup, a file for restore", metavar="argument"
+        ),
     ] = ""
     resume: Annotated[bool, option("resume an interrupted restore", group=_RESTORE)] = False
     abort: Annotated[bool, option("undo an interrupted restore", group=_RESTORE)] = False
-    status: Annotated[bool, option("show the progress of the last restore; works offline", group=_RESTORE)] = False
+    status: Annotated[
+        bool, option("show the progress of the last restore; works offline", group=_RESTORE)
+    ] = False
     seconds: Annotated[float, option("time limit of each step", group=_RESTORE)] = 300.0
     raw: Annotated[bool, option("status: raw output of each server, the leader first")] = False
     force: Annotated[bool, option("backup: replace an existing file")] = False
@@ -128,7 +132,11 @@ class DatabaseQuery(Query[DatabaseResult], frozen=True):
             )
         elif self.action in ("status", "dbstatus") and self.target:
             raise UsageError(
-                tr("{action} takes no argument, but {argument!r} was given.", action=self.action, argument=self.target)
+                tr(
+                    "{action} takes no argument, but {argument!r} was given.",
+                    action=self.action,
+                    argument=self.target,
+                )
             )
 
     def _validate_restore(self) -> None:
@@ -202,9 +210,9 @@ class Southbound(DatabaseQuery, frozen=True):
 
 def _is_healthy(member: RaftMember) -> bool | None:
     """Return whether a member is healthy; None if it, or its storage, did not respond."""
-    if member.unreached or (member.well and not member.storage):
+    if member.unreached or (member.is_healthy and not member.storage):
         return None
-    return member.well and member.storage == "ok"
+    return member.is_healthy and member.storage == "ok"
 
 
 def _raft_findings(cluster: Cluster, members: dict[DatabaseName, list[RaftMember]]) -> list[Finding]:

@@ -29,7 +29,9 @@ class ServeMcp(Query[Result], frozen=True):
         try:
             from ko_tui.cli.mcp.server import serve  # needs an optional package
         except ImportError as error:
-            raise UsageError(tr("The Python package mcp is not installed."), tr("pip install 'ko-tui[mcp]'")) from error
+            raise UsageError(
+                tr("The Python package mcp is not installed."), tr("pip install 'ko-tui[mcp]'")
+            ) from error
         set_language(ENGLISH)
         serve(options)
         return Result(ok=True)

@@ -85,11 +85,19 @@ class McpTool(NamedTuple):
         """Return the JSON Schema of the parameters."""
         parameters = self.parameters()
         properties = {
-            name: {"type": "integer" if parameter.is_number else "string", "description": parameter.description}
+            name: {
+                "type": "integer" if parameter.is_number else "string",
+                "description": parameter.description,
+            }
             for name, parameter in parameters.items()
         }
         required = [name for name, parameter in parameters.items() if parameter.required]
-        return {"type": "object", "properties": properties, "required": required, "additionalProperties": False}
+        return {
+            "type": "object",
+            "properties": properties,
+            "required": required,
+            "additionalProperties": False,
+        }
 
     def output_schema(self) -> dict[str, Any]:
         """Return the JSON Schema of an answer. No key of its data is required, since any may be cut."""
@@ -99,7 +107,10 @@ class McpTool(NamedTuple):
         properties |= {"messages": {"type": "array"}, "incomplete": {"type": "object"}}
         return {
             "type": "object",
-            "properties": {"partial": {"type": "boolean"}, "data": {"type": "object", "properties": properties}},
+            "properties": {
+                "partial": {"type": "boolean"},
+                "data": {"type": "object", "properties": properties},
+            },
             "required": ["data"],
         }
 
@@ -121,14 +132,17 @@ def _check_arguments(parameters: Mapping[str, ToolParameter], arguments: Mapping
     for name in arguments:
         if name not in parameters:
             raise UsageError(
-                tr("Unknown parameter {name!r}.", name=name), tr("Parameters: {names}", names=", ".join(parameters))
+                tr("Unknown parameter {name!r}.", name=name),
+                tr("Parameters: {names}", names=", ".join(parameters)),
             )
     for name, parameter in parameters.items():
         if parameter.required or name in arguments:
             parameter.check(str(arguments.get(name, "")))
 
 
-def _field_values(parameters: Mapping[str, ToolParameter], arguments: Mapping[str, Any], folder: Path) -> dict[str, Any]:
+def _field_values(
+    parameters: Mapping[str, ToolParameter], arguments: Mapping[str, Any], folder: Path
+) -> dict[str, Any]:
     """Return the values of a query's fields. Several parameters for one field are its words, in their order."""
     values: dict[str, Any] = {}
     for name, parameter in parameters.items():
@@ -154,5 +168,7 @@ TOOLS = {
 def find_tool(name: str) -> McpTool:
     """Return a tool by its name. Raises UsageError."""
     if name not in TOOLS:
-        raise UsageError(tr("Unknown tool {name!r}.", name=name), tr("Tools: {tools}", tools=", ".join(TOOLS)))
+        raise UsageError(
+            tr("Unknown tool {name!r}.", name=name), tr("Tools: {tools}", tools=", ".join(TOOLS))
+        )
     return TOOLS[name]

@@ -18,8 +18,23 @@ BRIDGE = "br-int"  # OVN's own, on every node
 _DEFAULT_DAEMON = "ovs-vswitchd"
 _DAEMONS = (_DEFAULT_DAEMON, "ovsdb-server", "ovn-controller")
 _COMMON_TABLES = {
-    "nbctl": ("ACL", "Load_Balancer", "Logical_Router", "Logical_Switch", "Logical_Switch_Port", "NAT", "Port_Group"),
-    "sbctl": ("Chassis", "Datapath_Binding", "Logical_Flow", "MAC_Binding", "Multicast_Group", "Port_Binding"),
+    "nbctl": (
+        "ACL",
+        "Load_Balancer",
+        "Logical_Router",
+        "Logical_Switch",
+        "Logical_Switch_Port",
+        "NAT",
+        "Port_Group",
+    ),
+    "sbctl": (
+        "Chassis",
+        "Datapath_Binding",
+        "Logical_Flow",
+        "MAC_Binding",
+        "Multicast_Group",
+        "Port_Binding",
+    ),
     "vsctl": ("Bridge", "Interface", "Open_vSwitch", "Port"),
 }
 _TAKES_BRIDGE = frozenset({"list-ports", "list-ifaces", "port-to-br", "get-controller", "get-fail-mode"})
@@ -39,7 +54,10 @@ def complete_tool_call(text: str, names: CompletionNames) -> list[Suggestion]:
     if columns := _columns_options(words, last):
         # The tools take options before the command (ovn-nbctl(8)).
         position = 2 if _needs_node(words[0]) else 1
-        return [(" ".join([*prefix, *words[:position], option, *words[position:]]), "column") for option in columns]
+        return [
+            (" ".join([*prefix, *words[:position], option, *words[position:]]), "column")
+            for option in columns
+        ]
     candidates = _next_words(words, names)
     if not before:
         candidates.append((WATCH, N_("repeat a command and mark changes")))
@@ -132,7 +150,9 @@ def _database_words(
         return []
     if tool == "vsctl":
         return _of_kind("bridge", bridges) if command in _TAKES_BRIDGE else []
-    return _of_kind(N_("switch or router"), names.get("datapath", ())) if _TAKES_DATAPATH.search(command) else []
+    return (
+        _of_kind(N_("switch or router"), names.get("datapath", ())) if _TAKES_DATAPATH.search(command) else []
+    )
 
 
 def _table_words(tool: str, command: str, args: Sequence[str]) -> list[Suggestion]:

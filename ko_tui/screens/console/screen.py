@@ -21,8 +21,8 @@ from ko_tui.render.lines import Line, Piece, glyphs
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.command_routes import PROGRAM_PREFIX
 from ko_tui.screens.completion_names import request_names
-from ko_tui.screens.console.completion import BRIDGE, WATCH, complete_tool_call, output_language, typed_node
 from ko_tui.screens.confirmation import confirm_change
+from ko_tui.screens.console.completion import BRIDGE, WATCH, complete_tool_call, output_language, typed_node
 from ko_tui.util.escaping import visible
 from ko_tui.util.regex import regex
 from ko_tui.widgets.commands import PLACES, Command, bindings

@@ -40,13 +40,19 @@ class Perf(Query[PerfOutcome], frozen=True):
     The network between the nodes is busy meanwhile. --kill-leaders also deletes the leader pods. Nothing starts before
     you confirm the plan."""
 
-    image: Annotated[str, argument("image with qperf, iperf3 and iperf (default: the one of kubectl ko)")] = ""
+    image: Annotated[str, argument("image with qperf, iperf3 and iperf (default: the one of kubectl ko)")] = (
+        ""
+    )
     client: Annotated[str, option("the node that sends", metavar="NODE")] = ""
     server: Annotated[str, option("the node that receives", metavar="NODE")] = ""
-    parts: Annotated[str, option("some of pod,host,service,multicast,host-multicast, or none (default: all)")] = ""
+    parts: Annotated[
+        str, option("some of pod,host,service,multicast,host-multicast, or none (default: all)")
+    ] = ""
     sizes: Annotated[str, option("message sizes in bytes, such as 64,1k,4k")] = ""
     seconds: Annotated[int, option("duration of each measurement")] = SECONDS
-    kill_leaders: Annotated[bool, option("also delete the leader pods, and measure the recovery time")] = False
+    kill_leaders: Annotated[bool, option("also delete the leader pods, and measure the recovery time")] = (
+        False
+    )
 
     def needs(self) -> Iterator[Need]:
         yield Write(tr("perf creates pods"), confirms=True)
@@ -113,6 +119,8 @@ def parse_sizes(text: str) -> tuple[int, ...]:
     for word in text.lower().split(","):
         number = word.removesuffix("k")
         if not (number.isascii() and number.isdigit()):
-            raise UsageError(tr("{word!r} is not a size in bytes.", word=word), tr("Write them as 64,512,1k."))
+            raise UsageError(
+                tr("{word!r} is not a size in bytes.", word=word), tr("Write them as 64,512,1k.")
+            )
         sizes.append(int(number) * (1024 if word.endswith("k") else 1))
     return tuple(dict.fromkeys(sizes))

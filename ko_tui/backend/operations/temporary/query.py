@@ -71,7 +71,7 @@ class Cleanup(Query[CleanupResult], frozen=True):
 
 
 def _describe_removal(leftovers: Sequence[Leftover]) -> str:
-    objects = [str(key) for leftover in leftovers for key in leftover.things]
+    objects = [str(key) for leftover in leftovers for key in leftover.objects]
     lines = [tr("Delete {objects}.", objects=objects)] if objects else []
     for leftover in leftovers:
         if leftover.settings:
