@@ -6,8 +6,8 @@ from collections.abc import Sequence
 from typing import Annotated, Any, ClassVar
 
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.operations.temporary.journal import describe_settings
-from ko_tui.backend.operations.temporary.leftovers import Leftover, find_leftovers, remove_leftovers
+from ko_tui.backend.operations.temporary.journal import RunJournal, describe_settings
+from ko_tui.backend.operations.temporary.leftovers import find_leftovers, remove_leftovers
 from ko_tui.backend.query import Frontend, Query, Result, option
 from ko_tui.backend.source import Cancel
 from ko_tui.i18n import tr
@@ -16,7 +16,7 @@ from ko_tui.i18n import tr
 class CleanupResult(Result, frozen=True):
     """The leftovers that were found. ``ok`` is False if they remain, None if a read or a removal failed."""
 
-    found: Sequence[Leftover]
+    found: Sequence[RunJournal]
 
     not_in_json: ClassVar = ("found",)
     also_in_json: ClassVar = ("leftovers",)
@@ -50,7 +50,7 @@ class Cleanup(Query[CleanupResult], frozen=True):
         return CleanupResult(leftovers, ok=ok)
 
     def _remove(
-        self, cluster: Cluster, leftovers: Sequence[Leftover], frontend: Frontend, *, all_read: bool
+        self, cluster: Cluster, leftovers: Sequence[RunJournal], frontend: Frontend, *, all_read: bool
     ) -> bool | None:
         """Remove the leftovers if that is allowed and confirmed, and return the ``ok`` of the result."""
         removable = [leftover for leftover in leftovers if self.busy or not leftover.busy]
@@ -70,7 +70,7 @@ class Cleanup(Query[CleanupResult], frozen=True):
         return True if all_read else None
 
 
-def _describe_removal(leftovers: Sequence[Leftover]) -> str:
+def _describe_removal(leftovers: Sequence[RunJournal]) -> str:
     objects = [str(key) for leftover in leftovers for key in leftover.objects]
     lines = [tr("Delete {objects}.", objects=objects)] if objects else []
     for leftover in leftovers:
