@@ -214,12 +214,12 @@ QUERIES: dict[str, CommandEntry] = {
     ),
     "nb": CommandEntry(
         N_("NB database: status, kick, backup, dbstatus, restore"),
-        "ko_tui.backend.status.database_query:Northbound",
+        "ko_tui.backend.status.database_query:NorthboundQuery",
         "ko_tui.render.database:render_database",
     ),
     "sb": CommandEntry(
         N_("SB database: status, kick, backup, dbstatus"),
-        "ko_tui.backend.status.database_query:Southbound",
+        "ko_tui.backend.status.database_query:SouthboundQuery",
         "ko_tui.render.database:render_database",
     ),
     "nbctl": CommandEntry(

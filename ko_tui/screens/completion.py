@@ -53,8 +53,7 @@ def _complete(
     if command.complete == "file":
         return [(f"{name} {file}", "file") for file in _files(args, file_suffixes)]
     request_names(screen, command.complete)
-    suggestions = [(f"{name} {rest}", kind) for rest, kind in _arguments(screen, command, args)]
-    return suggestions or ([(text, command.usage)] if command.usage and not args else [])
+    return [(f"{name} {rest}", kind) for rest, kind in _arguments(screen, command, args)]
 
 
 def _screen_commands(commands: Sequence[Command], typed: str) -> list[Suggestion]:
@@ -98,7 +97,10 @@ def _arguments(screen: WorkerScreen, command: Command, args: str) -> list[Sugges
         return [(name, "theme") for name in match_names(["ansi", *sorted(screen.app.available_themes)], args)]
     before, _, last = args.rpartition(" ")
     lead = f"{before} " if before else ""
-    return [(lead + word, kind) for word, kind in _next_words(screen, command, before, last)]
+    suggestions = [(lead + word, kind) for word, kind in _next_words(screen, command, before, last)]
+    if command.usage and not (args or suggestions):
+        return [("", command.usage)]
+    return suggestions
 
 
 def _next_words(screen: WorkerScreen, command: Command, before: str, last: str) -> list[Suggestion]:

@@ -6,7 +6,7 @@ import json
 
 import pytest
 
-from ko_tui.backend.operations import members
+from ko_tui.backend.status import database_query
 from ko_tui.cli import main
 from tests.unit.test_findings import cluster
 
@@ -16,7 +16,7 @@ LOST = "OVN_Northbound has lost quorum"
 @pytest.fixture
 def no_quorum(monkeypatch: pytest.MonkeyPatch) -> None:
     recorded = cluster(1, "-no-quorum-25s").members["nb"]
-    monkeypatch.setattr(members, "probe_members", lambda _cluster, _database: recorded)
+    monkeypatch.setattr(database_query, "probe_members", lambda _cluster, _database: recorded)
 
 
 @pytest.mark.usefixtures("no_quorum")

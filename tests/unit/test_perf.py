@@ -135,7 +135,8 @@ def test_a_saved_cluster_is_not_measured(
 ) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     assert main(["perf", "--demo", "--allow-write", "--yes", "perf"]) == 2
-    assert "this is a saved one" in capsys.readouterr().err and list(tmp_path.iterdir()) == []
+    assert "needs a live cluster" in capsys.readouterr().err
+    assert list(tmp_path.iterdir()) == []
     assert main(["diagnose", "subnet", "ovn-default", "--demo", "--allow-write"]) in (0, 1, 3)
     assert "Creates" not in capsys.readouterr().err
 

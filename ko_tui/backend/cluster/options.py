@@ -11,13 +11,13 @@ from typing import TYPE_CHECKING, Literal
 
 from msgspec import Struct
 
+from ko_tui.backend.guard.modes import Mode
 from ko_tui.i18n import Phrase
 from ko_tui.util.regex import regex
 
 if TYPE_CHECKING:
     import argparse
 
-Mode = Literal["read-only", "strict", "allow-write"]
 _CENTRAL = regex(r"(?:(?!kubectl ).)*?\bovn-central\b")  # the rest of a command on ovn-central
 _PROGRAM_AT_START = regex(r"^(?:kubectl|ko-tui)(?= )")
 # Commands within a sentence; "kubectl ko" and "ko-tui" alone are only names there.

@@ -200,11 +200,11 @@ class DatabaseQuery(Query[DatabaseResult], frozen=True):
         return RestoreResult(outcome, ok=True)
 
 
-class Northbound(DatabaseQuery, frozen=True):
+class NorthboundQuery(DatabaseQuery, frozen=True):
     database: ClassVar[DatabaseName] = "nb"
 
 
-class Southbound(DatabaseQuery, frozen=True):
+class SouthboundQuery(DatabaseQuery, frozen=True):
     database: ClassVar[DatabaseName] = "sb"
 
 
