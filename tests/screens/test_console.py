@@ -14,7 +14,7 @@ from ko_tui.backend.session import Session, SessionOptions
 from ko_tui.config import Settings
 from ko_tui.render.lines import plain
 from ko_tui.screens.completion import completions, node_of
-from ko_tui.screens.console.screen import differences
+from ko_tui.screens.console.differences import differences
 from ko_tui.screens.tasks import Progress, TaskError, TaskResult
 from ko_tui.widgets.prompt import PromptLine
 from tests.screens.conftest import Driven, Running, open_demo
@@ -221,7 +221,7 @@ async def test_what_may_not_run_says_why_and_does_not(
 async def test_watching_marks_the_words_that_changed(
     running: Running, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("ko_tui.screens.console.screen.WATCH_SECONDS", 0.1)
+    monkeypatch.setattr("ko_tui.screens.console.runner.WATCH_SECONDS", 0.1)
     first = "cookie=0x1, duration=1.2s, n_packets=5\ncookie=0x2, duration=1.2s, n_packets=0\ngone"
     second = "cookie=0x1, duration=9.9s, n_packets=7\ncookie=0x2, duration=9.9s, n_packets=0\nnew words"
     async with console(running, first, second) as (driven, _):

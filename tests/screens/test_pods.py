@@ -17,7 +17,8 @@ from ko_tui.backend.session import Session, SessionOptions
 from ko_tui.backend.source import ApiUnavailableError, Cancel, Listing, Resource, WatchEvent
 from ko_tui.config import Settings
 from ko_tui.screens.inventory.column_dialog import ColumnChoice, ColumnList
-from ko_tui.screens.inventory.pods import InventoryChanged, PodsScreen
+from ko_tui.screens.inventory.pods import PodListing, PodsScreen
+from ko_tui.screens.inventory.pod_updates import InventoryChanged
 from ko_tui.screens.tasks import TaskResult
 from ko_tui.widgets.commands import BY_MODE
 from ko_tui.widgets.line_table import haystack_of
@@ -546,7 +547,7 @@ async def test_a_message_of_another_screen_stays_when_the_list_arrives(running: 
         screen = driven.app.screen
         inventory = screen.inventory
         screen.notices.show("Capture: The capture failed.", "bad")
-        screen.show_result((inventory, haystack_of(inventory.endpoints, screen.table.all_columns)))
+        screen.show_result(PodListing(inventory, haystack_of(inventory.endpoints, screen.table.all_columns)))
         assert "Capture: The capture failed." in driven.text()
         await driven.press("r")  # has messages of its own, and leaves none
         await driven.until(lambda: screen.inventory is not inventory)

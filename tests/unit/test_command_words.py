@@ -12,7 +12,7 @@ from ko_tui.cli.options import GLOBAL, WORDS, read_options
 from ko_tui.errors import UsageError
 from ko_tui.screens.command_words import OPTIONS, read_words, split_words, trace_line
 from ko_tui.screens.completion import place_of
-from ko_tui.screens.inventory.pod_filter import read_wanted, row_pattern
+from ko_tui.screens.inventory.pod_filter import parse_pod_filter, row_pattern
 from ko_tui.widgets.commands import PLACES
 
 SHARED = [(place.mode, name) for place in PLACES for name in place.colon if name in WORDS]
@@ -85,7 +85,7 @@ def test_the_expression_of_pods_matches_a_row() -> None:
 
 
 def test_problems_is_no_text_filter() -> None:
-    assert read_wanted("-n prod --problems web").words == "web"
+    assert parse_pod_filter("-n prod --problems web").words == "web"
 
 
 def test_quotes_keep_a_word_together() -> None:

@@ -1,4 +1,4 @@
-"""Reading the state of every endpoint's network for Pods, again and again, and showing how old it is."""
+"""Keeping the network state of every endpoint current on the Pods screen."""
 
 from __future__ import annotations
 
@@ -19,77 +19,79 @@ if TYPE_CHECKING:
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
 
-# What the states are judged by, in this order: seconds until it is read again.
-READ_AGAIN = {"ports": 0.5, "findings": 60.0, "connections": 1.0}
-RETRY_SECONDS = 60.0  # after an error
+# The parts that decide a state, in the order of their first reading, with the seconds between two readings.
+INTERVALS = {"ports": 0.5, "findings": 60.0, "connections": 1.0}
+RETRY_SECONDS = 60.0
 
 
 class StateReader:
-    """Reads the states while ``screen`` is in front. ``show`` gets them by the keys of the endpoints."""
+    """Reads the states while ``screen`` is in front, and passes them to ``show`` by endpoint key."""
 
     def __init__(self, screen: WorkerScreen, show: Callable[[dict[str, Finding]], None]) -> None:
-        self.screen = screen
-        self.show = show
-        self.known: NetworkFacts | None = None
+        self._screen = screen
+        self._show_states = show
+        self.network_facts: NetworkFacts | None = None
         self.parts_read: set[str] = set()
         self._states: dict[str, Finding] = {}
-        self._age = ""  # of the states that are shown; "" while they are current
+        self._age = ""  # of the states; "" while they are current
 
     def read(self, part: str) -> None:
-        """Read a part of READ_AGAIN; then the next, and on a live cluster the same again."""
-        if not self.screen.is_current:
+        """Read a part of INTERVALS. Its first reading starts the next part; on a live cluster each one repeats."""
+        if not self._screen.is_current:
             self._read_later(part, 1)
             return
-
-        def question(session: Session, cancel: Cancel) -> None:
-            from ko_tui.backend.inventory import port_states
-
-            known = self.known = self.known or port_states.NetworkFacts()
-            with short_switch_interval():
-                for states in getattr(port_states, f"read_{part}")(session, known, cancel):
-                    self.screen.report_progress(cancel, states)
-
-        self.screen.run_task(
+        self._screen.run_task(
             part,
-            question,
-            lambda _: self._answered(part),
+            partial(self._read_in_thread, part),
+            lambda _: self._finished(part),
             on_error=lambda _: self._read_later(part, RETRY_SECONDS),
-            on_progress=self._arrived,
+            on_progress=self._update,
         )
 
-    def _read_later(self, part: str, seconds: float) -> None:
-        self.screen.set_timer(seconds, partial(self.read, part))
+    def _read_in_thread(self, part: str, session: Session, cancel: Cancel) -> None:
+        from ko_tui.backend.inventory import port_states  # the first paint must not wait for the backend
 
-    def _answered(self, part: str) -> None:
+        facts = self.network_facts = self.network_facts or port_states.NetworkFacts()
+        with short_switch_interval():
+            if part == "ports":
+                updates = port_states.read_ports(session, facts, cancel)
+            elif part == "findings":
+                updates = port_states.read_findings(session, facts, cancel)
+            else:
+                updates = port_states.read_connections(session, facts, cancel)
+            for states in updates:
+                self._screen.report_progress(cancel, states)
+
+    def _read_later(self, part: str, seconds: float) -> None:
+        self._screen.set_timer(seconds, partial(self.read, part))
+
+    def _finished(self, part: str) -> None:
         if part == "ports" and part not in self.parts_read:
             self.read("findings")
         elif part == "findings" and part not in self.parts_read:
-            self._read_later("connections", self.screen.ko.timing.connections_delay)
+            self._read_later("connections", self._screen.ko.timing.connections_delay)
         self.parts_read.add(part)
-        if self.screen.session is not None and self.screen.session.live:
-            self._read_later(part, READ_AGAIN[part])
+        if self._screen.session is not None and self._screen.session.live:
+            self._read_later(part, INTERVALS[part])
 
-    def _arrived(self, states: dict[str, Finding]) -> None:
+    def _update(self, states: dict[str, Finding]) -> None:
         self._states = states
         self._show()
 
-    def _read_at(self) -> float:
-        """Return when the oldest part was read, by ``clock.now``; 0 before the first."""
-        return min([*self.known.read_at.values()], default=0.0) if self.known is not None else 0.0
-
-    def show_age(self) -> None:
-        """Show the states again if they have become old, older, or current."""
-        read_at = self._read_at()
-        age = age_words(read_at) if is_old(self.screen.session, read_at) else ""
+    def update_age(self) -> None:
+        """Show the states again if their age has changed. It is that of the oldest part."""
+        times = list(self.network_facts.read_at.values()) if self.network_facts is not None else []
+        read_at = min(times, default=0.0)
+        age = age_words(read_at) if is_old(self._screen.session, read_at) else ""
         if age != self._age:
             self._age = age
             self._show()
 
     def _show(self) -> None:
-        from ko_tui.backend.inventory.port_states import with_age
+        from ko_tui.backend.inventory.port_states import with_age  # as above
 
-        self.show(with_age(self._states, self._age) if self._age else self._states)
+        self._show_states(with_age(self._states, self._age) if self._age else self._states)
 
     def facts(self) -> list[Piece]:
-        """Return the age of old states, for the title line."""
+        """Return the age of stale states, for the title line."""
         return [age_piece(tr("checked {age}", age=self._age), old=True)] if self._age else []

@@ -1,0 +1,233 @@
+"""Running the commands of the console, once or repeatedly, and showing their output."""
+
+from __future__ import annotations
+
+import codecs
+import shlex
+from functools import partial
+from typing import TYPE_CHECKING
+
+from textual.timer import Timer
+
+from ko_tui.backend.cluster.runner import CommandRun
+from ko_tui.backend.cluster.tool_calls import ToolCall, prepare_call
+from ko_tui.backend.cluster.tools import run_tool
+from ko_tui.errors import KoError, UsageError
+from ko_tui.i18n import tr
+from ko_tui.render.highlight import colour_for
+from ko_tui.render.lines import BLANK, Line
+from ko_tui.screens.base import BaseScreen
+from ko_tui.screens.completion import SPOKEN, WATCH, language_of
+from ko_tui.screens.confirmation import confirm_change
+from ko_tui.screens.console.differences import differences
+from ko_tui.screens.flows.explanation import explain_output
+from ko_tui.screens.text import line_count_text
+from ko_tui.util.escaping import visible
+
+if TYPE_CHECKING:
+    from ko_tui.backend.session import Session
+    from ko_tui.backend.source import Cancel
+
+WATCH_SECONDS = 5.0
+SHELL_OPERATORS = frozenset({"|", ">", ">>", "<", "&", "&&", "||", ";"})
+
+
+class ToolRunner:
+    """Runs a command line, and streams its output into the text of a screen."""
+
+    def __init__(self, screen: BaseScreen) -> None:
+        self._screen = screen
+        self.last_run: CommandRun | None = None
+        self._started = False  # the view may hold output of the current command
+        self._buffer: list[str] | None = None  # collects a repeated run, which is shown only when complete
+        self._watch_timer: Timer | None = None
+        self._watched_output: list[str] = []  # of the previous run
+        self._watch_summary = ""
+        self._unexplained: list[str] | None = None  # the output, while its explanation is shown
+
+    @property
+    def watching(self) -> bool:
+        """Whether a command is being repeated."""
+        return self._watch_timer is not None
+
+    def start(self, line: str) -> None:
+        """Run a line. If it begins with ``watch``, repeat it and mark the changes."""
+        self.stop_watching()
+        watch = line.startswith(f"{WATCH} ")
+        command = SPOKEN.sub("", line.removeprefix(f"{WATCH} ").strip())
+        self._watched_output = []
+        self._watch_summary = ""
+        self._started = False
+        self._run(command, watch=watch)
+        if watch:
+            self._watch_timer = self._screen.set_interval(WATCH_SECONDS, partial(self._repeat, command))
+
+    def stop_watching(self) -> None:
+        """Stop repeating the command."""
+        if self._watch_timer is not None:
+            self._watch_timer.stop()
+            self._watch_timer = None
+
+    def raw_output(self) -> str:
+        """Return the output as it was printed, without marks or explanation."""
+        printed = self._unexplained or self._watched_output
+        return "\n".join(printed) if printed else self._screen.view.as_text()
+
+    def _repeat(self, command: str) -> None:
+        if not self._screen.tasks and self._screen.app.screen is self._screen:
+            self._run(command, watch=True, repeated=True)
+
+    def _run(self, command: str, *, watch: bool = False, repeated: bool = False, confirmed: bool = False) -> None:
+        screen = self._screen
+        try:
+            argv = _split(command)
+        except UsageError as error:
+            self._show_error(error)
+            return
+        self._buffer = [] if repeated else None
+        self._started = True
+        self._unexplained = None
+        screen.cancel_task("explain")
+        screen.view.colour = colour_for(language_of(argv))
+        if not repeated:
+            screen.view.show_text("")
+        screen.run_task(
+            "tool",
+            partial(self._execute, argv, watch=watch, confirmed=confirmed),
+            partial(self._finished, command),
+            label="" if repeated else tr("running"),
+            on_error=self._show_error,
+            on_progress=self._append if self._buffer is None else self._buffer.append,
+        )
+
+    def _execute(
+        self, argv: list[str], session: Session, cancel: Cancel, *, watch: bool, confirmed: bool
+    ) -> CommandRun | ToolCall:
+        """Run a command in a thread. One that changes the cluster is returned for confirmation instead."""
+        call = prepare_call(argv, session.options.mode)
+        if call.decision.writes and watch:
+            raise UsageError(tr("Only read-only commands can be repeated."))
+        if call.decision.writes and not confirmed:
+            return call
+        decoder = codecs.getincrementaldecoder("utf-8")("replace")
+
+        def report(chunk: bytes) -> None:
+            self._screen.report_progress(cancel, decoder.decode(chunk))
+
+        return run_tool(session, call, cancel=cancel, on_stdout=report, on_stderr=report)
+
+    def _append(self, chunk: str) -> None:
+        view = self._screen.view
+        texts = chunk.split("\n")
+        if view.texts:
+            view.texts[-1] += texts.pop(0)
+        view.add_texts(texts, follow=False)
+        self._screen.count_text = line_count_text(len(view.texts))
+
+    def _finished(self, command: str, result: CommandRun | ToolCall) -> None:
+        if isinstance(result, CommandRun):
+            self._show_run(result)
+        else:
+            self._confirm(command, result)
+
+    def _confirm(self, command: str, call: ToolCall) -> None:
+        where = tr("on node {node}", node=call.node) if call.node else tr("on the database leader")
+        effects: list[Line] = [
+            [(tr("This will change the cluster, {where}:", where=where), "warn")],
+            BLANK,
+            [(visible(" ".join(call.argv)), "strong")],
+        ]
+        self._screen.view.show_text(tr("No changes were made."))  # stays if the dialog is cancelled
+        confirm_change(
+            self._screen, effects, call.node or call.tool.word, partial(self._run, command, confirmed=True)
+        )
+
+    def _show_run(self, run: CommandRun) -> None:
+        screen = self._screen
+        self.last_run = run
+        texts = self._output() or [tr("(no output)")]
+        if self.watching:
+            self._show_changes(texts)
+        else:
+            screen.view.show_texts(texts)
+        status = "" if run.exit_code == 0 else tr(", exit status {status}", status=run.exit_code)
+        screen.mark_loaded(line_count_text(len(texts)) + status)
+        pod = run.pod if run.pod.namespace else run.pod.name
+        changes = f"  {self._watch_summary}" if self.watching and self._watch_summary else ""
+        screen.notices.show_line([(f"{pod}  {run.duration_ms:.0f} ms", "dim"), (status, "bad"), (changes, "change")])
+        if not screen.typing:
+            screen.set_focus(screen.view)  # not with focus(), which would follow a prompt that opens next
+
+    def _output(self) -> list[str]:
+        """Return the lines of the current command. They are not copied, since there may be millions."""
+        texts = self._screen.view.texts if self._buffer is None else "".join(self._buffer).split("\n")
+        while texts and not texts[-1].strip():
+            texts.pop()
+        return texts
+
+    def _show_changes(self, texts: list[str]) -> None:
+        """Show the output of a watched command, marking what changed since its previous run."""
+        if self._watched_output:
+            lines, changed, removed = differences(self._watched_output, texts)
+            self._watch_summary = tr("{changed:,} changed", changed=changed) if changed or removed else ""
+            if removed:
+                self._watch_summary += tr(", {gone:,} gone", gone=removed)
+        else:
+            lines = [[("  ", ""), (text, "")] for text in texts]
+        self._screen.view.show_lines(lines, stay=True)
+        self._watched_output = texts
+
+    def _show_error(self, error: KoError) -> None:
+        self.stop_watching()
+        output = self._output() if self._started else []
+        lines: list[Line] = [[(tr(error.title), "bad")], [(visible(tr(error.what)), "")]]
+        if error.next_step:
+            lines.append([(visible(tr(error.next_step)), "dim")])
+        if output:
+            lines += [BLANK, [(tr("Earlier output (incomplete):"), "warn")]]
+            lines += [[(text, "")] for text in output]
+        self._screen.view.show_lines(lines, fold=not output)
+        self._screen.mark_loaded("")
+
+    def toggle_explanation(self) -> None:
+        """Replace the output by its explanation, or show the output again."""
+        screen = self._screen
+        if self._unexplained is not None:
+            screen.view.show_texts(self._unexplained)
+            self._unexplained = None
+            return
+        if self.last_run is None or self.watching or "tool" in screen.tasks:
+            screen.notices.show(tr("Run a command first, then press d to explain its output."))
+            return
+        texts = screen.view.texts
+        command = " ".join(self.last_run.argv)
+        width = screen.view.size.width
+        screen.run_task(
+            "explain",
+            lambda session, _cancel: explain_output(session, "\n".join(texts), width, command)[0],
+            partial(self._show_explanation, texts),
+            label=tr("explaining"),
+        )
+
+    def _show_explanation(self, texts: list[str], explanation: list[Line]) -> None:
+        if not explanation:
+            self._screen.notices.show(tr("This output cannot be explained."))
+            return
+        self._unexplained = texts
+        self._screen.view.show_lines(explanation, fold=True)
+        self._screen.notices.show(tr("Explained. Press d to see the output itself."))
+
+
+def _split(command: str) -> list[str]:
+    """Return the arguments of a command. Raises UsageError for unbalanced quotes and shell operators."""
+    try:
+        argv = shlex.split(command)
+    except ValueError as error:
+        raise UsageError(tr("The line cannot be split into words: {error}.", error=error)) from None
+    for argument in argv:
+        if argument in SHELL_OPERATORS:
+            raise UsageError(
+                tr("This is not a shell: {sign} does not work here.", sign=argument),
+                tr("Press / to search the output, s to save it to a file."),
+            )
+    return argv
