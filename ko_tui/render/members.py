@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName
-from ko_tui.backend.operations.members import Member, missing_servers, silent_members
+from ko_tui.backend.operations.members import RaftMember, describe_unreached, missing_servers
 from ko_tui.i18n import tr
 from ko_tui.render.lines import Line, table_lines, text_lines
 
@@ -13,19 +13,19 @@ FULL_NAMES_WIDTH = 120  # names are shortened in a narrower terminal
 _HEADINGS = ("node", "pod", "id", "role", "term", "leader", "log", "behind", "storage", "state")
 
 
-def member_lines(database: DatabaseName, members: Sequence[Member], width: int) -> list[Line]:
+def member_lines(database: DatabaseName, members: Sequence[RaftMember], width: int) -> list[Line]:
     """Return a table of the members for ``width`` columns, followed by their problems."""
-    unreached = silent_members(members)
+    unreached = describe_unreached(members)
     title: Line = [(SCHEMA[database], "strong"), (f"  {unreached}" if unreached else "", "warn")]
     rows = [_cells(member, full_names=width >= FULL_NAMES_WIDTH) for member in members]
     table = table_lines([tr(heading) for heading in _HEADINGS], rows, gap=1)
     return [title, *table, *text_lines(*_problems(members), tone="warn", indent="  ")]
 
 
-def _problems(members: Sequence[Member]) -> list[str]:
+def _problems(members: Sequence[RaftMember]) -> list[str]:
     pods_by_problem: dict[str, list[str]] = {}
     for member in members:
-        if not member.well:
+        if not member.is_healthy:
             problem = member.problem or tr(member.status.status or member.status.kind)
             pods_by_problem.setdefault(problem, []).append(member.pod)
     problems = [f"{', '.join(pods)}: {problem}" for problem, pods in pods_by_problem.items()]
@@ -36,7 +36,7 @@ def _problems(members: Sequence[Member]) -> list[str]:
     return problems
 
 
-def _cells(member: Member, *, full_names: bool) -> tuple[str, ...]:
+def _cells(member: RaftMember, *, full_names: bool) -> tuple[str, ...]:
     status = member.status
     return (
         member.node if full_names else member.node[:18],
@@ -52,7 +52,7 @@ def _cells(member: Member, *, full_names: bool) -> tuple[str, ...]:
     )
 
 
-def _role(member: Member) -> str:
+def _role(member: RaftMember) -> str:
     status = member.status
     if status.role:
         return status.role
@@ -63,7 +63,7 @@ def _role(member: Member) -> str:
     return tr("no reply") if status.kind == "silent" else status.kind
 
 
-def _state(member: Member) -> str:
-    if member.well:
+def _state(member: RaftMember) -> str:
+    if member.is_healthy:
         return tr("ok")
     return "?" if member.unreached else tr("bad")

@@ -1,0 +1,127 @@
+"""Examine the database files of ovn-central members, and choose the most recent one."""
+
+from __future__ import annotations
+
+import io
+from collections.abc import Sequence
+from typing import Literal
+
+import msgspec
+from msgspec import Struct, field
+from msgspec.structs import replace
+
+from ko_tui.i18n import tr
+from ko_tui.ovn.ovsdb.file import DatabaseFileError, loads, records
+
+FileKind = Literal["clustered", "standalone", "unusable"]
+NB_FILE = "ovnnb_db.db"
+SB_FILE = "ovnsb_db.db"
+DATABASE_FILES = (NB_FILE, SB_FILE, "ovnnb_db.hdr", "ovnsb_db.hdr")
+NB_SCHEMA = "OVN_Northbound"
+
+
+class MemberFile(Struct, frozen=True):
+    """A database file of ``size`` bytes. The first ``good`` bytes are valid, and hold ``rows`` rows by table.
+
+    ``term`` and ``index`` are those of its last Raft entry: a higher pair means more recent data. ``problem`` is why
+    the rest of the file, or all of it, cannot be read.
+    """
+
+    node: str
+    kind: FileKind
+    size: int = 0
+    good: int = 0
+    term: int = 0
+    index: int = 0
+    rows: dict[str, int] = field(default_factory=dict)
+    problem: str = ""
+
+    @property
+    def whole(self) -> bool:
+        return not self.problem
+
+    def __str__(self) -> str:
+        if self.kind == "unusable":
+            return f"{self.node}: {self.problem}"
+        position = damage = ""
+        if self.kind == "clustered":
+            position = tr("term {term}, index {index}, ", term=self.term, index=self.index)
+        if self.problem:
+            damage = tr(
+                "; only {good} of {size} bytes can be read ({problem})",
+                good=self.good,
+                size=self.size,
+                problem=self.problem,
+            )
+        total = sum(self.rows.values())
+        return tr(
+            "{node}: {where}{total} rows{lost}", node=self.node, where=position, total=total, lost=damage
+        )
+
+
+class _RaftRecord(Struct):
+    """The position of a record in the Raft log. The first record has that of the snapshot before it (ovsdb(5))."""
+
+    index: int | None = None
+    term: int | None = None
+    prev_index: int | None = None
+    prev_term: int | None = None
+
+
+def examine(node: str, content: bytes, database: str) -> MemberFile:
+    """Return how much of ``content`` is a valid file of the schema ``database``. Damage is reported, not raised."""
+    file = _scan_records(node, content)
+    try:
+        rows = _count_rows(file, content, database)
+    except DatabaseFileError as error:
+        return MemberFile(node, "unusable", len(content), problem=error.what)
+    return replace(file, rows=rows)
+
+
+def _scan_records(node: str, content: bytes) -> MemberFile:
+    """Return the kind, the valid length and the Raft position of a file, without its rows."""
+    kind: FileKind = "standalone"
+    good = term = index = 0
+    problem = ""
+    stream = io.BytesIO(content)
+    try:
+        for magic, body in records(stream, tr("the file")):
+            if magic == "CLUSTER":
+                kind = "clustered"
+                term, index = _advance(term, index, msgspec.json.decode(body, type=_RaftRecord))
+            good = stream.tell()
+    except DatabaseFileError as error:
+        problem = error.what
+    except msgspec.DecodeError as error:
+        problem = tr("invalid record: {error}", error=error)
+    if good < len(content) and not problem:
+        problem = tr("its last record was not written to the end")
+    return MemberFile(node, kind, len(content), good, term, index, problem=problem)
+
+
+def _advance(term: int, index: int, record: _RaftRecord) -> tuple[int, int]:
+    """Return the term and the index after a record."""
+    if record.index is not None:
+        return record.term or term, record.index
+    if record.prev_index is not None:
+        return record.prev_term or 0, record.prev_index
+    return term, index
+
+
+def _count_rows(file: MemberFile, content: bytes, database: str) -> dict[str, int]:
+    """Return the number of rows by table in the valid part of a file. Raises DatabaseFileError if it is unusable."""
+    if not file.good:
+        raise DatabaseFileError(file.problem or tr("it is empty"))
+    loaded = loads(content[: file.good], tr("the file"))
+    if loaded.name != database:
+        raise DatabaseFileError(tr("it holds {name}, not {database}", name=loaded.name, database=database))
+    rows = {name: len(table) for name, table in loaded.tables.items() if len(table)}
+    if not rows:
+        raise DatabaseFileError(tr("it holds no rows at all"))
+    return rows
+
+
+def most_recent(files: Sequence[MemberFile]) -> MemberFile | None:
+    """Return the clustered file with the latest data, or None. Of two equal ones, an undamaged one wins."""
+    usable = [file for file in files if file.kind == "clustered"]
+    return max(usable, key=lambda file: (file.term, file.index, file.whole), default=None)
