@@ -14,8 +14,8 @@ from ko_tui.backend.kube.kubeconfig import load_kubeconfig
 from ko_tui.backend.kube.lists import Backoff
 from ko_tui.backend.session import Session, SessionOptions
 from ko_tui.backend.source import PODS
-from ko_tui.screens.inventory.pods import PodsScreen
 from ko_tui.screens.inventory.pod_updates import InventoryChanged
+from ko_tui.screens.inventory.pods import PodsScreen
 from tests.lab.handle import ApiOnlyLab
 from tests.lab.places import until
 from tests.screens.conftest import Driven, own_files

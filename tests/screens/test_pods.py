@@ -17,8 +17,8 @@ from ko_tui.backend.session import Session, SessionOptions
 from ko_tui.backend.source import ApiUnavailableError, Cancel, Listing, Resource, WatchEvent
 from ko_tui.config import Settings
 from ko_tui.screens.inventory.column_dialog import ColumnChoice, ColumnList
-from ko_tui.screens.inventory.pods import PodListing, PodsScreen
 from ko_tui.screens.inventory.pod_updates import InventoryChanged
+from ko_tui.screens.inventory.pods import PodListing, PodsScreen
 from ko_tui.screens.tasks import TaskResult
 from ko_tui.widgets.commands import BY_MODE
 from ko_tui.widgets.line_table import haystack_of

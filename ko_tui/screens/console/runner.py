@@ -77,7 +77,9 @@ class ToolRunner:
         if not self._screen.tasks and self._screen.app.screen is self._screen:
             self._run(command, watch=True, repeated=True)
 
-    def _run(self, command: str, *, watch: bool = False, repeated: bool = False, confirmed: bool = False) -> None:
+    def _run(
+        self, command: str, *, watch: bool = False, repeated: bool = False, confirmed: bool = False
+    ) -> None:
         screen = self._screen
         try:
             argv = _split(command)
@@ -154,7 +156,9 @@ class ToolRunner:
         screen.mark_loaded(line_count_text(len(texts)) + status)
         pod = run.pod if run.pod.namespace else run.pod.name
         changes = f"  {self._watch_summary}" if self.watching and self._watch_summary else ""
-        screen.notices.show_line([(f"{pod}  {run.duration_ms:.0f} ms", "dim"), (status, "bad"), (changes, "change")])
+        screen.notices.show_line(
+            [(f"{pod}  {run.duration_ms:.0f} ms", "dim"), (status, "bad"), (changes, "change")]
+        )
         if not screen.typing:
             screen.set_focus(screen.view)  # not with focus(), which would follow a prompt that opens next
 

@@ -65,7 +65,9 @@ def optional_columns() -> list[Column[Endpoint]]:
         Column(N_("CIDR"), lambda row: row.cidr, "dim", 12, 40),
         Column(N_("GATEWAY"), lambda row: row.gateway, "dim", 12, 40),
         Column(N_("VLAN"), lambda row: row.vlan, "dim", 4, 6),
-        Column(N_("RESTARTS"), lambda row: str(row.restarts or ""), "warn", 8, 8, key=lambda row: row.restarts),
+        Column(
+            N_("RESTARTS"), lambda row: str(row.restarts or ""), "warn", 8, 8, key=lambda row: row.restarts
+        ),
         Column(N_("WORKLOAD"), lambda row: row.workload, "dim", 8, 40),
         Column(N_("UID"), lambda row: row.uid, "dim", 8, 36, is_id=True),
     ]

@@ -95,7 +95,9 @@ class EndpointCommands:
         if endpoint.node:
             await self._navigator.visit("openflow", f"{endpoint.node} {endpoint.key}")
         else:
-            self._notices.warn(tr("{name} is not on a node. Press P for its logical flows.", name=endpoint.key))
+            self._notices.warn(
+                tr("{name} is not on a node. Press P for its logical flows.", name=endpoint.key)
+            )
 
     def _endpoint_with_flows(self) -> Endpoint | None:
         """Return the selected Service, or the first NIC with an OVN port. Otherwise show a warning."""
@@ -103,7 +105,9 @@ class EndpointCommands:
         if endpoint is None or endpoint.kind == "service":
             return endpoint
         if endpoint.host_network:
-            self._notices.warn(tr("{name} uses the host network. Select its node instead.", name=endpoint.key))
+            self._notices.warn(
+                tr("{name} uses the host network. Select its node instead.", name=endpoint.key)
+            )
             return None
         nic = next((nic for nic in (endpoint, *endpoint.attached) if nic.lsp), None)
         if nic is None:

@@ -102,7 +102,9 @@ class PodTableFilter:
         self._states = states
         self._on_closest = on_closest
         self._selector = ""
-        self._selected_uids: frozenset[str] | None = None  # None without a selector, and while it is looked up
+        self._selected_uids: frozenset[str] | None = (
+            None  # None without a selector, and while it is looked up
+        )
 
     def apply(self, text: str) -> None:
         """Show the rows that match; if there are none, look for the closest."""

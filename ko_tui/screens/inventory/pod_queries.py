@@ -68,7 +68,9 @@ def find_closest_rows(
     return ClosestRows(_similar_rows(row_texts, text.lower()))
 
 
-def _rows_of_owner(rows: Sequence[Endpoint], text: str, session: Session, cancel: Cancel) -> ClosestRows | None:
+def _rows_of_owner(
+    rows: Sequence[Endpoint], text: str, session: Session, cancel: Cancel
+) -> ClosestRows | None:
     """Return the rows of the object that has this name or address; None if the text identifies neither."""
     result = whose(session, text, cancel=cancel)
     owners = {owner.key: owner for owner in result.owners if owner.key}
