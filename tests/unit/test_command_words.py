@@ -85,7 +85,7 @@ def test_the_expression_of_pods_matches_a_row() -> None:
 
 
 def test_problems_is_no_text_filter() -> None:
-    assert parse_pod_filter("-n prod --problems web").words == "web"
+    assert parse_pod_filter("-n prod --problems web").text == "web"
 
 
 def test_quotes_keep_a_word_together() -> None:

@@ -7,7 +7,8 @@ from typing import TYPE_CHECKING
 
 from ko_tui.i18n import tr
 from ko_tui.screens.inventory.column_dialog import ChosenColumns, ColumnChoice
-from ko_tui.screens.table import TableScreen
+from ko_tui.screens.worker import WorkerScreen
+from ko_tui.widgets.line_table import LiveTable
 from ko_tui.widgets.input_history import History
 
 if TYPE_CHECKING:
@@ -17,9 +18,13 @@ if TYPE_CHECKING:
 class ColumnCommands:
     """Chooses and sorts the columns of a screen's table. The choice is kept between runs."""
 
-    def __init__(self, screen: TableScreen[Endpoint]) -> None:
+    def __init__(self, screen: WorkerScreen) -> None:
         self._screen = screen
         self._history = History("pod-columns", most=1)
+
+    @property
+    def _table(self) -> LiveTable[Endpoint]:
+        return self._screen.query_one(LiveTable)
 
     def restore(self) -> None:
         """Show the columns that were chosen last, else those of the configuration."""
@@ -27,14 +32,14 @@ class ColumnCommands:
         self._choose(saved[-1] if saved else self._screen.ko.settings.pod_columns)
 
     def action_columns(self) -> None:
-        table = self._screen.table
+        table = self._table
         shown = [column.title for column, width in zip(table.columns, table.widths(), strict=True) if width]
         self._screen.app.push_screen(ColumnChoice(self._all_titles(), shown), self._apply_dialog)
 
     def _apply_dialog(self, choice: ChosenColumns | None) -> None:
         if choice is None:
             return
-        self._screen.table.choose_columns(choice.titles)
+        self._table.choose_columns(choice.titles)
         self._save()
         if choice.sort:
             self.take_sort_by(choice.sort)
@@ -50,7 +55,7 @@ class ColumnCommands:
 
     def take_sort_by(self, args: str) -> None:
         """Sort for ``:sort COLUMN [down]``. ``:sort none`` restores the order of the API server."""
-        table = self._screen.table
+        table = self._table
         name, _, direction = args.strip().upper().partition(" ")
         titles = [column.title for column in table.columns]
         title = _title_for(name, titles)
@@ -65,18 +70,18 @@ class ColumnCommands:
         available = self._all_titles()
         stripped = (name.strip() for name in names.split(","))
         titles = [_title_for(name, available) for name in stripped if name.lower() not in ("", "auto")]
-        self._screen.table.choose_columns([title for title in titles if title in available])
+        self._table.choose_columns([title for title in titles if title in available])
         return [title for title in titles if title not in available]
 
     def _all_titles(self) -> list[str]:
-        return [column.title for column in self._screen.table.all_columns]
+        return [column.title for column in self._table.all_columns]
 
     def _warn_unknown(self, name: str, titles: Iterable[str]) -> None:
         listed = ", ".join(map(tr, titles))
         self._screen.notices.warn(tr("Unknown column: {name}. Columns: {titles}", name=name, titles=listed))
 
     def _save(self) -> None:
-        table = self._screen.table
+        table = self._table
         self._history.add(",".join(column.title for column in table.columns) if table.chosen else "auto")
 
 

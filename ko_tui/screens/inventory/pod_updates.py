@@ -104,11 +104,11 @@ class InventoryUpdates:
         self._screen.error_banner.show(error, retry_in=max(1, round(event.retry)))
 
     def _watch_refused(self, event: InventoryEvent) -> None:
-        from ko_tui.backend.source import NotAuthorizedError  # the first paint must not wait for the backend
+        from ko_tui.backend.source import UnauthorizedError  # the first paint must not wait for the backend
 
         kind = event.what
         reason = self.unwatched[kind] = event.error.what if event.error is not None else ""
-        if isinstance(event.error, NotAuthorizedError):
+        if isinstance(event.error, UnauthorizedError):
             # Every request fails until the user logs in again. A refresh then starts new watches.
             self.live = False
             self._screen.error_banner.show(event.error)
