@@ -1,8 +1,6 @@
-"""What every stage, register, field, action and outcome means in each language, and the tables of each release.
+"""The meanings of OVN's stages, registers, fields, actions and outcomes, from ``texts/ovn/``.
 
-The texts are ``explain.toml`` and the files in ``ovn`` of each language in ko_tui/texts. English is complete; what
-another language lacks falls back to it. Keys are OVN's own names, so they are safe to look up with text from a
-cluster: an unknown name yields None, never an error.
+The keys are OVN's own names. Text from a cluster is safe to look up: an unknown name returns None.
 """
 
 from __future__ import annotations
@@ -13,28 +11,27 @@ from typing import Any, Literal
 
 from msgspec import Struct
 
-from ko_tui.catalog import read_entry, text_for
-from ko_tui.i18n import current_language
+from ko_tui.catalog import read_entry
+from ko_tui.i18n import current_language, tr
 from ko_tui.util.data_files import load_toml
 
 _DATA = Path(__file__).with_name("data")
 
 
 class Meaning(Struct, frozen=True):
-    """A stage, register, field or action in words; parts that its kind does not have are "".
-
-    ``yes`` and ``no`` say that a one-bit field holds or not. ``short`` names a stage in a column, and ``summary``
-    is its purpose in one line.
-    """
+    """The texts about a stage, register, field or action. Those that do not apply to its kind are ""."""
 
     title: str
     meaning: str = ""
+    # Of a one-bit field or register: what it means if the bit is set, and if it is clear.
     yes: str = ""
     no: str = ""
-    short: str = ""
-    summary: str = ""
+    # Of a register.
     set_by: str = ""
     read_by: str = ""
+    # Of a stage.
+    short: str = ""  # its name in a narrow column
+    summary: str = ""  # its purpose in one line
     decides: str = ""
     reads: str = ""
     sets: str = ""
@@ -43,13 +40,13 @@ class Meaning(Struct, frozen=True):
 
 
 def meaning_of(section: Literal["stages", "registers", "fields", "actions"], name: str) -> Meaning | None:
-    """Return what OVN's ``name`` means, None for an unknown one. Numbered registers are known by their family."""
-    return _meaning(section, name, current_language())
+    """Return the meaning of one of OVN's names, or None. A numbered register has the meaning of its family."""
+    return _cached_meaning(section, name, current_language())
 
 
 @lru_cache(4096)
-def _meaning(section: str, name: str, _language: str) -> Meaning | None:
-    entry = _entry(section, name) or (_entry(section, family) if (family := register_family(name)) else None)
+def _cached_meaning(section: str, name: str, _language: str) -> Meaning | None:
+    entry = read_entry(f"ovn/{section}", name) or read_entry(f"ovn/{section}", register_family(name))
     return Meaning(**entry) if entry else None
 
 
@@ -59,25 +56,29 @@ def register_family(name: str) -> str:
     return family if family in ("reg", "xreg", "xxreg") else ""
 
 
-def purpose_text(stage: Meaning) -> str:
-    """Return a stage's texts as one paragraph, each part with its label."""
-    parts = [
-        text_for(f"label.{key}", text=getattr(stage, key)) for key in ("reads", "sets", "kube_ovn", "trouble")
+def purpose_parts(stage: Meaning) -> list[tuple[str, str]]:
+    """Return what a stage reads and sets, its use in Kube-OVN, and its common problem, each after its label."""
+    return [
+        (tr("Reads: "), stage.reads),
+        (tr("Sets: "), stage.sets),
+        (tr("Kube-OVN: "), stage.kube_ovn),
+        (tr("Common problem: "), stage.trouble),
     ]
-    return ("" if current_language() == "zh" else " ").join([stage.decides, *parts])
+
+
+def purpose_text(stage: Meaning) -> str:
+    """Return all texts about a stage as one paragraph."""
+    separator = "" if current_language() == "zh" else " "
+    return separator.join([stage.decides, *(f"{label}{text}" for label, text in purpose_parts(stage))])
 
 
 def section_text(section: str, key: str) -> str | None:
-    """Return a text of ``outcomes``, ``purposes`` and the like; None when unknown."""
-    text = _entry(section, key)
+    """Return a text of a file such as ``outcomes`` or ``purposes``; None for an unknown key."""
+    text = read_entry(f"ovn/{section}", key)
     return text if isinstance(text, str) else None
 
 
-def _entry(section: str, key: str) -> Any:
-    return read_entry(f"ovn/{section}", key)
-
-
 @cache
-def read_data(section: str) -> dict[str, Any]:
-    """Return a data file that is the same in every language (``registers``, ``tables``)."""
-    return load_toml(_DATA / f"{section}.toml")
+def read_data(name: str) -> dict[str, Any]:
+    """Return the content of ``data/NAME.toml``, which has facts and no texts."""
+    return load_toml(_DATA / f"{name}.toml")

@@ -1,107 +1,148 @@
-"""Part of the explanation of flows."""
+"""Describe the actions of the Open vSwitch datapath, as ``dpctl/dump-flows`` and ``ofproto/trace`` print them."""
 
 from __future__ import annotations
 
 import re
 from collections.abc import Mapping
 
-from ko_tui.catalog import find_text, text_for
-from ko_tui.i18n import tr
+from ko_tui.i18n import N_, tr
+from ko_tui.ovn.explain.wording import join_list
 from ko_tui.ovn.output.datapath_flows import DEEPEST
 from ko_tui.ovn.output.ofproto_trace import read_tunnel
 from ko_tui.ovn.packet import TRANSPORTS, split_actions
+from ko_tui.util.regex import regex
 
-_PLAIN = ("drop", "ct_clear", "pop_vlan", "pop_eth")
+_PORT = regex(r"[\w.-]+")
+_WITHOUT_ARGUMENTS = {
+    "drop": N_(K("drop")),
+    "ct_clear": N_(K("ct_clear")),
+    "pop_vlan": N_(K("pop_vlan")),
+    "pop_eth": N_(K("pop_eth")),
+}
+_WITH_ARGUMENTS = {  # {number} is the argument
+    "recirc": N_("and recirculate it as {number}"),
+    "meter": N_("limit the rate (meter {number})"),
+    "hash": N_(K("hash")),
+    "tnl_pop": N_(K("tnl_pop")),
+}
+_WITH_NESTED_ACTIONS = {
+    "clone": N_(K("clone")),
+    "check_pkt_len": "{text}",
+    "gt": N_(K("gt")),
+    "le": N_(K("le")),
+}
+_FIELDS = {
+    "eth.src": N_(K("field.eth.src")),
+    "eth.dst": N_(K("field.eth.dst")),
+    "ip.src": N_(K("field.src")),
+    "ip.dst": N_(K("field.dst")),
+    "ip.ttl": N_(K("field.ttl")),
+    "ip.tos": N_(K("field.tos")),
+    "ip.hlimit": N_(K("field.hlimit")),
+    "ip.tclass": N_(K("field.tclass")),
+    "port.src": N_(K("field.port.src")),
+    "port.dst": N_(K("field.port.dst")),
+}
+_LAYERS = {"ipv4": "ip", "ipv6": "ip", **dict.fromkeys(TRANSPORTS, "port")}
 
 
 def describe_datapath_actions(
-    actions: str,
-    nodes: Mapping[str, str] | None = None,
-    ports: Mapping[str, str] | None = None,
-    depth: int = 0,
+    actions: str, nodes: Mapping[str, str] | None = None, ports: Mapping[str, str] | None = None
 ) -> list[str]:
-    """One sentence an action, in order. ``nodes``: tunnel address -> node; ``ports``: datapath port -> its name;
-    ``words``: those of a language (English by default)."""
-    found: list[str] = []
-    in_tunnel = False
-    for word in split_actions(actions):
-        name, bracket, rest = word.partition("(")
-        inner = rest.removesuffix(")")
-        if name in ("clone", "check_pkt_len", "gt", "le") and bracket and depth < DEEPEST:
-            parts = describe_datapath_actions(inner, nodes, ports, depth + 1)
-            found += parts if name == "check_pkt_len" else [text_for(name, text=p) for p in parts]
-        elif name == "tnl_push" or word.startswith("set(tunnel("):
-            in_tunnel = True
-            found.append(_tunnel(word, nodes or {}))
-        elif in_tunnel and not bracket and re.fullmatch(r"[\w.-]+", word) and word not in _PLAIN:
-            continue  # the port that the tunnel's packet leaves by
-        else:
-            found.append(_one(word, name, inner, ports or {}))
-    return [text for text in found if text]
+    """Return one phrase for each action, in order. An unknown action is returned as it is.
+
+    ``nodes`` has the node of each tunnel address, and ``ports`` the name of each datapath port.
+    """
+    return _describe_all(actions, nodes or {}, ports or {}, depth=0)
 
 
-def _tunnel(word: str, nodes: Mapping[str, str]) -> str:
-    tunnel = read_tunnel(word)
-    number = int(tunnel.key, 0)
+def _describe_all(actions: str, nodes: Mapping[str, str], ports: Mapping[str, str], depth: int) -> list[str]:
+    phrases: list[str] = []
+    is_encapsulated = False
+    for action in split_actions(actions):
+        name, parenthesis, rest = action.partition("(")
+        if name in _WITH_NESTED_ACTIONS and parenthesis and depth < DEEPEST:
+            nested = _describe_all(rest.removesuffix(")"), nodes, ports, depth + 1)
+            phrases += [tr(_WITH_NESTED_ACTIONS[name], text=phrase) for phrase in nested]
+        elif name == "tnl_push" or action.startswith("set(tunnel("):
+            is_encapsulated = True
+            phrases.append(_describe_tunnel(action, nodes))
+        elif not (is_encapsulated and _is_output(action)):  # the tunnel's phrase covers the port that follows it
+            phrases.append(_describe(action, ports))
+    return list(filter(None, phrases))
+
+
+def _is_output(action: str) -> bool:
+    return action not in _WITHOUT_ARGUMENTS and _PORT.fullmatch(action) is not None
+
+
+def _describe_tunnel(action: str, nodes: Mapping[str, str]) -> str:
+    tunnel = read_tunnel(action)
+    key = int(tunnel.key, 0)
     if node := nodes.get(tunnel.dst):
         return tr(
             "send it through the tunnel to {address} of node {node} (datapath key {number})",
             address=tunnel.dst,
             node=node,
-            number=number,
+            number=key,
         )
-    return tr(
-        "send it through the tunnel to {address} (datapath key {number})", address=tunnel.dst, number=number
-    )
+    return tr("send it through the tunnel to {address} (datapath key {number})", address=tunnel.dst, number=key)
 
 
-def _one(word: str, name: str, inner: str, ports: Mapping[str, str]) -> str:
-    if word in _PLAIN:
-        return text_for(word)
-    if name == "ct":
-        return _conntrack(inner)
-    if name == "recirc":
-        return tr("and recirculate it as {number}", number=inner)
-    if name in ("hash", "tnl_pop"):
-        return text_for(name)
-    if name == "sample" and "controller(" in inner:
-        return text_for("join.list").join(
-            describe_datapath_actions(inner.partition("actions(")[2].removesuffix(")"))
-        )
-    if name == "sample" or "flow_sample(" in inner:
+def _describe(action: str, ports: Mapping[str, str]) -> str:
+    name, _, rest = action.partition("(")
+    arguments = rest.removesuffix(")")
+    if action in _WITHOUT_ARGUMENTS:
+        return tr(_WITHOUT_ARGUMENTS[action])
+    if name in _WITH_ARGUMENTS:
+        return tr(_WITH_ARGUMENTS[name], number=arguments)
+    match name:
+        case "ct":
+            return _describe_conntrack(arguments)
+        case "sample" | "userspace":
+            return _describe_upcall(name, arguments)
+        case "push_vlan":
+            tag = re.search(r"vid=(\d+)", arguments)
+            return tr("add VLAN tag {tag}", tag=tag[1] if tag else arguments)
+        case "set":
+            return _describe_set(arguments)
+    return tr("send it out of port {port}", port=ports.get(action, action)) if _is_output(action) else action
+
+
+def _describe_upcall(name: str, arguments: str) -> str:
+    if name == "sample" and "controller(" in arguments:
+        return join_list(describe_datapath_actions(arguments.partition("actions(")[2].removesuffix(")")))
+    if name == "sample" or "flow_sample(" in arguments:
         return tr("send a sample to a collector")
-    if name == "meter":
-        return tr("limit the rate (meter {number})", number=inner)
-    if name == "userspace":
-        return tr("hand it to ovn-controller" if "controller(" in inner else "handle it in userspace")
-    if name == "push_vlan":
-        tag = re.search(r"vid=(\d+)", inner)
-        return tr("add VLAN tag {tag}", tag=tag[1] if tag else inner)
-    if name == "set":
-        group, _, values = inner.partition("(")
-        changed = []
-        for part in split_actions(values.removesuffix(")")):
-            field, _, value = part.partition("=")
-            layer = "port." if group in TRANSPORTS else "" if group.startswith("ipv") else f"{group}."
-            changed.append(f"{find_text(f'field.{layer}{field}') or f'{group} {field}'} {value}")
-        return tr("set {fields}", fields=text_for("join.list").join(changed))
-    if re.fullmatch(r"[\w.-]+", word):
-        return tr("send it out of port {port}", port=ports.get(word, word))
-    return word
+    return tr("hand it to ovn-controller") if "controller(" in arguments else tr("handle it in userspace")
 
 
-def _conntrack(inner: str) -> str:
-    parts = split_actions(inner)
-    zone = next((part[5:] for part in parts if part.startswith("zone=")), "0")
-    nat = next((part for part in parts if part.startswith("nat")), "")
-    if "commit" in parts or "force_commit" in parts:
-        target = re.search(r"\((src|dst)=([^)]*)\)", nat)
-        if target is not None:
-            return text_for(f"commit_{target[1]}", zone=zone, target=target[2])
+def _describe_set(arguments: str) -> str:
+    """Describe ``set(ipv4(src=10.0.0.1,ttl=63))``."""
+    header, _, assignments = arguments.partition("(")
+    changes = []
+    for assignment in split_actions(assignments.removesuffix(")")):
+        field, _, value = assignment.partition("=")
+        title = _FIELDS.get(f"{_LAYERS.get(header, header)}.{field}")
+        changes.append(f"{tr(title)} {value}" if title else f"{header} {field} {value}")
+    return tr("set {fields}", fields=join_list(changes))
+
+
+def _describe_conntrack(arguments: str) -> str:
+    options = split_actions(arguments)
+    zone = next((option.removeprefix("zone=") for option in options if option.startswith("zone=")), "0")
+    nat = next((option for option in options if option.startswith("nat")), "")
+    if "commit" in options or "force_commit" in options:
+        return _describe_commit(zone, nat)
+    if nat:
+        return tr("look its connection up in conntrack zone {zone}, and apply its NAT", zone=zone)
+    return tr("look its connection up in conntrack zone {zone}", zone=zone)
+
+
+def _describe_commit(zone: str, nat: str) -> str:
+    rewrite = re.search(r"\((src|dst)=([^)]*)\)", nat)
+    if rewrite is None:
         return tr("commit its connection to conntrack zone {zone}", zone=zone)
-    return tr(
-        "look its connection up in conntrack zone {zone}, and apply its NAT"
-        if nat
-        else "look its connection up in conntrack zone {zone}",
-        zone=zone,
-    )
+    if rewrite[1] == "src":
+        return text_for("commit_src", zone=zone, target=rewrite[2])
+    return text_for("commit_dst", zone=zone, target=rewrite[2])

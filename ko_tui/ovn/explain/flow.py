@@ -1,8 +1,10 @@
-"""One logical flow explained, and the lines of ``ovn-sbctl lflow-list`` taken apart for it."""
+"""Explain logical flows by themselves, without a packet."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
+
+from msgspec.structs import replace
 
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.actions import action_sentences, parsed_actions
@@ -25,49 +27,48 @@ def explain_flow(
 ) -> ExplainedFlow:
     """Explain a logical flow: its table, match, actions and the registers that it reads or writes."""
     context = MatchContext(version, stage, ObjectNames().for_match(match))
-    text = meaning_of("stages", stage)
+    meaning = meaning_of("stages", stage)
     tree = parsed(match, version)
     return ExplainedFlow(
         stage=stage,
-        title=text.title if text else tr("unknown table"),
-        purpose=purpose_text(text) if text else tr("Unknown table: its flow is shown as it is."),
-        known=text is not None,
+        title=meaning.title if meaning else tr("unknown table"),
+        purpose=purpose_text(meaning) if meaning else tr("Unknown table: its flow is shown as it is."),
+        known=meaning is not None,
         priority=priority,
         use=purpose_of(Stage(0, stage, match=match, priority=priority)),
         match=match_sentence(match, context),
         actions=action_sentences(actions, context),
-        registers=_registers(tree, actions, context),
+        registers=list(_explain_registers(_used_fields(tree, actions, version), context)),
         objects=match_objects(tree, context.names) if tree is not None else [],
     )
 
 
 def explain_lines(text: str, *, version: OvnVersion | None = None) -> Iterator[ExplainedFlow]:
-    """Explain every flow of lflow-list text; without ``version`` the release is inferred from its tables."""
-    lines = list(read_flows(text))
-    if version is None:
-        version = infer_version((line.stage, line.table) for line in lines) or DEFAULT
-    for line in lines:
-        flow = explain_flow(line.stage, line.match, line.actions, priority=line.priority, version=version)
-        flow.datapath = line.datapath
-        flow.pipeline = line.pipeline
-        flow.table = line.table
-        flow.uuid = line.uuid
-        yield flow
+    """Explain each flow that ``lflow-list`` or ``list Logical_Flow`` printed. Raises TruncatedJsonError.
+
+    Without ``version``, the release is inferred from the table numbers.
+    """
+    flows = list(read_flows(text))
+    version = version or infer_version((flow.stage, flow.table) for flow in flows) or DEFAULT
+    for flow in flows:
+        explained = explain_flow(flow.stage, flow.match, flow.actions, priority=flow.priority, version=version)
+        yield replace(explained, datapath=flow.datapath, pipeline=flow.pipeline, table=flow.table, uuid=flow.uuid)
 
 
-def _registers(match: Expression | None, actions: str, context: MatchContext) -> list[RegisterValue]:
-    names = {str(ref): "" for ref in fields(match)} if match is not None else {}
-    for action in walk(parsed_actions(actions, context.version)):
+def _used_fields(match: Expression | None, actions: str, version: OvnVersion) -> dict[str, str]:
+    """Return each field that a flow tests or writes, with the value that it assigns, or ""."""
+    values = {str(field): "" for field in fields(match)} if match is not None else {}
+    for action in walk(parsed_actions(actions, version)):
         if isinstance(action, Assign):
-            names[str(action.field)] = str(action.value)
+            values[str(action.field)] = str(action.value)
         elif isinstance(action, Result):
-            names.setdefault(str(action.field), "")
-    registers = []
-    for name, assigned in names.items():
+            values.setdefault(str(action.field), "")
+    return values
+
+
+def _explain_registers(values: dict[str, str], context: MatchContext) -> Iterator[RegisterValue]:
+    for name, value in values.items():
         register = context.register(name)
-        text = meaning_of("registers", register.key) if register else None
-        if register is not None and text is not None:
-            shown = describe_value(register.kind, assigned) if assigned else ""
-            fact = context.fact(name, assigned == "1") if assigned in ("0", "1") else ""
-            registers.append(RegisterValue(name, text.title, text.meaning, assigned, shown, fact))
-    return registers
+        if register is not None and (meaning := meaning_of("registers", register.key)):
+            fact = context.fact(name, value == "1") if value in ("0", "1") else ""
+            yield RegisterValue(name, meaning.title, meaning.meaning, value, describe_value(register.kind, value), fact)

@@ -1,157 +1,243 @@
-"""What the logs of OVN, Open vSwitch, Kube-OVN and the kernel say, grouped by message: ``catalogue/logs.toml``."""
+"""Explain the logs of OVN, Open vSwitch, Kube-OVN and the kernel, grouped by message.
+
+``data/logs.toml`` has the known messages, and ``texts/logs.toml`` has their meanings.
+"""
 
 from __future__ import annotations
 
 import re
 import tarfile
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from functools import cache
 from pathlib import Path
+from typing import NamedTuple
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from ko_tui.catalog import has_text, text_for
-from ko_tui.i18n import tr
-from ko_tui.ovn.explain.model import ExplainedState
+from ko_tui.i18n import N_, tr
+from ko_tui.ovn.explain.catalogue import read_data
+from ko_tui.ovn.explain.state.model import ExplainedState
 from ko_tui.ovn.output.sections import LOG_LINE
-from ko_tui.util.data_files import load_toml
 from ko_tui.util.regex import regex
 
-NAMED = 3  # objects of one kind of message that are named
-LONGEST = 2000  # characters of a message that are read
-MAX_QUOTED = 200  # and that are shown
-_LEVELS = {"EMER": "bad", "ERR": "bad", "E": "bad", "F": "bad", "WARN": "warn", "W": "warn"}
+MAX_NAMED = 3  # objects that are named for one kind of message
+MAX_READ = 2000  # characters of a message
+MAX_QUOTED = 200  # characters of a message or value that are shown
 _WEIGHTS = ("bad", "warn", "info")
-_BLANK = regex(r"\\{(\w+)\\}")
-_VALUES = {"what": ".+?", "why": ".+"}
-_WORD = r"""[^\s,'"\\]+"""
-_catalogue = cache(lambda: load_toml(Path(__file__).parent / "data" / "logs.toml"))
-_VARIES = regex(r"""(?<!\S)[^\s\d/.'"-]*+[\d/.'"-]\S*""")  # a word that may be a value
+_LEVEL_WEIGHTS = {"EMER": "bad", "ERR": "bad", "E": "bad", "F": "bad", "WARN": "warn", "W": "warn"}
+_HEADINGS = {
+    "bad": N_(K("logs.weight.bad")),
+    "warn": N_(K("logs.weight.warn")),
+    "info": N_(K("logs.weight.info")),
+}
+_ESCAPED_PLACEHOLDER = regex(r"\\{(\w+)\\}")
+_PLACEHOLDER_PATTERNS = {"what": ".+?", "why": ".+"}
+_WORD_PATTERN = r"""[^\s,'"\\]+"""
+_VARIABLE_WORD = regex(r"""(?<!\S)[^\s\d/.'"-]*+[\d/.'"-]\S*""")  # it looks like a name, number or address
+_CLOCK_LENGTH = len("00:00:00")
 
 
 class LogMessage(Struct):
-    """The last of ``count`` lines with one meaning. ``key`` is that of the catalogue, "" when it has no entry."""
+    """A log line, or the last of ``count`` lines with the same meaning."""
 
-    key: str
-    weight: str
+    key: str  # in data/logs.toml; "" for an unknown message
+    weight: str  # bad, warn or info
     module: str
     text: str
-    values: dict[str, str]
-    source: str  # releases and source file
-    first: str
+    values: dict[str, str]  # of the placeholders of a known message
+    source: str  # the releases and the source file that log it
+    first: str  # time of the first line; "" if the log has no times
     last: str
     count: int = 1
-    objects: dict[str, None] = {}  # the first value of each line
+    objects: dict[str, None] = {}  # an ordered set of the first value of each line
 
-    def words(self) -> tuple[str, str]:
-        """Return what it means and what to do; the second is "" when there is nothing to do."""
-        facts = {name: value[:MAX_QUOTED] for name, value in (self.values | {"text": self.text}).items()}
-        key = f"logs.{self.key}"
-        step = text_for(f"{key}.next", **facts) if has_text(f"{key}.next") else ""
-        return text_for(f"{key}.means" if self.key else "logs.unknown", **facts), step
+    @property
+    def meaning(self) -> str:
+        """What the message means."""
+        if not self.key:
+            return text_for("logs.unknown", text=self.text[:MAX_QUOTED])
+        return text_for(f"logs.{self.key}.means", **self._quoted_values())
+
+    @property
+    def next_step(self) -> str:
+        """What to do about the message; "" if nothing."""
+        key = f"logs.{self.key}.next"
+        return text_for(key, **self._quoted_values()) if has_text(key) else ""
 
     def explained(self) -> list[str]:
-        """Return a line each for weight and meaning, other objects, next step and source, where there are any."""
-        means, step = map(tr, self.words())
-        others = _some([one for one in self.objects if one not in self.values.values()])
-        below = {"also": others, "step": step, "source": self.source}
-        head = text_for(f"logs.{'weight' if self.key else 'plain'}.{self.weight}", means=means)
-        return [head, *(text_for(f"logs.{part}", text=text) for part, text in below.items() if text)]
+        """Return lines with the meaning and, where they exist, the other objects, the next step and the source."""
+        lines = [self._heading()]
+        if others := [name for name in self.objects if name not in self.values.values()]:
+            lines.append(text_for("logs.also", text=_first_names(others)))
+        if self.next_step:
+            lines.append(text_for("logs.step", text=self.next_step))
+        if self.source:
+            lines.append(text_for("logs.source", text=self.source))
+        return lines
+
+    def _heading(self) -> str:
+        if self.key:
+            return tr(_HEADINGS[self.weight], means=self.meaning)
+        return text_for("logs.plain.info") if self.weight == "info" else self.meaning
+
+    def _quoted_values(self) -> dict[str, str]:
+        return {name: value[:MAX_QUOTED] for name, value in (self.values | {"text": self.text}).items()}
+
+
+class _KnownMessage(NamedTuple):
+    rank: int  # the lowest is tried first
+    fixed_text: str  # its longest literal part, which is cheaper to search for than the pattern
+    pattern: re.Pattern[str]
+    key: str
+    weight: str
+    source: str
 
 
 def parse_messages(texts: Iterable[str]) -> Iterator[LogMessage]:
     """Yield the message of each log line in the texts."""
-    year = ""  # klog has none
-    for line in (line for text in texts for line in LOG_LINE.finditer(text)):
-        module = line["module"] or ("kube-ovn" if line["file"] else "kernel")
-        words = (line["text"] or line["klog"] or line["kernel"] or "")[:LONGEST].rstrip()
-        time = (line["time"] or "").replace("T", " ")
-        year = time[:5] or year
-        if klog := line["klog_time"]:
-            time = f"{year}{klog[:2]}-{klog[2:]}"
-        level = _LEVELS.get(line["level"] or line["klog_level"], "info")
-        place = line["file"] or module
-        for _, fixed, form, key, weight, source in _forms(module):
-            if fixed in words and (found := form.match(words)):
-                yield LogMessage(key, weight, place, words, found.groupdict(), source, time, time)
-                break
-        else:
-            yield LogMessage("", level, place, words, {}, "", time, time)
+    year = ""  # klog prints none, so that of the previous line is used: "2026-"
+    for text in texts:
+        for line in LOG_LINE.finditer(text):
+            time = (line["time"] or "").replace("T", " ")
+            year = time[:5] or year
+            if klog_time := line["klog_time"]:
+                time = f"{year}{klog_time[:2]}-{klog_time[2:]}"
+            yield _parse_message(line, time)
 
 
-def group_messages(lines: Iterable[LogMessage]) -> list[LogMessage]:
-    """Return one message for each meaning and cause, the weightiest first. Routine lines without an entry are one."""
-    kinds: dict[tuple[str, str], LogMessage] = {}
-    for line in lines:
-        cause = line.values.get("why", "" if line.key or line.weight == "info" else line.text)
-        cause = cause and _VARIES.sub("*", cause[:MAX_QUOTED])[:80]
-        kind = kinds.setdefault((line.key or line.weight, cause), line)
-        kind.text = line.text
-        kind.values = line.values
-        kind.source = line.source
-        kind.module = line.module
-        kind.first = min(kind.first or line.first, line.first or kind.first)
-        kind.last = max(kind.last, line.last)
-        kind.count += kind is not line
-        name = next(iter(line.values), "why")
-        if name not in ("why", "ms") and len(kind.objects) < NAMED + 2:
-            kind.objects[line.values[name][:MAX_QUOTED]] = None
-    return sorted(kinds.values(), key=lambda kind: (_WEIGHTS.index(kind.weight), not kind.key))
+def _parse_message(line: re.Match[str], time: str) -> LogMessage:
+    module = line["module"] or ("kube-ovn" if line["file"] else "kernel")
+    origin = line["file"] or module
+    text = (line["text"] or line["klog"] or line["kernel"] or "")[:MAX_READ].rstrip()
+    for known in _known_messages(module):
+        if known.fixed_text in text and (match := known.pattern.match(text)):
+            return LogMessage(known.key, known.weight, origin, text, match.groupdict(), known.source, time, time)
+    return LogMessage("", _weight_of_level(line), origin, text, {}, "", time, time)
+
+
+def _weight_of_level(line: re.Match[str]) -> str:
+    return _LEVEL_WEIGHTS.get(line["level"] or line["klog_level"], "info")
+
+
+def group_messages(messages: Iterable[LogMessage]) -> list[LogMessage]:
+    """Return one message for each meaning and cause, the most serious first.
+
+    All unknown informational lines form one group. The first message of each group is changed in place.
+    """
+    groups: dict[tuple[str, str], LogMessage] = {}
+    for message in messages:
+        group = groups.setdefault((message.key or message.weight, _cause(message)), message)
+        if group is not message:
+            _merge(group, message)
+        placeholder = next(iter(message.values), "why")
+        if placeholder not in ("why", "ms") and len(group.objects) < MAX_NAMED + 2:
+            group.objects[message.values[placeholder][:MAX_QUOTED]] = None
+    return sorted(groups.values(), key=lambda group: (_WEIGHTS.index(group.weight), not group.key))
+
+
+def _cause(message: LogMessage) -> str:
+    """Return what distinguishes messages with the same key, without names and numbers."""
+    is_unknown_problem = not message.key and message.weight != "info"
+    cause = message.text if is_unknown_problem else message.values.get("why", "")
+    return _VARIABLE_WORD.sub("*", cause[:MAX_QUOTED])[:80] if cause else ""
+
+
+def _merge(group: LogMessage, message: LogMessage) -> None:
+    group.text = message.text
+    group.values = message.values
+    group.source = message.source
+    group.module = message.module
+    group.first = min(group.first or message.first, message.first or group.first)
+    group.last = max(group.last, message.last)
+    group.count += 1
 
 
 def explain_log(text: str | Iterable[str]) -> ExplainedState:
-    """Return the kinds of messages in a log or its lines, the weightiest first; routine is only counted."""
-    ports: dict[str, str] = {}  # the last that happened to each
+    """Explain a log, given whole or in parts of whole lines. Unknown informational lines are only counted."""
+    port_events: dict[str, str] = {}
+    messages = parse_messages([text] if isinstance(text, str) else text)
+    groups = group_messages(_record_port_events(messages, port_events))
+    first, last = _time_span(groups)
+    is_one_day = first[:-_CLOCK_LENGTH] == last[:-_CLOCK_LENGTH]
+    problems = []
+    rows = []
+    for group in groups:
+        if group.weight != "info":
+            problems.append(_entry(group, with_date=not is_one_day))
+        elif group.key:
+            rows.append(_entry(group, with_date=not is_one_day))
+    if released := [port for port, event in reversed(port_events.items()) if event == "released"]:
+        problems.append(text_for("logs.released_last", ports=_first_names(released)))
+    return ExplainedState(_summary(groups, first, last), problems, rows, kind="log")
 
-    def noted(line: LogMessage) -> LogMessage:
-        if line.key in ("claimed", "released"):
-            ports[line.values["port"]] = line.key
-        return line
 
-    kinds = group_messages(map(noted, parse_messages([text] if isinstance(text, str) else text)))
-    first, *_, last = sorted(time for kind in kinds for time in (kind.first, kind.last) if time) or ("", "")
-    facts = {"count": sum(kind.count for kind in kinds), "first": first, "last": last, "kinds": len(kinds)}
-    state = ExplainedState("log", text_for("logs.summary" if first else "logs.untimed", **facts))
-    for kind in (kind for kind in kinds if kind.key or kind.weight != "info"):
-        span = dict.fromkeys(time[-8 if first[:-8] == last[:-8] else 0 :] for time in (kind.first, kind.last))
-        where = f"{'-'.join(span)} {kind.module}".lstrip()
-        entry = text_for("logs.entry", count=kind.count, where=where, text="\n".join(kind.explained()))
-        (state.rows if kind.weight == "info" else state.problems).append(entry)
-    if released := [port for port, key in reversed(ports.items()) if key == "released"]:
-        state.problems.append(text_for("logs.released_last", ports=_some(released)))
-    return state
+def _record_port_events(messages: Iterable[LogMessage], events: dict[str, str]) -> Iterator[LogMessage]:
+    """Yield the messages, and record in ``events`` whether each port was last claimed or released."""
+    for message in messages:
+        if message.key in ("claimed", "released"):
+            events[message.values["port"]] = message.key
+        yield message
+
+
+def _time_span(groups: Sequence[LogMessage]) -> tuple[str, str]:
+    times = [time for group in groups for time in (group.first, group.last) if time]
+    return min(times, default=""), max(times, default="")
+
+
+def _summary(groups: Sequence[LogMessage], first: str, last: str) -> str:
+    count = sum(group.count for group in groups)
+    if first:
+        return text_for("logs.summary", count=count, first=first, last=last, kinds=len(groups))
+    return text_for("logs.untimed", count=count, kinds=len(groups))
+
+
+def _entry(group: LogMessage, *, with_date: bool) -> str:
+    times = [time if with_date else time[-_CLOCK_LENGTH:] for time in (group.first, group.last)]
+    where = f"{'-'.join(dict.fromkeys(times))} {group.module}".lstrip()
+    return text_for("logs.entry", count=group.count, where=where, text="\n".join(group.explained()))
 
 
 def explain_archive(path: Path) -> Iterator[tuple[str, ExplainedState]]:
-    """Yield name and problems of each log in an archive of ``ko-tui log``. Raises TarError, OSError."""
+    """Yield the name and the problems of each log that has any, in an archive of ``ko-tui log``.
+
+    Raises TarError or OSError if the archive cannot be read.
+    """
     with tarfile.open(path) as archive:
         for member in archive:
             if member.isfile() and member.name.endswith(".log"):
                 lines = archive.extractfile(member) or ()
-                found = explain_log(line.decode("utf-8", "replace") for line in lines)
-                if found.problems:
-                    yield member.name, replace(found, rows=[])
+                explained = explain_log(line.decode("utf-8", "replace") for line in lines)
+                if explained.problems:
+                    yield member.name, replace(explained, rows=[])
 
 
-def _some(names: list[str]) -> str:
-    return ", ".join(names[:NAMED]) + " ..." * (len(names) > NAMED)
+def _first_names(names: list[str]) -> str:
+    text = ", ".join(names[:MAX_NAMED])
+    return f"{text} ..." if len(names) > MAX_NAMED else text
 
 
 @cache
-def _forms(module: str) -> list[tuple[int, str, re.Pattern[str], str, str, str]]:
-    """Return rank, longest fixed words, pattern, key, weight and source of a module's messages, by rank."""
-    forms = []
-    catalogue = _catalogue()
-    for weight, key in ((one, key) for one in _WEIGHTS for key in catalogue[one]):
-        for form, source in catalogue[weight][key].items():
-            modules, _, words = form.partition(": ")
-            if modules == "*" or module in modules.split("|"):
-                fixed = re.split(r"\*|\{\w+\}", words)
-                escaped = re.escape(words)
-                whole = _BLANK.sub(lambda blank: f"(?P<{blank[1]}>{_VALUES.get(blank[1], _WORD)})", escaped)
-                start, *rest = whole.split(r"\*")
-                pattern = start + "".join(f"(?>.*?{part})" for part in rest)  # atomic: no backtracking
-                rank = 0 if "{why}" in words else -len("".join(fixed))
-                forms.append((rank, max(fixed, key=len), regex(pattern), key, weight, source))
-    return sorted(forms, key=lambda form: form[0])
+def _known_messages(module: str) -> list[_KnownMessage]:
+    """Return the known messages of a module, in the order in which they are tried."""
+    known = []
+    for weight in _WEIGHTS:
+        for key, forms in read_data("logs")[weight].items():
+            for form, source in forms.items():
+                modules, _, template = form.partition(": ")
+                if modules == "*" or module in modules.split("|"):
+                    literals = re.split(r"\*|\{\w+\}", template)
+                    rank = 0 if "{why}" in template else -len("".join(literals))
+                    known.append(_KnownMessage(rank, max(literals, key=len), _compile(template), key, weight, source))
+    return sorted(known, key=lambda message: message.rank)
+
+
+def _compile(template: str) -> re.Pattern[str]:
+    """Return the pattern of a message in which ``*`` is any text and ``{name}`` is a value."""
+
+    def named_group(placeholder: re.Match[str]) -> str:
+        return f"(?P<{placeholder[1]}>{_PLACEHOLDER_PATTERNS.get(placeholder[1], _WORD_PATTERN)})"
+
+    start, *rest = _ESCAPED_PLACEHOLDER.sub(named_group, re.escape(template)).split(r"\*")
+    return regex(start + "".join(f"(?>.*?{part})" for part in rest))  # atomic groups prevent backtracking

@@ -1,54 +1,33 @@
-"""A match in words: the expression tree told clause by clause, short for the common shapes.
+"""Explain the match of a logical flow, clause by clause.
 
 ``ct.new && ip4.dst == 10.96.0.10 && udp.dst == 53`` becomes *It starts a new connection and the destination is
-10.96.0.10:53 (UDP)*. Longer ones become a list, nested as the expression is.
-
-Values are as a person would say them: ``17`` as UDP, ``0x6000`` as ACL hints, a number as an IP address. Every
-formatter takes the value as OVN spells it and gives plain text; what it cannot read it returns unchanged.
+10.96.0.10:53 (UDP)*. A longer match becomes a list that is nested like the expression.
 """
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from msgspec import Struct, field
 
 from ko_tui.catalog import text_for
-from ko_tui.i18n import tr
+from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.catalogue import meaning_of, register_family
 from ko_tui.ovn.explain.model import ObjectRef, Sentence
 from ko_tui.ovn.explain.objects import ObjectNames, describe_object
-from ko_tui.ovn.explain.registers import RegisterField, Scope, find_register, scope_of_stage
-from ko_tui.ovn.explain.values import FLAGS, describe_value, value_kind
+from ko_tui.ovn.explain.registers import RegisterField, find_register
+from ko_tui.ovn.explain.values import FLAG_NAMES, describe_value, value_kind
+from ko_tui.ovn.explain.wording import capitalize, in_parentheses, join_list
 from ko_tui.ovn.language.lexer import Format
-from ko_tui.ovn.language.match import (
-    AddressSet,
-    And,
-    Boolean,
-    ChassisResident,
-    Compare,
-    Constant,
-    ConstantSet,
-    Expression,
-    FieldRef,
-    Not,
-    Or,
-    PortGroup,
-    Range,
-    StringConstant,
-    Value,
-    comparisons,
-    parsed,
-)
+from ko_tui.ovn.language.match import (AddressSet, And, Boolean, ChassisResident, Compare, Constant, ConstantSet, Expression, FieldRef, Not, Or, PortGroup, Range, StringConstant, Value, comparisons, parsed)
 from ko_tui.ovn.packet import TRANSPORTS, with_port
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
-from ko_tui.util.regex import regex
 
-INLINE = 220
-"""Characters up to which several clauses stay in one line."""
-NAMED_VALUES = 8
-"""Values of a set that are named; of a longer one the first few and the number."""
-NEAR = 20
-"""Clauses behind an address in which its port is looked for."""
-_IMPLIED = {
+MAX_INLINE = 220  # characters up to which several clauses stay in one sentence
+MAX_NAMED_VALUES = 8  # of a set; the others are counted
+PORT_SEARCH_DISTANCE = 20  # clauses after an address in which its port is searched for
+
+_IMPLIED_BY = {  # a predicate is redundant beside a test of a field with one of these prefixes
     "ip": ("ip.", "ip4", "ip6", "tcp", "udp", "sctp", "icmp"),
     "ip4": ("ip4.", "icmp4"),
     "ip6": ("ip6.", "icmp6", "nd"),
@@ -60,223 +39,247 @@ _IMPLIED = {
     "arp": ("arp.",),
     "ct.trk": ("ct.",),
 }
-_NAME = regex(r"[a-z]+(\d+\b|\d*\[|\.\w|_\w)")  # reg0, reg0[2], flags.loopback, ct_label
-_OWN_SETS = regex(r"^_rtr_lb_|^svc_monitor_mac$")
-"""Address sets that ovn-northd makes for itself: a phrase tells each."""
+_ORDERINGS = {
+    "<": N_(K("match.<")),
+    "<=": N_(K("match.<=")),
+    ">": N_(K("match.>")),
+    ">=": N_(K("match.>=")),
+}
+_IS = {"==": N_(K("match.is")), "!=": N_(K("match.not_is"))}
+_ONE_OF = {"==": N_(K("match.one_of")), "!=": N_(K("match.not_one_of"))}
+_IN_GROUP = {"==": N_(K("match.in_group")), "!=": N_(K("match.not_in_group"))}
+_IN_PREFIX = {"==": N_(K("match.in")), "!=": N_(K("match.not_in"))}
+_ANYTHING = {"==": N_(K("match.anything")), "!=": N_(K("match.not_anything"))}
+_ENDPOINTS = {
+    "src": N_(K("match.endpoint.src")),
+    "dst": N_(K("match.endpoint.dst")),
+}
 
 
 class MatchContext(Struct):
-    """What decides the meaning of names: words of a language, the OVN release, the stage, what is known by name."""
+    """What decides the meaning of the names in a flow: the OVN release, the stage, and the known objects."""
 
     version: OvnVersion = DEFAULT
     stage: str = ""
     names: ObjectNames = field(default_factory=ObjectNames)
 
-    @property
-    def scope(self) -> Scope:
-        """Return the kind of datapath that the stage belongs to."""
-        return scope_of_stage(self.stage)
-
     def register(self, name: str) -> RegisterField | None:
-        """Return the register field that ``name`` means here."""
-        return find_register(name, version=self.version, scope=self.scope, stage=self.stage)
+        """Return the register field that ``name`` refers to here, or None."""
+        return find_register(name, version=self.version, stage=self.stage)
 
-    def plain(self, name: str) -> str:
-        """Return the short name of a field in words; its own name when the catalogue has none."""
+    def short_title(self, name: str) -> str:
+        """Return the title of a field or register; its name if it has no title."""
         register = self.register(name)
-        if register is not None and (text := meaning_of("registers", register.key)):
-            return text.title
-        known = meaning_of("fields", name)
-        return known.title if known and not register_family(name) else name
+        if register is not None and (meaning := meaning_of("registers", register.key)):
+            return meaning.title
+        meaning = meaning_of("fields", name)
+        return meaning.title if meaning and not register_family(name) else name
 
     def title(self, name: str) -> str:
-        """Return a field's name for a sentence: a register's own name is added in parentheses."""
-        title = self.plain(name)
+        """Return the title of a field for a sentence. That of a register includes its name."""
+        title = self.short_title(name)
         if title != name:
             return text_for("field.register", title=title, name=name) if self.register(name) else title
         whole, bracket, bits = name.partition("[")
-        if known := meaning_of("fields", whole):
-            if register_family(whole):
-                return text_for("field.unnamed", title=known.title, name=name)
-            return f"{known.title}{bracket}{bits}"
-        return name
+        meaning = meaning_of("fields", whole)
+        if meaning is None:
+            return name
+        if register_family(whole):
+            return text_for("field.unnamed", title=meaning.title, name=name)
+        return f"{meaning.title}{bracket}{bits}"
 
     def fact(self, name: str, is_set: bool) -> str:
         """Return what it means that a one-bit register or field is set or clear; "" for other names."""
         register = self.register(name)
-        text = meaning_of("registers", register.key) if register else meaning_of("fields", name)
-        if text is None:
+        meaning = meaning_of("registers", register.key) if register else meaning_of("fields", name)
+        if meaning is None:
             return ""
-        return text.yes if is_set else text.no
+        return meaning.yes if is_set else meaning.no
 
     def kind(self, name: str) -> str:
-        """Return the formatter kind of a field's values; empty when values stand as they are."""
+        """Return the kind of the values of a field or register; "" for plain numbers and strings."""
         register = self.register(name)
         if register is not None:
             return register.kind
-        known = meaning_of("fields", name)
-        return "bool" if known and known.yes else value_kind(name)
+        meaning = meaning_of("fields", name)
+        return "bool" if meaning and meaning.yes else value_kind(name)
 
 
 def match_sentence(match: str | Expression, context: MatchContext) -> Sentence:
-    """Explain the match. Text that is not valid in OVN's language stays as it is, and is marked so."""
+    """Explain a match. Invalid text is returned as it is, and marked as not recognized."""
     tree = parsed(match, context.version) if isinstance(match, str) else match
     if tree is None:
         return Sentence(tr("{text} (not recognised)", text=match), str(match))
-    sentence = _told(tree, context)
-    return Sentence(capital(sentence.text), str(match), sentence.children)
+    sentence = _explain(tree, context)
+    return Sentence(capitalize(sentence.text), str(match), sentence.children)
 
 
-def capital(text: str) -> str:
-    """Return the text with a capital first letter, unless it starts with a name such as reg0[2]."""
-    return text if not text[:1].isascii() or _NAME.match(text) else text[:1].upper() + text[1:]
-
-
-def _told(tree: Expression, context: MatchContext, *, negated: bool = False) -> Sentence:
+def _explain(tree: Expression, context: MatchContext, *, negated: bool = False) -> Sentence:
+    if isinstance(tree, Not):
+        return _explain(tree.term, context, negated=not negated)
     source = str(Not(tree) if negated else tree)
-    match tree:
+    if isinstance(tree, And):
+        clauses = _explain_clauses(tree, context)
+        return Sentence(text_for("match.not_all"), source, clauses) if negated else _all_of(clauses, source)
+    if isinstance(tree, Or):
+        clauses = [_explain(term, context) for term in tree.terms]
+        return Sentence(text_for("match.not_any"), source, clauses) if negated else _any_of(clauses, source)
+    return Sentence(_describe_term(tree, context, negated=negated), source)
+
+
+def _describe_term(term: Boolean | FieldRef | Compare | Range | ChassisResident, context: MatchContext, *, negated: bool) -> str:
+    match term:
         case Boolean(value):
-            return Sentence(text_for("match.every" if value is not negated else "match.none"), source)
+            return text_for("match.none") if value is negated else text_for("match.every")
         case FieldRef():
-            return Sentence(_bit(tree, not negated, context), source)
+            return _describe_bit(term, not negated, context)
         case Compare():
-            return Sentence(_compare(tree.negated if negated else tree, context), source)
+            return _describe_comparison(term.negated if negated else term, context)
         case Range():
-            text = _range(tree, context)
-            return Sentence(text_for("match.not", text=text) if negated else text, source)
+            text = _describe_range(term, context)
+            return text_for("match.not", text=text) if negated else text
         case ChassisResident(port):
-            key = "match.not_resident" if negated else "match.resident"
-            return Sentence(text_for(key, port=port_words(port, context)), source)
-        case Not(term):
-            return _told(term, context, negated=not negated)
-        case And():
-            parts = _clauses(tree, context)
-            how = "all"
-        case Or():
-            parts = [_told(term, context) for term in tree.terms]
-            how = "any"
-    return Sentence(text_for(f"match.not_{how}"), source, parts) if negated else _joined(parts, how, source)
+            template = N_(K("match.not_resident")) if negated else N_(K("match.resident"))
+            return tr(template, port=describe_port(port, context))
 
 
-def _joined(parts: list[Sentence], how: str, source: str) -> Sentence:
-    if len(parts) == 1:
-        return parts[0]
-    nested = any(part.children for part in parts)
-    texts = [text_for("join.group", text=part.text) if part.children else part.text for part in parts]
-    last = tr(" and {text}" if how == "all" else " or {text}", text=texts[-1])
-    text = text_for("join.clause").join(texts[:-1]) + last
-    depth = any(child.children for part in parts for child in part.children)
-    if len(text) > INLINE or depth or (nested and how == "any"):
-        text = text_for(f"match.{how}")
-    return Sentence(text, source, parts)
+def _all_of(clauses: list[Sentence], source: str) -> Sentence:
+    """Join clauses with "and". A long or deeply nested result gets a heading instead."""
+    if len(clauses) == 1:
+        return clauses[0]
+    *first, last = (text_for("join.group", text=clause.text) if clause.children else clause.text for clause in clauses)
+    text = text_for("join.clause").join(first) + tr(" and {text}", text=last)
+    is_deep = any(child.children for clause in clauses for child in clause.children)
+    return Sentence(text_for("match.all") if is_deep or len(text) > MAX_INLINE else text, source, clauses)
 
 
-def _clauses(tree: And, context: MatchContext) -> list[Sentence]:
-    """Explain the clauses of an And, without redundant ones, address and port as one."""
-    names = {_name(term) for term in tree.terms}
-    terms = [term for term in tree.terms if not _goes_without_saying(term, names)]
-    sentences: list[Sentence] = []
-    done: set[int] = set()
-    for at, term in enumerate(terms):
-        if at in done:
+def _any_of(clauses: list[Sentence], source: str) -> Sentence:
+    """Join clauses with "or". A long or nested result gets a heading instead."""
+    if len(clauses) == 1:
+        return clauses[0]
+    *first, last = (clause.text for clause in clauses)
+    text = text_for("join.clause").join(first) + tr(" or {text}", text=last)
+    is_nested = any(clause.children for clause in clauses)
+    return Sentence(text_for("match.any") if is_nested or len(text) > MAX_INLINE else text, source, clauses)
+
+
+def _explain_clauses(tree: And, context: MatchContext) -> list[Sentence]:
+    """Explain the clauses of a conjunction, without redundant ones. An address and its port become one clause."""
+    tested_fields = {_field_name(term) for term in tree.terms}
+    terms = [term for term in tree.terms if not _is_implied(term, tested_fields)]
+    sentences = []
+    merged: set[int] = set()
+    for index, term in enumerate(terms):
+        if index in merged:
             continue
-        together = _endpoint(term, at, terms, context)
-        if together:
-            other, sentence = together
-            done.add(other)
+        following = terms[index + 1 : index + 1 + PORT_SEARCH_DISTANCE]
+        if endpoint := _explain_endpoint(term, following, context):
+            sentence, port_index = endpoint
+            merged.add(index + 1 + port_index)
             sentences.append(sentence)
         else:
-            sentences.append(_told(term, context))
+            sentences.append(_explain(term, context))
     return sentences
 
 
-def _goes_without_saying(term: Expression, names: set[str]) -> bool:
-    """Return whether other terms, on the fields ``names``, imply this one."""
-    if isinstance(term, FieldRef) and (implied := _IMPLIED.get(term.name)):
-        return any(name.startswith(implied) and name != term.name for name in names)
-    return term == Not(FieldRef("ct.est")) and "ct.new" in names
+def _is_implied(term: Expression, tested_fields: set[str]) -> bool:
+    if isinstance(term, FieldRef) and (prefixes := _IMPLIED_BY.get(term.name)):
+        return any(name.startswith(prefixes) and name != term.name for name in tested_fields)
+    return term == Not(FieldRef("ct.est")) and "ct.new" in tested_fields
 
 
-def _name(term: Expression) -> str:
+def _field_name(term: Expression) -> str:
     if isinstance(term, FieldRef):
         return term.name
     return term.field.name if isinstance(term, Compare | Range) else ""
 
 
-def _endpoint(
-    term: Expression, at: int, terms: list[Expression], context: MatchContext
-) -> tuple[int, Sentence] | None:
-    """Join ``ip4.dst == A`` and ``udp.dst == P`` to one clause; return it with the position of the second."""
-    if not isinstance(term, Compare) or term.op != "==" or not isinstance(term.value, Constant):
+def _explain_endpoint(term: Expression, following: Sequence[Expression], context: MatchContext) -> tuple[Sentence, int] | None:
+    """Explain ``ip4.dst == A`` together with a following ``udp.dst == P``; return the index of the latter too."""
+    address_test = _as_equality(term)
+    if address_test is None:
         return None
-    family, _, side = term.field.name.partition(".")
-    if family not in ("ip4", "ip6") or side not in ("src", "dst") or term.value.mask is not None:
+    address_field, address = address_test
+    family, _, side = address_field.name.partition(".")
+    if family not in ("ip4", "ip6") or side not in _ENDPOINTS or address.mask is not None:
         return None
-    for other, port in enumerate(terms[at + 1 : at + 1 + NEAR], at + 1):
-        if not isinstance(port, Compare) or port.op != "==" or not isinstance(port.value, Constant):
+    for index, other in enumerate(following):
+        if (port_test := _as_equality(other)) is None:
             continue
-        protocol, _, port_side = port.field.name.partition(".")
-        if protocol in TRANSPORTS and port_side == side and port.field.low is None:
-            address = str(term.value)
-            text = text_for(
-                f"match.endpoint.{side}", endpoint=with_port(address, port.value), protocol=protocol.upper()
-            )
-            return other, Sentence(
-                text + owner_words(context.names.addresses.get(address)), f"{term} && {port}"
-            )
+        port_field, port = port_test
+        protocol, _, port_side = port_field.name.partition(".")
+        if protocol in TRANSPORTS and port_side == side and port_field.low is None:
+            text = tr(_ENDPOINTS[side], endpoint=with_port(str(address), port), protocol=protocol.upper())
+            owner = owner_suffix(context.names.addresses.get(str(address)))
+            return Sentence(text + owner, f"{term} && {other}"), index
     return None
 
 
-def _bit(ref: FieldRef, expected: bool, context: MatchContext) -> str:
-    """Explain a predicate or bit that must hold, or must not."""
-    name = str(ref)
-    if fact := context.fact(name, expected):
+def _as_equality(term: Expression) -> tuple[FieldRef, Constant] | None:
+    """Return the field and the constant of ``FIELD == CONSTANT``; None for any other term."""
+    if isinstance(term, Compare) and term.op == "==" and isinstance(term.value, Constant):
+        return term.field, term.value
+    return None
+
+
+def _describe_bit(bit: FieldRef, is_set: bool, context: MatchContext) -> str:
+    name = str(bit)
+    if fact := context.fact(name, is_set):
         return fact
-    key = "match.not_zero" if expected else "match.zero"
-    return text_for(key, field=context.title(name))
+    if is_set:
+        return text_for("match.not_zero", field=context.title(name))
+    return text_for("match.zero", field=context.title(name))
 
 
-def _compare(term: Compare, context: MatchContext) -> str:
+def _describe_comparison(term: Compare, context: MatchContext) -> str:
     name = str(term.field)
-    number = term.value.value if isinstance(term.value, Constant) and term.value.mask is None else None
-    if number in (0, 1) and term.op in ("==", "!=") and context.kind(name) == "bool":
-        return _bit(term.field, bool(number) is (term.op == "=="), context)
-    if context.kind(name) in FLAGS and term.op == "==" and isinstance(term.value, Constant):
-        return _flags(term.value, name, context)
+    if term.op in _ORDERINGS:
+        return tr(_ORDERINGS[term.op], field=context.title(name), value=describe_operand(term.values[0], name, context))
+    if isinstance(term.value, Constant):
+        kind = context.kind(name)
+        if kind == "bool" and term.value.mask is None and term.value.value in (0, 1):
+            return _describe_bit(term.field, bool(term.value.value) is (term.op == "=="), context)
+        if kind in FLAG_NAMES and term.op == "==":
+            return _describe_flags(term.value, name, context)
+    return _describe_membership(term, context)
+
+
+def _describe_membership(term: Compare, context: MatchContext) -> str:
+    """Describe ``==`` or ``!=`` with a value, a prefix, a set or a group."""
+    name = str(term.field)
     title = context.title(name)
-    if term.op not in ("==", "!="):
-        return text_for(f"match.{term.op}", field=title, value=value_words(term.values[0], name, context))
-    no = "not_" if term.op == "!=" else ""
-    values = term.values
-    shown_values = [value_words(value, name, context) for value in values[:NAMED_VALUES]]
-    if len(values) > NAMED_VALUES:
-        shown_values.append(tr("and {count} more", count=len(values) - NAMED_VALUES))
-    text = text_for("join.list").join(shown_values)
-    if isinstance(term.value, ConstantSet) and len(values) > 1:
-        return text_for(f"match.{no}one_of", field=title, values=text)
-    if isinstance(values[0], AddressSet | PortGroup):
-        return text_for(f"match.{no}in_group", field=title, group=text)
-    if isinstance(values[0], Constant) and values[0].mask is not None:
-        if values[0].mask == 0:
-            return text_for(f"match.{no}anything", field=title)
-        return text_for(f"match.{no}in", field=title, value=text)
-    return text_for(f"match.{no}is", field=title, value=text)
+    operands = [describe_operand(value, name, context) for value in term.values[:MAX_NAMED_VALUES]]
+    if len(term.values) > MAX_NAMED_VALUES:
+        operands.append(tr("and {count} more", count=len(term.values) - MAX_NAMED_VALUES))
+    text = join_list(operands)
+    if isinstance(term.value, ConstantSet) and len(term.values) > 1:
+        return tr(_ONE_OF[term.op], field=title, values=text)
+    match term.values[0]:
+        case AddressSet() | PortGroup():
+            return tr(_IN_GROUP[term.op], field=title, group=text)
+        case Constant(mask=0):
+            return tr(_ANYTHING[term.op], field=title)
+        case Constant(mask=int()):
+            return tr(_IN_PREFIX[term.op], field=title, value=text)
+    return tr(_IS[term.op], field=title, value=text)
 
 
-def _flags(value: Constant, name: str, context: MatchContext) -> str:
-    """Explain which of a field's flags are set, and which are not."""
+def _describe_flags(value: Constant, name: str, context: MatchContext) -> str:
     kind = context.kind(name)
     title = context.title(name)
     if value.mask is None:
         return text_for("match.flags", field=title, flags=describe_value(kind, str(value.value)))
-    flags = {"match.flags_set": value.value, "match.flags_clear": value.mask & ~value.value}
-    parts = [text_for(k, field=title, flags=describe_value(kind, str(v))) for k, v in flags.items() if v]
-    if not parts:
-        return text_for("match.anything", field=title)
-    return parts[0] + "".join(tr(" and {text}", text=text) for text in parts[1:])
+    phrases = []
+    if value.value:
+        phrases.append(text_for("match.flags_set", field=title, flags=describe_value(kind, str(value.value))))
+    if clear := value.mask & ~value.value:
+        phrases.append(text_for("match.flags_clear", field=title, flags=describe_value(kind, str(clear))))
+    if not phrases:
+        return tr(_ANYTHING["=="], field=title)
+    return phrases[0] + "".join(tr(" and {text}", text=phrase) for phrase in phrases[1:])
 
 
-def _range(term: Range, context: MatchContext) -> str:
+def _describe_range(term: Range, context: MatchContext) -> str:
     name = str(term.field)
     low = term.low
     high = term.high
@@ -285,61 +288,65 @@ def _range(term: Range, context: MatchContext) -> str:
     if isinstance(high, Constant) and term.high_op == "<" and high.format is Format.DECIMAL:
         high = Constant(high.value - 1)
     if str(low) == str(high) and isinstance(low, Constant):  # Kube-OVN writes a single port as a range
-        value = value_words(low, name, context)
-        return text_for("match.is", field=context.title(name), value=value)
-    return text_for(
-        "match.between",
-        field=context.title(name),
-        low=value_words(low, name, context),
-        high=value_words(high, name, context),
-    )
+        return tr(_IS["=="], field=context.title(name), value=describe_operand(low, name, context))
+    return text_for("match.between", field=context.title(name), low=describe_operand(low, name, context), high=describe_operand(high, name, context))
 
 
-def value_words(value: Value, name: str, context: MatchContext) -> str:
-    """Return a constant of the field ``name`` in words."""
+def describe_operand(value: Value, name: str, context: MatchContext) -> str:
+    """Describe a value that the field ``name`` is compared with or set to."""
     match value:
+        case StringConstant("none") if name == "outport":  # the result of get_fdb for an unknown MAC address
+            return tr("none")
         case StringConstant(text):
-            if name == "outport" and text == "none":  # what get_fdb gives for an unknown MAC
-                return tr("none")
-            return port_words(text, context) if text and name in ("inport", "outport") else f'"{text}"'
+            return describe_port(text, context) if text and name in ("inport", "outport") else f'"{text}"'
         case PortGroup(group):
-            return tr("port group {name}", name=group) + owner_words(context.names.port_group(group))
-        case AddressSet(group):
-            if own := _OWN_SETS.search(group):
-                return text_for(f"own_set.{own[0]}")
-            behind = value.port_group
-            if behind:
-                owner = context.names.port_group(behind[0])
-                return tr("the addresses of port group {name}", name=behind[0]) + owner_words(owner)
-            return tr("address set {name}", name=group) + owner_words(context.names.address_set(group))
+            return tr("port group {name}", name=group) + owner_suffix(context.names.port_group(group))
+        case AddressSet():
+            return _describe_address_set(value, context.names)
         case Constant():
-            text = str(value)
-            shown = describe_value(context.kind(name), text) if value.mask is None else text
-            return shown + owner_words(context.names.addresses.get(text))
+            text = describe_value(context.kind(name), str(value)) if value.mask is None else str(value)
+            return text + owner_suffix(context.names.addresses.get(str(value)))
 
 
-def port_words(name: str, context: MatchContext) -> str:
-    """Return a logical port's name, with the object behind it when that is known."""
-    return name + owner_words(context.names.port(name))
+def _describe_address_set(address_set: AddressSet, names: ObjectNames) -> str:
+    # ovn-northd makes the first two for itself.
+    if address_set.name.startswith("_rtr_lb_"):
+        return text_for("own_set._rtr_lb_")
+    if address_set.name == "svc_monitor_mac":
+        return text_for("own_set.svc_monitor_mac")
+    owner = owner_suffix(_owner(address_set, names))
+    if address_set.port_group:
+        return tr("the addresses of port group {name}", name=address_set.port_group[0]) + owner
+    return tr("address set {name}", name=address_set.name) + owner
 
 
-def owner_words(reference: ObjectRef | None) -> str:
-    """Return the object behind a name or address, in parentheses; "" when it is not known."""
-    return text_for("known", what=describe_object(reference)) if reference else ""
+def describe_port(name: str, context: MatchContext) -> str:
+    """Return the name of a logical port, followed by its object if that is known."""
+    return name + owner_suffix(context.names.port(name))
+
+
+def owner_suffix(owner: ObjectRef | None) -> str:
+    """Return `` (Pod default/web)``, to be appended to a name or address; "" for no object."""
+    return in_parentheses(describe_object(owner)) if owner else ""
 
 
 def match_objects(match: Expression, names: ObjectNames) -> list[ObjectRef]:
-    """Return the objects that a match names, each once, in written order."""
+    """Return the objects behind the port groups, address sets and addresses of a match, each once, in order."""
     objects: list[ObjectRef] = []
-    for value in (value for comparison in comparisons(match) for value in comparison.values):
-        reference = None
-        if isinstance(value, PortGroup):
-            reference = names.port_group(value.name)
-        elif isinstance(value, AddressSet):
-            behind = value.port_group
-            reference = names.port_group(behind[0]) if behind else names.address_set(value.name)
-        elif isinstance(value, Constant):
-            reference = names.addresses.get(str(value))
-        if reference is not None and reference not in objects:
-            objects.append(reference)
+    for comparison in comparisons(match):
+        for value in comparison.values:
+            owner = _owner(value, names)
+            if owner is not None and owner not in objects:
+                objects.append(owner)
     return objects
+
+
+def _owner(value: Value, names: ObjectNames) -> ObjectRef | None:
+    match value:
+        case PortGroup(name):
+            return names.port_group(name)
+        case AddressSet(name):
+            return names.port_group(value.port_group[0]) if value.port_group else names.address_set(name)
+        case Constant():
+            return names.addresses.get(str(value))
+    return None

@@ -1,67 +1,82 @@
-"""OpenFlow in words: what the tables of br-int are for, and what a flow matches and does."""
+"""Explain OpenFlow flows: the purpose of their tables, their matches and their actions."""
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.catalog import text_for
-from ko_tui.ovn.explain.openflow_release import _OF_OVN, Lookup, _signs
+from ko_tui.i18n import tr
+from ko_tui.ovn.explain.openflow_release import FlowOrLookup, find_landmarks, has_cookie, is_on_integration_bridge
 from ko_tui.ovn.explain.openflow_syntax import describe_actions, describe_match
-from ko_tui.ovn.explain.openflow_tables import (
-    INTEGRATION_BRIDGE,
-    OpenFlowTable,
-    last_of_router,
-    openflow_table,
-)
+from ko_tui.ovn.explain.openflow_tables import INTEGRATION_BRIDGE, OpenFlowTable, last_router_stage, openflow_table
 from ko_tui.ovn.output.dump_flows import OpenFlow
 from ko_tui.ovn.output.ofproto_trace import OfRule
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
 from ko_tui.util.regex import regex
 
 _METADATA = regex(r"\bmetadata=(\w+)")
+_DUMP_COMMAND = regex(r"\bdump-flows\s+(?:-\S+\s+)*(?P<bridge>[\w.-]+)")
+_ORDINARY_SWITCHING = regex(r"\b(?:NORMAL|FLOOD|LOCAL|cookie=0xdeff105)\b|in_port=\"?patch-(?!br-int)")
+_DATAPATH_FIELD = regex(r"\bmetadata=|->(?:OXM_OF_METADATA|metadata)\b")  # OVN's flows on br-int test or set it
 
 
 class ExplainedOpenFlow(Struct, frozen=True):
-    """One OpenFlow flow: its table, priority and the first digits of the southbound row that it was made from."""
+    """One explained flow. Only flows of a dump have ``matches``, ``does`` and ``packets``."""
 
     table: OpenFlowTable
     priority: int | None
-    cookie: str
-    source: str
-    matches: str = ""  # the packets that it is for, in words
-    does: tuple[str, ...] = ()  # its actions in words; of a dump alone, as ``matches``
+    cookie: str  # the first digits of the southbound row that it was made from, or ""
+    source: str  # as it was printed
+    matches: str = ""  # the packets that it selects
+    does: tuple[str, ...] = ()  # one phrase for each action
     packets: int | None = None
 
 
-_DUMPED = regex(r"\bdump-flows\s+(?:-\S+\s+)*(?P<bridge>[\w.-]+)")
-_ORDINARY = regex(r"\b(?:NORMAL|FLOOD|LOCAL|cookie=0xdeff105)\b|in_port=\"?patch-(?!br-int)")
-_LOGICAL_FIELD = regex(r"\bmetadata=|->(?:OXM_OF_METADATA|metadata)\b")
-"""Every flow of OVN on the integration bridge is for a datapath, or finds it."""
-
-
 def other_bridge(text: str, command: str = "") -> str | None:
-    """Return the bridge of a dump that is not OVN's: by the command, or since its flows switch by MAC address.
+    """Return the bridge of a dump, "" if its name is unknown, or None if it is the integration bridge.
 
-    "" when that bridge has no name here; None for the integration bridge.
+    Without a command, a dump is of another bridge if its flows switch by MAC address.
     """
-    if found := _DUMPED.search(command):
-        return found["bridge"] if found["bridge"] != INTEGRATION_BRIDGE else None
-    ordinary = _ORDINARY.search(text) is not None
-    return "" if ordinary and _LOGICAL_FIELD.search(text) is None else None
+    if dump := _DUMP_COMMAND.search(command):
+        return dump["bridge"] if dump["bridge"] != INTEGRATION_BRIDGE else None
+    return "" if _ORDINARY_SWITCHING.search(text) and not _DATAPATH_FIELD.search(text) else None
+
+
+def describe_other_bridge(bridge: str) -> str:
+    """Return the note that OVN's tables do not apply to a bridge, whose name may be ""."""
+    if bridge:
+        return text_for("openflow.other_bridge", bridge=bridge)
+    return text_for("openflow.no_integration_bridge")
 
 
 def explain_other_bridge(flows: Iterable[OpenFlow]) -> Iterator[ExplainedOpenFlow]:
-    """Every flow of a bridge that OVN does not program: match and actions alone, for no table has a fixed use there."""
+    """Explain the flows of a bridge that OVN does not program. Its tables have no fixed purpose."""
     for flow in flows:
-        table = OpenFlowTable(flow.table or 0, "")
-        explained = ExplainedOpenFlow(table, flow.priority, "", flow.raw.strip())
-        yield _with_words(explained, flow, logical=False)
+        explained = ExplainedOpenFlow(OpenFlowTable(flow.table or 0, ""), flow.priority, "", flow.raw.strip())
+        yield _with_descriptions(explained, flow, logical=False)
 
 
-def _with_words(explained: ExplainedOpenFlow, flow: OpenFlow, logical: bool = True) -> ExplainedOpenFlow:
+def explain_openflow(flows: Iterable[FlowOrLookup], version: OvnVersion | None = DEFAULT) -> Iterator[ExplainedOpenFlow]:
+    """Explain each flow that has a table. ``version`` is None for an unknown release."""
+    flows = [flow for flow in flows if flow.table is not None]
+    is_router = _classify_datapaths(flows, version) if version is not None else {}
+    for flow in flows:
+        yield _explain_flow(flow, version, is_router.get(_datapath_key(flow)))
+
+
+def _explain_flow(flow: FlowOrLookup, version: OvnVersion | None, is_router: bool | None) -> ExplainedOpenFlow:
+    if isinstance(flow, OfRule) and not is_on_integration_bridge(flow):
+        table = OpenFlowTable(flow.table, describe_other_bridge(flow.bridge))
+        return ExplainedOpenFlow(table, flow.priority, "", flow.raw.strip())
+    table = openflow_table(flow.table or 0, version, is_router)
+    explained = ExplainedOpenFlow(table, flow.priority, flow.cookie if has_cookie(flow) else "", flow.raw.strip())
+    return _with_descriptions(explained, flow, logical=True) if isinstance(flow, OpenFlow) else explained
+
+
+def _with_descriptions(explained: ExplainedOpenFlow, flow: OpenFlow, *, logical: bool) -> ExplainedOpenFlow:
     return replace(
         explained,
         matches=describe_match(flow.match, logical=logical),
@@ -70,41 +85,29 @@ def _with_words(explained: ExplainedOpenFlow, flow: OpenFlow, logical: bool = Tr
     )
 
 
-def explain_openflow(
-    flows: Iterable[Lookup], version: OvnVersion | None = DEFAULT
-) -> Iterator[ExplainedOpenFlow]:
-    """Every flow with what its table is for."""
-    lines = [flow for flow in flows if flow.table is not None]
-    routers = _routers(lines, version) if version is not None else {}
-    for line in lines:
-        if isinstance(line, OfRule) and line.bridge not in _OF_OVN:
-            table = OpenFlowTable(line.table, text_for("openflow.other_bridge", bridge=line.bridge))
-            yield ExplainedOpenFlow(table, line.priority, "", line.raw.strip())
-            continue
-        # A flow without a cookie is ovn-controller's own: no southbound row is behind it.
-        behind = line.cookie if line.cookie.strip("0") else ""
-        table = openflow_table(line.table or 0, version, routers.get(_datapath(line)))
-        explained = ExplainedOpenFlow(table, line.priority, behind, line.raw.strip())
-        yield _with_words(explained, line) if isinstance(line, OpenFlow) else explained
+def _datapath_key(flow: FlowOrLookup) -> str:
+    metadata = _METADATA.search(flow.raw)
+    return metadata[1] if metadata else ""
 
 
-def _datapath(line: Lookup) -> str:
-    """The key of the datapath that a flow belongs to, or nothing."""
-    found = _METADATA.search(line.raw)
-    return found[1] if found else ""
+def _classify_datapaths(flows: Sequence[FlowOrLookup], version: OvnVersion) -> dict[str, bool | None]:
+    """Return whether each datapath is a router, by its tables and actions; None if they fit a switch too."""
+    tables: dict[str, set[int]] = defaultdict(set)
+    for flow in flows:
+        if datapath := _datapath_key(flow):
+            tables[datapath].add(flow.table or 0)
+    is_router = {datapath: _is_router(numbers, version) for datapath, numbers in tables.items()}
+    for landmark in find_landmarks(flows):
+        if landmark.name.startswith("lr_"):
+            is_router[_datapath_key(landmark.flow)] = True
+    return is_router
 
 
-def _routers(lines: Sequence[Lookup], version: OvnVersion) -> dict[str, bool]:
-    """Whether a datapath is a router, where its actions or tables tell: a switch has more tables."""
-    tables: dict[str, set[int]] = {}
-    for line in lines:
-        if datapath := _datapath(line):
-            tables.setdefault(datapath, set()).add(line.table or 0)
-    found: dict[str, bool] = {}
-    for datapath, numbers in tables.items():
-        kinds = [openflow_table(number, version).stages for number in numbers]
-        if any(len(stages) == 1 for stages in kinds):
-            found[datapath] = False
-        elif any(stages[1:] == last_of_router(version) for stages in kinds):
-            found[datapath] = True
-    return found | {_datapath(line): True for line, _, stage in _signs(lines) if stage.startswith("lr_")}
+def _is_router(tables: Iterable[int], version: OvnVersion) -> bool | None:
+    """Return whether a datapath with flows in these tables is a router. A switch has more tables."""
+    candidates = [openflow_table(number, version).stages for number in tables]
+    if any(len(stages) == 1 for stages in candidates):
+        return False
+    if any(stages[1:] == (last_router_stage(version),) for stages in candidates):
+        return True
+    return None

@@ -1,79 +1,152 @@
-"""Part of the explanation of flows."""
+"""Infer the OVN release from OpenFlow flows of the integration bridge: each release numbers its tables differently."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from functools import cache
+from typing import NamedTuple
 
-from ko_tui.ovn.explain.openflow_tables import (
-    INTEGRATION_BRIDGE,
-    last_of_router,
-    openflow_table,
-    table_keys,
-)
+from ko_tui.ovn.explain.openflow_tables import INTEGRATION_BRIDGE, last_router_stage, openflow_table, table_numbers
 from ko_tui.ovn.explain.releases import stage_position
 from ko_tui.ovn.output.dump_flows import OpenFlow
-from ko_tui.ovn.output.forms import forms
 from ko_tui.ovn.output.ofproto_trace import OfRule
 from ko_tui.ovn.versions import DEFAULT, KNOWN, OvnVersion
 from ko_tui.util.regex import regex
 
-Lookup = OpenFlow | OfRule
-"""A flow of a dump, or a table look-up of an ``ofproto/trace``."""
+FlowOrLookup = OpenFlow | OfRule
+"""A flow of a dump, or a table lookup of an ``ofproto/trace``."""
 
-
+_LIKELIEST_FIRST = (DEFAULT, *reversed(KNOWN))
 _RESUBMIT = regex(r"\bresubmit\(,(\d+)\)")
-_PORT_SECURITY = range(73, 76)
-"""Tables of 22.12 and later: every packet that a pod sends is looked up there."""
+_PORT_SECURITY_TABLES = range(73, 76)  # since 22.12; every packet that a pod sends is looked up there
+_MAX_CONTROLLER_PRIORITY = 1000  # only flows that implement a logical flow have a higher one
+_MANY_TABLES = 40  # with more tables than this, a known release would have been recognized
+# Actions that only one table has, or that only lead "to" one. Each group is named after a part of that table's name.
+_LANDMARK_ACTION = regex(
+    r"(?P<qos>mod_nw_tos:|->(?:nw_tos|ip_dscp|NXM_OF_IP_TOS)\b)"
+    r"|(?P<lr_in_ip_routing>^dec_ttl)"
+    r"|(?P<lr_in_dnat>REG11\[0\.\.15\],nat\(dst=)"
+    r"|(?P<lr_out_snat>REG12\[0\.\.15\],nat\(src=)"
+    r"|(?P<local_output>->NXM_NX_REG15\[0\.\.15\][, ]resubmit\(,(?P<to>\d+)\))"
+)
 
 
-def guess_release(lookups: Iterable[Lookup]) -> OvnVersion | None:
-    """Return the release that flows or look-ups show, else one to assume for a few of them; None for neither."""
-    lines = [line for line in lookups if line.table is not None]
-    flows = [line for line in lines if isinstance(line, OpenFlow)]
-    tables = [line.table or 0 for line in lines if not isinstance(line, OfRule) or line.bridge in _OF_OVN]
-    # Only a logical flow has such a priority: ovn-controller's own stay below.
-    rules = {flow.table or 0 for flow in flows if flow.cookie.strip("0") and flow.priority > _OWN_PRIORITY}
-    return release_of(lines) or _release_by_actions(lines) or release_by_tables(tables, rules)
+class Landmark(NamedTuple):
+    """A table that is identified by an action of ``flow``. ``name`` is a part of its key or stage."""
+
+    flow: FlowOrLookup
+    table: int
+    name: str
 
 
-_OF_OVN = ("", INTEGRATION_BRIDGE)
+def guess_release(lookups: Iterable[FlowOrLookup]) -> OvnVersion | None:
+    """Return the release that the flows identify, else the likeliest one that fits; None if none fits."""
+    flows = [flow for flow in lookups if flow.table is not None]
+    return release_by_exits(flows) or _release_by_landmarks(flows) or _release_by_used_tables(flows)
 
 
-def release_by_tables(tables: Iterable[int], rules: Iterable[int] = ()) -> OvnVersion | None:
+def is_on_integration_bridge(flow: FlowOrLookup) -> bool:
+    """Return whether a flow is on br-int. That is assumed where no bridge is named."""
+    return not isinstance(flow, OfRule) or flow.bridge in ("", INTEGRATION_BRIDGE)
+
+
+def has_cookie(flow: FlowOrLookup) -> bool:
+    """Return whether a flow was made from a southbound row. ovn-controller's own flows have the cookie 0."""
+    return bool(flow.cookie.strip("0"))
+
+
+def release_by_exits(flows: Iterable[FlowOrLookup]) -> OvnVersion | None:
+    """Return the release whose ingress pipelines end where these flows leave them; None if no flow does."""
+    flows = list(flows)
+    jumps = _jumps(flows)
+    fitting = [version for version in KNOWN if not _exits(version).isdisjoint(jumps)]
+    if "22.03" in fitting and not any(flow.table in _PORT_SECURITY_TABLES for flow in flows):
+        return "22.03"
+    return next((version for version in fitting if version != "22.03"), None)
+
+
+def _jumps(flows: Iterable[FlowOrLookup]) -> set[tuple[int, int]]:
+    """Return (source, target) for each table that logical flows jump to, with the highest source.
+
+    A step to the next table is not a jump.
+    """
+    sources: dict[int, int] = {}
+    for flow in filter(has_cookie, flows):
+        table = flow.table or 0
+        for target in map(int, _RESUBMIT.findall(_actions_text(flow))):
+            if target != table + 1:
+                sources[target] = max(table, sources.get(target, 0))
+    return {(source, target) for target, source in sources.items()}
+
+
+@cache
+def _exits(version: OvnVersion) -> frozenset[tuple[int, int]]:
+    """Return the last ingress tables of switches and routers, each with the table that it jumps to."""
+    numbers = table_numbers(version)
+    target = min(numbers[key] for key in ("large_detect", "remote_output") if key in numbers)
+    stages = ("ls_in_l2_lkup", "ls_in_l2_unknown", last_router_stage(version))
+    positions = filter(None, (stage_position(version, stage) for stage in stages))
+    return frozenset((numbers["ingress"] + table, target) for _, table in positions)
+
+
+def find_landmarks(flows: Iterable[FlowOrLookup]) -> Iterator[Landmark]:
+    """Yield a landmark for each flow with an action that identifies a table."""
+    for flow in flows:
+        if action := _LANDMARK_ACTION.search(_actions_text(flow)):
+            yield Landmark(flow, int(action["to"] or flow.table or 0), action.lastgroup or "")
+
+
+def _release_by_landmarks(flows: Iterable[FlowOrLookup]) -> OvnVersion | None:
+    landmarks = {(landmark.table, landmark.name) for landmark in find_landmarks(flows)}
+    if not landmarks:
+        return None
+    for version in _LIKELIEST_FIRST:
+        if all(_is_named(number, name, version) for number, name in landmarks):
+            return version
+    return None
+
+
+def _is_named(number: int, name_part: str, version: OvnVersion) -> bool:
+    table = openflow_table(number, version)
+    return any(name_part in name for name in (table.key, *table.stages))
+
+
+def _release_by_used_tables(flows: Sequence[FlowOrLookup]) -> OvnVersion | None:
+    tables = [flow.table or 0 for flow in flows if is_on_integration_bridge(flow)]
+    logical_tables = {
+        flow.table or 0
+        for flow in flows
+        if isinstance(flow, OpenFlow) and has_cookie(flow) and flow.priority > _MAX_CONTROLLER_PRIORITY
+    }
+    return release_by_tables(tables, logical_tables)
+
+
+def release_by_tables(tables: Iterable[int], logical_tables: Iterable[int] = ()) -> OvnVersion | None:
     """Return a release to assume for a few flows: DEFAULT, else the newest that has all these tables.
 
-    ``rules`` are those that belong to logical stages. None for no such release, where several releases have other
-    stages there, and for so many tables that a known release would have been recognized by them.
+    ``logical_tables`` must be logical stages in it. Return None if no release fits, if the releases that fit have
+    different stages there, or if there are too many tables for a guess.
     """
-    seen = set(tables)
-    logical = sorted(rules)
-    if len(seen) > _MANY_TABLES:
+    used = set(tables)
+    logical = sorted(logical_tables)
+    if len(used) > _MANY_TABLES:
         return None
-    fitting = [
-        version
-        for version in (DEFAULT, *reversed(KNOWN))
-        if all(openflow_table(table, version).known for table in seen)
-        and all(openflow_table(table, version).stages for table in logical)
-    ]
-    if not fitting or fitting[0] == DEFAULT:
-        return next(iter(fitting), None)
-    stages = {tuple(openflow_table(table, version).stages for table in logical) for version in fitting}
-    return fitting[0] if len(stages) == 1 else None
-
-
-_OWN_PRIORITY = 1000
-
-
-_MANY_TABLES = 40
+    stages_by_release: dict[OvnVersion, tuple[tuple[str, ...], ...]] = {}
+    for version in _LIKELIEST_FIRST:
+        stages = tuple(openflow_table(table, version).stages for table in logical)
+        if all(stages) and all(openflow_table(table, version).known for table in used):
+            stages_by_release[version] = stages
+    if DEFAULT in stages_by_release or len(set(stages_by_release.values())) == 1:
+        return next(iter(stages_by_release))
+    return None
 
 
 def release_of_stages(stages: Iterable[tuple[int, str]], likely: OvnVersion) -> OvnVersion | None:
-    """Return a release by OpenFlow tables and the stages of the logical flows in them, which their cookies name.
+    """Return ``likely``, else the newest release, that has at least half of the egress stages in their tables.
 
-    ``likely`` or else the newest that has most egress stages there; None when no known release has.
+    ``stages`` pairs an OpenFlow table with the stage of a logical flow that a cookie in it names.
     """
-    egress = {pair for pair in stages if "_out_" in pair[1]}
+    egress = {(table, stage) for table, stage in stages if "_out_" in stage}
     for version in (likely, *reversed(KNOWN)):
         hits = sum(stage in openflow_table(table, version).stages for table, stage in egress)
         if 2 * hits >= len(egress):
@@ -81,51 +154,5 @@ def release_of_stages(stages: Iterable[tuple[int, str]], likely: OvnVersion) -> 
     return None
 
 
-def _release_by_actions(lines: Iterable[Lookup]) -> OvnVersion | None:
-    """Return the newest release that has the tables of ``_signs`` in their places; None when there are no such."""
-    signs = {(number, word) for _, number, word in _signs(lines)}
-    for version in (DEFAULT, *reversed(KNOWN)) if signs else ():
-        tables = ((openflow_table(number, version), word) for number, word in signs)
-        if all(any(word in name for name in (table.key, *table.stages)) for table, word in tables):
-            return version
-    return None
-
-
-def _signs(lines: Iterable[Lookup]) -> Iterator[tuple[Lookup, int, str]]:
-    """Yield flows with an action that only one table has or leads to: its number, and a part of its name."""
-    for line in lines:
-        if sign := _SIGNS.search(line.actions if isinstance(line, OpenFlow) else " ".join(line.actions)):
-            yield line, int(sign["to"] or line.table or 0), sign.lastgroup or ""
-
-
-_SIGNS = regex("|".join(forms("signs").values()))
-
-
-def release_of(lookups: Iterable[Lookup]) -> OvnVersion | None:
-    """The release behind flows or look-ups, by where packets leave its pipelines; None when they do not tell."""
-    seen: set[int] = set()
-    left: dict[int, int] = {}  # table -> the last one that leads there, but for the one before it
-    for line in lookups:
-        table = line.table or 0
-        seen.add(table)
-        if not line.cookie.strip("0"):  # ovn-controller's own: not of a pipeline
-            continue
-        for found in _RESUBMIT.findall(
-            line.actions if isinstance(line, OpenFlow) else " ".join(line.actions)
-        ):
-            if int(found) != table + 1:
-                left[int(found)] = max(table, left.get(int(found), 0))
-    fitting = [version for version in KNOWN if any(left.get(to) == last for last, to in _exits(version))]
-    if "22.03" in fitting and seen.isdisjoint(_PORT_SECURITY):
-        return "22.03"
-    return next((version for version in fitting if version != "22.03"), None)
-
-
-@cache
-def _exits(version: OvnVersion) -> frozenset[tuple[int, int]]:
-    """The last tables of the ingress pipelines of switches and routers, each with the table that follows it."""
-    numbers = {key: number for number, key in table_keys(version).items()}
-    after = min(numbers[key] for key in ("large_detect", "remote_output") if key in numbers)
-    stages = ("ls_in_l2_lkup", "ls_in_l2_unknown", *last_of_router(version))
-    places = [place for stage in stages if (place := stage_position(version, stage))]
-    return frozenset((numbers["ingress"] + table, after) for _, table in places)
+def _actions_text(flow: FlowOrLookup) -> str:
+    return flow.actions if isinstance(flow, OpenFlow) else " ".join(flow.actions)

@@ -1,95 +1,87 @@
-"""What a register means, by OVN release, kind of datapath and stage."""
+"""The meaning of a register, by OVN release, kind of datapath and stage (``data/registers.toml``)."""
 
 from __future__ import annotations
 
 import re
+from collections import defaultdict
 from functools import cache, lru_cache
 from typing import Literal
 
 from msgspec import Struct
 
 from ko_tui.ovn.explain.catalogue import read_data
-from ko_tui.ovn.versions import KNOWN, OvnVersion
+from ko_tui.ovn.explain.releases import is_within
+from ko_tui.ovn.versions import OvnVersion
 
-Scope = Literal["switch", "router", "both"]
+RegisterScope = Literal["switch", "router", "both"]
 
 
 class RegisterField(Struct, frozen=True):
-    """One place of one field. ``since`` and ``until`` are inclusive releases; None means no bound."""
+    """A value that ovn-northd keeps in a register, in a range of releases."""
 
-    key: str
-    location: str
-    scope: Scope
-    kind: str
-    since: str | None = None
+    key: str  # northd's name, such as REGBIT_ACL_VERDICT_ALLOW
+    location: str  # such as reg8[16]
+    scope: RegisterScope
+    kind: str  # how its values are shown: see values.describe_value
+    since: str | None = None  # inclusive; None is open
     until: str | None = None
-    stages: tuple[str, ...] = ()
+    stages: tuple[str, ...] = ()  # prefixes of the stages in which it has this meaning; empty for all
 
     def holds_in(self, version: OvnVersion) -> bool:
-        """Return whether ``version`` uses the field at this place."""
-        number = KNOWN.index(version)
-        first = KNOWN.index(self.since) if self.since in KNOWN else 0
-        last = KNOWN.index(self.until) if self.until in KNOWN else len(KNOWN) - 1
-        return first <= number <= last
+        """Return whether a release keeps the value at this location."""
+        return is_within(version, self.since, self.until)
 
 
-def scope_of_stage(stage: str) -> Scope:
-    """Return ``switch`` for ``ls_*``, ``router`` for ``lr_*``, ``both`` when the name does not tell."""
+def scope_of_stage(stage: str) -> RegisterScope:
+    """Return ``switch`` for ``ls_*``, ``router`` for ``lr_*``, and ``both`` for other names."""
     if stage.startswith("ls_"):
         return "switch"
     return "router" if stage.startswith("lr_") else "both"
 
 
 @lru_cache(4096)
-def find_register(
-    name: str, *, version: OvnVersion, scope: Scope = "both", stage: str = ""
-) -> RegisterField | None:
-    """Return the field that ``name`` (``reg0[7]``, ``xxreg1``, ``reg9[16..31]``, ``reg10[4]``) means, or None.
+def find_register(name: str, *, version: OvnVersion, scope: RegisterScope = "both", stage: str = "") -> RegisterField | None:
+    """Return the field at a location such as ``reg0[7]``, ``xxreg1`` or ``reg9[16..31]``, or None.
 
-    A field that is limited to certain stages counts before a general one, and only in those stages.
+    A field that is limited to certain stages takes precedence in those stages.
     """
-    if scope == "both" and stage:
+    if scope == "both":
         scope = scope_of_stage(stage)
     general: RegisterField | None = None
-    for place in _by_location().get(canonical(name), ()):
-        if not place.holds_in(version) or ("both" not in (scope, place.scope) and scope != place.scope):
+    for field in _fields_by_location().get(_canonical(name), ()):
+        in_scope = scope == "both" or field.scope in ("both", scope)
+        if not in_scope or not field.holds_in(version):
             continue
-        if place.stages:
-            if stage.startswith(place.stages) and stage:
-                return place
-        elif general is None:
-            general = place
+        if stage.startswith(field.stages):
+            return field
+        if not field.stages:
+            general = general or field
     return general
 
 
-def canonical(name: str) -> str:
-    """Return one spelling for one place: ``flags[4]`` for ``reg10[4]``, ``reg2[0..15]`` for ``reg2[0 .. 15]``."""
+def _canonical(name: str) -> str:
+    """Return one spelling of a location: ``flags[4]`` for ``reg10[4]``, ``reg2[0..15]`` for ``reg2[0 .. 15]``."""
     name = re.sub(r"\s+", "", name)
-    if name.startswith("reg10["):
-        name = "flags" + name[5:]
+    name = re.sub(r"^reg10\[", "flags[", name)
     return re.sub(r"\[(\d+)\.\.\1\]", r"[\1]", name)
 
 
 @cache
 def all_fields() -> tuple[RegisterField, ...]:
-    """Return every field at every place, in the order of the data file."""
+    """Return every field at each of its locations, in the order of the data file."""
     fields = []
     for key, entry in read_data("registers").items():
-        for text in entry["at"]:
-            location, _, span = text.partition("@")
-            since, _, until = span.partition("-")
-            stages = tuple(entry.get("stages", ()))
-            fields.append(
-                RegisterField(
-                    key, location, entry["scope"], entry["kind"], since or None, until or None, stages
-                )
-            )
+        stages = tuple(entry.get("stages", ()))
+        for position in entry["at"]:
+            location, _, releases = position.partition("@")
+            since, _, until = releases.partition("-")
+            fields.append(RegisterField(key, location, entry["scope"], entry["kind"], since or None, until or None, stages))
     return tuple(fields)
 
 
 @cache
-def _by_location() -> dict[str, tuple[RegisterField, ...]]:
-    places: dict[str, list[RegisterField]] = {}
-    for place in all_fields():
-        places.setdefault(canonical(place.location), []).append(place)
-    return {place: tuple(fields) for place, fields in places.items()}
+def _fields_by_location() -> dict[str, list[RegisterField]]:
+    fields = defaultdict(list)
+    for field in all_fields():
+        fields[_canonical(field.location)].append(field)
+    return dict(fields)

@@ -1,4 +1,4 @@
-"""Part of the explanation of flows."""
+"""The logical tables of each OVN release (``data/tables.toml``)."""
 
 from __future__ import annotations
 
@@ -11,26 +11,44 @@ from msgspec import Struct
 from ko_tui.ovn.explain.catalogue import read_data
 from ko_tui.ovn.versions import DEFAULT, KNOWN, OvnVersion
 
+_PIPELINES = {
+    "ls_in_": "switch_ingress",
+    "ls_out_": "switch_egress",
+    "lr_in_": "router_ingress",
+    "lr_out_": "router_egress",
+}
+
 
 class Release(Struct, frozen=True):
-    """One build: its release, and stage names by ``switch_ingress`` and so on, in order of the tables."""
+    """One build of an OVN release."""
 
     version: OvnVersion
     build: str
-    tables: dict[str, tuple[str, ...]]
+    tables: dict[str, tuple[str, ...]]  # the stages of each pipeline, such as switch_ingress, in order
     numbers: dict[str, int]  # the table of each stage
+
+    @property
+    def is_upstream(self) -> bool:
+        """Whether this is a numbered build of OVN itself, without Kube-OVN's patches."""
+        return self.build[:2].isdigit() and "-ko" not in self.build
 
 
 @cache
 def releases() -> tuple[Release, ...]:
-    """Return every build that is known, in the order of the data file: later builds of a release come later."""
-    releases = []
+    """Return all known builds. The builds of one release are ordered from oldest to newest."""
+    builds = []
     for entry in read_data("tables")["release"]:
-        tables = {key: tuple(value) for key, value in entry.items() if isinstance(value, list)}
-        version = next(known for known in KNOWN if known == entry["version"])
-        numbers = {name: at for names in tables.values() for at, name in enumerate(names)}
-        releases.append(Release(version, entry["build"], tables, numbers))
-    return tuple(releases)
+        tables = {pipeline: tuple(stages) for pipeline, stages in entry.items() if isinstance(stages, list)}
+        numbers = {stage: number for stages in tables.values() for number, stage in enumerate(stages)}
+        builds.append(Release(entry["version"], entry["build"], tables, numbers))
+    return tuple(builds)
+
+
+def is_within(version: OvnVersion, since: str | None, until: str | None) -> bool:
+    """Return whether a release lies in an inclusive range. A bound that is not a known release is open."""
+    first = KNOWN.index(since) if since in KNOWN else 0
+    last = KNOWN.index(until) if until in KNOWN else len(KNOWN) - 1
+    return first <= KNOWN.index(version) <= last
 
 
 @cache
@@ -40,43 +58,40 @@ def stage_names() -> frozenset[str]:
 
 
 def pipeline_of(stage: str) -> str:
-    """Return ``switch_ingress`` and so on for a stage name; empty when the name does not tell."""
-    kinds = {"ls_in_": "switch_ingress", "ls_out_": "switch_egress", "lr_in_": "router_ingress"}
-    kinds["lr_out_"] = "router_egress"
-    return next((kind for prefix, kind in kinds.items() if stage.startswith(prefix)), "")
+    """Return the pipeline of a stage, such as ``switch_ingress``; "" if its name has no known prefix."""
+    return next((pipeline for prefix, pipeline in _PIPELINES.items() if stage.startswith(prefix)), "")
 
 
 def stage_at(version: OvnVersion, pipeline: str, table: int) -> str:
-    """Return the stage with number ``table`` in a pipeline (``switch_ingress``) of the release; "" when none has it."""
+    """Return the stage of a table in the newest upstream build of a release; "" if it has no such table."""
     for release in reversed(releases()):
-        if release.version == version and release.build[:2].isdigit() and "-ko" not in release.build:
-            names = release.tables.get(pipeline, ())
-            return names[table] if 0 <= table < len(names) else ""
+        if release.version == version and release.is_upstream:
+            stages = release.tables.get(pipeline, ())
+            return stages[table] if 0 <= table < len(stages) else ""
     return ""
 
 
 def stage_position(version: OvnVersion, stage: str) -> tuple[Literal["ingress", "egress"], int] | None:
-    """Return pipeline and table number of a stage in the newest build of the release; None when it has none."""
-    kind = pipeline_of(stage)
+    """Return the pipeline and table of a stage in the newest build of a release that has it, or None."""
+    pipeline = pipeline_of(stage)
     for release in reversed(releases()):
-        names = release.tables.get(kind, ())
-        if release.version == version and stage in names:
-            return "egress" if kind.endswith("egress") else "ingress", names.index(stage)
+        stages = release.tables.get(pipeline, ())
+        if release.version == version and stage in stages:
+            return "egress" if pipeline.endswith("egress") else "ingress", stages.index(stage)
     return None
 
 
-def infer_version(seen: Iterable[tuple[str, int]]) -> OvnVersion | None:
-    """Return the release whose tables fit ``seen`` best (stage name and table number), or None when none fits.
+def infer_version(stages: Iterable[tuple[str, int]]) -> OvnVersion | None:
+    """Return the release that has the most of these pairs of stage and table number; None if none has any.
 
-    Of releases that fit equally the one that Kube-OVN ships today counts, else the newest.
+    On a tie, the release that Kube-OVN ships today wins, and otherwise the newest.
     """
-    pairs = set(seen)
-    best: tuple[int, bool, int] | None = None
-    version: OvnVersion | None = None
-    for release in releases():
-        hits = sum(1 for name, table in pairs if release.numbers.get(name) == table)
-        score = (hits, release.version == DEFAULT, KNOWN.index(release.version))
-        if hits and (best is None or score >= best):
-            best = score
-            version = release.version
-    return version
+    pairs = set(stages)
+
+    def score(release: Release) -> tuple[int, bool, int]:
+        hits = sum(release.numbers.get(stage) == table for stage, table in pairs)
+        return hits, release.version == DEFAULT, KNOWN.index(release.version)
+
+    best = max(releases(), key=score)
+    hits, _, _ = score(best)
+    return best.version if hits else None

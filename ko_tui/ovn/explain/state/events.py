@@ -1,0 +1,64 @@
+"""Explain pasted logs with the packets that ACLs logged, and the kubelet's events about pods without a network."""
+
+from __future__ import annotations
+
+from collections import Counter
+
+from msgspec.structs import replace
+
+from ko_tui.i18n import N_, tr
+from ko_tui.ovn.explain.logs import explain_log
+from ko_tui.ovn.explain.state.model import ExplainedState, ToolOutput
+from ko_tui.ovn.packet import flow_words
+from ko_tui.util.regex import regex
+
+SANDBOX_FAILURE = regex(r"(?i)failed to set ?up .*\bnetwork\b|request ip return \d+")
+_POD = regex(r"\bpod ([\w.-]+/[\w.-]+)")
+# The errors of kube-ovn-cni: pkg/daemon/handler.go, and ovs_linux.go for the gateway.
+_CNI_ERRORS = {
+    "no address allocated": N_(K("sandbox.no_address_allocated")),
+    "route is not ready": N_(K("sandbox.route_is_not_ready")),
+    "not ready after": N_(K("sandbox.not_ready_after")),
+    "resolve MAC address": N_(K("sandbox.resolve_MAC_address")),
+}
+_OTHER_CNI_ERROR = N_(K("sandbox.other"))
+_CNI_ERROR = regex("|".join(_CNI_ERRORS))
+_LOGGED_PACKET = regex(
+    r'acl_log\([^)]*\)\|\w+\|name="(?P<name>[^"]*)", verdict=(?P<verdict>\w+), severity=(?P<severity>\w+)'
+    r"(?:, direction=(?P<direction>[\w-]+))?: (?P<flow>.*)"
+)
+
+
+def explain_pasted_log(output: ToolOutput) -> ExplainedState:
+    """Explain a log. Packets that ACLs logged are listed after the other messages."""
+    is_packet = ["|acl_log(" in line for line in output.text.splitlines()]
+    if all(is_packet):
+        return _explain_acl_log(output.text)
+    messages = explain_log(output.text)
+    if any(is_packet):
+        return replace(messages, rows=[*messages.rows, *_explain_acl_log(output.text).rows])
+    return messages
+
+
+def _explain_acl_log(text: str) -> ExplainedState:
+    counts = Counter(
+        (entry["verdict"], entry["name"], flow_words(entry["flow"], source_port=False))
+        for entry in _LOGGED_PACKET.finditer(text)
+    )
+    refused = sum(count for (verdict, _, _), count in counts.items() if verdict in ("drop", "reject"))
+    rows = [
+        tr("{count} x {verdict} by {name}: {way}", count=count, verdict=verdict, name=name, way=packet)
+        for (verdict, name, packet), count in counts.most_common()
+    ]
+    return ExplainedState(text_for("log.summary", count=counts.total(), refused=refused), rows=rows, kind="acl_log")
+
+
+def explain_sandbox_events(output: ToolOutput) -> ExplainedState:
+    """Explain ``FailedCreatePodSandBox`` events, with one row for each pod and error."""
+    rows: dict[str, None] = {}
+    for line in filter(SANDBOX_FAILURE.search, output.text.splitlines()):
+        error = _CNI_ERROR.search(line)
+        pod = _POD.search(line)
+        template = _CNI_ERRORS[error[0]] if error else _OTHER_CNI_ERROR
+        rows[tr(template, pod=pod[1] if pod else "NAMESPACE/POD")] = None
+    return ExplainedState(text_for("sandbox.summary", count=len(rows)), rows=list(rows))

@@ -1,0 +1,116 @@
+"""Explain the network state of the kernel: ip-route(8), ip-rule(8), ip-neighbour(8) and ip-address(8)."""
+
+from __future__ import annotations
+
+import re
+from typing import NamedTuple
+
+from ko_tui.i18n import tr
+from ko_tui.ovn.explain.state.conflicts import parse_network
+from ko_tui.ovn.explain.state.model import ExplainedState, ToolOutput
+from ko_tui.util.regex import regex
+
+_ROUTE = regex(r"(?m)^(?:(unreachable|blackhole|prohibit) )?(default|[\da-f]*[.:]\S+)(.*(?:\n +nexthop .*)*)")
+_LEGACY_ROUTE = regex(r"(?m)^(\S+) +(\S+) +([\d.]+) +(\S+)(?: +[\d-]+){3} +(\S+).*")  # route(8)
+_RULE = regex(r"(?m)^(\d+):\s+(.*?)(?: lookup (\S+)(.*))?$")
+_NEIGHBOUR = regex(r"(?m)^(\S+) dev (\S+) +(?:lladdr (\S+) )?.*?([A-Z]+)$")
+_DEVICE = regex(r"\d+: (\S+): <(\S+)> mtu (\d+)(.*(?:\n(?! *\d+: ).*)*)")
+_ALWAYS_DOWN = ("ovs-system", "br-int", "kube-ipvs0", "nodelocaldns", "tunl0@NONE", "sit0@NONE")
+
+
+class ListedDevice(NamedTuple):
+    """A device in the output of ``ip address`` or ``ip link``. ``details`` is all the text after its MTU."""
+
+    name: str
+    flags: str
+    mtu: str
+    details: str
+
+    @property
+    def is_down(self) -> bool:
+        return "UP" not in self.flags.split(",") or "NO-CARRIER" in self.flags
+
+
+def parse_devices(text: str) -> list[ListedDevice]:
+    """Return the devices in the output of ``ip address`` or ``ip link``."""
+    return [ListedDevice(*groups) for groups in _DEVICE.findall(text)]
+
+
+def explain_kernel_routes(output: ToolOutput) -> ExplainedState | None:
+    """Explain ``ip route`` or ``route -n``, without the table ``local``. Return None if it has no rows."""
+    routes = _ROUTE.findall(_LEGACY_ROUTE.sub(_as_ip_route, output.text))
+    if not routes:
+        return None
+    problems = []
+    if not output.is_partial and not any(prefix == "default" for _, prefix, _ in routes):
+        problems.append(text_for("host.no_default"))
+    rows = []
+    for route_type, prefix, options in routes:
+        rows.append(_route_row(route_type, prefix, options))
+        if " linkdown" in options:
+            problems += [tr("Device {name} is down.", name=device) for device in _option_values(options, "dev")]
+    return ExplainedState(text_for("host.routes.summary", count=len(rows)), list(dict.fromkeys(problems)), rows)
+
+
+def _as_ip_route(row: re.Match[str]) -> str:
+    """Return a row of ``route -n`` as ``ip route`` prints it."""
+    destination, gateway, mask, flags, device = row.groups()
+    prefix = str(parse_network(f"{destination}/{mask}") or destination).replace("0.0.0.0/0", "default")
+    route_type = "unreachable " if "!" in flags else ""
+    via = f"via {gateway} " if "G" in flags else ""
+    return f"{route_type}{prefix} {via}dev {device}"
+
+
+def _route_row(route_type: str, prefix: str, options: str) -> str:
+    devices = _option_values(options, "dev")
+    if route_type:
+        row = text_for("host.no_way", prefix=prefix)
+    elif hops := _option_values(options, "via"):
+        row = text_for("host.route", prefix=prefix, hop=hops, device=devices)
+    else:
+        row = text_for("host.direct", prefix=prefix, device=devices)
+    if tables := _option_values(options, "table"):
+        row += text_for("route.table", name=tables)
+    return row
+
+
+def _option_values(options: str, name: str) -> list[str]:
+    return re.findall(rf" {name} (\S+)", options)
+
+
+def explain_routing_rules(output: ToolOutput) -> ExplainedState | None:
+    """Explain ``ip rule``. Return None if it has no rows."""
+    rows = []
+    for priority, match, table, rest in _RULE.findall(output.text):
+        if table:
+            rows.append(tr("{priority}: {match}: table {table}", priority=priority, match=match, table=table) + rest)
+        else:
+            rows.append(f"{priority}: {match}")
+    return ExplainedState(text_for("host.rules.summary", count=len(rows)), rows=rows) if rows else None
+
+
+def explain_neighbours(output: ToolOutput) -> ExplainedState | None:
+    """Explain ``ip neigh``. Return None if it has no rows."""
+    neighbours = _NEIGHBOUR.findall(output.text)
+    if not neighbours:
+        return None
+    problems = []
+    rows = []
+    for address, device, mac, state in neighbours:
+        if state in ("FAILED", "INCOMPLETE"):
+            problems.append(tr("{address} does not reply to ARP or neighbour discovery on {device}.", address=address, device=device))
+        if mac:
+            rows.append(tr("{address} has {mac} on {device}", address=address, device=device, mac=mac))
+    return ExplainedState(text_for("host.neighbours.summary", count=len(neighbours)), problems, rows)
+
+
+def explain_devices(output: ToolOutput) -> ExplainedState | None:
+    """Explain ``ip address`` or ``ip link``. Return None if it has no rows."""
+    problems = []
+    rows = []
+    for device in parse_devices(output.text):
+        if device.is_down and device.name not in _ALWAYS_DOWN:
+            problems.append(tr("Device {name} is down.", name=device.name))
+        addresses = re.findall(r"\binet6? (\S+)", device.details) or ["-"]
+        rows.append(tr("{name}: MTU {mtu}, {addresses}", name=device.name, mtu=device.mtu, addresses=addresses))
+    return ExplainedState(text_for("host.devices.summary", count=len(rows)), problems, rows) if rows else None

@@ -1,0 +1,63 @@
+"""Explain ``lb-list``, and the OpenFlow groups that implement load balancers."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from ko_tui.i18n import tr
+from ko_tui.ovn.explain.openflow_syntax import describe_actions
+from ko_tui.ovn.explain.state.conflicts import shared_keys
+from ko_tui.ovn.explain.state.model import ExplainedState, ToolOutput
+from ko_tui.ovn.explain.wording import join_list
+from ko_tui.ovn.output.listings import Group, Vip, parse_groups, parse_vips
+from ko_tui.util.regex import regex
+
+_BACKEND = regex(r"\bnat\(dst=([^,)]+)\)")
+
+
+def explain_load_balancers(output: ToolOutput) -> ExplainedState | None:
+    """Explain ``lb-list``. Return None if it has no rows."""
+    vips = parse_vips(output.text)
+    if not vips:
+        return None
+    # Each text is stripped because a VIP without a port has no protocol.
+    problems = [problem.strip() for problem in _vip_problems(vips)]
+    rows = [
+        tr("{protocol} {vip} -> {backends}", protocol=vip.protocol, vip=vip.vip, backends=vip.backends).strip()
+        for vip in vips
+        if vip.backends
+    ]
+    summary = text_for("vip.summary", count=len(vips), balancers=len({vip.balancer for vip in vips}))
+    return ExplainedState(summary, problems, rows)
+
+
+def _vip_problems(vips: Sequence[Vip]) -> Iterator[str]:
+    for vip in vips:
+        if not vip.backends:
+            yield tr("{protocol} {vip} has no backend: the Service has no ready endpoints.", protocol=vip.protocol, vip=vip.vip)
+    duplicates = shared_keys(((vip.protocol, vip.vip), vip.balancer) for vip in vips)
+    for (protocol, address), balancers in duplicates.items():
+        yield tr(
+            "{protocol} {vip} is in more than one load balancer: {balancers}.",
+            protocol=protocol,
+            vip=address,
+            balancers=sorted(balancers),
+        )
+
+
+def explain_groups(output: ToolOutput) -> ExplainedState | None:
+    """Explain ``ovs-ofctl dump-groups`` or ``group-table-list``. Return None if it has no rows."""
+    groups = parse_groups(output.text)
+    if not groups:
+        return None
+    problems = [text_for("group.empty", id=group.id) for group in groups if not group.buckets]
+    rows = [_group_row(group) for group in sorted(groups, key=lambda group: group.id) if group.buckets]
+    return ExplainedState(text_for("group.summary", count=len(groups)), problems, rows)
+
+
+def _group_row(group: Group) -> str:
+    backends = [nat[1] for bucket in group.buckets if (nat := _BACKEND.search(bucket))]
+    if len(backends) == len(group.buckets):
+        return text_for("group.balanced", id=group.id, backends=backends)
+    buckets = text_for("group.or").join(join_list(describe_actions(bucket)) for bucket in group.buckets)
+    return text_for("group.row", id=group.id, type=group.type, buckets=buckets)

@@ -1,0 +1,21 @@
+"""The output of a tool, and its explanation."""
+
+from __future__ import annotations
+
+from msgspec import Struct, field
+
+
+class ToolOutput(Struct, frozen=True):
+    """The text that one command printed. If ``is_partial``, it was filtered, so a missing row is not a problem."""
+
+    text: str
+    is_partial: bool = False
+
+
+class ExplainedState(Struct, frozen=True):
+    """One explained output. ``problems`` has the most serious first. ``kind`` is the kind of the output."""
+
+    summary: str
+    problems: list[str] = field(default_factory=list)
+    rows: list[str] = field(default_factory=list)
+    kind: str = ""

@@ -1,0 +1,111 @@
+"""Explain ``cluster/status`` of an OVSDB server."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ko_tui.i18n import tr
+from ko_tui.ovn.explain.state.conflicts import shared_keys
+from ko_tui.ovn.explain.state.model import ExplainedState, ToolOutput
+from ko_tui.ovn.output.cluster_status import RaftServer, RaftStatus, parse_status, quorum
+
+SILENT_ELECTION_TIMERS = 2
+"""A member that sent nothing for this many election timers counts as silent: the leader polls it more often."""
+RECENT_ELECTION_MS = 10 * 60_000
+_MINUTE = 60
+_HOUR = 60 * _MINUTE
+_DAY = 24 * _HOUR
+
+
+def explain_cluster_status(output: ToolOutput) -> ExplainedState | None:
+    """Explain the status of a Raft member. Return None if the database is not clustered."""
+    status = parse_status(output.text[output.text.index("Name: ") :])
+    if status.kind != "clustered":
+        return None
+    problems = [*_membership_problems(status), *_quorum_problems(status), *_progress_problems(status)]
+    return ExplainedState(_summary(status), problems, [_row(server, status) for server in status.servers])
+
+
+def _summary(status: RaftStatus) -> str:
+    values = {"name": status.name, "nick": status.nick, "count": len(status.servers), "term": status.term}
+    if status.is_leader:
+        return text_for("raft.leader", **values)
+    if status.leader_nick:
+        return text_for("raft.follower", leader=status.leader_nick, **values)
+    return text_for("raft.no_leader", **values)
+
+
+def _membership_problems(status: RaftStatus) -> Iterator[str]:
+    if status.status not in ("cluster member", ""):
+        yield text_for("raft.status", status=status.status)
+    addresses = ((server.address, _nick(server, status)) for server in status.servers)
+    for address, nicks in shared_keys(addresses).items():
+        yield tr(
+            "Members {nicks} have one address, {address}: only one of them exists. The others are "
+            "stale and still count for quorum; remove them (cluster/kick).",
+            nicks=nicks,
+            address=address,
+        )
+
+
+def _quorum_problems(status: RaftStatus) -> Iterator[str]:
+    silent = [server for server in status.peers if _is_silent(server, status)]
+    for server in silent:
+        if server.last_message_ms is None:
+            yield text_for("raft.never", nick=server.nick, address=server.address)
+        else:
+            yield text_for("raft.silent", nick=server.nick, address=server.address, age=_age(server.last_message_ms))
+    members = len(status.servers)
+    alive = members - len(silent)
+    if silent and alive < quorum(members):
+        yield tr("Quorum is lost: {alive} of {count} members respond.", alive=alive, count=members)
+    elif silent and alive == quorum(members):
+        yield tr("If one more member fails, quorum is lost.")
+
+
+def _progress_problems(status: RaftStatus) -> Iterator[str]:
+    if status.not_applied or status.not_committed:
+        yield text_for("raft.waiting", not_committed=status.not_committed, not_applied=status.not_applied)
+    election_ms = status.election_won_ms if status.is_leader else status.election_started_ms
+    if election_ms is not None and election_ms < RECENT_ELECTION_MS:
+        reason = f" ({status.election_reason})" if status.election_reason else ""
+        yield text_for("raft.election", age=_age(election_ms), reason=reason)
+
+
+def _is_silent(server: RaftServer, status: RaftStatus) -> bool:
+    """Return whether a member is silent. Only the leader prints message times; a follower prints its connections."""
+    if not status.is_leader:
+        return bool(status.connections) and not status.connected(server.nick)
+    if server.last_message_ms is None:
+        return not server.match_index
+    return server.last_message_ms > SILENT_ELECTION_TIMERS * (status.election_timer_ms or 1000)
+
+
+def _nick(server: RaftServer, status: RaftStatus) -> str:
+    return status.nick if server.is_self else server.nick
+
+
+def _row(server: RaftServer, status: RaftStatus) -> str:
+    nick = _nick(server, status)
+    if not status.leader_nick:  # without a leader, the roles are unknown
+        row = f"{nick}: {server.address}"
+    elif nick == status.leader_nick:
+        row = text_for("raft.row_leader", nick=nick, address=server.address)
+    else:
+        row = text_for("raft.row_member", nick=nick, address=server.address)
+    behind = 0 if server.match_index is None else status.log_next - 1 - server.match_index
+    if behind > 0 and not server.is_self:
+        row += text_for("raft.behind", count=behind)
+    return row
+
+
+def _age(milliseconds: int) -> str:
+    """Return a duration in the largest unit of which it has at least two."""
+    seconds = milliseconds / 1000
+    if seconds >= 2 * _DAY:
+        return text_for("age.days", count=round(seconds / _DAY))
+    if seconds >= 2 * _HOUR:
+        return text_for("age.hours", count=round(seconds / _HOUR))
+    if seconds >= 2 * _MINUTE:
+        return text_for("age.minutes", count=round(seconds / _MINUTE))
+    return text_for("age.seconds", count=round(seconds))

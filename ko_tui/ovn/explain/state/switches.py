@@ -1,0 +1,123 @@
+"""Explain the rules of a logical switch or port group: ``acl-list`` and ``qos-list``."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from msgspec.structs import replace
+
+from ko_tui.i18n import N_, tr
+from ko_tui.ovn.explain.priorities import acl_purpose, describe_purpose, group_rule_priority
+from ko_tui.ovn.explain.state.conflicts import covers, hidden_rules
+from ko_tui.ovn.explain.state.model import ExplainedState, ToolOutput
+from ko_tui.ovn.explain.wording import in_parentheses
+from ko_tui.ovn.output.listings import Acl, Qos, parse_acls, parse_qos
+
+_DIRECTIONS = {"from-lport": N_(K("acl.from-lport")), "to-lport": N_(K("acl.to-lport"))}
+_ALLOWED_ONLY = {
+    "from-lport": N_(K("acl.only.from-lport")),
+    "to-lport": N_(K("acl.only.to-lport")),
+}
+_QOS_SETTINGS = {
+    "dscp": N_(K("qos.dscp")),
+    "mark": N_(K("qos.mark")),
+    "rate": N_(K("qos.rate")),
+    "burst": N_(K("qos.burst")),
+}
+_QOS_LIMITS = frozenset(("rate", "burst"))
+
+
+def explain_acls(output: ToolOutput) -> ExplainedState | None:
+    """Explain ``acl-list``. Return None if it has no rows."""
+    acls = parse_acls(output.text)
+    if not acls:
+        return None
+    allowing = [acl for acl in acls if _allows(acl)]
+    refusing = [acl for acl in acls if not _allows(acl)]
+    rows = [_acl_row(acl) for acl in acls]
+    if allowing:
+        rows.append(text_for("acl.both"))
+    summary = text_for("acl.summary", count=len(acls), allow=len(allowing), refuse=len(refusing))
+    return ExplainedState(summary, [*_hidden_acls(acls), *_allowed_in_one_direction(allowing, refusing)], rows)
+
+
+def _allows(acl: Acl) -> bool:
+    return acl.action not in ("drop", "reject")
+
+
+def _acl_table(acl: Acl) -> tuple[str, str, int]:
+    return acl.direction, acl.after_lb, acl.tier
+
+
+def _hidden_acls(acls: Sequence[Acl]) -> Iterator[str]:
+    ordered = sorted(acls, key=lambda acl: (_acl_table(acl), -acl.priority))
+    for acl, earlier in hidden_rules(ordered, table=_acl_table, effect=_allows):
+        if earlier.priority == acl.priority:
+            yield text_for("acl.same_priority", priority=acl.priority, match=acl.match)
+        else:
+            yield text_for("acl.hidden", priority=acl.priority, match=acl.match, above=earlier.priority)
+
+
+def _allowed_in_one_direction(allowing: Sequence[Acl], refusing: Sequence[Acl]) -> Iterator[str]:
+    """Yield each ACL that refuses, without exception, packets that an ACL of the other direction allows."""
+    highest_allow = {acl.direction: acl.priority for acl in sorted(allowing, key=lambda acl: acl.priority)}
+    for acl in refusing:
+        if acl.priority <= highest_allow.get(acl.direction, -1):
+            continue
+        for other in allowing:
+            if other.direction != acl.direction and covers(other.match, acl.match):
+                yield tr(_ALLOWED_ONLY[other.direction], priority=acl.priority, match=acl.match, other=other.priority)
+                break
+
+
+def _acl_row(acl: Acl) -> str:
+    direction = tr(_DIRECTIONS[acl.direction])
+    row = text_for("acl.row", direction=direction, priority=acl.priority, action=acl.action, match=acl.match)
+    if acl.after_lb:
+        row += text_for("acl.after_lb")
+    if acl.tier:
+        row += text_for("acl.tier", tier=acl.tier)
+    if acl.logged:
+        row += text_for("acl.logged", name=acl.log_name) if acl.log_name else text_for("acl.logged_unnamed")
+    if "@ovn.sg." in acl.match:
+        row += in_parentheses(_security_group_purpose(acl.priority))
+    return row
+
+
+def _security_group_purpose(priority: int) -> str:
+    rule_priority = group_rule_priority(priority)
+    if rule_priority is None:
+        return describe_purpose(acl_purpose(priority))
+    return tr("security group rule with priority {number}", number=rule_priority)
+
+
+def explain_qos(output: ToolOutput) -> ExplainedState | None:
+    """Explain ``qos-list``. Return None if it has no rows."""
+    rules = sorted(parse_qos(output.text), key=lambda rule: (rule.direction, -rule.priority))
+    if not rules:
+        return None
+    # OVN sets marks and limits in separate tables, so they do not hide each other.
+    marks = [_with_settings(rule, limits=False) for rule in rules]
+    limits = [_with_settings(rule, limits=True) for rule in rules]
+    problems = [*_hidden_qos_rules(marks), *_hidden_qos_rules(limits)]
+    return ExplainedState(text_for("qos.summary", count=len(rules)), problems, [_qos_row(rule) for rule in rules])
+
+
+def _with_settings(rule: Qos, *, limits: bool) -> Qos:
+    """Return a rule with only its limits, or only its marks."""
+    return replace(rule, sets={name: value for name, value in rule.sets.items() if (name in _QOS_LIMITS) == limits})
+
+
+def _hidden_qos_rules(rules: Sequence[Qos]) -> Iterator[str]:
+    active = [rule for rule in rules if rule.sets]
+    for rule, earlier in hidden_rules(active, table=lambda rule: rule.direction, effect=lambda rule: rule.sets):
+        if earlier.priority == rule.priority:
+            yield text_for("qos.same_priority", priority=rule.priority, match=rule.match)
+        else:
+            yield text_for("qos.hidden", priority=rule.priority, match=rule.match, above=earlier.priority)
+
+
+def _qos_row(rule: Qos) -> str:
+    settings = [tr(_QOS_SETTINGS[name], value=value) for name, value in rule.sets.items()]
+    direction = tr(_DIRECTIONS[rule.direction])
+    return text_for("qos.row", direction=direction, priority=rule.priority, match=rule.match, does=settings)

@@ -1,0 +1,28 @@
+"""Punctuation for the texts of explanations, in the current language."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from ko_tui.catalog import text_for
+from ko_tui.i18n import tr
+from ko_tui.util.regex import regex
+
+_FIELD_NAME = regex(r"[a-z]+(\d+\b|\d*\[|\.\w|_\w)")  # reg0, reg0[2], flags.loopback, ct_label
+
+
+def join_list(items: Iterable[str]) -> str:
+    """Return the items of a list, separated by commas. Chinese has a comma of its own for lists."""
+    return text_for("join.list").join(items)
+
+
+def in_parentheses(text: str | None) -> str:
+    """Return ``" (text)"``, to be appended to another text; "" if there is no text."""
+    return text_for("purpose", text=text) if text else ""
+
+
+def capitalize(text: str) -> str:
+    """Return the text with a capital first letter, unless it starts with a name such as ``reg0[2]``."""
+    if not text[:1].isascii() or _FIELD_NAME.match(text):
+        return text
+    return text[:1].upper() + text[1:]
