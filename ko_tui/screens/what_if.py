@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, tr
 from ko_tui.render.lines import BLANK, Line
+from ko_tui.screens.command_prompt import open_command_prompt
 from ko_tui.screens.command_words import NBCTL, read_words
 from ko_tui.screens.text import TextScreen
 
@@ -52,24 +53,24 @@ def fix(request: TraceRequest, session: Session, cancel: Cancel) -> list[Line]:
     from ko_tui.render.what_if import repair_lines
 
     found, repairs = find_repairs(session, OvnCopy(session, cancel=cancel), request, partial(_check, cancel))
-    return repair_lines(request, found, repairs, session.options.aimed)
+    return repair_lines(request, found, repairs, session.options.add_cluster_flags)
 
 
 def _check(cancel: Cancel, _done: int, _all: int) -> None:
-    """Raise ExecCancelled when nobody waits for the comparison any more."""
-    from ko_tui.backend.source import ExecCancelled
+    """Raise ExecCancelledError when nobody waits for the comparison any more."""
+    from ko_tui.backend.source import ExecCancelledError
 
     if cancel.cancelled:
-        raise ExecCancelled(tr("The comparison was cancelled."))
+        raise ExecCancelledError(tr("The comparison was cancelled."))
 
 
 class WhatIfScreen(TextScreen):
     """Which connections a change would break or allow; Enter asks for the change."""
 
-    passing = False
+    transient = False
     heading = tr("Effects of a change")
-    enter = N_("try a change")
-    doing = tr("computing flows")
+    enter_hint = N_("try a change")
+    activity = tr("computing flows")
 
     def __init__(self) -> None:
         examples = {
@@ -85,7 +86,7 @@ class WhatIfScreen(TextScreen):
         super().__init__("what-if", "", lines=lines)
 
     def hints(self) -> Sequence[tuple[str, str]]:
-        return (("enter", self.enter),)
+        return (("enter", self.enter_hint),)
 
     def apply_args(self, words: str) -> None:
         self.crumb = words
@@ -97,9 +98,9 @@ class WhatIfScreen(TextScreen):
     def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> list[Line]:
         return what_if(self.crumb, session, cancel)
 
-    def arrived(self, answer: Any) -> None:
+    def show_result(self, answer: Any) -> None:
         self.view.show_lines(answer, fold=True)
-        self.had("")
+        self.mark_loaded("")
 
     def open_line(self) -> None:
-        self.action_command_line("what-if ")
+        open_command_prompt(self, "what-if ")

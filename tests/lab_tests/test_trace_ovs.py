@@ -10,12 +10,14 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.port_bindings import switch_ports
+from ko_tui.backend.cluster.switch_ports import switch_ports
 from ko_tui.backend.diagnosis.endpoints import reason_key
-from ko_tui.backend.guard.rbac import SEPARATOR, read_only_lines
+from ko_tui.backend.guard.expressions import SEPARATOR, read_only_patterns
 from ko_tui.backend.session import Session, SessionOptions, open_session
-from ko_tui.backend.trace.model import DatapathTrace, TraceResult
-from ko_tui.backend.trace.ofproto import NoDatapathTrace, live_counts
+from ko_tui.backend.trace.model import TraceResult
+from ko_tui.backend.trace.ofproto import NoDatapathTrace
+from ko_tui.backend.trace.ofproto_counts import live_counts
+from ko_tui.backend.trace.ofproto_model import DatapathTrace
 from ko_tui.backend.trace.request import TraceRequest, parse_line
 from ko_tui.cli import main
 from ko_tui.errors import ClusterError
@@ -160,7 +162,7 @@ def test_what_runs_passes_the_policy_that_a_cluster_can_enforce(session: Session
     counted = live_counts(session, result.datapath)
     runs = [*result.datapath.commands, *counted.runs]
     assert {run.tool for run in runs} == {"ovs-vsctl", "ovs-appctl", "ovs-ofctl"}
-    lines = [re.compile(line.expression) for line in read_only_lines()]
+    lines = [re.compile(line.expression) for line in read_only_patterns()]
     for run in runs:
         assert any(line.match(SEPARATOR.join(run.argv)) for line in lines), run.argv
 
@@ -285,7 +287,7 @@ def test_a_controller_that_stopped_and_an_interface_that_is_gone() -> None:
                 p for p in switch_ports(opened, "kube-ovn-worker").ports if p.lsp == "client.default"
             ).name
             switch.run("ovs-vsctl", "remove", "Interface", name, "external_ids", "iface-id")
-            opened.answers.forget(("switch-ports", "kube-ovn-worker"))
+            opened.cache.forget(("switch-ports", "kube-ovn-worker"))
             with pytest.raises(ClusterError) as caught:
                 traced(opened, line)
             assert "client.default" in caught.value.what and "kube-ovn-cni" in caught.value.next_step

@@ -20,10 +20,11 @@ import pytest
 from ko_tui.backend.cluster import all_nodes
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.kube.exec import ExecTiming
-from ko_tui.backend.operations import env_check, logs
+from ko_tui.backend.operations import env_check
+from ko_tui.backend.operations import log_archive as logs
 from ko_tui.backend.session import Session, SessionOptions
 from ko_tui.backend.snapshot import save
-from ko_tui.backend.source import Cancel, ExecTimeout, PodRef
+from ko_tui.backend.source import Cancel, ExecTimeoutError, PodRef
 from ko_tui.backend.status import collect
 from ko_tui.backend.status.diagnose import diagnose
 from tests.integration.source_lab import opened
@@ -112,7 +113,10 @@ def test_a_node_that_answers_ever_so_slowly(
     """Each answer comes within its limit; all of them together do not."""
     slow = node_name(3)
     with many.faults.active("slow_frames", pod="kube-ovn-cni-0003$", seconds=0.3):
-        with monkeypatch.context() as hurried, pytest.raises(ExecTimeout, match=f"{slow} took more than 1 s"):
+        with (
+            monkeypatch.context() as hurried,
+            pytest.raises(ExecTimeoutError, match=f"{slow} took more than 1 s"),
+        ):
             hurried.setattr(all_nodes, "NODE_SECONDS", 1.0)
             cni = session.cni(slow)
             env_check.check_node(session, slow, cni)
@@ -133,7 +137,7 @@ def test_logs(session: Session, tmp_path: Path, monkeypatch: pytest.MonkeyPatch)
     monkeypatch.setattr(logs, "LINUX", {"addr": logs.LINUX["addr"]})
     told: list[str] = []
     file = tmp_path / "logs.tar.gz"
-    done = logs.collect(session, "all", file, on_text=told.append)
+    done = logs.collect_logs(session, "all", file, on_text=told.append)
     parts = len(told) // len(OTHERS | NAMES)
     assert parts == 4
     with tarfile.open(file) as archive:
@@ -151,11 +155,11 @@ def test_logs(session: Session, tmp_path: Path, monkeypatch: pytest.MonkeyPatch)
 
 
 def test_status(session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
-    health = collect.collect(session)
+    health = collect.collect_health(session)
     assert {c.node for c in health.chassis if "did not begin" in c.problem} == NAMES
     assert {c.node for c in health.chassis if c.flows} == OTHERS
     monkeypatch.setattr(collect, "NODES_ASKED", 10)
-    (words,) = collect.collect(session).partial
+    (words,) = collect.collect_health(session).partial
     assert f"{len(OTHERS | NAMES)} nodes themselves" in words and "env-check" in words
 
 
@@ -183,7 +187,7 @@ def test_who_waits_behind_a_silent_one_does_not_wait_again(api_lab: ApiOnlyLab) 
     with opened(api_lab, timing=ExecTiming(handshake=3.0)) as source:
 
         def ask() -> bool:
-            with pytest.raises(ExecTimeout) as caught:
+            with pytest.raises(ExecTimeoutError) as caught:
                 source.exec(PodRef("default", "client", "client"), ["true"])
             return caught.value.begun
 

@@ -12,13 +12,13 @@ from typing import IO, Any, NamedTuple
 import msgspec
 import yaml
 
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.copied_source import ChangedObjects, CopiedSource
-from ko_tui.backend.cluster.policies import KINDS
+from ko_tui.backend.cluster.kinds import KINDS
+from ko_tui.backend.cluster.lookup import list_or_empty
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.source import ENDPOINT_SLICES, Resource
-from ko_tui.backend.trace.lookup import listed
 from ko_tui.backend.what_if.manifests import read_manifests
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.what_if.trial import prepare_change
@@ -102,7 +102,7 @@ def _changed(demo: Session, text: str) -> ChangedObjects:
     found: dict[tuple[Resource, str], KubeObject | None] = {}
     for item in yaml.safe_load(text) or ():
         new, kind = msgspec.convert(item, KubeObject), KINDS.get(item["kind"], ENDPOINT_SLICES)
-        old = next((each for each in listed(demo, kind) if each.key == new.key), new)
+        old = next((each for each in list_or_empty(demo, kind) if each.key == new.key), new)
         whole = msgspec.convert(overlaid(msgspec.to_builtins(old), item), KubeObject)
         found[kind, new.key] = None if item.get("deleted") else whole
     return found
@@ -115,7 +115,7 @@ def demo_with(fault: str | Fault, folder: Path) -> Iterator[Session]:
     demo = open_session(SessionOptions(demo=True))
     changed = _changed(demo, objects)
     prepared: Any = CopiedSource(demo.source, {}, changed)
-    with OvnCopy(demo) as copy, contextlib.closing(Connection(prepared, demo.options)) as cluster:
+    with OvnCopy(demo) as copy, contextlib.closing(Cluster(prepared, demo.options)) as cluster:
         if commands:
             copy.nbctl(shlex.split(commands))
         applied = prepare_change(

@@ -10,10 +10,10 @@ from typing import Any
 import pytest
 
 from ko_tui.backend.cluster import node_state
-from ko_tui.backend.cluster.connection import Answers
-from ko_tui.backend.cluster.node_state import silent_controllers
+from ko_tui.backend.cluster.cache import TtlCache
+from ko_tui.backend.cluster.node_state import unresponsive_controllers
 from ko_tui.backend.cluster.port_bindings import PortBinding, PortBindings, port_bindings
-from ko_tui.backend.cluster.routes import Route
+from ko_tui.backend.cluster.routes import KernelRoute
 from ko_tui.backend.diagnosis import bindings
 from ko_tui.backend.diagnosis.bindings import (
     stop_at_unbound_ports,
@@ -26,8 +26,8 @@ from ko_tui.backend.reach import reachability
 from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.session import Session, SessionOptions
 from ko_tui.backend.snapshot.source import SnapshotSource
-from ko_tui.backend.source import SUBNETS, Listing, NotInSnapshot, Resource
-from ko_tui.backend.status.collect import collect
+from ko_tui.backend.source import SUBNETS, Listing, NotInSnapshotError, Resource
+from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.status.diagnose import diagnose
 from ko_tui.backend.status.ports import interface_faults
 from ko_tui.backend.trace.model import TraceResult
@@ -70,7 +70,7 @@ def test_no_packet_goes_by_a_port_without_a_node(port: str, line: str, owner: st
     assert result.explained.verdict is Verdict.DROPPED
     assert result.explained.headline == f"Dropped: port {owner} is not bound to any node."
     assert result.explained.hops[-1].name == port
-    assert result.explained.next_steps and session.way_back(result) is None
+    assert result.explained.next_steps and session.return_path(result) is None
     document = json.loads(json.dumps(trace_json(result, session.info, 0.0)))
     assert document["verdict"] == "dropped"
 
@@ -99,7 +99,7 @@ def test_a_database_without_any_bound_port_is_no_cluster_without_network() -> No
 
 
 def test_the_status_names_unbound_ports() -> None:
-    health = collect(changed_demo(("sb", "Port_Binding", "server.default", NO_NODE)))
+    health = collect_health(changed_demo(("sb", "Port_Binding", "server.default", NO_NODE)))
     (finding,) = health.findings
     assert finding.key == "port.unbound" and "default/server" in finding.title
     assert health.exit_code == 1 and "default/server" in [one["name"] for one in health.to_json()["faults"]]
@@ -108,7 +108,7 @@ def test_the_status_names_unbound_ports() -> None:
 def test_diagnose_has_the_findings_of_the_status() -> None:
     session = changed_demo(("sb", "Port_Binding", "server.default", NO_NODE))
     report = diagnose(session)
-    assert [check for check in report.checks if check.severity is Severity.WARNING] == collect(
+    assert [check for check in report.checks if check.severity is Severity.WARNING] == collect_health(
         session
     ).findings
     elsewhere = diagnose(session, "node", "kube-ovn-worker2").checks
@@ -133,11 +133,11 @@ def test_what_a_snapshot_lacks_is_unknown(monkeypatch: pytest.MonkeyPatch) -> No
 
     def without_subnets(self: SnapshotSource, resource: Resource, **options: Any) -> Listing:
         if resource == SUBNETS:
-            raise NotInSnapshot("It does not hold subnets.")
+            raise NotInSnapshotError("It does not hold subnets.")
         return listed(self, resource, **options)
 
     monkeypatch.setattr(SnapshotSource, "list", without_subnets)
-    health = collect(changed_demo())
+    health = collect_health(changed_demo())
     assert not health.findings and health.exit_code == 3 and health.to_json()["severity"] == "unknown"
     assert health.headline == "unknown: Kube-OVN objects: It does not hold subnets."
     assert plain(health_lines(health, 80)[0]).startswith(" ? Unknown: Kube-OVN objects")
@@ -151,13 +151,13 @@ def test_what_a_snapshot_lacks_is_unknown(monkeypatch: pytest.MonkeyPatch) -> No
     ],
 )
 def test_the_status_names_disabled_ports(table: str, port: str, command: str) -> None:
-    (finding,) = collect(changed_demo(("nb", table, port, {"enabled": False}))).findings
+    (finding,) = collect_health(changed_demo(("nb", table, port, {"enabled": False}))).findings
     assert finding.title == f"Port {port} is disabled" and finding.evidence == "enabled=false"
     assert finding.next_step.endswith(f"{command} {port} enabled")
 
 
 def test_the_status_names_unbound_gateways() -> None:
-    (finding,) = collect(changed_demo(("sb", "Port_Binding", GATEWAY, NO_NODE))).findings
+    (finding,) = collect_health(changed_demo(("sb", "Port_Binding", GATEWAY, NO_NODE))).findings
     assert finding.key == "port.gateway" and GATEWAY in finding.title
 
 
@@ -185,7 +185,7 @@ def test_whether_a_packet_reaches_an_address_of_two_ports_is_unknown(
     explained = result.explained
     owners = f"{address} is assigned to several ports: Pod default/server, Pod default/web-0"
     assert explained.verdict is Verdict.UNKNOWN and explained.headline.startswith(owners)
-    assert f"grep -w {address}" in explained.next_steps[0] and session.way_back(result) is None
+    assert f"grep -w {address}" in explained.next_steps[0] and session.return_path(result) is None
     source, *words = line.split()
     (one,) = reach(session, parse_words(["all", *words]), is_source=lambda end: end.key == source)
     assert (one.reached, one.why, one.key) == (None, explained.headline, "shared_address")
@@ -258,14 +258,16 @@ def test_nothing_leaves_by_a_bridge_whose_nics_are_down(
 
 
 def test_the_status_names_shared_addresses() -> None:
-    (finding,) = collect(changed_demo(("nb", "Logical_Switch_Port", "web-0.default", SHARED))).findings
+    (finding,) = collect_health(changed_demo(("nb", "Logical_Switch_Port", "web-0.default", SHARED))).findings
     assert finding.key == "port.shared_address"
     assert finding.evidence == "10.16.0.11: default/server, default/web-0"
 
 
 def test_a_pod_may_not_have_the_address_of_its_gateway() -> None:
     columns = {"addresses": "00:00:00:e6:ef:c8 10.16.0.1"}
-    (finding,) = collect(changed_demo(("nb", "Logical_Switch_Port", "web-0.default", columns))).findings
+    (finding,) = collect_health(
+        changed_demo(("nb", "Logical_Switch_Port", "web-0.default", columns))
+    ).findings
     assert "ovn-cluster-ovn-default" in finding.evidence and "default/web-0" in finding.evidence
 
 
@@ -273,7 +275,7 @@ def test_a_pod_may_not_have_the_address_of_its_gateway() -> None:
 def test_the_status_names_a_mac_address_of_two_ports(server: str, owner: str) -> None:
     """That of the router's port too: packets to other networks may then go to the pod."""
     session = changed_demo(("sb", "Port_Binding", "web-0.default", {"mac": f"{server} 10.16.0.12"}))
-    (finding,) = collect(session).findings
+    (finding,) = collect_health(session).findings
     owners = ", ".join(sorted(("default/web-0", owner)))
     assert finding.key == "port.shared_address" and finding.evidence == f"{server}: {owners}"
     line = "default/web-1 8.8.8.8 icmp" if owner == ROUTER_PORT else "default/client default/server icmp"
@@ -284,7 +286,7 @@ def test_the_status_names_the_node_that_may_claim_a_port_which_is_on_another() -
     """A migration that failed leaves it so."""
     elsewhere = {"options": ["map", [["requested-chassis", "kube-ovn-control-plane"]]], **NO_NODE}
     session = changed_demo(("sb", "Port_Binding", "vm1.default", elsewhere))
-    (finding,) = collect(session).findings
+    (finding,) = collect_health(session).findings
     assert finding.evidence.endswith("(kube-ovn-worker2; requested-chassis is kube-ovn-control-plane)")
     assert finding.next_step.endswith("vm1.default options:requested-chassis=kube-ovn-worker2")
     explained = traced(session, "default/client default/vm1 tcp 22").explained
@@ -324,14 +326,16 @@ def test_interfaces_of_one_port_on_two_nodes_and_those_that_are_down() -> None:
 )
 def test_the_address_of_tunnels_is_on_their_device(end: str, device: str, wrong: bool) -> None:
     own = {"172.18.0.4": "eth0", "10.0.0.4": "eth1", "100.64.0.4": "ovn0"}
-    assert node_state.misplaced([end], own, device) == ([end] if wrong else [])
+    assert node_state.misplaced_tunnel_addresses([end], own, device) == ([end] if wrong else [])
 
 
 def test_the_status_names_services_with_old_endpoints() -> None:
     """10.16.0.99 is no pod's address; 192.0.2.1 is outside of all subnets, as endpoints made by hand may be."""
     vips = {"10.96.0.100:80": "10.16.0.10:8080,10.16.0.99:8080,192.0.2.1:80"}
     columns = {"vips": ["map", [list(pair) for pair in vips.items()]]}
-    (finding,) = collect(changed_demo(("nb", "Load_Balancer", "cluster-tcp-loadbalancer", columns))).findings
+    (finding,) = collect_health(
+        changed_demo(("nb", "Load_Balancer", "cluster-tcp-loadbalancer", columns))
+    ).findings
     assert finding.title == "OVN has old endpoints for Service default/web"
     assert finding.evidence == "default/web: 10.16.0.99"
 
@@ -339,7 +343,7 @@ def test_the_status_names_services_with_old_endpoints() -> None:
 def test_two_vpcs_may_have_the_same_address() -> None:
     """vpc2/tenant-b has 10.16.0.11 too."""
     session = changed_demo(options=SessionOptions(demo=True))
-    assert "port.shared_address" not in {one.key for one in collect(session).faults}
+    assert "port.shared_address" not in {one.key for one in collect_health(session).faults}
     assert not traced(session, "default/client default/server tcp 80").explained.notes
 
 
@@ -447,8 +451,8 @@ def test_the_routes_of_a_node_tell_its_own_addresses_and_ways(monkeypatch: pytes
     assert traced(session, "default/client default/server tcp 8080").explained.verdict is Verdict.DELIVERED
     # The kernel is asked for what Open vSwitch does not list.
     for device, verdict in (("eth0", Verdict.LEFT), ("ovn0", Verdict.DELIVERED)):
-        monkeypatch.setattr(node_state, "route_to", lambda *_, by=device: Route("172.18.0.1", by))
-        session.answers.forget()
+        monkeypatch.setattr(node_state, "route_to", lambda *_, by=device: KernelRoute("172.18.0.1", by))
+        session.cache.forget()
         for end, wanted in (("default/client", Verdict.DELIVERED), ("default/dhcp-pod", verdict)):
             assert traced(session, f"node//kube-ovn-worker {end} tcp 80").explained.verdict is wanted
 
@@ -458,13 +462,13 @@ def test_nodes_whose_ovn_controller_does_not_respond_are_named() -> None:
         said = "not connected\n" if node == "alone" else "connected\n"
         return SimpleNamespace(exit_code=142 if node == "stuck" else 0, stdout=said, stderr="")
 
-    cluster: Any = SimpleNamespace(answers=Answers(), live=True, ovs=str, run=run)
-    assert silent_controllers(cluster, ("good", "stuck", "", "stuck", "alone")) == ["stuck", "alone"]
+    cluster: Any = SimpleNamespace(cache=TtlCache(), live=True, ovs=str, run=run)
+    assert unresponsive_controllers(cluster, ("good", "stuck", "", "stuck", "alone")) == ["stuck", "alone"]
 
 
 def test_reach_names_them_too(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(
-        "ko_tui.backend.reach.reachability.silent_controllers",
+        "ko_tui.backend.reach.reachability.unresponsive_controllers",
         lambda _, nodes: [node for node in nodes if node == "kube-ovn-worker2"],
     )
     found = reach(changed_demo(), parse_words(["all", "default/client", "tcp", "80"]))
@@ -503,7 +507,7 @@ def test_a_port_whose_interface_is_down_gets_no_packets(monkeypatch: pytest.Monk
             exit_code=0, stdout=table if node == "kube-ovn-control-plane" else "", stderr=""
         )
 
-    live: Any = SimpleNamespace(answers=Answers(), live=True, ovs=str, run=run)
+    live: Any = SimpleNamespace(cache=TtlCache(), live=True, ovs=str, run=run)
     for module in (bindings, reachability):
         monkeypatch.setattr(module, "interfaces_down", lambda _, node: node_state.interfaces_down(live, node))
     session = changed_demo()

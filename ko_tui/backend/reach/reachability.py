@@ -12,31 +12,39 @@ from typing import Any
 from msgspec import Struct, field
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint, by_address
-from ko_tui.backend.cluster.node_state import ask_switches, interfaces_down, node_fault, silent_controllers
-from ko_tui.backend.cluster.pods import NoSuchPart
-from ko_tui.backend.cluster.policies import stale_endpoints
-from ko_tui.backend.diagnosis.cause import Cause, Peer, cause, service_endpoints
+from ko_tui.backend.cluster.lookup import NotTraceable, find_destination
+from ko_tui.backend.cluster.node_state import (
+    interfaces_down,
+    node_fault,
+    prefetch_node_state,
+    unresponsive_controllers,
+)
+from ko_tui.backend.cluster.pods import ComponentNotFoundError
+from ko_tui.backend.cluster.services import stale_endpoints
+from ko_tui.backend.diagnosis.cause import Cause, cause, service_endpoints
 from ko_tui.backend.diagnosis.endpoints import LOST_REPLY, ended, on_lost_node, reason_key
-from ko_tui.backend.source import Cancel, ExecTimeout, PodUnreached
-from ko_tui.backend.trace.local import borrowed, judge_local
-from ko_tui.backend.trace.lookup import NotTraceable, find_destination
+from ko_tui.backend.diagnosis.policy_rules import Peer
+from ko_tui.backend.source import Cancel, ExecTimeoutError, PodUnreachableError
+from ko_tui.backend.trace.deciding_packet import trace_deciding_packet, trace_worst_next_hop
+from ko_tui.backend.trace.local import simulate_verdict
 from ko_tui.backend.trace.model import TraceFailed, TracePlan, TraceResult
-from ko_tui.backend.trace.nat_gateway import Passed, pass_gateway, treats_alike
+from ko_tui.backend.trace.nat_gateway import GatewayPass, pass_gateway, treats_alike
 from ko_tui.backend.trace.next_hop import NoDestinationMac, ProbeNotAllowed
 from ko_tui.backend.trace.plan import plan_between
 from ko_tui.backend.trace.request import TraceRequest, check_request
-from ko_tui.backend.trace.run import by_all_hops, plan_reply, settled, trace_way_back
+from ko_tui.backend.trace.return_path import plan_reply, trace_return_path
+from ko_tui.backend.trace.simulator_cache import lock_simulator
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import Phrase, tr
 from ko_tui.ovn.explain.model import Diagnosis, ObjectRef
 from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.ovn.packet import split_port
-from ko_tui.ovn.simulate import Simulator
 from ko_tui.ovn.simulate.equivalence import Likeness
 from ko_tui.ovn.simulate.flow_index import Step
 from ko_tui.ovn.simulate.packet_state import Tracker
+from ko_tui.ovn.simulate.simulator import Simulator
 from ko_tui.util.regex import regex
 
 # An address, also before a port, or the name of a pod or port.
@@ -80,7 +88,7 @@ class Reach(Struct, frozen=True):
 
 
 def reach(
-    cluster: Connection,
+    cluster: Cluster,
     request: TraceRequest,
     *,
     is_source: Callable[[Endpoint], bool] = lambda _end: True,
@@ -91,7 +99,7 @@ def reach(
     return Reachability(cluster, cancel=cancel).to(request, is_source=is_source, on_progress=on_progress)
 
 
-def judge(cluster: Connection, request: TraceRequest, source: Endpoint) -> tuple[Reach, Cause]:
+def judge(cluster: Cluster, request: TraceRequest, source: Endpoint) -> tuple[Reach, Cause]:
     """Return whether one source reaches a destination, and what stops its packets. Raises as ``Reachability.to``."""
     request = replace(check_request(request), engine="local")
     destination = find_destination(cluster, request.destination, request.namespace)
@@ -115,7 +123,7 @@ class Reachability:
     Without ``reasons`` the results tell which policy stops packets, not which of its rules.
     """
 
-    def __init__(self, cluster: Connection, *, cancel: Cancel | None = None, reasons: bool = True) -> None:
+    def __init__(self, cluster: Cluster, *, cancel: Cancel | None = None, reasons: bool = True) -> None:
         self._reasons = reasons
         self._cluster = cluster
         self._cancel = cancel
@@ -142,7 +150,7 @@ class Reachability:
         if not sources:
             raise UsageError(tr("No source matches."), tr("Choose other sources, or omit them to use all."))
         nodes = {end.node for end in (*sources, destination)}
-        ask_switches(self._cluster, nodes)
+        prefetch_node_state(self._cluster, nodes)
         doubts = self._doubts(nodes)
         tracer = Tracer(self._cluster, request, destination, self._endpoints, self._cancel, self._reasons)
         results: list[Reach] = []
@@ -184,7 +192,7 @@ class Reachability:
     def _doubts(self, nodes: Iterable[str]) -> dict[str, str]:
         """Return the nodes that may not have the latest rules, each with a sentence on it."""
         each = self._cluster.pool.map if self._cluster.live else map
-        silent = each(lambda node: silent_controllers(self._cluster, (node,)), nodes)
+        silent = each(lambda node: unresponsive_controllers(self._cluster, (node,)), nodes)
         return {
             node: tr(
                 "ovn-controller on {node} does not respond or is not connected: the node may not have "
@@ -222,7 +230,7 @@ class Reachability:
 
     def current_likeness(self) -> Likeness:
         """Return what compares the ports of the cluster, for its current contents."""
-        with borrowed(self._cluster, cancel=self._cancel) as simulator:
+        with lock_simulator(self._cluster, cancel=self._cancel) as simulator:
             if self._likeness is None or self._simulator is not simulator:
                 ends = (end for end in self._endpoints.values() if end.lsp)
                 addresses = {end.lsp: (*end.ips, end.mac) if end.mac else end.ips for end in ends}
@@ -231,7 +239,7 @@ class Reachability:
             return self._likeness
 
 
-def place_of(cluster: Connection, end: Endpoint) -> Hashable:
+def place_of(cluster: Cluster, end: Endpoint) -> Hashable:
     """Return what an endpoint is and where, which alike ones share."""
     fault = node_fault(cluster, end.node)
     down = end.lsp in interfaces_down(cluster, end.node).values()
@@ -313,7 +321,7 @@ def reach_json(results: Sequence[Reach]) -> list[dict[str, object]]:
 
 
 class Tracer(Struct):
-    cluster: Connection
+    cluster: Cluster
     request: TraceRequest
     destination: Endpoint
     endpoints: Mapping[str, Endpoint]  # by key
@@ -329,7 +337,7 @@ class Tracer(Struct):
     cause: Cause = Cause()  # of the first of its packets that is lost
     lost: TraceResult | None = None  # the last of them
     keys: dict[str, str] = field(default_factory=dict)  # why an endpoint is not reached -> its stable key
-    gateways: list[Passed] = field(default_factory=list)  # of a VPC, that they reach
+    gateways: list[GatewayPass] = field(default_factory=list)  # of a VPC, that they reach
     steps: list[Sequence[Step]] = field(default_factory=list)  # of each trace
     later: Diagnosis | None = None  # why only later connections arrive
 
@@ -355,9 +363,9 @@ class Tracer(Struct):
         return frozenset().union(*(self.likeness.depended_on(end.lsp, steps) for steps in self.steps[since:]))
 
     def _run(self, plan: TracePlan, connections: Tracker | None = None) -> TraceResult:
-        result = judge_local(self.cluster, plan, cancel=self.cancel, connections=connections)
+        result = simulate_verdict(self.cluster, plan, cancel=self.cancel, connections=connections)
         self.steps += result.steps
-        result = by_all_hops(result, self._run) if connections is None else result
+        result = trace_worst_next_hop(result, self._run) if connections is None else result
         if result.explained.verdict is Verdict.PARTLY:
             self.later = result.explained.end
         return result
@@ -388,7 +396,7 @@ class Tracer(Struct):
             plan = self._plan(source)
         except ProbeNotAllowed as error:
             return Reach(source, None, error.what, key=error.reason)
-        except (NoSuchPart, PodUnreached, ExecTimeout) as error:
+        except (ComponentNotFoundError, PodUnreachableError, ExecTimeoutError) as error:
             self.silent[place] = error.what
             return Reach(source, None, error.what)
         except (NoDestinationMac, NotTraceable, UsageError) as error:  # no such family, or another network
@@ -453,7 +461,7 @@ class Tracer(Struct):
 
         One is traced for those alike. The packet of ``first`` went to one of them.
         """
-        ask_switches(self.cluster, (end.node for end in map(self._behind, backends) if end))
+        prefetch_node_state(self.cluster, (end.node for end in map(self._behind, backends) if end))
         reasons: dict[str, str] = {}
         unknown: dict[str, str] = {}
         plan = first.plan
@@ -506,7 +514,7 @@ class Tracer(Struct):
 
     def _why_not(self, result: TraceResult) -> str:
         """Return why there is no connection; "" when the packet arrives and the reply comes back."""
-        result = settled(result, self._run)
+        result = trace_deciding_packet(result, self._run)
         passed = pass_gateway(self.cluster, result, cancel=self.cancel)
         self.gateways += [passed] if passed is not None else []
         if why := self._why_not_delivered(result):
@@ -522,7 +530,7 @@ class Tracer(Struct):
         end = result.explained.end
         if passed is not None or (end is not None and end.verdict is Verdict.LEFT):
             return ""  # what replies there is unknown, or replies through the gateway
-        back = trace_way_back(self.cluster, result, known=self.endpoints, run=self._run_reply)
+        back = trace_return_path(self.cluster, result, known=self.endpoints, run=self._run_reply)
         return (
             tr("Delivered, but the reply is lost: {reason}", reason=back.why)
             if back is not None and back.why
@@ -559,7 +567,7 @@ class Tracer(Struct):
         return found
 
     def _run_reply(
-        self, _: Connection, plan: TracePlan, *, cancel: Cancel | None, connections: Tracker | None
+        self, _: Cluster, plan: TracePlan, *, cancel: Cancel | None, connections: Tracker | None
     ) -> TraceResult:
         back = self._run(plan, connections)
         if not back.explained.arrives:

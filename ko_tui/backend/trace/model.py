@@ -3,28 +3,28 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Literal
+from typing import TYPE_CHECKING
 
-from msgspec import Struct, field
+from msgspec import Struct
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.runner import CommandRun
-from ko_tui.backend.trace.request import VIEWS, Engine, TraceRequest
+from ko_tui.backend.trace.request import OUTPUT_FORMS, Engine, TraceRequest
 from ko_tui.errors import ClusterError
 from ko_tui.i18n import N_
 from ko_tui.ovn.packet import Packet, split_port
 
 if TYPE_CHECKING:
     from ko_tui.ovn.explain.model import ExplainedTrace
-    from ko_tui.ovn.output.ofproto_trace import OfRule
     from ko_tui.ovn.simulate.flow_index import Step as SimulatedStep
     from ko_tui.ovn.simulate.packet_state import Tracker
+from ko_tui.backend.trace.ofproto_model import DatapathTrace
 
 QUICK_MS = 3000.0  # the longest run of ovn-trace that is followed by others unasked
 
 
-class Reason(Struct, frozen=True):
+class FieldReason(Struct, frozen=True):
     """Why a part of the packet is what it is: ``field`` as shown (``dst MAC``), ``value``, ``why`` a sentence."""
 
     field: str
@@ -39,7 +39,7 @@ class TracePlan(Struct, frozen=True):
     packet: Packet
     source: Endpoint
     destination: Endpoint
-    reasons: tuple[Reason, ...] = ()
+    reasons: tuple[FieldReason, ...] = ()
     warnings: tuple[str, ...] = ()
     commands: tuple[CommandRun, ...] = ()  # what ran to resolve it
     lb_dst: str = ""  # --lb-dst
@@ -53,7 +53,7 @@ class TracePlan(Struct, frozen=True):
         views = self.request.views
         select_id = self.request.select_id
         # Without an option ovn-trace prints a detailed trace, which is always needed here.
-        options = [f"--{view}" for view in VIEWS if views and (view == "detailed" or view in views)]
+        options = [f"--{view}" for view in OUTPUT_FORMS if views and (view == "detailed" or view in views)]
         options += (f"--ct={state}" for state in self.packet.ct)
         options += [f"--lb-dst={self.lb_dst}"] if self.lb_dst else []
         options += [f"--select-id={select_id}"] if select_id else []
@@ -80,7 +80,7 @@ class TraceResult(Struct, frozen=True):
     printed: str = ""  # by ovn-trace, in the views of the request
     differences: tuple[str, ...] = ()  # engine "both": where the two disagree
     datapath: DatapathTrace | None = None  # the same packet through the nodes' OpenFlow, if traced
-    way_back: WayBack | None = None  # the reply, if traced
+    return_path: ReturnPath | None = None  # the reply, if traced
     cluster: str = ""  # context or file of the other cluster, if traced there
     connections: Tracker | None = None  # that the packet left in conntrack, where that was simulated
     steps: tuple[Sequence[SimulatedStep], ...] = ()  # the tables visited, of each simulation that was made
@@ -112,7 +112,7 @@ class TraceResult(Struct, frozen=True):
         """Whether the packet arrives, and its reply where that was traced; None when the trace does not tell."""
         whole = self.whole
         if whole.verdict in ("delivered", "left", "replied"):
-            return not (self.way_back and self.way_back.why)
+            return not (self.return_path and self.return_path.why)
         # Whether a next hop responds is not known, unless a route for other destinations is to blame.
         blamed = whole.cause_object is not None and self.plan.destination.kind != "address"
         return None if whole.verdict == "unknown" or (whole.verdict == "controller" and not blamed) else False
@@ -156,86 +156,11 @@ class Continuation(Struct, frozen=True):
     result: TraceResult
 
 
-class WayBack(Struct, frozen=True):
+class ReturnPath(Struct, frozen=True):
     """The trace of a packet's reply. ``why`` it does not come back is the end of a sentence, "" when it does."""
 
     result: TraceResult
     why: str
-
-
-Fit = Literal["same", "quiet", "other-flow", "follows", "parts", ""]
-
-
-class Step(Struct):
-    """One table lookup. ``stage`` is the logical stage or the table's own purpose (``phy_to_log``).
-
-    ``logical`` says that a row of Logical_Flow is behind it; ``at`` is then the stage of the logical trace that it
-    stands for (-1: none), and ``fit`` how well it does. ``match`` is the logical one.
-    """
-
-    rule: OfRule
-    bridge: str
-    block: int  # the pass through the switch, from 0: conntrack begins another
-    depth: int
-    stage: str = ""
-    title: str = ""
-    match: str = ""
-    logical: bool = False
-    at: int = -1
-    fit: Fit = ""
-    why: str = ""
-    tracking: frozenset[str] = frozenset()  # the conntrack state at the lookup; empty: not tracked
-
-    @property
-    def uuid(self) -> str:
-        """The beginning of the southbound row's UUID, or ""."""
-        return self.rule.cookie if self.rule.cookie.strip("0") else ""
-
-
-class NodePass(Struct):
-    """One ofproto/trace on one node. ``why`` is there when it goes on from another; ``text`` is what was printed."""
-
-    node: str
-    in_port: int
-    port: str  # the name behind in_port
-    flow: str
-    text: str
-    why: str = ""
-    steps: list[Step] = field(default_factory=list)
-    actions: list[str] = field(default_factory=list)  # of the datapath, in words
-    end: str = "unknown"  # "delivered", "chosen" (a bucket of a group), or another OfVerdict
-    ends: str = ""  # the same as a sentence
-    slow_path: list[str] = field(default_factory=list)
-    no_neighbour: str = ""  # see OfTrace; set where the answer did not come
-    assumed: bool = False  # it goes on with what the logical trace chose, not with what the switch did
-
-
-class NodeDifference(Struct, frozen=True):
-    """Where the node differs: what, and what to do about it. ``at`` is the stage of the logical trace, or -1."""
-
-    title: str
-    what: str
-    next_step: str
-    at: int = -1
-
-
-class DatapathTrace(Struct):
-    """All passes in order. ``agrees`` is None when too little could be compared; ``summary`` is one sentence."""
-
-    passes: list[NodePass]
-    summary: str = ""
-    agrees: bool | None = None
-    compared: int = 0  # stages of the logical trace that were met
-    stages: int = 0  # how many it has
-    findings: list[NodeDifference] = field(default_factory=list)
-    notes: list[str] = field(default_factory=list)
-    commands: list[CommandRun] = field(default_factory=list)
-    unread: dict[str, ClusterError] = field(default_factory=dict)  # node -> why its OpenFlow is unknown
-
-    @property
-    def text(self) -> str:
-        """What ovs-appctl printed, the passes one after the other."""
-        return "\n".join(part.text.rstrip("\n") for part in self.passes) + "\n"
 
 
 class TraceFailed(ClusterError):

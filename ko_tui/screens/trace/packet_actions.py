@@ -16,8 +16,11 @@ from ko_tui.render.lines import Line
 from ko_tui.render.trace.commands import shell_commands
 from ko_tui.render.trace.comparison import BEFORE, two_traces_lines
 from ko_tui.render.trace.head import head_lines
+from ko_tui.screens.command_prompt import open_command_prompt
+from ko_tui.screens.confirmation import check_write_mode, confirm_change
 from ko_tui.screens.registry import keys_of, make_screen
 from ko_tui.screens.trace.counters import CountingScreen
+from ko_tui.screens.trace.recent import remember_trace
 from ko_tui.util.clock import to_record
 from ko_tui.util.escaping import visible
 from ko_tui.widgets.side_pane import Words
@@ -25,7 +28,8 @@ from ko_tui.widgets.side_pane import Words
 if TYPE_CHECKING:
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
-    from ko_tui.backend.trace.model import DatapathTrace, TraceResult, WayBack
+    from ko_tui.backend.trace.model import ReturnPath, TraceResult
+    from ko_tui.backend.trace.ofproto_model import DatapathTrace
 
 TALL = 30  # rows of a terminal that has room for more than the verdict and its cause
 HEAD_ROWS = (3, 8)  # that advice and remarks may fill up, on a short and on a tall terminal
@@ -44,27 +48,28 @@ class TracedPacketScreen(CountingScreen):
         if not result.is_cheap:
             return
 
-        def arrived(found: WayBack | None) -> None:
-            self.result = replace(self.result, way_back=found)
+        def arrived(found: ReturnPath | None) -> None:
+            self.result = replace(self.result, return_path=found)
             if found is not None and found.why:
-                self.note_trace(result.plan.request, N_("reply lost"))
+                remember_trace(self, result.plan.request, N_("reply lost"))
             self.show_head()
 
-        self.run_task("way-back", lambda session, cancel: session.way_back(result, cancel=cancel), arrived)
+        self.run_task("way-back", lambda session, cancel: session.return_path(result, cancel=cancel), arrived)
 
     def explain_drop(self) -> None:
         """Name the drop that the verdict rests on, where the southbound contents are at hand."""
         result = self.result
 
         def question(session: Session, cancel: Cancel) -> str:
-            from ko_tui.backend.trace.local import MAX_AGE, at_hand, replayed
+            from ko_tui.backend.trace.replay import replay_trace
+            from ko_tui.backend.trace.simulator_cache import MAX_AGE, southbound_is_cached
             from ko_tui.ovn.explain.verdict import main_outcome
             from ko_tui.ovn.simulate.drop_reason import lost
 
             outcome = main_outcome(result.explained.trace)
-            if outcome is None or outcome.stage is None or not at_hand(session):
+            if outcome is None or outcome.stage is None or not southbound_is_cached(session):
                 return ""
-            with replayed(session, result, cancel=cancel, max_age=MAX_AGE) as replay:
+            with replay_trace(session, result, cancel=cancel, max_age=MAX_AGE) as replay:
                 ends = lost(replay.simulation)
                 end = next((end for end in ends if end.end.visited.name == outcome.stage.name), None)
                 return replay.explain(end).sentence if end else ""
@@ -88,7 +93,7 @@ class TracedPacketScreen(CountingScreen):
     def _began_elsewhere(self) -> bool:
         """Return whether the packet was sent in another cluster than this screen's, and say so."""
         if cluster := self.result.cluster:
-            self.tell(
+            self.notices.show(
                 tr("This trace began in cluster {cluster}. Open that cluster with :ctx.", cluster=cluster),
                 "warn",
             )
@@ -98,12 +103,12 @@ class TracedPacketScreen(CountingScreen):
         if self._began_elsewhere():
             return
         result = self.result
-        if result.way_back is not None:
-            self._show_reply(result.way_back.result)
+        if result.return_path is not None:
+            self._show_reply(result.return_path.result)
             return
 
         self.run_task("trace", lambda session, cancel: session.trace_reply(result, cancel=cancel), self._show_reply,
-                 label=tr("tracing the reply"), opens=True)  # fmt: skip
+                 label=tr("tracing the reply"), opens_screen=True)  # fmt: skip
 
     def _show_reply(self, result: TraceResult) -> None:
         self.app.push_screen(make_screen("trace result", result, "reply"))
@@ -121,7 +126,7 @@ class TracedPacketScreen(CountingScreen):
             partial(fix, self.result.plan.request),
             lambda lines: self.show_text("Repairs", lines=lines),
             label=tr("computing flows"),
-            opens=True,
+            opens_screen=True,
         )
 
     async def action_edit(self) -> None:
@@ -144,41 +149,42 @@ class TracedPacketScreen(CountingScreen):
             then(traced)
 
         self.run_task("datapath", lambda session, cancel: session.datapath(result, cancel=cancel), arrived,
-                 label=tr("tracing on the nodes"), opens=True)  # fmt: skip
+                 label=tr("tracing on the nodes"), opens_screen=True)  # fmt: skip
 
     def action_follow(self) -> None:
         self._follow(probe=False)
 
     def action_probe(self) -> None:
         """Ask before packets are sent."""
-        from ko_tui.backend.follow.packets import NothingToFollow, need_sender
+        from ko_tui.backend.follow.packets import CannotFollowError, require_sender_in_cluster
 
         if self._began_elsewhere():
             return
-        if not self.may_write(
+        if not check_write_mode(
+            self,
             tr("A probe sends packets, and ko-tui is read-only."),
             tr("Start ko-tui with --allow-write, or press f to count the packets of the pod itself."),
         ):
             return
         try:
-            need_sender(self.result)
-        except NothingToFollow as error:
-            self.show_failure(error)
+            require_sender_in_cluster(self.result)
+        except CannotFollowError as error:
+            self.notices.show_error(error)
             return
         source = self.result.plan.source.key
         effect: Line = [(tr("Sends a few packets as {source}.", source=source), "warn")]
-        self.confirm([effect], source, lambda: self._follow(probe=True))
+        confirm_change(self, [effect], source, lambda: self._follow(probe=True))
 
     def _follow(self, *, probe: bool) -> None:
         if self._began_elsewhere():
             return
-        from ko_tui.backend.follow.packets import NothingToFollow, need_packets
+        from ko_tui.backend.follow.packets import CannotFollowError, require_live_cluster
 
         assert self.session is not None
         try:
-            need_packets(self.session)
-        except NothingToFollow as error:
-            self.show_failure(error)
+            require_live_cluster(self.session)
+        except CannotFollowError as error:
+            self.notices.show_error(error)
         else:
             self.app.push_screen(make_screen("follow", self.result, probe=probe))
 
@@ -191,14 +197,16 @@ class TracedPacketScreen(CountingScreen):
 
     def action_compare(self) -> None:
         """Prompt for the other sender, or another packet."""
-        self.action_command_line("compare ")
+        open_command_prompt(self, "compare ")
 
     def take_compare(self, words: str) -> None:
         """Trace the packet of this line as this one was traced, and show where the two part."""
         result = self.result
         if words == BEFORE:
             if self.before is None:
-                self.tell(tr("No earlier trace to compare with. Press a to repeat the trace."), "warn")
+                self.notices.show(
+                    tr("No earlier trace to compare with. Press a to repeat the trace."), "warn"
+                )
             else:
                 self._show_comparison(self.before, result)
             return
@@ -209,18 +217,18 @@ class TracedPacketScreen(CountingScreen):
             return session.trace(session.plan(parse_other(words, result.plan.request)), cancel=cancel)
 
         self.run_task("trace", question, lambda other: self._show_comparison(result, other),
-                 label=tr("tracing the other packet"), opens=True)  # fmt: skip
+                 label=tr("tracing the other packet"), opens_screen=True)  # fmt: skip
 
     def _show_comparison(self, a: TraceResult, b: TraceResult) -> None:
         self.show_text(N_("two packets"), lines=two_traces_lines(a, b))
 
     def action_name(self) -> None:
-        self.tell(tr("Usage: :name NAME"), "warn")
+        self.notices.show(tr("Usage: :name NAME"), "warn")
 
     def take_name(self, words: str) -> None:
         request = self.result.plan.request
-        self.note_trace(request, str(self.result.whole.verdict), name=words)
-        self.tell(tr("Saved as {words!r}; the trace form lists it first.", words=words), "good")
+        remember_trace(self, request, str(self.result.whole.verdict), name=words)
+        self.notices.show(tr("Saved as {words!r}; the trace form lists it first.", words=words), "good")
 
     def file_text(self, path: Path) -> str:
         info = self.session.info if self.session is not None else None
