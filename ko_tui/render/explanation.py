@@ -16,6 +16,7 @@ from ko_tui.ovn.explain.model import ExplainedTrace, ObjectRef
 from ko_tui.ovn.explain.objects import ObjectNames, object_tokens, owner_label
 from ko_tui.ovn.explain.openflow import (
     ExplainedOpenFlow,
+    describe_other_bridge,
     explain_openflow,
     explain_other_bridge,
     other_bridge,
@@ -67,8 +68,7 @@ def explain_dump(section: Section, known: Known) -> Explanation | None:
         flows = list(explain_openflow(dumped, version))
     else:
         flows = list(explain_other_bridge(dumped))
-        key = "openflow.other_bridge" if bridge else "openflow.no_integration_bridge"
-        headline = [(visible(text_for(key, bridge=bridge)), "strong")]
+        headline = [(visible(describe_other_bridge(bridge)), "strong")]
 
     def lines(_everything: bool) -> Iterator[Line]:
         if headline:
@@ -271,7 +271,7 @@ def outputs(text: str) -> list[tuple[str, Section]]:
 def kind_of(section: Section) -> str:
     """Return which of ``KINDS`` explains an output, or ""."""
     from ko_tui.ovn.explain.flow_records import holds_records
-    from ko_tui.ovn.explain.state.outputs import kind_of_state
+    from ko_tui.ovn.explain.state.outputs import kind_of_free_text
     from ko_tui.ovn.output.ovn_trace import is_trace
 
     text = section.text
@@ -280,7 +280,7 @@ def kind_of(section: Section) -> str:
         return "state"
     if ("), action=(" in text and "table=" in text) or holds_records(text):
         return "flows"
-    if section.kind == "records" or kind_of_state(text):
+    if section.kind == "records" or kind_of_free_text(text):
         return "state"
     if is_trace(text):
         return "trace"
@@ -463,9 +463,9 @@ def several_json(explained: Sequence[Explained]) -> dict[str, Any]:
 
 def disagreements(explained: Sequence[Explained]) -> list[str]:
     """A sentence for each ofproto/trace that ends otherwise than the ovn-trace of the same packet before it."""
-    from ko_tui.ovn.explain.state.outputs import contradictions
+    from ko_tui.ovn.explain.state.contradictions import find_contradictions
 
-    found = list(contradictions(section for _, section, _ in explained))
+    found = list(find_contradictions(section for _, section, _ in explained))
     logical: ExplainedTrace | None = None
     for _, _, explanation in explained:
         trace = explanation.trace

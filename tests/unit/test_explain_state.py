@@ -9,8 +9,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from ko_tui.i18n import set_language
-from ko_tui.ovn.explain.model import ExplainedState
-from ko_tui.ovn.explain.state.outputs import KINDS, explain_state
+from ko_tui.ovn.explain.state.model import ExplainedState
+from ko_tui.ovn.explain.state.outputs import EXPLAINERS, explain_state
 from ko_tui.render.explanation import Known, explain_outputs
 
 STATES = Path(__file__).parent.parent / "fixtures" / "states"
@@ -303,7 +303,7 @@ SIGNS = [
 def test_any_text_is_accepted(sign: str, text: str) -> None:
     for whole in (text, sign + text, text + "\n" + sign + text):
         state = explain_state(whole)
-        assert state is None or state.kind in KINDS
+        assert state is None or state.kind in EXPLAINERS
 
 
 @pytest.mark.parametrize(

@@ -16,8 +16,8 @@ from ko_tui.backend.flows.openflow import sample_cookies, table_stages
 from ko_tui.ovn.explain.openflow import explain_openflow
 from ko_tui.ovn.explain.openflow_release import (
     guess_release,
+    release_by_exits,
     release_by_tables,
-    release_of,
     release_of_stages,
 )
 from ko_tui.ovn.explain.openflow_syntax import describe_actions
@@ -80,9 +80,9 @@ def as_26_09(table: int) -> int:
 
 def test_the_release_of_a_dump_is_recognized_or_said_to_be_unknown() -> None:
     text = lzma.decompress((FIXTURES / "dump-flows-25.03.3.xz").read_bytes()).decode()
-    assert release_of(parse_dump(text)) == "25.03"
+    assert release_by_exits(parse_dump(text)) == "25.03"
     newer = renumbered(text, as_26_09)
-    assert release_of(parse_dump(newer)) == "26.09"
+    assert release_by_exits(parse_dump(newer)) == "26.09"
     titles = {flow.table.number: flow.table.key for flow in explain_openflow(parse_dump(newer), "26.09")}
     assert (titles[56], titles[89]) == ("local_output", "log_to_phy")
     unknown = renumbered(text, lambda table: table + 3 if table > 20 else table)
@@ -222,7 +222,7 @@ def test_the_tables_tell_a_switch_from_a_router() -> None:
 @pytest.mark.parametrize("version", ["22.03.8", "25.03.3"])
 def test_a_dump_tells_its_release(version: str) -> None:
     text = lzma.decompress((FIXTURES / f"dump-flows-{version}.xz").read_bytes()).decode()
-    assert release_of(parse_dump(text)) == version[:5]
+    assert release_by_exits(parse_dump(text)) == version[:5]
 
 
 @pytest.mark.parametrize(
@@ -238,7 +238,7 @@ def test_a_dump_tells_its_release(version: str) -> None:
 )
 def test_where_packets_leave_a_pipeline_tells_the_release(flows: str, release: str | None) -> None:
     lines = [f" cookie=0x1234abcd, {line}" for line in flows.splitlines()]
-    assert release_of(parse_dump("\n".join(lines))) == release
+    assert release_by_exits(parse_dump("\n".join(lines))) == release
 
 
 def test_a_trace_tells_its_release() -> None:
@@ -246,7 +246,7 @@ def test_a_trace_tells_its_release() -> None:
     told: dict[str, set[str | None]] = {}
     for row in traces():
         rules = [rule for block in parse(row["stdout"]).blocks for rule in block.rules]
-        told.setdefault(row["version"], set()).add(release_of(rules))
+        told.setdefault(row["version"], set()).add(release_by_exits(rules))
     assert told == {"22.03.8": {"22.03", None}, "25.03.3": {"25.03", None}}
 
 

@@ -508,7 +508,8 @@ def repeated_messages(cluster: Cluster, nodes: Collection[str], cancel: Cancel |
     for node, found in map_parallel(asked, lambda node: node_messages(cluster, node), cancel=cancel):
         for one in () if isinstance(found, KoError) else found:
             if one.key and one.weight == "bad" and one.count >= REPEATED:
-                (means, step) = one.words()
+                means = one.meaning
+                step = one.next_step
                 key = "log.repeated" if one.last > lately else "log.earlier"
                 seen = tr(
                     "{count} times, last at {time} UTC: {text}",

@@ -269,7 +269,7 @@ def check_node(cluster: Cluster, node: str, *, cancel: Cancel | None = None) -> 
     checks = _interfaces(cluster, node, parse_table(require_success(listed).stdout))
     with contextlib.suppress(KoError):
         for one in [one for one in node_messages(cluster, node) if one.weight != "info"][:1]:
-            checks.append(make_finding("log.errors", about=node, lines=one.count, line=one.words()[0]))
+            checks.append(make_finding("log.errors", about=node, lines=one.count, line=one.meaning))
     return checks
 
 

@@ -47,7 +47,9 @@ def action_sentence(action: Action, context: MatchContext) -> Sentence:
     """Explain one action. The actions within its braces become the children of the sentence."""
     children: list[Sentence] = []
     if isinstance(action, Call) and action.name == "ct_commit":
-        children = [Sentence(capitalize(_describe_stored(inner, context)), str(inner)) for inner in action.actions]
+        children = [
+            Sentence(capitalize(_describe_stored(inner, context)), str(inner)) for inner in action.actions
+        ]
     elif isinstance(action, Call):
         children = [action_sentence(inner, context) for inner in action.actions]
     text = _describe(action, context)
@@ -63,7 +65,11 @@ def _describe(action: Action, context: MatchContext) -> str | None:
         case Assign(field, value):
             return _describe_assignment(str(field), value, context)
         case Exchange(left, right):
-            return text_for("do.swap", first=context.title(str(left)), second=context.title(str(right)))
+            return tr(
+                "swap the {first} and the {second}",
+                first=context.title(str(left)),
+                second=context.title(str(right)),
+            )
         case Call():
             return _describe_call(action, context)
     return None
@@ -71,10 +77,12 @@ def _describe(action: Action, context: MatchContext) -> str | None:
 
 def _describe_next(action: Next, context: MatchContext) -> str:
     if action.table is None and action.pipeline is None:
-        return text_for("do.next")
+        return tr("continue to the next table")
     table = _describe_target_table(action, context)
     if action.pipeline:
-        return tr("continue in the {pipeline} pipeline, at table {table}", pipeline=action.pipeline, table=table)
+        return tr(
+            "continue in the {pipeline} pipeline, at table {table}", pipeline=action.pipeline, table=table
+        )
     return tr("continue to table {table}", table=table)
 
 
@@ -83,7 +91,7 @@ def _describe_target_table(action: Next, context: MatchContext) -> str:
         return ""
     datapath_kind, _, pipeline = pipeline_of(context.stage).partition("_")
     stage = stage_at(context.version, f"{datapath_kind}_{action.pipeline or pipeline}", action.table)
-    return text_for("field.register", title=action.table, name=stage) if stage else str(action.table)
+    return tr("{title} ({name})", title=action.table, name=stage) if stage else str(action.table)
 
 
 def _describe_assignment(name: str, value: Value | FieldRef, context: MatchContext) -> str:
@@ -94,8 +102,10 @@ def _describe_assignment(name: str, value: Value | FieldRef, context: MatchConte
     if isinstance(value, Constant) and value.value in (0, 1) and context.kind(name) == "bool":
         return _describe_flag(name, bool(value.value), context)
     if register_family(name) and describe_value(context.kind(name), str(value)) in _ZERO_VALUES:
-        return text_for("do.clear", name=name)
-    return text_for("do.set", field=context.title(name), value=describe_operand(value, name, context))
+        return tr("clear {name}", name=name)
+    return tr(
+        "set the {field} to {value}", field=context.title(name), value=describe_operand(value, name, context)
+    )
 
 
 def _describe_copy(target: str, source: str, context: MatchContext) -> str:
@@ -109,16 +119,16 @@ def _describe_copy(target: str, source: str, context: MatchContext) -> str:
             name=target,
             field=context.short_title(target),
         )
-    return text_for("do.copy", source=context.title(source), field=context.title(target))
+    return tr("copy the {source} into the {field}", source=context.title(source), field=context.title(target))
 
 
 def _describe_flag(name: str, is_set: bool, context: MatchContext) -> str:
     fact = context.fact(name, is_set)
     if context.register(name) is None:
-        return text_for("do.flag", text=fact)
+        return tr("note: {text}", text=fact)
     if is_set:
-        return text_for("do.note", name=name, fact=fact)
-    return text_for("do.no_note", name=name, fact=fact)
+        return tr("set {name}: {fact}", name=name, fact=fact)
+    return tr("clear {name}: {fact}", name=name, fact=fact)
 
 
 def _describe_outport(port: str, context: MatchContext) -> str:
@@ -127,24 +137,30 @@ def _describe_outport(port: str, context: MatchContext) -> str:
     if port.startswith("_MC_"):
         members = find_text(f"group.{port}") or tr("a multicast group")
         return tr("choose the group {group} as output: {meaning}", group=port, meaning=members)
-    return text_for("do.outport", port=describe_port(port, context))
+    return tr("choose {port} as the output port", port=describe_port(port, context))
 
 
 def _describe_call(action: Call, context: MatchContext) -> str | None:
     if has_text(f"act.{action.name}"):  # a text whose placeholders are the arguments
         values = {name: _argument_value(value, context) for name, value in action.arguments.items()}
         return text_for(f"act.{action.name}", **({"name": "-"} | values))
-    return _describe_conntrack(action, context) or _describe_arp_request(action, context) or _describe_by_title(action, context)
+    return (
+        _describe_conntrack(action, context)
+        or _describe_arp_request(action, context)
+        or _describe_by_title(action, context)
+    )
 
 
 def _describe_conntrack(action: Call, context: MatchContext) -> str | None:
     match action.name:
         case "ct_next" if action.arguments:
-            return tr("look up the connection in conntrack ({zone} zone)", zone=action.arguments["zone"].upper())
+            return tr(
+                "look up the connection in conntrack ({zone} zone)", zone=action.arguments["zone"].upper()
+            )
         case "ct_next":
-            return text_for("do.ct_next")
+            return tr("look up the connection in conntrack")
         case "ct_commit_to_zone":
-            return text_for("do.ct_zone", zone=action.arguments["zone"].upper())
+            return tr("commit the connection to the {zone} zone", zone=action.arguments["zone"].upper())
         case "ct_commit":
             return _describe_commit(action, context)
         case "ct_dnat" | "ct_snat" | "ct_dnat_in_czone" | "ct_snat_in_czone":
@@ -159,7 +175,11 @@ def _describe_arp_request(action: Call, context: MatchContext) -> str | None:
         return None
     assigned = {str(inner.field): inner.value for inner in action.actions if isinstance(inner, Assign)}
     target = assigned.get("arp.tpa")
-    return text_for("do.arp", target=context.title(str(target))) if isinstance(target, FieldRef) else None
+    return (
+        tr("send an ARP request for the {target}", target=context.title(str(target)))
+        if isinstance(target, FieldRef)
+        else None
+    )
 
 
 def _describe_by_title(action: Call, context: MatchContext) -> str | None:
@@ -168,11 +188,15 @@ def _describe_by_title(action: Call, context: MatchContext) -> str | None:
     if meaning is None:
         return None
     if action.actions:
-        return text_for("do.block", title=meaning.title)
+        return tr("{title}, with:", title=meaning.title)
     arguments = [_describe_argument(action, name, context) for name in action.arguments]
     if isinstance(action, Result):
         return _describe_lookup(action, meaning.title, arguments, context)
-    return text_for("do.call_with", title=meaning.title, arguments=join_list(arguments)) if arguments else meaning.title
+    return (
+        tr("{title}: {arguments}", title=meaning.title, arguments=join_list(arguments))
+        if arguments
+        else meaning.title
+    )
 
 
 def _argument_value(value: object, context: MatchContext) -> str:
@@ -198,14 +222,21 @@ def _describe_lookup(action: Result, title: str, arguments: list[str], context: 
     field = context.title(name)
     if action.name == "select":
         weights = [f"{member}={weight}" for member, weight in action.arguments["members"].weights]
-        return text_for("do.select", field=field, count=len(weights), values=join_list(weights))
+        return tr(
+            "choose the {field} among {count} by weight ({values})",
+            field=field,
+            count=len(weights),
+            values=join_list(weights),
+        )
     if action.name in _VALUE_LOOKUPS:
         return tr("set the {field} to the {value}", field=field, value=title)
     if action.name in ("get_fdb", "get_remote_fdb"):
         return tr("set the {field} to the port where the {mac} was learned", field=field, mac=arguments[0])
-    question = text_for("do.ask_with", title=title, arguments=join_list(arguments)) if arguments else title
+    question = (
+        tr("{title} ({arguments})", title=title, arguments=join_list(arguments)) if arguments else title
+    )
     if context.register(name) is not None:
-        return text_for("do.result", name=name, question=question)
+        return tr("{name} = {question}", name=name, question=question)
     return tr("set the {title}: {question}", title=field, question=question)
 
 
@@ -213,7 +244,7 @@ def _describe_commit(action: Call, context: MatchContext) -> str:
     stored = [_describe_stored(inner, context) for inner in action.actions]
     stored += [_describe_assignment(name, value, context) for name, value in action.arguments.items()]
     if not stored:
-        return text_for("do.ct_commit")
+        return tr("commit the connection to conntrack")
     return tr("commit the connection to conntrack, with: {text}", text=join_list(stored))
 
 
@@ -229,34 +260,49 @@ def _describe_stored(action: Action, context: MatchContext) -> str:
 def _describe_nat(action: Call) -> str:
     address = ":".join(map(str, action.arguments.values()))
     if action.name.startswith("ct_snat"):
-        return text_for("do.snat", address=address) if address else tr("translate the source back if the connection is known")
-    return text_for("do.dnat", address=address) if address else tr("translate the destination if the connection is known")
+        return (
+            tr("rewrite the source to {address}", address=address)
+            if address
+            else tr("translate the source back if the connection is known")
+        )
+    return (
+        tr("rewrite the destination to {address}", address=address)
+        if address
+        else tr("translate the destination if the connection is known")
+    )
 
 
 def _describe_load_balancing(action: Call, context: MatchContext) -> str:
     backends = action.arguments.get("backends", ())
     if not backends:
-        return text_for("do.ct_lb")
+        return tr("look up the connection in conntrack; a known Service connection is translated")
     text = _describe_backends(backends, context)
     if hash_fields := action.arguments.get("hash_fields"):
         names = (_HASH_FIELD.sub(_as_ovn_field, name) for name in hash_fields.value.split(","))
         fields = join_list(map(context.short_title, names))
         text = tr("{text}; packets with the same {fields} always get the same one", text=text, fields=fields)
     if "skip_snat" in action.arguments:
-        text = tr("{text}; {flag}", text=text, flag=text_for("do.skip_snat"))
+        text = tr("{text}; {flag}", text=text, flag=tr("the client's address is kept (skip SNAT)"))
     if "force_snat" in action.arguments:
-        text = tr("{text}; {flag}", text=text, flag=text_for("do.force_snat"))
+        text = tr("{text}; {flag}", text=text, flag=tr("replies must come back through here (force SNAT)"))
     return text
 
 
 def _describe_backends(backends: tuple[Endpoint, ...], context: MatchContext) -> str:
     owners = context.names.addresses
-    named = [f"{backend}{owner_suffix(owners.get(str(backend.address)))}" for backend in backends[:MAX_NAMED_BACKENDS]]
+    named = [
+        f"{backend}{owner_suffix(owners.get(str(backend.address)))}"
+        for backend in backends[:MAX_NAMED_BACKENDS]
+    ]
     if len(backends) == 1:
         return tr("rewrite the destination to the only endpoint {backends}", backends=named[0])
     if len(backends) > MAX_NAMED_BACKENDS:
         named.append(tr("and {count} more", count=len(backends) - MAX_NAMED_BACKENDS))
-    return tr("pick one of {count} endpoints ({backends}) and rewrite the destination", count=len(backends), backends=join_list(named))
+    return tr(
+        "pick one of {count} endpoints ({backends}) and rewrite the destination",
+        count=len(backends),
+        backends=join_list(named),
+    )
 
 
 def _as_ovn_field(hash_field: re.Match[str]) -> str:

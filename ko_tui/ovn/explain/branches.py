@@ -1,4 +1,8 @@
-"""The nodes of a trace in printed order, each with the copy of the packet (the branch) that it belongs to."""
+"""Assign each node of a trace to its branch: the copy of the packet that it belongs to.
+
+ovn-trace shows branches only by indentation. A deeper block is a copy of the packet, and so is each egress block
+below a multicast block.
+"""
 
 from __future__ import annotations
 
@@ -7,95 +11,108 @@ from collections.abc import Iterator
 from msgspec import Struct, field
 from msgspec.structs import replace
 
-from ko_tui.ovn.explain import symbolic_packet
 from ko_tui.ovn.explain.model import Hop
+from ko_tui.ovn.explain.symbolic_packet import RunningPacket
 from ko_tui.ovn.output.trace_model import Block, Node, Stage, Trace
+
+_PIPELINES = ("ingress", "egress")
 
 
 class Branch(Struct):
-    """What is carried along one way: the packet and the hops so far. ``indent`` is the column of its blocks."""
+    """One copy of the packet, with its hops so far."""
 
-    packet: symbolic_packet.RunningPacket = field(default_factory=symbolic_packet.RunningPacket)
+    packet: RunningPacket = field(default_factory=RunningPacket)
     hops: list[Hop] = field(default_factory=list)
-    indent: int = 0
-    entered: Block | None = None  # the pipeline block that the branch is in
-    parent: Branch | None = None  # what it is still to be copied from
-    last_stage: int = -1  # the index of the stage that the packet passed last
+    indent: int = 0  # the column of its blocks
+    entered: Block | None = None  # the pipeline that it is in
+    parent: Branch | None = None  # the branch that it has yet to be copied from
+    last_stage: int = -1  # the index of the stage that it passed last
+
+    def fork(self, indent: int) -> Branch:
+        """Return a new branch that starts here. It is empty until :meth:`begin` is called."""
+        return Branch(indent=indent, entered=self.entered, parent=self)
 
     def begin(self) -> None:
-        """Take over packet and hops from the branch that it was forked from, once, at its first node."""
+        """Copy the packet and the hops of the parent branch. Further calls do nothing."""
         if self.parent is not None:
             self.packet = self.parent.packet.copy()
             self.hops = [replace(hop) for hop in self.parent.hops]
             self.last_stage = self.parent.last_stage
             self.parent = None
 
-    def fork(self, indent: int) -> Branch:
-        """A branch of its own that starts here; it is copied when it begins."""
-        return Branch(indent=indent, entered=self.entered, parent=self)
 
-
-class Step(Struct):
-    """A node in printed order with its branch. ``block`` is the pipeline block a stage belongs to."""
+class BranchStep(Struct):
+    """A node of a trace with its branch. ``block`` is the pipeline that the branch was in before the node."""
 
     node: Node
     branch: Branch
     block: Block | None
 
 
-def steps(trace: Trace, packet: symbolic_packet.RunningPacket) -> Iterator[Step]:
-    """Every stage, block and loose line with its branch, in printed order. The first branch begins with ``packet``.
+class _OpenBranches:
+    """The branches and floods that enclose the current line of a trace."""
 
-    The caller calls ``begin`` at the first node of a branch, so that it copies the packet as the caller changed it.
+    def __init__(self, packet: RunningPacket) -> None:
+        self._stack = [Branch(packet)]
+        self._floods: dict[int, tuple[Block, Branch]] = {}  # multicast blocks and their branches, by column
+
+    def at_column(self, column: int) -> Branch:
+        """Close the branches that are indented deeper than ``column``, and return the current one."""
+        while len(self._stack) > 1 and self._stack[-1].indent > column:
+            self._stack.pop()
+        return self._stack[-1]
+
+    def enter(self, block: Block) -> Branch:
+        """Return the branch of a block, which may be a new one."""
+        current = self.at_column(block.indent)
+        self._floods = {column: flood for column, flood in self._floods.items() if column < block.indent}
+        if flooding := self._flooding_branch(block, current):
+            if current.indent == block.indent:  # the previous copy has ended
+                self._stack.pop()
+            self._stack.append(flooding.fork(block.indent))
+        elif block.indent > current.indent:
+            self._stack.append(current.fork(block.indent))
+        if block.kind == "multicast":
+            self._floods[block.indent] = (block, self._stack[-1])
+        return self._stack[-1]
+
+    def _flooding_branch(self, block: Block, current: Branch) -> Branch | None:
+        """Return the branch that floods, if the block is the egress pipeline of another of its copies."""
+        if block.kind != "egress" or not self._floods:
+            return None
+        multicast, flooding = self._floods[max(self._floods)]
+        entered = current.entered if current.indent == block.indent else None
+        has_reentered = (
+            entered is not None and entered.pipeline == "ingress" and entered.datapath == block.datapath
+        )
+        return flooding if block.datapath == multicast.datapath and not has_reentered else None
+
+
+def steps(trace: Trace, packet: RunningPacket) -> Iterator[BranchStep]:
+    """Yield each stage, block and loose line with its branch, in printed order. The first branch has ``packet``.
+
+    Call ``begin`` on the branch of each step before using it, so that it copies the packet with all changes so far.
     """
-    open_branches = [Branch(packet)]
-    floods: dict[int, tuple[Block, Branch]] = {}  # column of a multicast block -> the block and the way there
+    branches = _OpenBranches(packet)
     for parent, node in trace.nodes:
         if isinstance(node, Block):
-            branch = _enter(node, open_branches, floods)
-            yield Step(node, branch, branch.entered)
-            if node.kind in ("ingress", "egress"):
-                branch.entered = node
-            elif node.kind == "multicast":
-                floods[node.indent] = (node, branch)
+            branch = branches.enter(node)
         else:
-            column = parent.indent if parent is not None else 0
-            while len(open_branches) > 1 and open_branches[-1].indent > column:
-                open_branches.pop()
-            branch = open_branches[-1]
-            yield Step(node, branch, branch.entered)
+            branch = branches.at_column(parent.indent if parent is not None else 0)
+        yield BranchStep(node, branch, branch.entered)
+        if isinstance(node, Block) and node.kind in _PIPELINES:
+            branch.entered = node
 
 
-def _enter(block: Block, open_branches: list[Branch], floods: dict[int, tuple[Block, Branch]]) -> Branch:
-    while len(open_branches) > 1 and open_branches[-1].indent > block.indent:
-        open_branches.pop()
-    for column in [column for column in floods if column >= block.indent]:
-        del floods[column]
-    copy_of = floods.get(max((column for column in floods if column < block.indent), default=-1))
-    top = open_branches[-1]
-    if copy_of is not None and block.kind == "egress":
-        group, way = copy_of
-        came = top.entered if top.indent == block.indent else None
-        again = came is not None and came.pipeline == "ingress" and came.datapath == block.datapath
-        if block.datapath == group.datapath and not again:
-            if top.indent == block.indent:
-                open_branches.pop()
-            open_branches.append(way.fork(block.indent))
-            return open_branches[-1]
-    if block.indent > top.indent:
-        open_branches.append(top.fork(block.indent))
-    return open_branches[-1]
-
-
-def following(all_steps: list[Step], at: int) -> Iterator[tuple[Stage, bool]]:
-    """The stages after step ``at`` in its branch and those forked from it; whether each is in the same pipeline."""
-    start = all_steps[at]
-    same = True
-    for later in range(at + 1, len(all_steps)):
+def following(all_steps: list[BranchStep], index: int) -> Iterator[tuple[Stage, bool]]:
+    """Yield the later stages of a step's branch and of its forks, and whether each is in the same pipeline."""
+    branch = all_steps[index].branch
+    in_same_pipeline = True
+    for later in range(index + 1, len(all_steps)):
         step = all_steps[later]
-        if step.branch.indent < start.branch.indent:
+        if step.branch.indent < branch.indent:
             return
-        if isinstance(step.node, Block) and step.node.kind in ("ingress", "egress"):
-            same = False
+        if isinstance(step.node, Block) and step.node.kind in _PIPELINES:
+            in_same_pipeline = False
         elif isinstance(step.node, Stage):
-            yield step.node, same and step.branch is start.branch
+            yield step.node, in_same_pipeline and step.branch is branch

@@ -1,95 +1,95 @@
-"""What changed in a northbound database, for each Kubernetes object, in words.
-
-A row is taken as facts that hold no UUID, so that rows which are deleted and written again alike are no change.
-"""
+"""What changed in the history of the northbound and southbound databases, for each Kubernetes object."""
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 import msgspec
 from msgspec import Struct, field
 
-from ko_tui.catalog import text_for
-from ko_tui.i18n import join, tr
+from ko_tui.i18n import english, tr
 from ko_tui.ovn.explain.model import ObjectRef
-from ko_tui.ovn.explain.northbound import HINT_LENGTH, NbRow, NbRows, describe_row
+from ko_tui.ovn.explain.northbound import HINT_LENGTH, NbRow, NbRows
 from ko_tui.ovn.explain.objects import describe_object, port_object
+from ko_tui.ovn.explain.row_facts import STATUS_COLUMNS, FactChange, FactReader, RowFact, summarize
 from ko_tui.ovn.ovsdb.file import Database
 from ko_tui.ovn.ovsdb.history import History, Transaction
 from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.util.regex import regex
 
 MERGE_SECONDS = 2.0
-"""Seconds within which Kube-OVN deletes and writes again what belongs to an object."""
-BY_HAND = "ovn-nbctl"
-_COUNTERS = (
-    *("nb_cfg", "nb_cfg_timestamp", "sb_cfg", "sb_cfg_timestamp", "hv_cfg", "hv_cfg_timestamp"),
-    *("up", "dynamic_addresses", "status", "is_connected", "external_ids"),
-)
-"""Columns that tell a state, and notes of other programs."""
-_OBJECTS = ("Logical_Switch", "Logical_Router", "Logical_Switch_Port")
-"""Tables whose rows stand for a whole object."""
-_columns_written = msgspec.json.Decoder(dict[str, msgspec.Raw] | None)
-_OPTION = regex(r" --(?:db|timeout|wait|(?:no-)?leader-only)(?:=\S+)?")  # that does not tell what was done
-_WORD = regex(r"[\da-f:]*:[\da-f]*:[\da-f]+|\w[\w.-]*")  # an IPv6 address, else a name or an IPv4 address
-_PARTS = ("address", "column", "endpoint", "member", "stateless")
-_RULE = regex(r"\$[\w.]+\.(?:ingress|egress)\.allow\.IPv[46]\.(\d+)")
-_GROUP = regex(r"(?:in|out)port == @\S+|ip[46]?|ip[46]\.(?:src|dst) !?=+ (?:\$\S+|0\.0\.0\.0/0|::/0)")
-_ADDRESS = regex(r"ip[46]\.(src|dst) == ([\da-f.:/]+)")
-_PORT = regex(r"(tcp|udp|sctp)\.dst == ({[^}]*}|\d+)")
-_PORTS = regex(r"(\d+) <= (tcp|udp|sctp)\.dst <= (\d+)")
-
-
-class Fact(NamedTuple):
-    """``form`` is the key of its sentences, ``about`` what they are about, ``value`` one of its values there."""
-
-    form: str
-    about: str
-    value: str = ""
+"""Kube-OVN deletes and rewrites the rows of an object within this time, so that counts as one change."""
+_NBCTL = "ovn-nbctl"  # it starts the comment of its transactions with its name
+_CONNECTION_OPTION = regex(r" --(?:db|timeout|wait|(?:no-)?leader-only)(?:=\S+)?")
+_ADDRESS_OR_NAME = regex(r"[\da-f:]*:[\da-f]*:[\da-f]+|\w[\w.-]*")
+_COLUMNS_DECODER = msgspec.json.Decoder(dict[str, msgspec.Raw] | None)
+_BINDING_TABLES = ("Chassis", "Port_Binding")
 
 
 class ObjectChange(Struct):
-    """What became different of an object, by the transactions ``first`` to ``number``; 0 for southbound ones."""
+    """A change of one object, by the northbound transactions ``first`` to ``number``. Both are 0 if southbound."""
 
     first: int
     number: int
-    time: float
+    time: float  # of the last transaction, in seconds since the epoch
     object: ObjectRef
-    commands: list[str]  # of ovn-nbctl, when it was changed by hand
-    rows: frozenset[str] = frozenset()  # the first digits of their UUIDs, as flows name them
-    parts: list[str] = field(default_factory=list)
+    commands: list[str]  # of ovn-nbctl, if it was changed by hand
+    rows: frozenset[str] = frozenset()  # the stage hints of the changed rows
+    parts: list[str] = field(default_factory=list)  # one phrase for each difference
     writer: str = ""  # the program that changed the object in Kubernetes
 
     @property
     def by(self) -> list[str]:
-        """Return the commands by which it was changed by hand, else the program; nothing when that is not known."""
-        return self.commands or [*filter(None, [self.writer])]
+        """The commands that changed it by hand, else the program that did; empty if that is unknown."""
+        if self.commands or not self.writer:
+            return self.commands
+        return [self.writer]
 
 
 class ChangeSet(Struct):
-    """The changes of a history, newest first, and how many pods came and went meanwhile."""
+    """The changes of a history, newest first, and counts of what is not listed."""
 
     listed: list[ObjectChange] = field(default_factory=list)
     pods_added: int = 0
     pods_removed: int = 0
-    quiet: int = 0  # transactions that wrote only counters and states
+    quiet: int = 0  # transactions that wrote only counters and status
     learned: int = 0  # MAC addresses of neighbours
     without_moves: bool = False  # the southbound log was not read
 
 
-class _Open(Struct):
-    """What has changed of an object so far: how many rows more or fewer have each fact."""
+class _RowUpdate(NamedTuple):
+    """A row before and after a transaction; None where it did not exist."""
+
+    old: NbRow | None
+    new: NbRow | None
+
+
+class _Delta(Struct):
+    """The net effect of one or more transactions on an object."""
 
     object: ObjectRef
-    first: int
-    number: int = 0
-    time: float = 0.0
-    commands: dict[str, None] = field(default_factory=dict)
-    facts: Counter[Fact] = field(default_factory=Counter)
+    balance: Counter[RowFact] = field(default_factory=Counter)  # how many more rows have each fact
     rows: set[str] = field(default_factory=set)
+    transactions: list[Transaction] = field(default_factory=list)
+
+    def add(self, later: _Delta) -> None:
+        self.balance.update(later.balance)
+        self.rows |= later.rows
+        self.transactions += later.transactions
+
+    def fact_changes(self) -> list[FactChange]:
+        return summarize({fact: count for fact, count in self.balance.items() if count})
+
+    def to_change(self) -> ObjectChange:
+        first = self.transactions[0]
+        last = self.transactions[-1]
+        commands = dict.fromkeys(filter(None, map(_nbctl_command, self.transactions)))
+        parts = [change.describe() for change in self.fact_changes()]
+        return ObjectChange(
+            first.number, last.number, last.time, self.object, list(commands), frozenset(self.rows), parts
+        )
 
 
 def find_changes(
@@ -100,127 +100,51 @@ def find_changes(
     together: float = MERGE_SECONDS,
     port: str = "",
 ) -> ChangeSet:
-    """Return what changed; of an object as one what follows within ``together`` seconds.
+    """Return the changes in a northbound history. Those of one object within ``together`` seconds are merged.
 
-    ``services`` are by address. With ``everything`` pods that come and go are changes too. With a ``port``
-    only its own changes, those of the policies and groups that it was in, and those that name it or its addresses.
+    ``services`` are by address. Pods that are created or deleted are only counted, unless ``everything`` is set.
+    ``port`` keeps only the changes of that logical port, of its policies and groups, and those that name it or
+    its addresses.
     """
-    steps = list(_steps(history))
-    versions: dict[str, list[dict[str, object]]] = {}
-    for _, rows in steps:
-        for old, new in rows:
-            for version in filter(None, (old, new)):
-                versions.setdefault(version.table, []).append(version.columns)
-    known = NbRows(lambda table: [*history.begin.table(table).rows(), *versions.get(table, ())])
-    found = ChangeSet()
-    moving = set[str]()
-    for old, new in (pair for _, rows in steps for pair in rows):
-        row = None if old and new else old or new
-        if row and row.table == "Logical_Switch_Port" and row.mapping("external_ids").get("pod"):
-            moving |= _names(row)
-            found.pods_added += old is None
-            found.pods_removed += new is None
-    ports = known.by_text("Logical_Switch_Port", "name", port) if port else ()
-    own = {name for row in ports for name in _names(row)}
-    reader = _Reader(known, services, frozenset(() if everything else moving - own))
-    current: dict[tuple[str, str], _Open] = {}
-    for transaction, rows in steps:
-        found.quiet += not rows
-        net: dict[tuple[str, str], tuple[ObjectRef, Counter[Fact], set[str]]] = {}
-        for row, sign in ((row, sign) for pair in rows for row, sign in zip(pair, (-1, 1), strict=True)):
-            if row is None:
-                continue
-            for thing, fact in reader.facts(row):
-                _, facts, uuids = net.setdefault((thing.kind, thing.path), (thing, Counter(), set()))
-                facts[fact] += sign
-                uuids.add(row.uuid[:HINT_LENGTH])
-        for key, (thing, facts, uuids) in net.items():
-            if not any(facts.values()):
-                continue
-            one = current.get(key)
-            if one is None or abs(transaction.time - one.time) > together:
-                found.listed += _closed(one)
-                one = current[key] = _Open(thing, transaction.number)
-            one.number = transaction.number
-            one.time = transaction.time
-            one.rows |= uuids
-            for fact, count in facts.items():
-                one.facts[fact] += count
-            if transaction.comment.startswith(BY_HAND):
-                one.commands[_OPTION.sub("", transaction.comment.partition(": ")[2]) or BY_HAND] = None
-    found.listed += [change for one in current.values() for change in _closed(one)]
-    found.listed.sort(key=lambda change: (-change.number, change.object.kind, change.object.path))
+    log = list(_replay(history))
+    updates = [update for _, updates in log for update in updates]
+    rows = _all_versions(history.begin, updates)
+    added, removed = _added_and_removed_pods(updates)
+    port_rows = rows.by_text("Logical_Switch_Port", "name", port) if port else ()
+    ignored = frozenset() if everything else _identifiers([*added, *removed]) - _identifiers(port_rows)
+    reader = FactReader(rows, services, ignored)
+    deltas = _merge((delta for step in log for delta in _deltas(*step, reader)), together)
     if port:
-        groups = [group for row in ports for group in known.referring("Port_Group", "ports", row.uuid)]
-        things = {describe_object(thing) for row in (*ports, *groups) for thing, _ in reader.facts(row)}
-        naming = [c for c in found.listed if own & {*_WORD.findall(" ".join(c.parts))}]
-        found.listed = [c for c in found.listed if describe_object(c.object) in things or c in naming]
-    return found
+        deltas = _about_port(deltas, port_rows, reader)
+    changes = sorted(
+        map(_Delta.to_change, deltas),
+        key=lambda change: (-change.number, change.object.kind, change.object.path),
+    )
+    return ChangeSet(changes, len(added), len(removed), quiet=sum(not updates for _, updates in log))
 
 
-def _names(port: NbRow) -> set[str]:
-    """Return the UUID, the name and the addresses of a port."""
-    return {port.uuid, port.text("name"), *" ".join(many(port.columns["addresses"])).split()}
-
-
-def find_moves(south: History, port: str = "") -> list[ObjectChange]:
-    """Return the ports and gateways that went from one node to another, or only a ``port``, newest first."""
-    found = list[ObjectChange]()
-    database = south.begin
-    nodes = {row["_uuid"]: row["hostname"] for row in database.table("Chassis").rows()}
-    last = {row["_uuid"]: row["chassis"] for row in database.table("Port_Binding").rows(("chassis",))}
-    for transaction in south.transactions:
-        database = database.after([transaction.data], only=("Chassis", "Port_Binding"))
-        for table, uuid, _ in transaction.rows(only=("Chassis", "Port_Binding")):
-            row = database.table(table).get(uuid) or {}
-            if "hostname" in row:
-                nodes[uuid] = row["hostname"]
-            elif row.get("chassis"):
-                old, new = (nodes.get(each, "") for each in (last.get(uuid), row["chassis"]))
-                last[uuid] = row["chassis"]
-                name = row["logical_port"]
-                if old and new and old != new and port in ("", name):
-                    thing = port_object(name) or ObjectRef(table, name)
-                    parts = [tr("moved from {old} to {new}", old=old, new=new)]
-                    found.append(ObjectChange(0, 0, transaction.time, thing, [], parts=parts))
-    return found[::-1]
-
-
-def find_learned_macs(south: History) -> list[ObjectChange]:
-    """Return the MAC addresses that routers learned for their neighbours, newest first."""
-    found = list[ObjectChange]()
-    database = south.begin
-    for transaction in south.transactions:
-        before = database
-        database = database.after([transaction.data], only=("MAC_Binding",))
-        for table, uuid, _ in transaction.rows(only=("MAC_Binding",)):
-            old, row = (each.table(table).get(uuid) or {"mac": ""} for each in (before, database))
-            if row["mac"] not in ("", old["mac"]):
-                key = "changes.relearned" if old["mac"] else "changes.learned"
-                parts = [text_for(key, port=row["logical_port"], old=old["mac"], new=row["mac"])]
-                found.append(
-                    ObjectChange(0, 0, transaction.time, ObjectRef(table, row["ip"]), [], parts=parts)
-                )
-    return found[::-1]
-
-
-Rows = Sequence[tuple[NbRow | None, NbRow | None]]
-
-
-def _steps(history: History) -> Iterator[tuple[Transaction, Rows]]:
-    """Yield each transaction with the rows that it changes, before and after."""
+def _replay(history: History) -> Iterator[tuple[Transaction, list[_RowUpdate]]]:
+    """Yield each transaction with the rows whose configuration it changes."""
     before = history.begin
     for transaction in history.transactions:
-        changed = [(table, uuid) for table, uuid, written in transaction.rows() if _matters(table, written)]
         after = before.after([transaction.data])
-        yield transaction, [(_row(before, *each), _row(after, *each)) for each in changed]
+        updates = [
+            _RowUpdate(_row(before, table, uuid), _row(after, table, uuid))
+            for table, uuid, written in transaction.rows()
+            if _changes_configuration(table, written)
+        ]
+        yield transaction, updates
         before = after
 
 
-def _matters(table: str, written: msgspec.Raw) -> bool:
-    """Return whether more than counters is written, or the ports of a switch: it may have thousands."""
-    columns = _columns_written.decode(written) or {"name"}  # None: the row is deleted
-    return any(name not in _COUNTERS and (name, table) != ("ports", "Logical_Switch") for name in columns)
+def _changes_configuration(table: str, written: msgspec.Raw) -> bool:
+    """Return whether a write matters. The ports of a switch do not: it may have thousands, each with its own row."""
+    columns = _COLUMNS_DECODER.decode(written)
+    if not columns:  # the row is deleted, or created with default values
+        return True
+    return any(
+        column not in STATUS_COLUMNS and (table, column) != ("Logical_Switch", "ports") for column in columns
+    )
 
 
 def _row(database: Database, table: str, uuid: str) -> NbRow | None:
@@ -228,133 +152,151 @@ def _row(database: Database, table: str, uuid: str) -> NbRow | None:
     return None if columns is None else NbRow(table, columns)
 
 
-class _Reader(Struct, frozen=True):
-    """Takes rows as facts. ``moving`` are UUIDs and addresses of ports that came or went."""
-
-    known: NbRows
-    services: Mapping[str, ObjectRef]
-    moving: frozenset[str]
-
-    def facts(self, row: NbRow) -> Iterator[tuple[ObjectRef, Fact]]:
-        """Yield the facts of a row, each with the Kubernetes object that it belongs to."""
-        reference = describe_row(row, self.known)
-        thing = reference.owner or reference
-        match row.table:
-            case "ACL":
-                action = row.text("action")
-                # Of a NetworkPolicy these let the kubelet's probes and neighbour discovery through.
-                form = (
-                    "stateless"
-                    if action == "allow-stateless"
-                    else "allows"
-                    if "allow" in action
-                    else "blocks"
-                )
-                yield thing, Fact(form, _place(row), traffic(row.text("match"), form == "blocks"))
-            case "Logical_Router_Static_Route":
-                yield thing, Fact("route", row.text("ip_prefix"), row.text("nexthop"))
-            case "Logical_Router_Policy":
-                hops = ", ".join(row.references("nexthops")) or row.text("nexthop")
-                about = f"{row.text('priority')} {row.text('match')}"
-                yield thing, Fact("policy", about, f"{row.text('action')} {hops}".strip())
-            case "NAT":
-                yield (
-                    thing,
-                    Fact("nat", f"{row.text('type')} {row.text('logical_ip')}", row.text("external_ip")),
-                )
-            case "Load_Balancer":
-                for vip, ends in row.mapping("vips").items():
-                    service = self.services.get(vip.rpartition(":")[0].strip("[]"), thing)
-                    yield service, Fact("service", f"{vip} {row.text('protocol') or 'tcp'}")
-                    for end in filter(None, ends.split(",")):
-                        if end.rpartition(":")[0].strip("[]") not in self.moving:
-                            yield service, Fact("endpoint", f"{vip} {row.text('protocol') or 'tcp'}", end)
-            case "Port_Group":
-                yield thing, Fact("object", "")
-                for uuid in row.references("ports"):
-                    if uuid not in self.moving:
-                        port = next(iter(self.known.by_prefix("Logical_Switch_Port", uuid)), None)
-                        yield thing, Fact("member", "", port.text("name") if port else uuid)
-            case "Address_Set":
-                for address in many(row.columns["addresses"]):
-                    if address not in self.moving:
-                        yield (
-                            thing,
-                            Fact("address", _rule(f"${row.text('name')}") or row.text("name"), address),
-                        )
-            case "Logical_Switch_Port" if row.uuid in self.moving:
-                pass
-            case _:
-                yield from ((thing, fact) for fact in _columns(row, reference))
+def _all_versions(start: Database, updates: Iterable[_RowUpdate]) -> NbRows:
+    """Return every version of every row, so that the owners of deleted rows can be found too."""
+    versions = defaultdict(list)
+    for update in updates:
+        for row in filter(None, update):
+            versions[row.table].append(row.columns)
+    return NbRows(lambda table: [*start.table(table).rows(), *versions[table]])
 
 
-def _columns(row: NbRow, reference: ObjectRef) -> Iterator[Fact]:
-    """Yield that a row exists, and what its columns hold, but for its parts: these are rows themselves."""
-    about = f"{row.table} {reference.name}".strip() if reference.owner else ""
-    yield Fact("object", "") if row.table in _OBJECTS or not about else Fact("row", about)
-    for name, value in row.columns.items():
-        if name in _COUNTERS or name in ("_uuid", "name") or value in ((), {}, None, ""):
-            continue
-        if isinstance(value, dict):
-            yield from (
-                Fact("column", f"{about} {name}:{key}".strip(), str(each)) for key, each in value.items()
-            )
-        elif not any(len(str(each)) == 36 for each in many(value)):
-            yield from (Fact("column", f"{about} {name}".strip(), str(each)) for each in many(value))
+def _added_and_removed_pods(updates: Iterable[_RowUpdate]) -> tuple[list[NbRow], list[NbRow]]:
+    added = []
+    removed = []
+    for old, new in updates:
+        if old is None and new is not None and _is_pod_port(new):
+            added.append(new)
+        elif new is None and old is not None and _is_pod_port(old):
+            removed.append(old)
+    return added, removed
 
 
-def _place(row: NbRow) -> str:
-    """Return where an ACL applies: ``ingress rule 1``, ``egress``."""
-    direction = "ingress" if row.text("direction") == "to-lport" else "egress"
-    return _rule(row.text("match"), direction) or text_for(f"changes.place.{direction}")
+def _is_pod_port(row: NbRow) -> bool:
+    return row.table == "Logical_Switch_Port" and bool(row.mapping("external_ids").get("pod"))
 
 
-def _rule(text: str, direction: str = "") -> str:
-    found = _RULE.search(text)
-    direction = direction or ("egress" if ".egress." in text else "ingress")
-    return text_for(f"changes.place.{direction}_rule", number=int(found[1]) + 1) if found else ""
+def _identifiers(ports: Iterable[NbRow]) -> frozenset[str]:
+    """Return the UUIDs, names and addresses of ports."""
+    identifiers: set[str] = set()
+    for port in ports:
+        identifiers |= {port.uuid, port.text("name"), *" ".join(many(port.columns["addresses"])).split()}
+    return frozenset(identifiers)
 
 
-def traffic(match: str, blocked: bool = False) -> str:
-    """Return what the match of an ACL selects beside its policy's own pods and peers: ``TCP 80``."""
-    ports = list[str]()
-    others = list[str]()
-    for part in match.strip("() ").split(" && "):
-        if _GROUP.fullmatch(part):
-            continue
-        if found := _PORT.fullmatch(part):
-            ports.append(f"{found[1].upper()} {found[2].strip('{}')}")
-        elif found := _PORTS.fullmatch(part):
-            ports.append(
-                f"{found[2].upper()} {found[1]}-{found[3]}".replace(f" {found[3]}-{found[3]}", f" {found[3]}")
-            )
-        elif found := _ADDRESS.fullmatch(part):
-            others.append(text_for(f"changes.end.{found[1]}", address=found[2]))
+def _deltas(transaction: Transaction, updates: Iterable[_RowUpdate], reader: FactReader) -> list[_Delta]:
+    """Return the effect of a transaction on each object whose facts it changes."""
+    deltas: dict[tuple[str, str], _Delta] = {}
+    for update in updates:
+        for row, sign in ((update.old, -1), (update.new, 1)):
+            if row is None:
+                continue
+            for owner, fact in reader.facts(row):
+                delta = deltas.setdefault((owner.kind, owner.path), _Delta(owner, transactions=[transaction]))
+                delta.balance[fact] += sign
+                delta.rows.add(row.uuid[:HINT_LENGTH])
+    return [delta for delta in deltas.values() if any(delta.balance.values())]
+
+
+def _merge(deltas: Iterable[_Delta], seconds: float) -> list[_Delta]:
+    """Merge the deltas of an object that follow within ``seconds``, and drop those that cancel out."""
+    merged = []
+    latest: dict[tuple[str, str], _Delta] = {}
+    for delta in deltas:
+        key = (delta.object.kind, delta.object.path)
+        earlier = latest.get(key)
+        if earlier is not None and abs(delta.transactions[0].time - earlier.transactions[-1].time) <= seconds:
+            earlier.add(delta)
         else:
-            others.append(part)
-    return join(" ", (*ports, *others)) or tr("other traffic" if blocked else "all traffic")
+            latest[key] = delta
+            merged.append(delta)
+    return [delta for delta in merged if any(delta.balance.values())]
 
 
-def _closed(one: _Open | None) -> Iterable[ObjectChange]:
-    """Return the change that an object's facts amount to; none where all is as before."""
-    if one is None or not (facts := {fact: count for fact, count in one.facts.items() if count}):
-        return ()
-    change = ObjectChange(
-        one.first, one.number, one.time, one.object, list(one.commands), frozenset(one.rows)
-    )
-    created = facts.get(Fact("object", ""), 0)
-    whole = tuple(f"{fact.about} " for fact in facts if fact.form in ("row", "service"))
-    values: dict[tuple[str, str], tuple[list[str], list[str]]] = {}
-    for (form, about, value), count in sorted(facts.items()):
-        # What a new row holds, and what is gone with its object, is told already.
-        if (created > 0 and form in _PARTS) or (created < 0 and form != "object"):
-            continue
-        if form not in ("column", "endpoint") or not f"{about} ".startswith(whole):
-            values.setdefault((form, about), ([], []))[count > 0].append(value)
-    if {form for form, _ in values} - {"stateless"}:
-        values = {key: each for key, each in values.items() if key[0] != "stateless"}
-    for (form, about), (old, new) in sorted(values.items(), key=lambda each: each[0][0] != "object"):
-        kind = "other" if old and new else "new" if new else "gone"
-        words = {"about": about, "old": join(", ", old), "new": join(", ", new)}
-        change.parts.append(text_for(f"changes.fact.{form}.{kind}", **words))
-    return (change,)
+def _about_port(deltas: Iterable[_Delta], port_rows: Sequence[NbRow], reader: FactReader) -> list[_Delta]:
+    groups = [group for row in port_rows for group in reader.rows.referring("Port_Group", "ports", row.uuid)]
+    objects = {describe_object(owner) for row in (*port_rows, *groups) for owner, _ in reader.facts(row)}
+    identifiers = _identifiers(port_rows)
+    return [
+        delta for delta in deltas if describe_object(delta.object) in objects or _mentions(delta, identifiers)
+    ]
+
+
+def _mentions(delta: _Delta, identifiers: frozenset[str]) -> bool:
+    values = (value for change in delta.fact_changes() for value in (change.about, *change.old, *change.new))
+    return any(not identifiers.isdisjoint(_ADDRESS_OR_NAME.findall(english(value))) for value in values)
+
+
+def _nbctl_command(transaction: Transaction) -> str:
+    """Return the ovn-nbctl command that made a transaction; "" if another program made it."""
+    if not transaction.comment.startswith(_NBCTL):
+        return ""
+    return _CONNECTION_OPTION.sub("", transaction.comment.partition(": ")[2]) or _NBCTL
+
+
+def find_moves(south: History, port: str = "") -> list[ObjectChange]:
+    """Return the moves of ports and gateways between nodes, newest first. ``port`` keeps only that one."""
+    return [
+        ObjectChange(
+            first=0,
+            number=0,
+            time=move.time,
+            object=port_object(move.port) or ObjectRef("Port_Binding", move.port),
+            commands=[],
+            parts=[tr("moved from {old} to {new}", old=move.old_node, new=move.new_node)],
+        )
+        for move in reversed(list(_bindings(south)))
+        if move.old_node and move.new_node and move.old_node != move.new_node and port in ("", move.port)
+    ]
+
+
+class _Binding(NamedTuple):
+    time: float
+    port: str
+    old_node: str  # the last node that the port was bound to; "" if unknown
+    new_node: str
+
+
+def _bindings(south: History) -> Iterator[_Binding]:
+    """Yield each write of a port binding that has a chassis, oldest first."""
+    database = south.begin
+    nodes = {row["_uuid"]: row["hostname"] for row in database.table("Chassis").rows()}
+    last_chassis = {row["_uuid"]: row["chassis"] for row in database.table("Port_Binding").rows(("chassis",))}
+    for transaction in south.transactions:
+        database = database.after([transaction.data], only=_BINDING_TABLES)
+        for table, uuid, _ in transaction.rows(only=_BINDING_TABLES):
+            row = database.table(table).get(uuid) or {}
+            if "hostname" in row:
+                nodes[uuid] = row["hostname"]
+            elif chassis := row.get("chassis"):
+                yield _Binding(
+                    transaction.time,
+                    row["logical_port"],
+                    nodes.get(last_chassis.get(uuid), ""),
+                    nodes.get(chassis, ""),
+                )
+                last_chassis[uuid] = chassis
+
+
+def find_learned_macs(south: History) -> list[ObjectChange]:
+    """Return the MAC addresses that routers learned for their neighbours, newest first."""
+    changes = []
+    before = south.begin
+    for transaction in south.transactions:
+        after = before.after([transaction.data], only=("MAC_Binding",))
+        for table, uuid, _ in transaction.rows(only=("MAC_Binding",)):
+            old_mac = (before.table(table).get(uuid) or {}).get("mac", "")
+            row = after.table(table).get(uuid)
+            if row and row["mac"] not in ("", old_mac):
+                parts = [_describe_learned(row["logical_port"], old_mac, row["mac"])]
+                changes.append(
+                    ObjectChange(0, 0, transaction.time, ObjectRef(table, row["ip"]), [], parts=parts)
+                )
+        before = after
+    return changes[::-1]
+
+
+def _describe_learned(port: str, old_mac: str, new_mac: str) -> str:
+    if old_mac:
+        return tr("{port} learned {new}, before {old}", port=port, old=old_mac, new=new_mac)
+    return tr("{port} learned {new}", port=port, new=new_mac)

@@ -9,41 +9,41 @@ from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.wording import join_list
 from ko_tui.ovn.output.datapath_flows import DEEPEST
 from ko_tui.ovn.output.ofproto_trace import read_tunnel
-from ko_tui.ovn.packet import TRANSPORTS, split_actions
+from ko_tui.ovn.packet import split_actions
 from ko_tui.util.regex import regex
 
 _PORT = regex(r"[\w.-]+")
 _WITHOUT_ARGUMENTS = {
-    "drop": N_(K("drop")),
-    "ct_clear": N_(K("ct_clear")),
-    "pop_vlan": N_(K("pop_vlan")),
-    "pop_eth": N_(K("pop_eth")),
+    "drop": N_("drop it"),
+    "ct_clear": N_("clear its conntrack state"),
+    "pop_vlan": N_("remove the VLAN tag"),
+    "pop_eth": N_("remove the Ethernet header"),
 }
 _WITH_ARGUMENTS = {  # {number} is the argument
     "recirc": N_("and recirculate it as {number}"),
     "meter": N_("limit the rate (meter {number})"),
-    "hash": N_(K("hash")),
-    "tnl_pop": N_(K("tnl_pop")),
+    "hash": N_("compute a hash of its addresses and ports, to choose one of a group"),
+    "tnl_pop": N_("decapsulate the tunnel packet"),
 }
 _WITH_NESTED_ACTIONS = {
-    "clone": N_(K("clone")),
+    "clone": N_("on a copy: {text}"),
     "check_pkt_len": "{text}",
-    "gt": N_(K("gt")),
-    "le": N_(K("le")),
+    "gt": N_("when it is too big: {text}"),
+    "le": N_("when it is not too big: {text}"),
 }
 _FIELDS = {
-    "eth.src": N_(K("field.eth.src")),
-    "eth.dst": N_(K("field.eth.dst")),
-    "ip.src": N_(K("field.src")),
-    "ip.dst": N_(K("field.dst")),
-    "ip.ttl": N_(K("field.ttl")),
-    "ip.tos": N_(K("field.tos")),
-    "ip.hlimit": N_(K("field.hlimit")),
-    "ip.tclass": N_(K("field.tclass")),
-    "port.src": N_(K("field.port.src")),
-    "port.dst": N_(K("field.port.dst")),
+    "eth.src": N_("source MAC"),
+    "eth.dst": N_("destination MAC"),
+    "ip.src": N_("source address"),
+    "ip.dst": N_("destination address"),
+    "ip.ttl": N_("TTL"),
+    "ip.tos": N_("TOS"),
+    "ip.hlimit": N_("hop limit"),
+    "ip.tclass": N_("traffic class"),
+    "port.src": N_("source port"),
+    "port.dst": N_("destination port"),
 }
-_LAYERS = {"ipv4": "ip", "ipv6": "ip", **dict.fromkeys(TRANSPORTS, "port")}
+_LAYERS = {"ipv4": "ip", "ipv6": "ip", "tcp": "port", "udp": "port", "sctp": "port"}
 
 
 def describe_datapath_actions(
@@ -67,7 +67,9 @@ def _describe_all(actions: str, nodes: Mapping[str, str], ports: Mapping[str, st
         elif name == "tnl_push" or action.startswith("set(tunnel("):
             is_encapsulated = True
             phrases.append(_describe_tunnel(action, nodes))
-        elif not (is_encapsulated and _is_output(action)):  # the tunnel's phrase covers the port that follows it
+        elif not (
+            is_encapsulated and _is_output(action)
+        ):  # the tunnel's phrase covers the port that follows it
             phrases.append(_describe(action, ports))
     return list(filter(None, phrases))
 
@@ -86,7 +88,9 @@ def _describe_tunnel(action: str, nodes: Mapping[str, str]) -> str:
             node=node,
             number=key,
         )
-    return tr("send it through the tunnel to {address} (datapath key {number})", address=tunnel.dst, number=key)
+    return tr(
+        "send it through the tunnel to {address} (datapath key {number})", address=tunnel.dst, number=key
+    )
 
 
 def _describe(action: str, ports: Mapping[str, str]) -> str:
@@ -144,5 +148,13 @@ def _describe_commit(zone: str, nat: str) -> str:
     if rewrite is None:
         return tr("commit its connection to conntrack zone {zone}", zone=zone)
     if rewrite[1] == "src":
-        return text_for("commit_src", zone=zone, target=rewrite[2])
-    return text_for("commit_dst", zone=zone, target=rewrite[2])
+        return tr(
+            "commit its connection to conntrack zone {zone}, with the source rewritten to {target}",
+            zone=zone,
+            target=rewrite[2],
+        )
+    return tr(
+        "commit its connection to conntrack zone {zone}, with the destination rewritten to {target}",
+        zone=zone,
+        target=rewrite[2],
+    )

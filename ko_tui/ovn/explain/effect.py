@@ -1,4 +1,4 @@
-"""What a stage did to the traced packet, in a few words.
+"""Summarize what each stage did to the traced packet, in a few words.
 
 The first rule of ``_RULES`` that fits decides. The priorities of northd's own ACL flows are those of ovn-northd(8).
 """
@@ -17,7 +17,7 @@ from ko_tui.ovn.explain.labels import address_label, port_label
 from ko_tui.ovn.explain.model import ExplainedStage, StageEffect, Weight
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.priorities import ACL_OFFSET, admin_tier
-from ko_tui.ovn.explain.symbolic_packet import UNKNOWN, RunningPacket
+from ko_tui.ovn.explain.symbolic_packet import NO_MAC, UNKNOWN, RunningPacket
 from ko_tui.ovn.explain.verdict import acl_use, known_value, reason_text
 from ko_tui.ovn.output.trace_model import Outcome, Verdict
 from ko_tui.ovn.packet import split_port, with_port
@@ -25,7 +25,6 @@ from ko_tui.util.regex import regex
 
 NEXT_HOP = ("reg0", "xxreg0")
 ROUTING_STAGES = ("lr_in_ip_routing", "lr_in_ip_routing_ecmp", "lr_in_policy", "lr_in_policy_ecmp")
-NO_MAC = "00:00:00:00:00:00"
 _NORTHD_PRIORITY = 34000  # from here up, the flows of an ACL stage are northd's own
 _ACL_STAGE = regex(r"ls_(?:in|out)_acl(?:_after_lb)?(?:_eval)?")
 _ROUTE = regex(r"\bip[46]\.(src|dst) == ([\da-f.:]+/\d+)")
@@ -58,10 +57,10 @@ class _Visit(Struct, frozen=True):
 
 def add_effects(stages: Sequence[ExplainedStage], outcomes: Sequence[Outcome], names: ObjectNames) -> None:
     """Set ``effect`` of every stage of a trace."""
-    ends = {id(outcome.stage): outcome for outcome in reversed(outcomes)}
+    outcome_at = {id(outcome.stage): outcome for outcome in reversed(outcomes)}
     following = {index - stages[index].distance: stages[index] for index in reversed(range(len(stages)))}
     for index, stage in enumerate(stages):
-        visit = _Visit(stage, following.get(index), ends.get(id(stage.stage)), names)
+        visit = _Visit(stage, following.get(index), outcome_at.get(id(stage.stage)), names)
         stage.effect = next(filter(None, (rule(visit) for rule in _RULES)))
 
 
@@ -78,10 +77,10 @@ def _rewrite(key: str, weight: Weight, /, **facts: object) -> StageEffect:
     return StageEffect(key, text_for(f"effect.{key}", **facts), weight, "rewrite")
 
 
-def _end(visit: _Visit) -> StageEffect | None:
+def _outcome(visit: _Visit) -> StageEffect | None:
     outcome = visit.outcome
     if outcome is None or (outcome.reason == "loopback" and visit.following is not None):
-        return None  # a flood leaves out the input port, and goes on
+        return None  # a flood skips the input port and continues
     if outcome.verdict in (Verdict.DELIVERED, Verdict.REPLIED):
         return _effect("delivered", Weight.DETAIL, port=port_label(outcome.port, visit.names))
     if outcome.reason == "resolve":
@@ -135,7 +134,7 @@ def _acl(visit: _Visit) -> StageEffect | None:
         return _no_acl_matches(visit)
     if stage.priority >= _NORTHD_PRIORITY:
         return _built_in_acl(visit)
-    verdict = next((word for action, word in _ACL_VERDICTS.items() if action in stage.actions), None)
+    verdict = next((verdict for action, verdict in _ACL_VERDICTS.items() if action in stage.actions), None)
     verdict = verdict or ("passed" if stage.name.endswith("_eval") else "allowed")
     return _effect(verdict, Weight.MAJOR, rule=_acl_owner(visit.explained))
 
@@ -161,7 +160,7 @@ def _built_in_acl(visit: _Visit) -> StageEffect:
 
 def _acl_owner(stage: ExplainedStage) -> str:
     """Return the policy or security group behind an ACL, else its purpose or its northbound priority."""
-    owner = next((thing for thing in stage.objects if thing.kind.endswith(_POLICY_KINDS)), None)
+    owner = next((owner for owner in stage.objects if owner.kind.endswith(_POLICY_KINDS)), None)
     if owner is not None:
         return f"{owner.kind} {owner.path}"
     if tier := admin_tier(stage.stage.match):
@@ -169,7 +168,7 @@ def _acl_owner(stage: ExplainedStage) -> str:
     use = acl_use(stage.stage)
     if use in ("acl_node_allow", "acl_gateway", "acl_subnet_allow", "acl_private_subnet", "acl_east_west"):
         return text_for(f"effect.owner.{use}")
-    return text_for("effect.owner.priority", priority=(stage.stage.priority or ACL_OFFSET) - ACL_OFFSET)
+    return tr("an ACL of priority {priority}", priority=(stage.stage.priority or ACL_OFFSET) - ACL_OFFSET)
 
 
 def _acl_hints(visit: _Visit) -> StageEffect | None:
@@ -287,10 +286,10 @@ def _registers(visit: _Visit) -> StageEffect | None:
         return None
     shown = [register for register in registers if register.value != "0"] or registers[:1]
     texts = [
-        register.fact or text_for("effect.register", title=register.title, value=register.shown)
+        register.fact or tr("{title}: {value}", title=register.title, value=register.shown)
         for register in shown
     ]
-    return StageEffect("registers", text_for("effect.separator").join(texts), Weight.DETAIL)
+    return StageEffect("registers", tr("; ").join(texts), Weight.DETAIL)
 
 
 def _other(visit: _Visit) -> StageEffect:
@@ -303,7 +302,7 @@ def _other(visit: _Visit) -> StageEffect:
 
 
 _RULES: tuple[Callable[[_Visit], StageEffect | None], ...] = (
-    _end,
+    _outcome,
     _reply,
     _translation,
     _acl,

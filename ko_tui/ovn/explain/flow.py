@@ -51,8 +51,12 @@ def explain_lines(text: str, *, version: OvnVersion | None = None) -> Iterator[E
     flows = list(read_flows(text))
     version = version or infer_version((flow.stage, flow.table) for flow in flows) or DEFAULT
     for flow in flows:
-        explained = explain_flow(flow.stage, flow.match, flow.actions, priority=flow.priority, version=version)
-        yield replace(explained, datapath=flow.datapath, pipeline=flow.pipeline, table=flow.table, uuid=flow.uuid)
+        explained = explain_flow(
+            flow.stage, flow.match, flow.actions, priority=flow.priority, version=version
+        )
+        yield replace(
+            explained, datapath=flow.datapath, pipeline=flow.pipeline, table=flow.table, uuid=flow.uuid
+        )
 
 
 def _used_fields(match: Expression | None, actions: str, version: OvnVersion) -> dict[str, str]:
@@ -71,4 +75,6 @@ def _explain_registers(values: dict[str, str], context: MatchContext) -> Iterato
         register = context.register(name)
         if register is not None and (meaning := meaning_of("registers", register.key)):
             fact = context.fact(name, value == "1") if value in ("0", "1") else ""
-            yield RegisterValue(name, meaning.title, meaning.meaning, value, describe_value(register.kind, value), fact)
+            yield RegisterValue(
+                name, meaning.title, meaning.meaning, value, describe_value(register.kind, value), fact
+            )

@@ -47,7 +47,10 @@ def parse_flow_records(text: str) -> list[Flow]:
     groups = {row["_uuid"]: many(row["datapaths"]) for row in _having(rows, "_uuid", "datapaths")}
     names = {row["_uuid"]: _external_id(row, "name") for row in _having(rows, "_uuid", "tunnel_key")}
     flows = [_as_flow(row, _datapath_names(row, groups, names)) for row in _having(rows, "match", "actions")]
-    return sorted(flows, key=lambda flow: (flow.datapath, _PIPELINE_ORDER.get(flow.pipeline, 2), flow.table, -flow.priority))
+    return sorted(
+        flows,
+        key=lambda flow: (flow.datapath, _PIPELINE_ORDER.get(flow.pipeline, 2), flow.table, -flow.priority),
+    )
 
 
 def parse_records(text: str) -> Iterator[dict[str, str]]:

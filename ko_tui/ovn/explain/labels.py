@@ -8,15 +8,15 @@ from ko_tui.ovn.explain.objects import ObjectNames
 _PREFIXES = {"Pod": "", "VirtualMachine": "", "Service": "svc/", "Node": "node//"}
 
 
-def object_label(thing: ObjectRef | None) -> str:
+def object_label(reference: ObjectRef | None) -> str:
     """Return ``default/web-1``, ``svc/default/web`` or ``node//worker``; "" for objects of other kinds.
 
     A pod's second NIC has the name of its network attachment: ``default/web-1 (net1)``.
     """
-    if thing is None or thing.kind not in _PREFIXES:
+    if reference is None or reference.kind not in _PREFIXES:
         return ""
-    attachment = thing.detail.partition(".")[0]
-    label = f"{_PREFIXES[thing.kind]}{thing.path}"
+    attachment = reference.detail.partition(".")[0]
+    label = f"{_PREFIXES[reference.kind]}{reference.path}"
     return f"{label} ({attachment})" if attachment else label
 
 

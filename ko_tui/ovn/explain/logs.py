@@ -28,9 +28,9 @@ MAX_QUOTED = 200  # characters of a message or value that are shown
 _WEIGHTS = ("bad", "warn", "info")
 _LEVEL_WEIGHTS = {"EMER": "bad", "ERR": "bad", "E": "bad", "F": "bad", "WARN": "warn", "W": "warn"}
 _HEADINGS = {
-    "bad": N_(K("logs.weight.bad")),
-    "warn": N_(K("logs.weight.warn")),
-    "info": N_(K("logs.weight.info")),
+    "bad": N_("critical: {means}"),
+    "warn": N_("warning: {means}"),
+    "info": N_("harmless: {means}"),
 }
 _ESCAPED_PLACEHOLDER = regex(r"\\{(\w+)\\}")
 _PLACEHOLDER_PATTERNS = {"what": ".+?", "why": ".+"}
@@ -57,7 +57,7 @@ class LogMessage(Struct):
     def meaning(self) -> str:
         """What the message means."""
         if not self.key:
-            return text_for("logs.unknown", text=self.text[:MAX_QUOTED])
+            return tr("no entry for this message: {text}", text=self.text[:MAX_QUOTED])
         return text_for(f"logs.{self.key}.means", **self._quoted_values())
 
     @property
@@ -70,17 +70,17 @@ class LogMessage(Struct):
         """Return lines with the meaning and, where they exist, the other objects, the next step and the source."""
         lines = [self._heading()]
         if others := [name for name in self.objects if name not in self.values.values()]:
-            lines.append(text_for("logs.also", text=_first_names(others)))
+            lines.append(tr("Also: {text}", text=_first_names(others)))
         if self.next_step:
-            lines.append(text_for("logs.step", text=self.next_step))
+            lines.append(tr("Next: {text}", text=self.next_step))
         if self.source:
-            lines.append(text_for("logs.source", text=self.source))
+            lines.append(tr("Source: {text}", text=self.source))
         return lines
 
     def _heading(self) -> str:
         if self.key:
             return tr(_HEADINGS[self.weight], means=self.meaning)
-        return text_for("logs.plain.info") if self.weight == "info" else self.meaning
+        return tr("Informational message without an entry.") if self.weight == "info" else self.meaning
 
     def _quoted_values(self) -> dict[str, str]:
         return {name: value[:MAX_QUOTED] for name, value in (self.values | {"text": self.text}).items()}
@@ -113,7 +113,9 @@ def _parse_message(line: re.Match[str], time: str) -> LogMessage:
     text = (line["text"] or line["klog"] or line["kernel"] or "")[:MAX_READ].rstrip()
     for known in _known_messages(module):
         if known.fixed_text in text and (match := known.pattern.match(text)):
-            return LogMessage(known.key, known.weight, origin, text, match.groupdict(), known.source, time, time)
+            return LogMessage(
+                known.key, known.weight, origin, text, match.groupdict(), known.source, time, time
+            )
     return LogMessage("", _weight_of_level(line), origin, text, {}, "", time, time)
 
 
@@ -169,7 +171,14 @@ def explain_log(text: str | Iterable[str]) -> ExplainedState:
         elif group.key:
             rows.append(_entry(group, with_date=not is_one_day))
     if released := [port for port, event in reversed(port_events.items()) if event == "released"]:
-        problems.append(text_for("logs.released_last", ports=_first_names(released)))
+        problems.append(
+            tr(
+                "Released and not bound again: {ports}. Normal for a deleted or migrated pod. A pod "
+                "that still runs here has no network: its interface was removed, or another one had "
+                "the same iface-id.",
+                ports=_first_names(released),
+            )
+        )
     return ExplainedState(_summary(groups, first, last), problems, rows, kind="log")
 
 
@@ -189,14 +198,20 @@ def _time_span(groups: Sequence[LogMessage]) -> tuple[str, str]:
 def _summary(groups: Sequence[LogMessage], first: str, last: str) -> str:
     count = sum(group.count for group in groups)
     if first:
-        return text_for("logs.summary", count=count, first=first, last=last, kinds=len(groups))
-    return text_for("logs.untimed", count=count, kinds=len(groups))
+        return tr(
+            "Log lines: {count}, from {first} to {last}; kinds of messages: {kinds}.",
+            count=count,
+            first=first,
+            last=last,
+            kinds=len(groups),
+        )
+    return tr("Log lines: {count}; kinds of messages: {kinds}.", count=count, kinds=len(groups))
 
 
 def _entry(group: LogMessage, *, with_date: bool) -> str:
     times = [time if with_date else time[-_CLOCK_LENGTH:] for time in (group.first, group.last)]
     where = f"{'-'.join(dict.fromkeys(times))} {group.module}".lstrip()
-    return text_for("logs.entry", count=group.count, where=where, text="\n".join(group.explained()))
+    return tr("{count}x {where}, {text}", count=group.count, where=where, text="\n".join(group.explained()))
 
 
 def explain_archive(path: Path) -> Iterator[tuple[str, ExplainedState]]:
@@ -229,7 +244,9 @@ def _known_messages(module: str) -> list[_KnownMessage]:
                 if modules == "*" or module in modules.split("|"):
                     literals = re.split(r"\*|\{\w+\}", template)
                     rank = 0 if "{why}" in template else -len("".join(literals))
-                    known.append(_KnownMessage(rank, max(literals, key=len), _compile(template), key, weight, source))
+                    known.append(
+                        _KnownMessage(rank, max(literals, key=len), _compile(template), key, weight, source)
+                    )
     return sorted(known, key=lambda message: message.rank)
 
 

@@ -19,7 +19,25 @@ from ko_tui.ovn.explain.registers import RegisterField, find_register
 from ko_tui.ovn.explain.values import FLAG_NAMES, describe_value, value_kind
 from ko_tui.ovn.explain.wording import capitalize, in_parentheses, join_list
 from ko_tui.ovn.language.lexer import Format
-from ko_tui.ovn.language.match import (AddressSet, And, Boolean, ChassisResident, Compare, Constant, ConstantSet, Expression, FieldRef, Not, Or, PortGroup, Range, StringConstant, Value, comparisons, parsed)
+from ko_tui.ovn.language.match import (
+    AddressSet,
+    And,
+    Boolean,
+    ChassisResident,
+    Compare,
+    Constant,
+    ConstantSet,
+    Expression,
+    FieldRef,
+    Not,
+    Or,
+    PortGroup,
+    Range,
+    StringConstant,
+    Value,
+    comparisons,
+    parsed,
+)
 from ko_tui.ovn.packet import TRANSPORTS, with_port
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
 
@@ -40,19 +58,19 @@ _IMPLIED_BY = {  # a predicate is redundant beside a test of a field with one of
     "ct.trk": ("ct.",),
 }
 _ORDERINGS = {
-    "<": N_(K("match.<")),
-    "<=": N_(K("match.<=")),
-    ">": N_(K("match.>")),
-    ">=": N_(K("match.>=")),
+    "<": N_("the {field} is below {value}"),
+    "<=": N_("the {field} is at most {value}"),
+    ">": N_("the {field} is above {value}"),
+    ">=": N_("the {field} is at least {value}"),
 }
-_IS = {"==": N_(K("match.is")), "!=": N_(K("match.not_is"))}
-_ONE_OF = {"==": N_(K("match.one_of")), "!=": N_(K("match.not_one_of"))}
-_IN_GROUP = {"==": N_(K("match.in_group")), "!=": N_(K("match.not_in_group"))}
-_IN_PREFIX = {"==": N_(K("match.in")), "!=": N_(K("match.not_in"))}
-_ANYTHING = {"==": N_(K("match.anything")), "!=": N_(K("match.not_anything"))}
+_IS = {"==": N_("the {field} is {value}"), "!=": N_("the {field} is not {value}")}
+_ONE_OF = {"==": N_("the {field} is one of {values}"), "!=": N_("the {field} is none of {values}")}
+_IN_GROUP = {"==": N_("the {field} belongs to {group}"), "!=": N_("the {field} does not belong to {group}")}
+_IN_PREFIX = {"==": N_("the {field} is in {value}"), "!=": N_("the {field} is not in {value}")}
+_ANYTHING = {"==": N_("any {field}"), "!=": N_("no {field} at all")}
 _ENDPOINTS = {
-    "src": N_(K("match.endpoint.src")),
-    "dst": N_(K("match.endpoint.dst")),
+    "src": N_("the source is {endpoint} ({protocol})"),
+    "dst": N_("the destination is {endpoint} ({protocol})"),
 }
 
 
@@ -79,13 +97,13 @@ class MatchContext(Struct):
         """Return the title of a field for a sentence. That of a register includes its name."""
         title = self.short_title(name)
         if title != name:
-            return text_for("field.register", title=title, name=name) if self.register(name) else title
+            return tr("{title} ({name})", title=title, name=name) if self.register(name) else title
         whole, bracket, bits = name.partition("[")
         meaning = meaning_of("fields", whole)
         if meaning is None:
             return name
         if register_family(whole):
-            return text_for("field.unnamed", title=meaning.title, name=name)
+            return tr("{title} {name}", title=meaning.title, name=name)
         return f"{meaning.title}{bracket}{bits}"
 
     def fact(self, name: str, is_set: bool) -> str:
@@ -120,26 +138,32 @@ def _explain(tree: Expression, context: MatchContext, *, negated: bool = False) 
     source = str(Not(tree) if negated else tree)
     if isinstance(tree, And):
         clauses = _explain_clauses(tree, context)
-        return Sentence(text_for("match.not_all"), source, clauses) if negated else _all_of(clauses, source)
+        return Sentence(tr("not all of these hold"), source, clauses) if negated else _all_of(clauses, source)
     if isinstance(tree, Or):
         clauses = [_explain(term, context) for term in tree.terms]
-        return Sentence(text_for("match.not_any"), source, clauses) if negated else _any_of(clauses, source)
+        return Sentence(tr("none of these holds"), source, clauses) if negated else _any_of(clauses, source)
     return Sentence(_describe_term(tree, context, negated=negated), source)
 
 
-def _describe_term(term: Boolean | FieldRef | Compare | Range | ChassisResident, context: MatchContext, *, negated: bool) -> str:
+def _describe_term(
+    term: Boolean | FieldRef | Compare | Range | ChassisResident, context: MatchContext, *, negated: bool
+) -> str:
     match term:
         case Boolean(value):
-            return text_for("match.none") if value is negated else text_for("match.every")
+            return tr("no packet") if value is negated else tr("any packet")
         case FieldRef():
             return _describe_bit(term, not negated, context)
         case Compare():
             return _describe_comparison(term.negated if negated else term, context)
         case Range():
             text = _describe_range(term, context)
-            return text_for("match.not", text=text) if negated else text
+            return tr("not: {text}", text=text) if negated else text
         case ChassisResident(port):
-            template = N_(K("match.not_resident")) if negated else N_(K("match.resident"))
+            template = (
+                N_("this is not the node that hosts {port}")
+                if negated
+                else N_("this is the node that hosts {port}")
+            )
             return tr(template, port=describe_port(port, context))
 
 
@@ -147,10 +171,12 @@ def _all_of(clauses: list[Sentence], source: str) -> Sentence:
     """Join clauses with "and". A long or deeply nested result gets a heading instead."""
     if len(clauses) == 1:
         return clauses[0]
-    *first, last = (text_for("join.group", text=clause.text) if clause.children else clause.text for clause in clauses)
+    *first, last = (
+        tr("({text})", text=clause.text) if clause.children else clause.text for clause in clauses
+    )
     text = text_for("join.clause").join(first) + tr(" and {text}", text=last)
     is_deep = any(child.children for clause in clauses for child in clause.children)
-    return Sentence(text_for("match.all") if is_deep or len(text) > MAX_INLINE else text, source, clauses)
+    return Sentence(tr("all of these hold") if is_deep or len(text) > MAX_INLINE else text, source, clauses)
 
 
 def _any_of(clauses: list[Sentence], source: str) -> Sentence:
@@ -160,7 +186,9 @@ def _any_of(clauses: list[Sentence], source: str) -> Sentence:
     *first, last = (clause.text for clause in clauses)
     text = text_for("join.clause").join(first) + tr(" or {text}", text=last)
     is_nested = any(clause.children for clause in clauses)
-    return Sentence(text_for("match.any") if is_nested or len(text) > MAX_INLINE else text, source, clauses)
+    return Sentence(
+        tr("at least one of these holds") if is_nested or len(text) > MAX_INLINE else text, source, clauses
+    )
 
 
 def _explain_clauses(tree: And, context: MatchContext) -> list[Sentence]:
@@ -194,7 +222,9 @@ def _field_name(term: Expression) -> str:
     return term.field.name if isinstance(term, Compare | Range) else ""
 
 
-def _explain_endpoint(term: Expression, following: Sequence[Expression], context: MatchContext) -> tuple[Sentence, int] | None:
+def _explain_endpoint(
+    term: Expression, following: Sequence[Expression], context: MatchContext
+) -> tuple[Sentence, int] | None:
     """Explain ``ip4.dst == A`` together with a following ``udp.dst == P``; return the index of the latter too."""
     address_test = _as_equality(term)
     if address_test is None:
@@ -227,14 +257,18 @@ def _describe_bit(bit: FieldRef, is_set: bool, context: MatchContext) -> str:
     if fact := context.fact(name, is_set):
         return fact
     if is_set:
-        return text_for("match.not_zero", field=context.title(name))
-    return text_for("match.zero", field=context.title(name))
+        return tr("the {field} is not 0", field=context.title(name))
+    return tr("the {field} is 0", field=context.title(name))
 
 
 def _describe_comparison(term: Compare, context: MatchContext) -> str:
     name = str(term.field)
     if term.op in _ORDERINGS:
-        return tr(_ORDERINGS[term.op], field=context.title(name), value=describe_operand(term.values[0], name, context))
+        return tr(
+            _ORDERINGS[term.op],
+            field=context.title(name),
+            value=describe_operand(term.values[0], name, context),
+        )
     if isinstance(term.value, Constant):
         kind = context.kind(name)
         if kind == "bool" and term.value.mask is None and term.value.value in (0, 1):
@@ -268,12 +302,18 @@ def _describe_flags(value: Constant, name: str, context: MatchContext) -> str:
     kind = context.kind(name)
     title = context.title(name)
     if value.mask is None:
-        return text_for("match.flags", field=title, flags=describe_value(kind, str(value.value)))
+        return tr(
+            "exactly {flags} is set in the {field}", field=title, flags=describe_value(kind, str(value.value))
+        )
     phrases = []
     if value.value:
-        phrases.append(text_for("match.flags_set", field=title, flags=describe_value(kind, str(value.value))))
+        phrases.append(
+            tr("{flags} is set in the {field}", field=title, flags=describe_value(kind, str(value.value)))
+        )
     if clear := value.mask & ~value.value:
-        phrases.append(text_for("match.flags_clear", field=title, flags=describe_value(kind, str(clear))))
+        phrases.append(
+            tr("{flags} is not set in the {field}", field=title, flags=describe_value(kind, str(clear)))
+        )
     if not phrases:
         return tr(_ANYTHING["=="], field=title)
     return phrases[0] + "".join(tr(" and {text}", text=phrase) for phrase in phrases[1:])
@@ -289,7 +329,12 @@ def _describe_range(term: Range, context: MatchContext) -> str:
         high = Constant(high.value - 1)
     if str(low) == str(high) and isinstance(low, Constant):  # Kube-OVN writes a single port as a range
         return tr(_IS["=="], field=context.title(name), value=describe_operand(low, name, context))
-    return text_for("match.between", field=context.title(name), low=describe_operand(low, name, context), high=describe_operand(high, name, context))
+    return tr(
+        "the {field} is between {low} and {high}",
+        field=context.title(name),
+        low=describe_operand(low, name, context),
+        high=describe_operand(high, name, context),
+    )
 
 
 def describe_operand(value: Value, name: str, context: MatchContext) -> str:
@@ -311,9 +356,9 @@ def describe_operand(value: Value, name: str, context: MatchContext) -> str:
 def _describe_address_set(address_set: AddressSet, names: ObjectNames) -> str:
     # ovn-northd makes the first two for itself.
     if address_set.name.startswith("_rtr_lb_"):
-        return text_for("own_set._rtr_lb_")
+        return tr("the Service addresses of the router")
     if address_set.name == "svc_monitor_mac":
-        return text_for("own_set.svc_monitor_mac")
+        return tr("OVN's health checks")
     owner = owner_suffix(_owner(address_set, names))
     if address_set.port_group:
         return tr("the addresses of port group {name}", name=address_set.port_group[0]) + owner

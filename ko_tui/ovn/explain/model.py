@@ -290,12 +290,3 @@ def _outcome(outcome: Outcome) -> dict[str, Any]:
         "stage": outcome.stage.name if outcome.stage else "",
         "uuid": outcome.stage.uuid if outcome.stage else "",
     }
-
-
-class ExplainedState(Struct):
-    """One output in words. ``kind`` is a key of ``KINDS``; ``problems`` has the weightiest first."""
-
-    kind: str
-    summary: str
-    problems: list[str] = field(default_factory=list)
-    rows: list[str] = field(default_factory=list)

@@ -1,11 +1,11 @@
-"""The Kubernetes objects behind OVN's names and rows: Kube-OVN's naming rules, and the owners of flows.
+"""The Kubernetes objects behind OVN's names.
 
-Source: Kube-OVN's naming of logical switch ports, port groups, load balancers and its priorities.
+Source: how Kube-OVN names logical switch ports, port groups, address sets, ACLs and load balancers.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Mapping
 
 from msgspec import Struct, field
 from msgspec.structs import replace
@@ -21,7 +21,7 @@ POLICY_KINDS = {
     "banp": "BaselineAdminNetworkPolicy",
     "cnp": "ClusterNetworkPolicy",
 }
-_OF_IDS = {
+_KINDS_BY_EXTERNAL_ID = {
     **POLICY_KINDS,
     "sg": "SecurityGroup",
     "subnet": "Subnet",
@@ -30,90 +30,96 @@ _OF_IDS = {
     "vpc": "Vpc",
     "pod": "Pod",
 }
-"""The kind of the object that Kube-OVN names in the external_ids of a row, by its key there."""
-_COLON_NAME = regex(
+_OVN_KUBERNETES_ACL = regex(
     r"^(?:(?P<kind>ANP|BANP|CNP)|(?P<np>NP):(?P<namespace>[^:]+)):(?P<name>[^:]+):(?P<direction>Ingress|Egress)"
     r"(?::(?P<rule>\d+))?"
 )
-_WORD = regex(r"cookie[= ]0x(\w+)|(\d+(?:\.\d+){3})(?!/[12]?\d\b|\d)|([\w:-]*\w(?:\.[\w-]+)*)")
-_LABEL = regex(r"[a-z0-9](?:[a-z0-9-]*[a-z0-9])?")
+_TOKEN = regex(r"cookie[= ]0x(\w+)|(\d+(?:\.\d+){3})(?!/[12]?\d\b|\d)|([\w:-]*\w(?:\.[\w-]+)*)")
+_DNS_LABEL = regex(r"[a-z0-9](?:[a-z0-9-]*[a-z0-9])?")
 
 
 class ObjectNames(Struct):
-    """What is known beyond the naming rules: objects by their OVN name. All of it may be empty."""
+    """Objects that were read from a cluster, by their OVN names. Other names are resolved by the naming rules."""
 
     ports: Mapping[str, ObjectRef] = field(default_factory=dict)
     datapaths: Mapping[str, ObjectRef] = field(default_factory=dict)
     port_groups: Mapping[str, ObjectRef] = field(default_factory=dict)
-    addresses: Mapping[str, ObjectRef] = field(default_factory=dict)  # IP -> Pod, Service, Node
+    addresses: Mapping[str, ObjectRef] = field(
+        default_factory=dict
+    )  # the pod, Service or node of an IP address
     namespaces: frozenset[str] = frozenset()
-    of_admin_tier: bool = False  # the names are those in an ACL of an admin or baseline policy
+    of_admin_tier: bool = False  # the names are in an ACL of an admin or baseline policy
 
     def for_match(self, match: str) -> ObjectNames:
-        """Return the names for one flow. In an admin tier, no name is taken for that of a NetworkPolicy."""
+        """Return the names for one flow. In an admin tier, no name is guessed to be that of a NetworkPolicy."""
         return replace(self, of_admin_tier=True) if admin_tier(match) else self
 
-    def address_set(self, name: str) -> ObjectRef | None:
-        """Return the object behind an address set, by the naming rules."""
-        return self._possible(address_set_object(name))
-
-    def _possible(self, guess: ObjectRef | None) -> ObjectRef | None:
-        return None if self.of_admin_tier and guess is not None and guess.kind == "NetworkPolicy" else guess
-
     def port(self, name: str) -> ObjectRef | None:
-        """Return the object behind a logical port: a known row first, else the naming rules."""
+        """Return the object behind a logical port, or None."""
         return self.ports.get(name) or port_object(name, self.datapaths)
 
     def port_group(self, name: str) -> ObjectRef | None:
-        """Return the object behind a port group."""
-        return self.port_groups.get(name) or self._possible(port_group_object(name) or self._policy(name))
+        """Return the object behind a port group, or None."""
+        return self.port_groups.get(name) or self._if_possible(
+            port_group_object(name) or self._network_policy(name)
+        )
 
-    def _policy(self, name: str) -> ObjectRef | None:
-        """Return the NetworkPolicy of a port group ``<policy>.<namespace>``: Kube-OVN writes dots for hyphens."""
-        fits = [each for each in self.namespaces if name.endswith(f".{each.replace('-', '.')}")]
-        if len(fits) != 1:
+    def address_set(self, name: str) -> ObjectRef | None:
+        """Return the object behind an address set, or None."""
+        return self._if_possible(address_set_object(name))
+
+    def _if_possible(self, guess: ObjectRef | None) -> ObjectRef | None:
+        return None if self.of_admin_tier and guess is not None and guess.kind == "NetworkPolicy" else guess
+
+    def _network_policy(self, port_group: str) -> ObjectRef | None:
+        """Return the NetworkPolicy of ``<policy>.<namespace>``, in which Kube-OVN writes dots for hyphens."""
+        namespaces = [name for name in self.namespaces if port_group.endswith(f".{name.replace('-', '.')}")]
+        if len(namespaces) != 1:
             return None
-        policy = name[: -len(fits[0]) - 1].replace(".", "-")
-        return ObjectRef("NetworkPolicy", policy, namespace=fits[0])
+        policy = port_group[: -len(namespaces[0]) - 1].replace(".", "-")
+        return ObjectRef("NetworkPolicy", policy, namespace=namespaces[0])
 
 
-def port_object(name: str, datapaths: Iterable[str] = ()) -> ObjectRef | None:
-    """Return the object that a logical port's name stands for, or None when it follows no rule.
+def port_object(name: str, datapaths: Collection[str] = ()) -> ObjectRef | None:
+    """Return the object behind a logical port, or None if its name follows no rule.
 
-    ``datapaths`` are names of switches and routers, which tell a port between the two (``<subnet>-<vpc>``).
+    ``datapaths`` are the names of switches and routers, by which ``<subnet>-<vpc>`` is recognized.
     """
     if name.startswith("cr-"):
-        inner = port_object(name[3:], datapaths)
-        return ObjectRef("GatewayPort", name[3:], owner=inner)
+        router_port = name.removeprefix("cr-")
+        return ObjectRef("GatewayPort", router_port, owner=port_object(router_port, datapaths))
     if name.startswith("localnet."):
-        return ObjectRef("Subnet", name[len("localnet.") :], detail="localnet")
+        return ObjectRef("Subnet", name.removeprefix("localnet."), detail="localnet")
     if name.startswith("node-"):
-        return ObjectRef("Node", name[len("node-") :])
-    known = set(datapaths)
-    for at, character in enumerate(name):
-        if character == "-" and name[:at] in known and name[at + 1 :] in known:
-            return ObjectRef("RouterPort", name, detail=f"{name[:at]} - {name[at + 1 :]}")
-    parts = name.split(".")
-    if not all(_LABEL.fullmatch(part) for part in parts):
-        return None
-    if len(parts) == 2:
-        return ObjectRef("Pod", parts[0], namespace=parts[1])
-    if len(parts) >= 5 and parts[4] == "ovn":
-        provider = ".".join(parts[2:])
-        return ObjectRef("Pod", parts[0], namespace=parts[1], detail=provider)
+        return ObjectRef("Node", name.removeprefix("node-"))
+    return _router_port(name, datapaths) or _pod(name)
+
+
+def _router_port(name: str, datapaths: Collection[str]) -> ObjectRef | None:
+    for index, character in enumerate(name):
+        if character == "-" and name[:index] in datapaths and name[index + 1 :] in datapaths:
+            return ObjectRef("RouterPort", name, detail=f"{name[:index]} - {name[index + 1 :]}")
+    return None
+
+
+def _pod(port: str) -> ObjectRef | None:
+    """Return the pod of ``<pod>.<namespace>``, or of ``<pod>.<namespace>.<attachment>.<namespace>.ovn``."""
+    parts = port.split(".")
+    has_attachment = len(parts) >= 5 and parts[4] == "ovn"
+    if (len(parts) == 2 or has_attachment) and all(map(_DNS_LABEL.fullmatch, parts)):
+        return ObjectRef("Pod", parts[0], namespace=parts[1], detail=".".join(parts[2:]))
     return None
 
 
 def port_group_object(name: str, external_ids: Mapping[str, str] | None = None) -> ObjectRef | None:
-    """Return the object that a port group stands for; its external_ids decide, else the name's form."""
-    if owner := _by_ids(external_ids or {}, "node", "np", "sg", "anp", "banp", "cnp", "subnet"):
+    """Return the object behind a port group, by its external_ids or else by its name; None if neither fits."""
+    if owner := external_id_object(external_ids or {}, "node", "np", "sg", "anp", "banp", "cnp", "subnet"):
         return owner
     if name.startswith("ovn.sg."):
-        return ObjectRef("SecurityGroup", name[len("ovn.sg.") :].replace(".", "-"))
+        return ObjectRef("SecurityGroup", name.removeprefix("ovn.sg.").replace(".", "-"))
     if name.startswith("node."):
-        # Kube-OVN writes dots for the name's hyphens, so a name with dots could be several.
-        rest = name[len("node.") :]
-        return ObjectRef("Node", rest) if "." not in rest else None
+        node = name.removeprefix("node.")
+        return None if "." in node else ObjectRef("Node", node)  # a dot may stand for a dot or for a hyphen
     parts = name.split(".")
     if len(parts) == 2 and all(parts):
         return ObjectRef("NetworkPolicy", parts[0], namespace=parts[1])
@@ -121,9 +127,9 @@ def port_group_object(name: str, external_ids: Mapping[str, str] | None = None) 
 
 
 def address_set_object(name: str) -> ObjectRef | None:
-    """Return the object behind an address set: ``ovn.sg.<sg>.associated.v4``, ``<np>.<ns>.ingress...``."""
+    """Return the object behind ``ovn.sg.<group>.associated.v4`` or ``<policy>.<namespace>.ingress...``, or None."""
     if name.startswith("ovn.sg."):
-        group = name[len("ovn.sg.") :].partition(".associated.")[0]
+        group = name.removeprefix("ovn.sg.").partition(".associated.")[0]
         return ObjectRef("SecurityGroup", group.replace(".", "-"))
     parts = name.split(".")
     if len(parts) > 2 and parts[2] in ("ingress", "egress"):
@@ -132,26 +138,27 @@ def address_set_object(name: str) -> ObjectRef | None:
 
 
 def acl_name_object(name: str) -> ObjectRef | None:
-    """Return the policy in an ACL's name; ``detail`` is the direction, and the number of its rule.
+    """Return the policy in the name of an ACL, or None. ``detail`` is the direction, and perhaps the rule's number.
 
-    Kube-OVN writes ``np/<np>.<ns>/<ingress|egress>/IPv4/0``, OVN-Kubernetes ``ANP:<name>:Egress:5`` and
-    ``NP:<ns>:<np>:Ingress``.
+    Kube-OVN writes ``np/<policy>.<namespace>/<ingress|egress>/IPv4/0``. OVN-Kubernetes writes
+    ``ANP:<name>:Egress:5`` and ``NP:<namespace>:<policy>:Ingress``.
     """
-    if policy_name := _COLON_NAME.match(name):
-        detail = f"{policy_name['direction'].lower()} {policy_name['rule'] or ''}".strip()
-        kind = POLICY_KINDS[(policy_name["kind"] or policy_name["np"]).lower()]
-        return ObjectRef(kind, policy_name["name"], namespace=policy_name["namespace"] or "", detail=detail)
-    parts = name.split("/")
-    if len(parts) >= 3 and parts[0] in ("np", "anp", "banp", "cnp"):
-        policy, _, namespace = parts[1].partition(".")
-        if parts[0] != "np":
-            return ObjectRef(POLICY_KINDS[parts[0]], parts[1], detail=parts[2])
-        return ObjectRef("NetworkPolicy", policy, namespace=namespace, detail=parts[2])
+    if match := _OVN_KUBERNETES_ACL.match(name):
+        acl = match.groupdict("")
+        kind = POLICY_KINDS[(acl["kind"] or acl["np"]).lower()]
+        detail = f"{acl['direction'].lower()} {acl['rule']}".strip()
+        return ObjectRef(kind, acl["name"], namespace=acl["namespace"], detail=detail)
+    match name.split("/"):
+        case ["np", path, direction, *_]:
+            policy, _, namespace = path.partition(".")
+            return ObjectRef("NetworkPolicy", policy, namespace=namespace, detail=direction)
+        case [prefix, policy, direction, *_] if prefix in POLICY_KINDS:
+            return ObjectRef(POLICY_KINDS[prefix], policy, detail=direction)
     return None
 
 
 def load_balancer_object(name: str) -> ObjectRef | None:
-    """Return the Vpc that a load balancer serves, by its name."""
+    """Return the Vpc that a load balancer serves, or None if its name follows no rule."""
     for protocol in TRANSPORTS:
         if name in (f"cluster-{protocol}-loadbalancer", f"cluster-{protocol}-session-loadbalancer"):
             return ObjectRef("Vpc", "ovn-cluster")
@@ -161,37 +168,39 @@ def load_balancer_object(name: str) -> ObjectRef | None:
     return None
 
 
+def external_id_object(external_ids: Mapping[str, str], *keys: str) -> ObjectRef | None:
+    """Return the object named by the first of these keys that a row has, as in ``np=prod/np1``; or None."""
+    for key in keys:
+        if value := external_ids.get(key):
+            namespace, _, name = value.rpartition("/")
+            return ObjectRef(_KINDS_BY_EXTERNAL_ID[key], name, namespace=namespace)
+    return None
+
+
 def describe_object(reference: ObjectRef) -> str:
-    """Return a reference as one text: ``Pod kube-system/coredns-x``, or ``Subnet x, Node y`` for its pods there."""
-    of_node = reference.owner is not None and reference.kind == "Subnet"
-    return f"{reference.kind} {reference.path}" + (
-        f", {describe_object(reference.owner)}" if of_node and reference.owner else ""
-    )
+    """Return ``Pod kube-system/coredns-x``, or ``Subnet x, Node y`` for the pods of a subnet on one node."""
+    text = f"{reference.kind} {reference.path}"
+    if reference.kind == "Subnet" and reference.owner is not None:
+        return f"{text}, {describe_object(reference.owner)}"
+    return text
 
 
 def owner_label(row: ObjectRef | None) -> str:
-    """Return ``NetworkPolicy prod/np1``, or the northbound row where Kubernetes has no object; "" for none."""
+    """Return the owner of a northbound row as ``NetworkPolicy prod/np1``, else the row; "" if it has no name."""
     if row is None:
         return ""
-    behind = row.owner or row
-    return f"{behind.kind} {behind.path}".strip() if behind.path else ""
-
-
-def object_tokens(text: str) -> list[str]:
-    """Return the words of a text that may stand for objects: addresses without ports, names, UUIDs, cookies."""
-    return [cookie.zfill(8) if cookie else ip or word for cookie, ip, word in _WORD.findall(text)]
+    owner = row.owner or row
+    return f"{owner.kind} {owner.path}".strip() if owner.path else ""
 
 
 def object_json(row: ObjectRef | None) -> dict[str, str] | None:
-    """Return the same object for JSON output: its kind, namespace and name."""
-    behind = row and (row.owner or row)
-    return {"kind": behind.kind, "namespace": behind.namespace, "name": behind.name} if behind else None
+    """Return the kind, namespace and name of the owner of a northbound row, else of the row."""
+    if row is None:
+        return None
+    owner = row.owner or row
+    return {"kind": owner.kind, "namespace": owner.namespace, "name": owner.name}
 
 
-def _by_ids(ids: Mapping[str, str], *keys: str) -> ObjectRef | None:
-    """Return the object that external_ids name by the first of these keys: ``np`` -> ``prod/np1``."""
-    for key in keys:
-        if value := ids.get(key):
-            namespace, _, name = value.rpartition("/")
-            return ObjectRef(_OF_IDS[key], name, namespace=namespace)
-    return None
+def object_tokens(text: str) -> list[str]:
+    """Return the tokens of a text that may stand for objects: addresses without ports, names, UUIDs and cookies."""
+    return [cookie.zfill(8) if cookie else address or name for cookie, address, name in _TOKEN.findall(text)]

@@ -9,9 +9,19 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.openflow_release import FlowOrLookup, find_landmarks, has_cookie, is_on_integration_bridge
+from ko_tui.ovn.explain.openflow_release import (
+    FlowOrLookup,
+    find_landmarks,
+    has_cookie,
+    is_on_integration_bridge,
+)
 from ko_tui.ovn.explain.openflow_syntax import describe_actions, describe_match
-from ko_tui.ovn.explain.openflow_tables import INTEGRATION_BRIDGE, OpenFlowTable, last_router_stage, openflow_table
+from ko_tui.ovn.explain.openflow_tables import (
+    INTEGRATION_BRIDGE,
+    OpenFlowTable,
+    last_router_stage,
+    openflow_table,
+)
 from ko_tui.ovn.output.dump_flows import OpenFlow
 from ko_tui.ovn.output.ofproto_trace import OfRule
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
@@ -20,7 +30,9 @@ from ko_tui.util.regex import regex
 _METADATA = regex(r"\bmetadata=(\w+)")
 _DUMP_COMMAND = regex(r"\bdump-flows\s+(?:-\S+\s+)*(?P<bridge>[\w.-]+)")
 _ORDINARY_SWITCHING = regex(r"\b(?:NORMAL|FLOOD|LOCAL|cookie=0xdeff105)\b|in_port=\"?patch-(?!br-int)")
-_DATAPATH_FIELD = regex(r"\bmetadata=|->(?:OXM_OF_METADATA|metadata)\b")  # OVN's flows on br-int test or set it
+_DATAPATH_FIELD = regex(
+    r"\bmetadata=|->(?:OXM_OF_METADATA|metadata)\b"
+)  # OVN's flows on br-int test or set it
 
 
 class ExplainedOpenFlow(Struct, frozen=True):
@@ -48,8 +60,10 @@ def other_bridge(text: str, command: str = "") -> str | None:
 def describe_other_bridge(bridge: str) -> str:
     """Return the note that OVN's tables do not apply to a bridge, whose name may be ""."""
     if bridge:
-        return text_for("openflow.other_bridge", bridge=bridge)
-    return text_for("openflow.no_integration_bridge")
+        return tr(
+            "Bridge {bridge} is not OVN's integration bridge: OVN's tables do not apply.", bridge=bridge
+        )
+    return tr("These flows are not of OVN's integration bridge: OVN's tables do not apply.")
 
 
 def explain_other_bridge(flows: Iterable[OpenFlow]) -> Iterator[ExplainedOpenFlow]:
@@ -59,7 +73,9 @@ def explain_other_bridge(flows: Iterable[OpenFlow]) -> Iterator[ExplainedOpenFlo
         yield _with_descriptions(explained, flow, logical=False)
 
 
-def explain_openflow(flows: Iterable[FlowOrLookup], version: OvnVersion | None = DEFAULT) -> Iterator[ExplainedOpenFlow]:
+def explain_openflow(
+    flows: Iterable[FlowOrLookup], version: OvnVersion | None = DEFAULT
+) -> Iterator[ExplainedOpenFlow]:
     """Explain each flow that has a table. ``version`` is None for an unknown release."""
     flows = [flow for flow in flows if flow.table is not None]
     is_router = _classify_datapaths(flows, version) if version is not None else {}
@@ -67,12 +83,16 @@ def explain_openflow(flows: Iterable[FlowOrLookup], version: OvnVersion | None =
         yield _explain_flow(flow, version, is_router.get(_datapath_key(flow)))
 
 
-def _explain_flow(flow: FlowOrLookup, version: OvnVersion | None, is_router: bool | None) -> ExplainedOpenFlow:
+def _explain_flow(
+    flow: FlowOrLookup, version: OvnVersion | None, is_router: bool | None
+) -> ExplainedOpenFlow:
     if isinstance(flow, OfRule) and not is_on_integration_bridge(flow):
         table = OpenFlowTable(flow.table, describe_other_bridge(flow.bridge))
         return ExplainedOpenFlow(table, flow.priority, "", flow.raw.strip())
     table = openflow_table(flow.table or 0, version, is_router)
-    explained = ExplainedOpenFlow(table, flow.priority, flow.cookie if has_cookie(flow) else "", flow.raw.strip())
+    explained = ExplainedOpenFlow(
+        table, flow.priority, flow.cookie if has_cookie(flow) else "", flow.raw.strip()
+    )
     return _with_descriptions(explained, flow, logical=True) if isinstance(flow, OpenFlow) else explained
 
 

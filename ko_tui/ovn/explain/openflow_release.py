@@ -6,7 +6,12 @@ from collections.abc import Iterable, Iterator, Sequence
 from functools import cache
 from typing import NamedTuple
 
-from ko_tui.ovn.explain.openflow_tables import INTEGRATION_BRIDGE, last_router_stage, openflow_table, table_numbers
+from ko_tui.ovn.explain.openflow_tables import (
+    INTEGRATION_BRIDGE,
+    last_router_stage,
+    openflow_table,
+    table_numbers,
+)
 from ko_tui.ovn.explain.releases import stage_position
 from ko_tui.ovn.output.dump_flows import OpenFlow
 from ko_tui.ovn.output.ofproto_trace import OfRule

@@ -17,43 +17,43 @@ from ko_tui.ovn.packet import split_actions
 from ko_tui.util.regex import regex
 
 _PROTOCOLS = {
-    "ip": N_(K("of.protocol.ip")),
-    "ipv6": N_(K("of.protocol.ipv6")),
-    "tcp": N_(K("of.protocol.tcp")),
-    "tcp6": N_(K("of.protocol.tcp6")),
-    "udp": N_(K("of.protocol.udp")),
-    "udp6": N_(K("of.protocol.udp6")),
-    "sctp": N_(K("of.protocol.sctp")),
-    "sctp6": N_(K("of.protocol.sctp6")),
-    "icmp": N_(K("of.protocol.icmp")),
-    "icmp6": N_(K("of.protocol.icmp6")),
-    "arp": N_(K("of.protocol.arp")),
-    "rarp": N_(K("of.protocol.rarp")),
+    "ip": N_("IPv4"),
+    "ipv6": N_("IPv6"),
+    "tcp": N_("TCP"),
+    "tcp6": N_("TCP over IPv6"),
+    "udp": N_("UDP"),
+    "udp6": N_("UDP over IPv6"),
+    "sctp": N_("SCTP"),
+    "sctp6": N_("SCTP over IPv6"),
+    "icmp": N_("ICMP"),
+    "icmp6": N_("ICMPv6"),
+    "arp": N_("ARP"),
+    "rarp": N_("RARP"),
 }
 _MATCH_PHRASES = {  # in the order of the sentence
-    "metadata": N_(K("of.datapath")),
-    "in_port": N_(K("of.in_port")),
-    "reg14": N_(K("of.inport")),
-    "reg15": N_(K("of.outport")),
-    "dl_vlan": N_(K("of.vlan")),
-    "dl_src": N_(K("of.from_mac")),
-    **dict.fromkeys(("nw_src", "ipv6_src", "arp_spa"), N_(K("of.from"))),
-    **dict.fromkeys(("tp_src", "tcp_src", "udp_src", "sctp_src"), N_(K("of.from_port"))),
-    "dl_dst": N_(K("of.to_mac")),
-    **dict.fromkeys(("nw_dst", "ipv6_dst", "arp_tpa"), N_(K("of.to"))),
-    **dict.fromkeys(("tp_dst", "tcp_dst", "udp_dst", "sctp_dst"), N_(K("of.to_port"))),
-    "ct_state": N_(K("of.ct_state")),
-    "tun_id": N_(K("of.tunnel")),
+    "metadata": N_("of datapath {value}"),
+    "in_port": N_("that came in by port {value}"),
+    "reg14": N_("from logical port {value}"),
+    "reg15": N_("to logical port {value}"),
+    "dl_vlan": N_("in VLAN {value}"),
+    "dl_src": N_("from MAC {value}"),
+    **dict.fromkeys(("nw_src", "ipv6_src", "arp_spa"), N_("from {value}")),
+    **dict.fromkeys(("tp_src", "tcp_src", "udp_src", "sctp_src"), N_("source port {value}")),
+    "dl_dst": N_("to MAC {value}"),
+    **dict.fromkeys(("nw_dst", "ipv6_dst", "arp_tpa"), N_("to {value}")),
+    **dict.fromkeys(("tp_dst", "tcp_dst", "udp_dst", "sctp_dst"), N_("destination port {value}")),
+    "ct_state": N_("in conntrack state {value}"),
+    "tun_id": N_("with tunnel key {value}"),
 }
 _SET_PHRASES = {
-    "metadata": N_(K("of.set_datapath")),
-    "reg14": N_(K("of.set_inport")),
-    "reg15": N_(K("of.set_outport")),
-    "dl_src": N_(K("of.set_from_mac")),
-    "dl_dst": N_(K("of.set_to_mac")),
-    "dl_vlan": N_(K("of.set_vlan")),
-    **dict.fromkeys(("nw_src", "ipv6_src"), N_(K("of.set_from"))),
-    **dict.fromkeys(("nw_dst", "ipv6_dst"), N_(K("of.set_to"))),
+    "metadata": N_("assign to datapath {value}"),
+    "reg14": N_("set the logical input port to {value}"),
+    "reg15": N_("set the logical output port to {value}"),
+    "dl_src": N_("set the source MAC to {value}"),
+    "dl_dst": N_("set the destination MAC to {value}"),
+    "dl_vlan": N_("set the VLAN tag to {value}"),
+    **dict.fromkeys(("nw_src", "ipv6_src"), N_("set the source address to {value}")),
+    **dict.fromkeys(("nw_dst", "ipv6_dst"), N_("set the destination address to {value}")),
 }
 _LOGICAL_FIELDS = frozenset({"metadata", "reg14", "reg15"})  # they have OVN's meaning only on br-int
 _KEY_FIELDS = _LOGICAL_FIELDS | {"tun_id"}
@@ -68,32 +68,41 @@ _FIELD_ALIASES = {  # from the name in load (nicira-ext.h) or mod_... to the nam
     "ip_dst": "nw_dst",
 }
 _PLAIN_ACTIONS = {
-    "drop": N_(K("of.drop")),
-    "NORMAL": N_(K("of.normal")),
-    **dict.fromkeys(("FLOOD", "ALL"), N_(K("of.flood"))),
-    "IN_PORT": N_(K("of.in_port_out")),
-    "LOCAL": N_(K("of.local")),
-    **dict.fromkeys(("strip_vlan", "pop_vlan"), N_(K("of.strip_vlan"))),
-    **dict.fromkeys(("dec_ttl", "dec_ttl()"), N_(K("of.dec_ttl"))),
-    "exit": N_(K("of.exit")),
-    "ct_clear": N_(K("of.ct_clear")),
+    "drop": N_("drop"),
+    "NORMAL": N_("forward by MAC address, as an ordinary switch does (NORMAL)"),
+    **dict.fromkeys(("FLOOD", "ALL"), N_("send out of all ports")),
+    "IN_PORT": N_("send back out of the input port"),
+    "LOCAL": N_("send to the bridge's own interface"),
+    **dict.fromkeys(("strip_vlan", "pop_vlan"), N_("remove the VLAN tag")),
+    **dict.fromkeys(("dec_ttl", "dec_ttl()"), N_("decrement the TTL")),
+    "exit": N_("stop here"),
+    "ct_clear": N_("clear the conntrack state"),
 }
 # The groups of a pattern fill the placeholders of its phrase. The first pattern that matches decides.
 _ACTION_PATTERNS = (
-    (regex(r"resubmit\(\w*,(?P<value>\d+)(?:,ct)?\)$"), N_(K("of.table"))),
-    (regex(r"goto_table:(?P<value>\d+)$"), N_(K("of.table"))),
-    (regex(r'output(?::|\(port=)"?(?P<port>[\w.-]+)"?(?:,max_len=\d+)?\)?$'), N_("send it out of port {port}")),
+    (regex(r"resubmit\(\w*,(?P<value>\d+)(?:,ct)?\)$"), N_("continue in table {value}")),
+    (regex(r"goto_table:(?P<value>\d+)$"), N_("continue in table {value}")),
+    (
+        regex(r'output(?::|\(port=)"?(?P<port>[\w.-]+)"?(?:,max_len=\d+)?\)?$'),
+        N_("send it out of port {port}"),
+    ),
     (regex(r"(?P<port>\d+)$"), N_("send it out of port {port}")),
     (regex(r"(?i)controller(?:[(:]|$)"), N_("hand it to ovn-controller")),
-    (regex(r"conjunction\((?P<id>\d+),(?P<clause>\d+)/(?P<clauses>\d+)\)$"), N_(K("of.conjunction"))),
-    (regex(r"group:(?P<value>\d+)$"), N_(K("of.group"))),
-    (regex(r"meter[:=](?P<value>\d+)$"), N_(K("of.meter"))),
-    (regex(r"push:(?P<field>.+)$"), N_(K("of.push"))),
-    (regex(r"pop:(?P<field>.+)$"), N_(K("of.pop"))),
-    (regex(r"move:(?P<field>.+)->(?P<to>.+)$"), N_(K("of.move"))),
-    (regex(r"output:(?P<field>.+\[.*\])$"), N_(K("of.output_field"))),
-    (regex(r"check_pkt_larger\((?P<size>\d+)\)->(?P<field>.+)$"), N_(K("of.larger"))),
-    (regex(r"push_vlan(?:[(:]|$)"), N_(K("of.push_vlan"))),
+    (
+        regex(r"conjunction\((?P<id>\d+),(?P<clause>\d+)/(?P<clauses>\d+)\)$"),
+        N_("condition {clause} of {clauses} of conjunction {id}, whose flow applies when all are met"),
+    ),
+    (regex(r"group:(?P<value>\d+)$"), N_("choose one bucket of group {value}")),
+    (regex(r"meter[:=](?P<value>\d+)$"), N_("limit the rate by meter {value}")),
+    (regex(r"push:(?P<field>.+)$"), N_("save {field}")),
+    (regex(r"pop:(?P<field>.+)$"), N_("restore {field}")),
+    (regex(r"move:(?P<field>.+)->(?P<to>.+)$"), N_("copy {field} to {to}")),
+    (regex(r"output:(?P<field>.+\[.*\])$"), N_("send out of the port in {field}")),
+    (
+        regex(r"check_pkt_larger\((?P<size>\d+)\)->(?P<field>.+)$"),
+        N_("set {field} if the packet has more than {size} bytes"),
+    ),
+    (regex(r"push_vlan(?:[(:]|$)"), N_("add a VLAN tag")),
     (regex(r"sample(?:[(:]|$)"), N_("send a sample to a collector")),
 )
 _NUMBER_PATTERN = r"0x[0-9a-f]+|[1-9]\d*|0(?!\d)"
@@ -115,8 +124,8 @@ def describe_match(match: str, logical: bool = True) -> str:
         elif name in _PROTOCOLS and not protocol:
             protocol = tr(_PROTOCOLS[name])
     if not protocol and not fields:
-        return text_for("of.every")
-    subject = text_for("of.packets", protocol=protocol) if protocol else tr("packets")
+        return tr("any packet")
+    subject = tr("{protocol} packets", protocol=protocol) if protocol else tr("packets")
     return text_for("of.join").join([subject, *_describe_fields(fields, logical)])
 
 
@@ -125,7 +134,7 @@ def _describe_fields(fields: dict[str, str], logical: bool) -> Iterator[str]:
     for name in known:
         yield tr(_MATCH_PHRASES[name], value=_describe_value(name, fields[name]))
     if others := [f"{name}={value}" for name, value in fields.items() if name not in known]:
-        yield text_for("of.with", value=join_list(others))
+        yield tr("with {value}", value=join_list(others))
 
 
 def describe_actions(actions: str, logical: bool = True) -> list[str]:
@@ -145,7 +154,9 @@ def _describe_all(actions: str, logical: bool, depth: int) -> Iterator[str]:
             yield _describe_learn(action)
         elif name == "bundle":
             members = arguments.partition("members:")[2].replace('"', "")
-            yield text_for("of.bundle", value=join_list(members.split(",")))
+            yield tr(
+                "send to the first of these ports that is up: {value}", value=join_list(members.split(","))
+            )
         else:
             yield _describe_simple_action(action, logical)
 
@@ -169,20 +180,20 @@ def _describe_learn(action: str) -> str:
     if table is None:
         return action
     if timeout := re.search(r"\b(?:idle|hard)_timeout=(\d+)", action):
-        return text_for("of.learn_age", table=table[1], age=timeout[1])
-    return text_for("of.learn", table=table[1])
+        return tr("add a flow for such packets to table {table}, for {age} s", table=table[1], age=timeout[1])
+    return tr("add a flow for such packets to table {table}", table=table[1])
 
 
 def _describe_conntrack(options: list[str]) -> Iterator[str]:
     commits = "commit" in options or "force_commit" in options
-    yield text_for("of.commit") if commits else text_for("of.track")
+    yield tr("commit the connection to conntrack") if commits else tr("look up the connection in conntrack")
     nat = _find_option(options, "nat")
     if rewrite := re.search(r"\((src|dst)=([^,)]*)", nat):
         yield tr(_SET_PHRASES[f"nw_{rewrite[1]}"], value=rewrite[2])
     elif nat and "commit" not in options:
-        yield text_for("of.nat")
+        yield tr("translate addresses as the connection does")
     if table := _find_option(options, "table="):
-        yield text_for("of.table", value=table.removeprefix("table="))
+        yield tr("continue in table {value}", value=table.removeprefix("table="))
 
 
 def _find_option(options: list[str], prefix: str) -> str:
@@ -196,12 +207,12 @@ def _describe_assignment(field: str, value: str, bits: str | None, logical: bool
         value, bits = subfield
     if name in ("nw_tos", "ip_dscp") and (number := _NUMBER.match(value)):
         ecn_bits = 2 if name == "nw_tos" else 0
-        return text_for("of.dscp", value=int(number[0], 0) >> ecn_bits)
+        return tr("set DSCP {value}", value=int(number[0], 0) >> ecn_bits)
     if bits:
-        return text_for("of.set", field=f"{name}[{bits}]", value=value)
+        return tr("set {field} to {value}", field=f"{name}[{bits}]", value=value)
     if name in _SET_PHRASES and (logical or name not in _LOGICAL_FIELDS):
         return tr(_SET_PHRASES[name], value=_describe_value(name, value))
-    return text_for("of.set", field=name, value=value)
+    return tr("set {field} to {value}", field=name, value=value)
 
 
 def _as_subfield(value: str) -> tuple[str, str] | None:

@@ -26,7 +26,9 @@ class OpenFlowTable(Struct, frozen=True):
     key: str = ""  # of a table that implements no logical one, such as log_to_phy
 
 
-def openflow_table(number: int, version: OvnVersion | None = DEFAULT, router: bool | None = None) -> OpenFlowTable:
+def openflow_table(
+    number: int, version: OvnVersion | None = DEFAULT, router: bool | None = None
+) -> OpenFlowTable:
     """Return table ``number`` of br-int in a release; ``version`` is None for an unknown release.
 
     ``router`` is whether the flow belongs to a router or to a switch, or None if that is unknown.
@@ -38,7 +40,7 @@ def openflow_table(number: int, version: OvnVersion | None = DEFAULT, router: bo
         return OpenFlowTable(number, section_text("oftables", key) or key, key=key)
     if stages := _logical_stages(number, version, router):
         return OpenFlowTable(number, _stage_titles(stages), stages)
-    return OpenFlowTable(number, text_for("openflow.unknown"), known=False)
+    return OpenFlowTable(number, tr("unknown table"), known=False)
 
 
 def _logical_stages(number: int, version: OvnVersion, router: bool | None) -> tuple[str, ...]:

@@ -128,7 +128,7 @@ class Rail(Struct, frozen=True):
         return next((index for index in self.path if self.stages[index].stage is decided), None)
 
     def _first_rewrite(self) -> int:
-        """Return the first rewrite that lasts; without one, the first of the weightiest stages."""
+        """Return the first rewrite that lasts; without one, the first stage of the highest weight."""
         rewrites = (
             index
             for index in self.path

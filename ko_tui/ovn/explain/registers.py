@@ -40,7 +40,9 @@ def scope_of_stage(stage: str) -> RegisterScope:
 
 
 @lru_cache(4096)
-def find_register(name: str, *, version: OvnVersion, scope: RegisterScope = "both", stage: str = "") -> RegisterField | None:
+def find_register(
+    name: str, *, version: OvnVersion, scope: RegisterScope = "both", stage: str = ""
+) -> RegisterField | None:
     """Return the field at a location such as ``reg0[7]``, ``xxreg1`` or ``reg9[16..31]``, or None.
 
     A field that is limited to certain stages takes precedence in those stages.
@@ -75,7 +77,11 @@ def all_fields() -> tuple[RegisterField, ...]:
         for position in entry["at"]:
             location, _, releases = position.partition("@")
             since, _, until = releases.partition("-")
-            fields.append(RegisterField(key, location, entry["scope"], entry["kind"], since or None, until or None, stages))
+            fields.append(
+                RegisterField(
+                    key, location, entry["scope"], entry["kind"], since or None, until or None, stages
+                )
+            )
     return tuple(fields)
 
 

@@ -24,14 +24,29 @@ from ko_tui.ovn.versions import OvnVersion
 from ko_tui.util.regex import regex
 
 EffectKind = Literal[
-    "drop", "reject", "allow", "balance", "dnat", "snat", "track", "commit", "reply", "route", "output", "rewrite",
-    "check", "set", "next", "call", "unknown",
-]  # fmt: skip
+    "drop",
+    "reject",
+    "allow",
+    "balance",
+    "dnat",
+    "snat",
+    "track",
+    "commit",
+    "reply",
+    "route",
+    "output",
+    "rewrite",
+    "check",
+    "set",
+    "next",
+    "call",
+    "unknown",
+]
 Twins = tuple[bytes, ...]
 """The lines of lflow-list that make one rule."""
 
-MOST_MERGED = 2000  # flows of a table; in a larger one each flow is a rule
-MOST_MERGED_ACLS = 20_000  # the same for a table of ACLs, where every flow has a twin
+MAX_MERGED = 2000  # flows of a table; in a larger one each flow is a rule
+MAX_MERGED_ACLS = 20_000  # the same for a table of ACLs, where every flow has a twin
 # The same bits in every release; since 24.03 the tier comes first.
 _HINT = regex(r"^(reg8\[30\.\.31\] == \d+ && )?reg0\[(?P<bit>7|8|9|10)\] == 1 && ")
 _ADDRESS = regex(r"\b\d+(?:\.\d+){3}\b(?!/)|\[?\b([\da-f]{1,4}(?::[\da-f]{0,4}){2,7})(?![\w:/])\]?")
@@ -141,13 +156,12 @@ def _is_header(field: FieldRef) -> bool:
 
 def _assignments(actions: Iterable[Action]) -> dict[str, str]:
     """Return the last value of each assigned field; strings without their quotes."""
-    return {
-        str(action.field): action.value.value
-        if isinstance(action.value, StringConstant)
-        else str(action.value)
-        for action in actions
-        if isinstance(action, Assign)
-    }
+    values = {}
+    for action in actions:
+        if isinstance(action, Assign):
+            value = action.value
+            values[str(action.field)] = value.value if isinstance(value, StringConstant) else str(value)
+    return values
 
 
 def holds_acls(stage: str) -> bool:
@@ -172,7 +186,7 @@ def merge_twins(stage: str, lines: Sequence[bytes], version: OvnVersion, names: 
 
     Flows that name addresses are twins only if ``names`` gives these the same owner.
     """
-    if len(lines) > (MOST_MERGED_ACLS if holds_acls(stage) else MOST_MERGED):
+    if len(lines) > (MAX_MERGED_ACLS if holds_acls(stage) else MAX_MERGED):
         return [(line,) for line in lines]
     rules: dict[object, list[bytes]] = {}
     for line in lines:

@@ -1,7 +1,7 @@
-"""What actions, block headers and comments of a trace do to the running packet, and what matches tell about it.
+"""The traced packet at each stage, as far as it can be derived from the text of a trace.
 
-Symbolic and modest: constants, copies, exchanges, TTL, NAT and load balancing as the trace prints them. A value
-that only the real node knows stays ``?`` until a later match of the same branch tells it.
+Constants, copies, exchanges, the TTL, NAT and load balancing are followed. A value that exists only on the real
+node stays ``UNKNOWN`` until a later match of the same branch reveals it.
 """
 
 from __future__ import annotations
@@ -19,22 +19,33 @@ from ko_tui.ovn.language.match import Constant, FieldRef, Required, StringConsta
 from ko_tui.ovn.packet import CT_STATES, TRANSPORTS, openflow_name, read_flow, split_port, with_port
 from ko_tui.util.regex import regex
 
-# -- The packet at one stage --
-
 UNKNOWN = "?"
-HAIRPIN = "reg0[6]"  # set when the chosen backend is the sender itself (northd.h, REGBIT_HAIRPIN)
+NO_MAC = "00:00:00:00:00:00"
+HAIRPIN = "reg0[6]"  # set if the chosen backend is the sender itself (northd.h, REGBIT_HAIRPIN)
+
 _REGISTER = regex(r"(x{0,2})reg(\d+)(?:\[(\d+)(?:\.\.(\d+))?\])?\Z")
-_HEADERS = """
+_HEADER_FIELDS = """
 pkt.mark ct_state ct_mark ct_label eth.src eth.dst eth.type ip4.src ip4.dst ip6.src ip6.dst ip.proto ip.ttl
 arp.spa arp.tpa arp.op arp.sha arp.tha nd.target nd.sll nd.tll tcp.flags tcp.src tcp.dst udp.src udp.dst sctp.src
 sctp.dst icmp4.type icmp4.code icmp6.type icmp6.code
 """
-_OPENFLOW = {openflow_name(name): name for name in _HEADERS.split()}
+_BY_OPENFLOW_NAME = {openflow_name(name): name for name in _HEADER_FIELDS.split()}
+_BLOCK_VALUE = regex(r"(ip[46]\.(?:src|dst)|ct_state|reg\d+\[[\d.]+\]|x{0,2}reg\d+)\s*=\s*([^,)/\s]+)")
+_NAT_COMMENT = regex(r"nat\((src|dst)=([^)]+)\)")
+_MAC_BINDING_COMMENT = regex(r"MAC binding to ([0-9a-fA-F:]+?)\.?\s*\*/")
+# The result of these checks is 0 unless a later match tests for another value.
+_USUALLY_ZERO = (
+    "check_in_port_sec",
+    "check_out_port_sec",
+    "chk_lb_hairpin",
+    "chk_lb_hairpin_reply",
+    "chk_lb_aff",
+)
 
 
 @cache
 def register_bits(name: str) -> int:
-    """Return the bits of a register, or of a part of one, within all registers as one number; 0 for other names.
+    """Return the mask of a register, or of a part of one, within all registers as one number; 0 for other names.
 
     Registers are numbered downwards so that the parts of a wide one keep their order: reg0 is the most
     significant quarter of xxreg0.
@@ -42,19 +53,21 @@ def register_bits(name: str) -> int:
     register = _REGISTER.match(name)
     if register is None:
         return 0
-    size = {"": 1, "x": 2, "xx": 4}[register[1]]
-    low, high = (int(register[3]), int(register[4] or register[3])) if register[3] else (0, 32 * size - 1)
-    last = (int(register[2]) + 1) * size  # registers up to and with this one
-    return ((1 << high - low + 1) - 1) << (16 - last) * 32 + low
+    prefix, number, first_bit, last_bit = register.groups()
+    words = {"": 1, "x": 2, "xx": 4}[prefix]
+    low = int(first_bit or 0)
+    high = int(last_bit or first_bit or 32 * words - 1)
+    words_below = 16 - (int(number) + 1) * words
+    return ((1 << (high - low + 1)) - 1) << (32 * words_below + low)
 
 
 class RunningPacket(Struct):
-    """Fields by OVN's names. ``bits`` and ``known`` are the registers as one number and which bits are known."""
+    """The values of a packet's fields and registers, by OVN's names and in OVN's spelling."""
 
     fields: dict[str, str] = field(default_factory=dict)
-    registers: dict[str, str] = field(default_factory=dict)
-    bits: int = 0
-    unknown: int = 0
+    registers: dict[str, str] = field(default_factory=dict)  # and flags, by the name that wrote them
+    bits: int = 0  # all registers as one number, for reading a part under another name
+    unknown: int = 0  # the mask of the bits whose value is unknown
     stack: list[str] = field(default_factory=list)
 
     def copy(self) -> RunningPacket:
@@ -68,181 +81,197 @@ class RunningPacket(Struct):
         return {**self.fields, **self.registers}
 
     def read(self, name: str) -> str:
-        """Return the value of a field or register; ``?`` when it is not known. Unset registers and flags are 0."""
+        """Return the value of a field or register, or ``UNKNOWN``. Registers and flags start as 0."""
         if mask := register_bits(name):
             if self.unknown & mask:
                 return UNKNOWN
-            return self.registers.get(name) or str((self.bits & mask) // (mask & -mask))
+            return self.registers.get(name) or str((self.bits & mask) // _lowest_bit(mask))
         if name.startswith("flags."):
             return self.registers.get(name, "0")
         return self.fields.get(name, UNKNOWN)
 
     def write(self, name: str, value: str) -> None:
-        """Give a field or register a value in OVN's spelling, ``?`` for one that is not known."""
-        mask = register_bits(name)
-        if not mask:
-            (self.registers if name.startswith("flags") else self.fields)[name] = value
-            return
-        for other in [other for other in self.registers if register_bits(other) & mask and other != name]:
+        """Set a field or register to a value, which may be ``UNKNOWN``."""
+        if mask := register_bits(name):
+            self._write_register(name, mask, value)
+        elif name.startswith("flags"):
+            self.registers[name] = value
+        else:
+            self.fields[name] = value
+
+    def _write_register(self, name: str, mask: int, value: str) -> None:
+        overlapping = [other for other in self.registers if register_bits(other) & mask and other != name]
+        for other in overlapping:
             del self.registers[other]
         self.registers[name] = value
         number = parse_number(value)
         if number is None:
             self.unknown |= mask
-            return
-        self.unknown &= ~mask
-        self.bits = self.bits & ~mask | number.value * (mask & -mask) & mask
+        else:
+            self.unknown &= ~mask
+            self.bits = (self.bits & ~mask) | (number.value * _lowest_bit(mask) & mask)
 
     def clear_registers(self) -> None:
-        """Forget registers and flags, as at the start of a pipeline."""
+        """Reset registers and flags, as OVN does at the start of a pipeline."""
         self.registers.clear()
-        self.bits = self.unknown = 0
+        self.bits = 0
+        self.unknown = 0
 
-    def add_state(self, names: set[str], without: set[str]) -> None:
-        """Add bits of ct_state (``new``, ``trk``) and remove others."""
-        known = self.fields.get("ct_state", "")
-        now = {part for part in known.split("|") if part and part != UNKNOWN}
-        now = (now | names) - without
-        if names - {"trk"}:
-            now.add("trk")
-        self.fields["ct_state"] = "|".join(sorted(now, key=CT_STATES.index)) if now else UNKNOWN
+    def add_state(self, flags: set[str], without: set[str]) -> None:
+        """Set flags of ct_state, such as ``new``, and clear those in ``without``."""
+        current = set(self.fields.get("ct_state", "").split("|")) - {"", UNKNOWN}
+        state = (current | flags) - without
+        if flags - {"trk"}:
+            state.add("trk")
+        self.fields["ct_state"] = "|".join(sorted(state, key=CT_STATES.index)) or UNKNOWN
 
     @property
     def transport(self) -> str:
-        """Return ``tcp``, ``udp`` or ``sctp``; empty for others."""
+        """``tcp``, ``udp`` or ``sctp``; "" for other protocols."""
         return next((name for name in TRANSPORTS if f"{name}.dst" in self.fields), "")
 
     @property
     def family(self) -> str:
-        """Return ``ip4`` or ``ip6``; empty for others."""
+        """``ip4`` or ``ip6``; "" if the packet is not IP."""
         return next((name for name in ("ip4", "ip6") if f"{name}.dst" in self.fields), "")
 
     def endpoint(self, side: str) -> str:
-        """Return ``10.16.0.4:53`` or ``[fd00::1]:53`` of ``src`` or ``dst``; empty when the packet is not IP."""
+        """Return ``10.16.0.4:53`` or ``[fd00::1]:53`` for ``src`` or ``dst``; "" if the packet is not IP."""
         if not self.family:
             return ""
         address = self.fields.get(f"{self.family}.{side}", UNKNOWN)
         return with_port(address, self.fields.get(f"{self.transport}.{side}", "") if self.transport else "")
 
 
+def _lowest_bit(mask: int) -> int:
+    return mask & -mask
+
+
+def _family_of(address: str) -> str:
+    return "ip6" if ":" in address else "ip4"
+
+
 def packet_from_flow(flow: str) -> RunningPacket:
-    """Return the packet of ovn-trace's first line, in OpenFlow's spelling (``udp,dl_src=...,nw_dst=...``)."""
+    """Return the packet in the first line of ovn-trace, which has OpenFlow's spelling: ``udp,nw_dst=...``."""
     text = flow.strip().removeprefix("#").strip()
-    pairs = dict(re.findall(r"(?:^|,\s*)(?!icmp_)(\w+)=([^,]*)", text)) | read_flow(text)[1]
-    return RunningPacket({own: pairs[name] for name, own in _OPENFLOW.items() if name in pairs})
-
-
-_HEADER_VALUE = regex(r"(ip[46]\.(?:src|dst)|ct_state|reg\d+\[[\d.]+\]|x{0,2}reg\d+)\s*=\s*([^,)/\s]+)")
-_NAT_COMMENT = regex(r"nat\((src|dst)=([^)]+)\)")
-_BINDING = regex(r"MAC binding to ([0-9a-fA-F:]+?)\.?\s*\*/")
-_QUIET_RESULTS = (
-    "check_in_port_sec",
-    "check_out_port_sec",
-    "chk_lb_hairpin",
-    "chk_lb_hairpin_reply",
-    "chk_lb_aff",
-)
+    values = dict(re.findall(r"(?:^|,\s*)(?!icmp_)(\w+)=([^,]*)", text)) | read_flow(text)[1]
+    return RunningPacket(
+        {ovn_name: values[name] for name, ovn_name in _BY_OPENFLOW_NAME.items() if name in values}
+    )
 
 
 def apply_action(
     packet: RunningPacket, action: Action, later: Sequence[Required], beyond: Sequence[Required] = ()
 ) -> list[str]:
-    """Apply ``action`` to the packet; return the names that it wrote.
+    """Apply an action to the packet, and return the names that it wrote.
 
-    ``later`` is what the following stages of the same pipeline require: it tells what look-ups answered.
-    ``beyond`` is that of the whole branch: it tells which backend a load balancer chose.
+    ``later`` is what the following matches of the same pipeline require; it reveals the results of lookups.
+    ``beyond`` is the same for the rest of the branch; it reveals which backend a load balancer chose.
     """
     match action:
         case Assign(field, value):
-            name = str(field)
-            if isinstance(value, FieldRef):
-                text = packet.read(str(value))
-                packet.write(
-                    name, text if address_format(name) is DECIMAL else describe_value(value_kind(name), text)
-                )
-            elif isinstance(value, StringConstant):
-                packet.write(name, value.value)
-            else:
-                packet.write(name, str(value))
-            return [name]
+            return _write(packet, {str(field): _assigned_value(packet, str(field), value)})
         case Exchange(left, right):
-            first = packet.read(str(left))
-            second = packet.read(str(right))
-            packet.write(str(left), second)
-            packet.write(str(right), first)
-            return [str(left), str(right)]
+            return _write(packet, {str(left): packet.read(str(right)), str(right): packet.read(str(left))})
+        case Result(name, field=field):
+            default = "0" if name in _USUALLY_ZERO else UNKNOWN
+            return _write(packet, {str(field): _required_value(str(field), later) or default})
+        case Call():
+            return _apply_call(packet, action, beyond)
+    return []
+
+
+def _write(packet: RunningPacket, values: dict[str, str]) -> list[str]:
+    """Write values to the packet, and return their names."""
+    for name, value in values.items():
+        packet.write(name, value)
+    return list(values)
+
+
+def _assigned_value(packet: RunningPacket, target: str, value: Value | FieldRef) -> str:
+    if isinstance(value, FieldRef):
+        text = packet.read(str(value))
+        return text if address_format(target) is DECIMAL else describe_value(value_kind(target), text)
+    return value.value if isinstance(value, StringConstant) else str(value)
+
+
+def _apply_call(packet: RunningPacket, call: Call, beyond: Sequence[Required]) -> list[str]:
+    match call:
         case Call("ip.ttl--"):
             ttl = packet.read("ip.ttl")
-            packet.write("ip.ttl", str(int(ttl) - 1) if ttl.isdecimal() else UNKNOWN)
-            return ["ip.ttl"]
-        case Call("ct_lb" | "ct_lb_mark" | "ct_lb_mark_local"):
-            return _load_balance(packet, action.arguments.get("backends", ()), beyond)
+            return _write(packet, {"ip.ttl": str(int(ttl) - 1) if ttl.isdecimal() else UNKNOWN})
+        case Call("ct_lb" | "ct_lb_mark" | "ct_lb_mark_local", {"backends": backends}) if backends:
+            return _load_balance(packet, backends, beyond)
         case Call("ct_clear"):
             packet.fields.pop("ct_state", None)
             return ["ct_state"]
         case Call("push", {"field": field}):
             packet.stack.append(packet.read(str(field)))
         case Call("pop", {"field": field}):
-            packet.write(str(field), packet.stack.pop() if packet.stack else UNKNOWN)
-            return [str(field)]
-        case Result(name, field=field):
-            answer = told(str(field), later)
-            packet.write(str(field), answer or ("0" if name in _QUIET_RESULTS else UNKNOWN))
-            return [str(field)]
+            return _write(packet, {str(field): packet.stack.pop() if packet.stack else UNKNOWN})
     return []
 
 
 def apply_text(packet: RunningPacket, text: str) -> list[str]:
-    """Apply a comment or the header of a block: NAT, a MAC binding, ct_state, a selected member."""
-    changed: list[str] = []
-    if text.startswith("/*"):
-        if comment := _NAT_COMMENT.search(text):
-            family = "ip6" if ":" in comment[2] else "ip4"
-            packet.write(f"{family}.{comment[1]}", comment[2])
-            changed.append(f"{family}.{comment[1]}")
-        if comment := _BINDING.search(text):
-            packet.write("eth.dst", comment[1])
-            changed.append("eth.dst")
-        elif text.startswith("/* No MAC binding"):  # a lookup of what is known already only fails
-            packet.write("eth.dst", "00:00:00:00:00:00")
-            changed.append("eth.dst")
-        return changed
-    for name, value in _HEADER_VALUE.findall(text):
-        if name == "ct_state":
-            packet.fields["ct_state"] = value
-        else:
-            packet.write(name, value)
-        changed.append(name)
-    if text.startswith(("ct_lb", "ct_next", "ct_snat", "ct_dnat")) and "ct_state" not in changed:
-        # A pass of conntrack adds to what is known; what it added shows in the header or in later matches.
-        if "default (use --ct" in text:
-            packet.add_state({"est", "trk"}, set())
-            changed.append("ct_state")
-        elif "ct_state" not in packet.fields and text.startswith(("ct_lb", "ct_next")):
-            packet.fields["ct_state"] = UNKNOWN
-    return changed
+    """Apply a comment of a trace or the header of a block, and return the names that it wrote."""
+    return _apply_comment(packet, text) if text.startswith("/*") else _apply_block_header(packet, text)
+
+
+def _apply_comment(packet: RunningPacket, comment: str) -> list[str]:
+    values = {}
+    if nat := _NAT_COMMENT.search(comment):
+        side, address = nat.groups()
+        values[f"{_family_of(address)}.{side}"] = address
+    if binding := _MAC_BINDING_COMMENT.search(comment):
+        values["eth.dst"] = binding[1]
+    elif comment.startswith("/* No MAC binding"):
+        values["eth.dst"] = NO_MAC
+    return _write(packet, values)
+
+
+def _apply_block_header(packet: RunningPacket, header: str) -> list[str]:
+    written = _write(packet, dict(_BLOCK_VALUE.findall(header)))
+    if "ct_state" in written or not header.startswith(("ct_lb", "ct_next", "ct_snat", "ct_dnat")):
+        return written
+    # The packet passed conntrack, but the header lacks the state: it is ovn-trace's default, or later matches show it.
+    if "default (use --ct" in header:
+        packet.add_state({"est", "trk"}, set())
+        return [*written, "ct_state"]
+    if header.startswith(("ct_lb", "ct_next")):
+        packet.fields.setdefault("ct_state", UNKNOWN)
+    return written
 
 
 def learn(packet: RunningPacket, match: Required) -> None:
-    """Set values that are not known yet from a matching flow."""
-    states: dict[str, set[str]] = {"0": set(), "1": set()}
+    """Fill in unknown values from what a flow that matched requires."""
+    ct_flags: dict[str, set[str]] = {"0": set(), "1": set()}
     for name, values in match.items():
-        value = _exact(values)
+        value = _exact_value(values)
         if name.startswith("ct."):
-            states[value or "0"].add(name[3:])
-        elif packet.read(name) == UNKNOWN and (name in packet.fields or register_bits(name)) and value:
+            ct_flags[value or "0"].add(name.removeprefix("ct."))
+        elif value and _is_pending(packet, name):
             packet.write(name, value)
-    if states["1"] or (states["0"] and packet.fields.get("ct_state")):
-        packet.add_state(states["1"], states["0"])
+    if ct_flags["1"] or (ct_flags["0"] and packet.fields.get("ct_state")):
+        packet.add_state(ct_flags["1"], without=ct_flags["0"])
 
 
-def told(name: str, later: Sequence[Required]) -> str | None:
-    """Return the value of ``name`` in the first later match that requires one, or None."""
-    return next((_exact(match[name]) for match in later if name in match), None)
+def _is_pending(packet: RunningPacket, name: str) -> bool:
+    """Return whether a register or a field of this packet has an unknown value."""
+    return packet.read(name) == UNKNOWN and (name in packet.fields or register_bits(name) != 0)
 
 
-def _exact(values: Sequence[Value]) -> str | None:
-    """Return a value as the packet has it; None for a prefix, or several."""
+def _required_value(name: str, later: Sequence[Required]) -> str | None:
+    """Return the value that the first later test of a field requires, or None."""
+    return next(map(_exact_value, _tests(later, name)), None)
+
+
+def _tests(later: Sequence[Required], *names: str) -> Iterator[Sequence[Value]]:
+    """Yield the values that each later test of one of these fields accepts."""
+    return (match[name] for match in later for name in names if name in match)
+
+
+def _exact_value(values: Sequence[Value]) -> str | None:
+    """Return the only value that a test accepts; None for a prefix or a set."""
     value = values[0] if len(values) == 1 else None
     if isinstance(value, StringConstant):
         return value.value
@@ -252,53 +281,57 @@ def _exact(values: Sequence[Value]) -> str | None:
 def _load_balance(
     packet: RunningPacket, backends: Sequence[Endpoint], later: Sequence[Required]
 ) -> list[str]:
-    """Set the destination to the chosen backend: the only one, or the one that later matches test."""
-    if not backends:
-        return []
-    chosen = backends[0] if len(backends) == 1 else None
-    if chosen is None:
-        by_address = {str(backend.address): backend for backend in backends}
-        tested = map(_exact, _values(later, "ip4.dst", "ip6.dst", "reg0", "xxreg0"))
-        chosen = next((by_address[a] for a in tested if a in by_address), None)
-        if chosen is None:
-            left = [b for b in backends if _within(b.address.value, later)]
-            chosen = left[0] if len(left) == 1 else None
-    family = packet.family or ("ip6" if ":" in str(backends[0].address) else "ip4")
-    if chosen is None and told(HAIRPIN, later) == "1":
-        sender = packet.read(f"{family}.src")
-        chosen = next((backend for backend in backends if str(backend.address) == sender), None)
-    ports = {backend.port for backend in backends}
-    port = chosen.port if chosen else (ports.pop() if len(ports) == 1 else None)
-    address = str(chosen.address) if chosen else UNKNOWN
-    return _send_to(packet, family, address, str(port) if port is not None else UNKNOWN)
+    """Set the destination to the chosen backend, as far as that is known."""
+    family = packet.family or _family_of(str(backends[0].address))
+    chosen = _tested_backend(backends, later) or _hairpin_backend(
+        backends, packet.read(f"{family}.src"), later
+    )
+    ports = {chosen.port} if chosen else {backend.port for backend in backends}
+    port = ports.pop() if len(ports) == 1 else None
+    return _send_to(
+        packet, family, str(chosen.address) if chosen else UNKNOWN, UNKNOWN if port is None else str(port)
+    )
 
 
-def _values(later: Sequence[Required], *names: str) -> Iterator[Sequence[Value]]:
-    """Yield what later matches require of these fields."""
-    return (match[name] for match in later for name in names if name in match)
+def _tested_backend(backends: Sequence[Endpoint], later: Sequence[Required]) -> Endpoint | None:
+    """Return the backend that a later match names, or the only one that fits all later matches."""
+    if len(backends) == 1:
+        return backends[0]
+    by_address = {str(backend.address): backend for backend in backends}
+    for address in map(_exact_value, _tests(later, "ip4.dst", "ip6.dst", "reg0", "xxreg0")):
+        if address in by_address:
+            return by_address[address]
+    fitting = [backend for backend in backends if _fits_destination_tests(backend.address.value, later)]
+    return fitting[0] if len(fitting) == 1 else None
 
 
-def _within(address: int, later: Sequence[Required]) -> bool:
-    """Return whether the address fits every later test of the destination by prefix."""
-    for values in _values(later, "ip4.dst", "ip6.dst"):
-        masks = [(v.value, -1 if v.mask is None else v.mask) for v in values if isinstance(v, Constant)]
-        if masks and not any(address & mask == value for value, mask in masks):
+def _hairpin_backend(backends: Sequence[Endpoint], sender: str, later: Sequence[Required]) -> Endpoint | None:
+    if _required_value(HAIRPIN, later) != "1":
+        return None
+    return next((backend for backend in backends if str(backend.address) == sender), None)
+
+
+def _fits_destination_tests(address: int, later: Sequence[Required]) -> bool:
+    for values in _tests(later, "ip4.dst", "ip6.dst"):
+        prefixes = [value for value in values if isinstance(value, Constant)]
+        if prefixes and not any(_is_in_prefix(address, prefix) for prefix in prefixes):
             return False
     return True
 
 
+def _is_in_prefix(address: int, prefix: Constant) -> bool:
+    return (address if prefix.mask is None else address & prefix.mask) == prefix.value
+
+
 def _send_to(packet: RunningPacket, family: str, address: str, port: str) -> list[str]:
-    """Set the destination, and the port if there is one; return the names that were written."""
     values = {f"{family}.dst": address}
     if packet.transport and port:
         values[f"{packet.transport}.dst"] = port
-    for name, value in values.items():
-        packet.write(name, value)
-    return list(values)
+    return _write(packet, values)
 
 
 def translate(packet: RunningPacket, endpoint: str) -> list[str]:
-    """Apply ``--lb-dst=IP[:PORT]`` at a load balancing action without endpoints (ovn-trace, execute_ct_lb)."""
+    """Apply ``--lb-dst=IP[:PORT]`` at a load balancing action without backends (ovn-trace, execute_ct_lb)."""
     address, port = split_port(endpoint)
-    family = "ip6" if ":" in address else "ip4"
+    family = _family_of(address)
     return _send_to(packet, family, address, port) if packet.family == family else []

@@ -13,7 +13,7 @@ from ko_tui.catalog import text_for
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain import symbolic_packet, verdict
 from ko_tui.ovn.explain.actions import action_sentences, parsed_actions
-from ko_tui.ovn.explain.branches import Step, following, steps
+from ko_tui.ovn.explain.branches import BranchStep, following, steps
 from ko_tui.ovn.explain.catalogue import meaning_of, purpose_text, section_text
 from ko_tui.ovn.explain.dataflow import registers_read
 from ko_tui.ovn.explain.effect import add_effects
@@ -249,7 +249,7 @@ class _Work(Struct):
     names: ObjectNames
     backend: str = ""
     words: bool = True
-    steps: list[Step] = field(default_factory=list)
+    steps: list[BranchStep] = field(default_factory=list)
     made: list[ExplainedStage] = field(default_factory=list)
 
 
@@ -320,7 +320,7 @@ def _add_names(explained: ExplainedTrace, outcome: Outcome | None, work: _Work) 
         add_effects(explained.stages, explained.outcomes, work.names)
 
 
-def _stage(step: Step, stage: Stage, at: int, work: _Work) -> ExplainedStage:
+def _stage(step: BranchStep, stage: Stage, at: int, work: _Work) -> ExplainedStage:
     packet = step.branch.packet
     context = MatchContext(work.version, stage.name, work.names.for_match(stage.match))
     text = meaning_of("stages", stage.name)
@@ -429,7 +429,7 @@ def _required_after(work: _Work, at: int) -> tuple[list[Required], list[Required
     return [match for match, same in after if same], [match for match, _ in after]
 
 
-def _block(step: Step, block: Block, before: ExplainedStage | None, work: _Work) -> None:
+def _block(step: BranchStep, block: Block, before: ExplainedStage | None, work: _Work) -> None:
     """What a header does to the packet of its branch; what it assumes belongs to the stage before it."""
     packet = step.branch.packet
     pipeline = block.kind in ("ingress", "egress")
@@ -454,7 +454,7 @@ def _block(step: Step, block: Block, before: ExplainedStage | None, work: _Work)
     verdict.note_change(step.branch.hops, was, packet, before.stage)
 
 
-def _line(step: Step, line: Line, before: ExplainedStage | None, work: _Work) -> None:
+def _line(step: BranchStep, line: Line, before: ExplainedStage | None, work: _Work) -> None:
     """A line outside of a stage: an action inside of ``arp { }`` and the like, or a comment."""
     if line.kind == "action":
         for action in parsed_actions(line.text, work.version):
@@ -479,7 +479,7 @@ def _value(name: str, packet: symbolic_packet.RunningPacket, context: MatchConte
     meaning = text.meaning if text else known.meaning if known else ""
     fact = context.fact(name, value == "1") if value in ("0", "1") else ""
     return RegisterValue(
-        name, context.plain(name), meaning, value, describe_value(context.kind(name), value), fact
+        name, context.short_title(name), meaning, value, describe_value(context.kind(name), value), fact
     )
 
 

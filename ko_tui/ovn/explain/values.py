@@ -21,7 +21,17 @@ FLAG_NAMES = {"ct_state": CT_STATES, "tcp_flags": TCP_FLAGS}
 
 _ADDRESS_KINDS = {"ipv4": (IPV4, 32), "ipv6": (IPV6, 128), "mac": (ETHERNET, 48)}  # format, and width in bits
 # A number of these kinds may have a name: KIND.NUMBER in texts/explain.toml.
-_NAMED_KINDS = ("port", "ethertype", "dscp", "tier", "group", "route_table", "arp_operation", "icmp4_type", "icmp6_type")
+_NAMED_KINDS = (
+    "port",
+    "ethertype",
+    "dscp",
+    "tier",
+    "group",
+    "route_table",
+    "arp_operation",
+    "icmp4_type",
+    "icmp6_type",
+)
 _ACL_HINT_BITS = 4
 _SIGNED_FLAG = regex(r"([+-])(\w+)")
 
@@ -76,7 +86,9 @@ def _describe_flags(bits: int, names: tuple[str, ...]) -> str | None:
 def _describe_acl_hints(bits: int) -> str | None:
     if bits.bit_length() > _ACL_HINT_BITS:
         return None
-    return join_list(text_for(f"hint.{bit}") for bit in range(_ACL_HINT_BITS) if bits >> bit & 1) or tr("none")
+    return join_list(text_for(f"hint.{bit}") for bit in range(_ACL_HINT_BITS) if bits >> bit & 1) or tr(
+        "none"
+    )
 
 
 def _parse_integer(value: str) -> int | None:
@@ -96,7 +108,11 @@ def parse_ct_state(text: str) -> dict[str, bool] | None:
     value, _, mask = text.strip().partition("/")
     if (bits := _parse_integer(value)) is not None:
         tested = _parse_integer(mask) if mask else bits
-        return {name: bool(bits >> bit & 1) for bit, name in enumerate(CT_STATES) if tested is None or tested >> bit & 1}
+        return {
+            name: bool(bits >> bit & 1)
+            for bit, name in enumerate(CT_STATES)
+            if tested is None or tested >> bit & 1
+        }
     signed = {name: sign == "+" for sign, name in _SIGNED_FLAG.findall(text)}
     flags = signed or dict.fromkeys(re.split(r"[|,]", text.strip()), True)
     return flags if flags.keys() <= set(CT_STATES) else None

@@ -19,6 +19,7 @@ from ko_tui.ovn.explain.priorities import (
     policy_purpose,
 )
 from ko_tui.ovn.explain.symbolic_packet import UNKNOWN, RunningPacket
+from ko_tui.ovn.explain.wording import in_parentheses
 from ko_tui.ovn.output.trace_model import (
     GATEWAY_SNAT,
     IMPOSSIBLE_STATE,
@@ -317,7 +318,7 @@ def _port(name: str, names: ObjectNames) -> str:
     if label := object_label(names.ports.get(name)):
         return label
     owner = names.port(name)
-    return name + (text_for("known", what=describe_object(owner)) if owner else "")
+    return name + (in_parentheses(describe_object(owner)) if owner else "")
 
 
 # -- Ports, switches and routers on the path --

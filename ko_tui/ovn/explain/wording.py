@@ -18,7 +18,7 @@ def join_list(items: Iterable[str]) -> str:
 
 def in_parentheses(text: str | None) -> str:
     """Return ``" (text)"``, to be appended to another text; "" if there is no text."""
-    return text_for("purpose", text=text) if text else ""
+    return tr(" ({text})", text=text) if text else ""
 
 
 def capitalize(text: str) -> str:

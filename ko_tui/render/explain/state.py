@@ -11,7 +11,7 @@ from ko_tui.render.lines import Line, text_lines, warnings
 from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
-    from ko_tui.ovn.explain.model import (
+    from ko_tui.ovn.explain.state.model import (
         ExplainedState,
     )
 

@@ -148,7 +148,7 @@ def _group_words(group: And | Or, context: MatchContext) -> str:
 
 
 def _bit_words(name: str, is_set: bool, context: MatchContext) -> str:
-    title = tr(_SHORT_NAMES[name]) if name in _SHORT_NAMES else context.plain(name)
+    title = tr(_SHORT_NAMES[name]) if name in _SHORT_NAMES else context.short_title(name)
     register = context.register(name)
     meaning = meaning_of("registers", register.key) if register else None
     if meaning is not None and meaning.yes:
@@ -170,7 +170,7 @@ def _compare_words(term: Compare, context: MatchContext) -> str:
     if str(term) in _WHOLE_TERMS:
         return tr(_WHOLE_TERMS[str(term)])
     if term.op not in ("==", "!="):
-        return f"{context.plain(name)} {term.op} {term.value}"
+        return f"{context.short_title(name)} {term.op} {term.value}"
     if context.kind(name) == "bool" and str(term.value) in ("0", "1"):
         return _bit_words(name, (str(term.value) == "1") is (term.op == "=="), context)
     words = _equality_words(term, context)
@@ -191,7 +191,7 @@ def _field_words(name: str, values: str, context: MatchContext) -> str:
         return f"{protocol.upper()} {values}"
     if name in _DIRECTIONS:
         return tr(_DIRECTIONS[name], peer=values)
-    return f"{context.plain(name)} {values}"
+    return f"{context.short_title(name)} {values}"
 
 
 def _value_words(value: Value, field: str, context: MatchContext) -> str:

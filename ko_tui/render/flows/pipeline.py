@@ -245,7 +245,7 @@ def table_details(stage: str, width: int) -> list[Line]:
     elif width >= WHOLE_PURPOSE_FROM:
         parts = purpose_lines(purpose_text(meaning))
     else:
-        parts = [[(meaning.summary, "")], *purpose_lines(text_for("label.kube_ovn", text=meaning.kube_ovn))]
+        parts = [[(meaning.summary, "")], *purpose_lines(tr("Kube-OVN: ") + meaning.kube_ovn)]
     lines = [[(text.lstrip(" "), tone) for text, tone in part] for part in parts]
     return [row for line in lines for row in fold(line, width, hanging=0)]
 

@@ -69,7 +69,8 @@ def covers(wide: str, narrow: str) -> bool:
     """
     narrow_terms = _terms(narrow)
     return all(
-        term in narrow_terms or any(_term_covers(term, other) for other in narrow_terms) for term in _terms(wide)
+        term in narrow_terms or any(_term_covers(term, other) for other in narrow_terms)
+        for term in _terms(wide)
     )
 
 

@@ -25,7 +25,7 @@ def explain_connections(output: ToolOutput) -> ExplainedState | None:
     if not connections:
         return None
     problems = [
-        text_for("ct.blocked", way=_describe_connection(connection))
+        tr("An ACL blocks the connection {way}.", way=_describe_connection(connection))
         for connection in connections
         if connection.zone and connection.mark & BLOCKED_MARK
     ]
@@ -33,7 +33,7 @@ def explain_connections(output: ToolOutput) -> ExplainedState | None:
     if unanswered := sum(connection.state == "SYN_SENT" for connection in connections):
         problems.append(tr("TCP connections without a reply (SYN_SENT): {count}.", count=unanswered))
     rows = [_connection_row(connection) for connection in connections]
-    return ExplainedState(text_for("ct.summary", count=len(connections)), problems, rows)
+    return ExplainedState(tr("Tracked connections: {count}.", count=len(connections)), problems, rows)
 
 
 def _older_than_nat_rule(connections: Sequence[Connection]) -> Iterator[str]:
@@ -42,7 +42,14 @@ def _older_than_nat_rule(connections: Sequence[Connection]) -> Iterator[str]:
     for connection in connections:
         is_unanswered = connection.state in ("UNREPLIED", "SYN_SENT")
         if is_unanswered and not connection.source_nat and _hosts(connection) in translated:
-            yield text_for("ct.kept", way=_describe_connection(connection), source=connection.original.source, destination=connection.original.destination)
+            yield tr(
+                "{way} is not translated and gets no reply: it began before the NAT rule and keeps its "
+                "old entry. Start it again, or delete the entry: conntrack -D -s {source} -d "
+                "{destination} --reply-dst {source}",
+                way=_describe_connection(connection),
+                source=connection.original.source,
+                destination=connection.original.destination,
+            )
 
 
 def _hosts(connection: Connection) -> tuple[str, int, str, str]:
@@ -50,13 +57,13 @@ def _hosts(connection: Connection) -> tuple[str, int, str, str]:
 
 
 def _connection_row(connection: Connection) -> str:
-    parts = [text_for("ct.row", way=_describe_connection(connection), zone=connection.zone)]
+    parts = [tr("{way} (zone {zone})", way=_describe_connection(connection), zone=connection.zone)]
     if (destination := connection.destination_nat) and destination[0]:
-        parts.append(text_for("ct.dnat", address=with_port(*destination)))
+        parts.append(tr("destination translated to {address}", address=with_port(*destination)))
     if (source := connection.source_nat) and source[0]:
-        parts.append(text_for("ct.snat", address=with_port(*source)))
+        parts.append(tr("source translated to {address}", address=with_port(*source)))
     if connection.state:
-        parts.append(text_for("ct.state", state=connection.state))
+        parts.append(tr("state {state}", state=connection.state))
     return "; ".join(parts)
 
 
@@ -80,7 +87,7 @@ def explain_ct_state(output: ToolOutput) -> ExplainedState | None:
     for name, is_set in flags.items():
         if meaning := meaning_of("fields", f"ct.{name}"):
             rows.append(f"{name}: {meaning.yes if is_set else meaning.no}")
-    summary = text_for("ct_state.summary", value=value, text=describe_ct_state(flags))
+    summary = tr("ct_state {value}: {text}.", value=value, text=describe_ct_state(flags))
     return ExplainedState(summary, list(_impossible_flags(flags)), rows)
 
 

@@ -44,7 +44,11 @@ def _networks_without_snat(firewall: str, devices_and_routes: str) -> Iterator[s
     is_eth0_in_vpc = "net1" in devices_and_routes and "net2" not in devices_and_routes
     if NAT_GATEWAY_CHAIN not in firewall or not is_eth0_in_vpc:
         return
-    sources = [rule.matches["-s"] for rule in parse_firewall(firewall) if rule.target == "SNAT" and "-s" in rule.matches]
+    sources = [
+        rule.matches["-s"]
+        for rule in parse_firewall(firewall)
+        if rule.target == "SNAT" and "-s" in rule.matches
+    ]
     for network in _eth0_networks(devices_and_routes):
         if not any(is_subnet(network, source) for source in sources):
             yield _describe_missing_snat(network, sources)

@@ -16,12 +16,22 @@ SANDBOX_FAILURE = regex(r"(?i)failed to set ?up .*\bnetwork\b|request ip return 
 _POD = regex(r"\bpod ([\w.-]+/[\w.-]+)")
 # The errors of kube-ovn-cni: pkg/daemon/handler.go, and ovs_linux.go for the gateway.
 _CNI_ERRORS = {
-    "no address allocated": N_(K("sandbox.no_address_allocated")),
-    "route is not ready": N_(K("sandbox.route_is_not_ready")),
-    "not ready after": N_(K("sandbox.not_ready_after")),
-    "resolve MAC address": N_(K("sandbox.resolve_MAC_address")),
+    "no address allocated": N_(
+        "{pod}: kube-ovn-controller has not given it an address. Find the reason: ko-tui why {pod}"
+    ),
+    "route is not ready": N_(
+        "{pod}: kube-ovn-controller has not finished its routes. Find the reason: ko-tui why {pod}"
+    ),
+    "not ready after": N_(
+        "{pod}: the gateway of its subnet does not respond. Check the subnet's gateway, and "
+        "the port: ko-tui why {pod}"
+    ),
+    "resolve MAC address": N_(
+        "{pod}: the gateway of its underlay subnet does not answer ARP. Check the VLAN and the "
+        "physical network: ko-tui map"
+    ),
 }
-_OTHER_CNI_ERROR = N_(K("sandbox.other"))
+_OTHER_CNI_ERROR = N_("{pod}: find the first missing step to its network: ko-tui why {pod}")
 _CNI_ERROR = regex("|".join(_CNI_ERRORS))
 _LOGGED_PACKET = regex(
     r'acl_log\([^)]*\)\|\w+\|name="(?P<name>[^"]*)", verdict=(?P<verdict>\w+), severity=(?P<severity>\w+)'
@@ -50,7 +60,15 @@ def _explain_acl_log(text: str) -> ExplainedState:
         tr("{count} x {verdict} by {name}: {way}", count=count, verdict=verdict, name=name, way=packet)
         for (verdict, name, packet), count in counts.most_common()
     ]
-    return ExplainedState(text_for("log.summary", count=counts.total(), refused=refused), rows=rows, kind="acl_log")
+    return ExplainedState(
+        tr(
+            "Packets logged by ACLs: {count}, of which {refused} refused.",
+            count=counts.total(),
+            refused=refused,
+        ),
+        rows=rows,
+        kind="acl_log",
+    )
 
 
 def explain_sandbox_events(output: ToolOutput) -> ExplainedState:
@@ -61,4 +79,6 @@ def explain_sandbox_events(output: ToolOutput) -> ExplainedState:
         pod = _POD.search(line)
         template = _CNI_ERRORS[error[0]] if error else _OTHER_CNI_ERROR
         rows[tr(template, pod=pod[1] if pod else "NAMESPACE/POD")] = None
-    return ExplainedState(text_for("sandbox.summary", count=len(rows)), rows=list(rows))
+    return ExplainedState(
+        tr("kube-ovn-cni has not connected {count} pod(s).", count=len(rows)), rows=list(rows)
+    )

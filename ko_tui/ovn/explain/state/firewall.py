@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 
+from ko_tui.catalog import text_for
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.state.model import ExplainedState, ToolOutput
 from ko_tui.ovn.explain.wording import in_parentheses
@@ -13,11 +14,13 @@ from ko_tui.util.regex import regex
 NAT_GATEWAY_CHAIN = "SHARED_SNAT"  # only a VpcNatGateway has this chain
 _CHAIN_THAT_DROPS = regex(r"(?m)(?:^:|^-P |^Chain |hook )(\w+) (?:\(policy |.*policy )?(?:DROP|drop)\b")
 _RULE_ROWS = {
-    "SNAT": N_(K("host.rule.SNAT")),
-    "MASQUERADE": N_(K("host.rule.MASQUERADE")),
-    "DNAT": N_(K("host.rule.DNAT")),
-    "DROP": N_(K("host.rule.DROP")),
-    "REJECT": N_(K("host.rule.REJECT")),
+    "SNAT": N_("{what} from {source} to {destination}: the source becomes {to}"),
+    "MASQUERADE": N_(
+        "{what} from {source} to {destination}: the source becomes the address of the outgoing interface"
+    ),
+    "DNAT": N_("{what} from {source} to {destination}: the destination becomes {to}"),
+    "DROP": N_("{what} from {source} to {destination}: dropped"),
+    "REJECT": N_("{what} from {source} to {destination}: rejected"),
 }
 
 
@@ -59,10 +62,15 @@ def _with_target(rules: Sequence[NatRule], *targets: str) -> list[NatRule]:
 def _missing_rules(output: ToolOutput, *, has_snat: bool) -> Iterator[str]:
     text = output.text
     if "-legacy tables present" in text:
-        yield tr("iptables-legacy has rules too, which this output does not show. List them: iptables-legacy-save")
+        yield tr(
+            "iptables-legacy has rules too, which this output does not show. List them: iptables-legacy-save"
+        )
     shows_nat_table = "POSTROUTING" in text and ("*nat" in text or "*mangle" not in text)
     if shows_nat_table and not has_snat and not output.is_partial:
-        yield text_for("host.no_snat")
+        yield tr(
+            "No SNAT rule: packets keep their inner source address, so replies do not come back. A "
+            "VPC NAT gateway needs an IptablesEIP and an IptablesSnatRule for each subnet."
+        )
 
 
 def _describe_rule(rule: NatRule, jumps: Mapping[str, NatRule]) -> str:
@@ -96,4 +104,4 @@ def _all_conditions(rule: NatRule, jumps: Mapping[str, NatRule]) -> dict[str, st
 
 
 def _describe_address(address: str) -> str:
-    return address.removesuffix("/32") or text_for("host.any")
+    return address.removesuffix("/32") or text_for("host.any")  # "any" has another translation elsewhere

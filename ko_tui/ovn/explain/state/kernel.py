@@ -43,13 +43,17 @@ def explain_kernel_routes(output: ToolOutput) -> ExplainedState | None:
         return None
     problems = []
     if not output.is_partial and not any(prefix == "default" for _, prefix, _ in routes):
-        problems.append(text_for("host.no_default"))
+        problems.append(tr("No default route."))
     rows = []
     for route_type, prefix, options in routes:
         rows.append(_route_row(route_type, prefix, options))
         if " linkdown" in options:
-            problems += [tr("Device {name} is down.", name=device) for device in _option_values(options, "dev")]
-    return ExplainedState(text_for("host.routes.summary", count=len(rows)), list(dict.fromkeys(problems)), rows)
+            problems += [
+                tr("Device {name} is down.", name=device) for device in _option_values(options, "dev")
+            ]
+    return ExplainedState(
+        tr("Routes of the kernel: {count}.", count=len(rows)), list(dict.fromkeys(problems)), rows
+    )
 
 
 def _as_ip_route(row: re.Match[str]) -> str:
@@ -64,13 +68,13 @@ def _as_ip_route(row: re.Match[str]) -> str:
 def _route_row(route_type: str, prefix: str, options: str) -> str:
     devices = _option_values(options, "dev")
     if route_type:
-        row = text_for("host.no_way", prefix=prefix)
+        row = tr("{prefix}: refused", prefix=prefix)
     elif hops := _option_values(options, "via"):
-        row = text_for("host.route", prefix=prefix, hop=hops, device=devices)
+        row = tr("{prefix}: next hop {hop} by {device}", prefix=prefix, hop=hops, device=devices)
     else:
-        row = text_for("host.direct", prefix=prefix, device=devices)
+        row = tr("{prefix}: directly by {device}", prefix=prefix, device=devices)
     if tables := _option_values(options, "table"):
-        row += text_for("route.table", name=tables)
+        row += tr(" (route table {name})", name=tables)
     return row
 
 
@@ -83,10 +87,16 @@ def explain_routing_rules(output: ToolOutput) -> ExplainedState | None:
     rows = []
     for priority, match, table, rest in _RULE.findall(output.text):
         if table:
-            rows.append(tr("{priority}: {match}: table {table}", priority=priority, match=match, table=table) + rest)
+            rows.append(
+                tr("{priority}: {match}: table {table}", priority=priority, match=match, table=table) + rest
+            )
         else:
             rows.append(f"{priority}: {match}")
-    return ExplainedState(text_for("host.rules.summary", count=len(rows)), rows=rows) if rows else None
+    return (
+        ExplainedState(tr("Routing rules of the kernel: {count}.", count=len(rows)), rows=rows)
+        if rows
+        else None
+    )
 
 
 def explain_neighbours(output: ToolOutput) -> ExplainedState | None:
@@ -98,10 +108,16 @@ def explain_neighbours(output: ToolOutput) -> ExplainedState | None:
     rows = []
     for address, device, mac, state in neighbours:
         if state in ("FAILED", "INCOMPLETE"):
-            problems.append(tr("{address} does not reply to ARP or neighbour discovery on {device}.", address=address, device=device))
+            problems.append(
+                tr(
+                    "{address} does not reply to ARP or neighbour discovery on {device}.",
+                    address=address,
+                    device=device,
+                )
+            )
         if mac:
             rows.append(tr("{address} has {mac} on {device}", address=address, device=device, mac=mac))
-    return ExplainedState(text_for("host.neighbours.summary", count=len(neighbours)), problems, rows)
+    return ExplainedState(tr("Neighbours: {count}.", count=len(neighbours)), problems, rows)
 
 
 def explain_devices(output: ToolOutput) -> ExplainedState | None:
@@ -112,5 +128,7 @@ def explain_devices(output: ToolOutput) -> ExplainedState | None:
         if device.is_down and device.name not in _ALWAYS_DOWN:
             problems.append(tr("Device {name} is down.", name=device.name))
         addresses = re.findall(r"\binet6? (\S+)", device.details) or ["-"]
-        rows.append(tr("{name}: MTU {mtu}, {addresses}", name=device.name, mtu=device.mtu, addresses=addresses))
-    return ExplainedState(text_for("host.devices.summary", count=len(rows)), problems, rows) if rows else None
+        rows.append(
+            tr("{name}: MTU {mtu}, {addresses}", name=device.name, mtu=device.mtu, addresses=addresses)
+        )
+    return ExplainedState(tr("Devices: {count}.", count=len(rows)), problems, rows) if rows else None

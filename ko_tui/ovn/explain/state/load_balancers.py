@@ -23,18 +23,28 @@ def explain_load_balancers(output: ToolOutput) -> ExplainedState | None:
     # Each text is stripped because a VIP without a port has no protocol.
     problems = [problem.strip() for problem in _vip_problems(vips)]
     rows = [
-        tr("{protocol} {vip} -> {backends}", protocol=vip.protocol, vip=vip.vip, backends=vip.backends).strip()
+        tr(
+            "{protocol} {vip} -> {backends}", protocol=vip.protocol, vip=vip.vip, backends=vip.backends
+        ).strip()
         for vip in vips
         if vip.backends
     ]
-    summary = text_for("vip.summary", count=len(vips), balancers=len({vip.balancer for vip in vips}))
+    summary = tr(
+        "Load balancers: {balancers}; addresses: {count}.",
+        count=len(vips),
+        balancers=len({vip.balancer for vip in vips}),
+    )
     return ExplainedState(summary, problems, rows)
 
 
 def _vip_problems(vips: Sequence[Vip]) -> Iterator[str]:
     for vip in vips:
         if not vip.backends:
-            yield tr("{protocol} {vip} has no backend: the Service has no ready endpoints.", protocol=vip.protocol, vip=vip.vip)
+            yield tr(
+                "{protocol} {vip} has no backend: the Service has no ready endpoints.",
+                protocol=vip.protocol,
+                vip=vip.vip,
+            )
     duplicates = shared_keys(((vip.protocol, vip.vip), vip.balancer) for vip in vips)
     for (protocol, address), balancers in duplicates.items():
         yield tr(
@@ -50,14 +60,18 @@ def explain_groups(output: ToolOutput) -> ExplainedState | None:
     groups = parse_groups(output.text)
     if not groups:
         return None
-    problems = [text_for("group.empty", id=group.id) for group in groups if not group.buckets]
+    problems = [
+        tr("Group {id} has no bucket: packets sent to it are dropped.", id=group.id)
+        for group in groups
+        if not group.buckets
+    ]
     rows = [_group_row(group) for group in sorted(groups, key=lambda group: group.id) if group.buckets]
-    return ExplainedState(text_for("group.summary", count=len(groups)), problems, rows)
+    return ExplainedState(tr("OpenFlow groups: {count}.", count=len(groups)), problems, rows)
 
 
 def _group_row(group: Group) -> str:
     backends = [nat[1] for bucket in group.buckets if (nat := _BACKEND.search(bucket))]
     if len(backends) == len(group.buckets):
-        return text_for("group.balanced", id=group.id, backends=backends)
-    buckets = text_for("group.or").join(join_list(describe_actions(bucket)) for bucket in group.buckets)
-    return text_for("group.row", id=group.id, type=group.type, buckets=buckets)
+        return tr("group {id}: load balancing to {backends}", id=group.id, backends=backends)
+    buckets = tr("; or ").join(join_list(describe_actions(bucket)) for bucket in group.buckets)
+    return tr("group {id} ({type}): {buckets}", id=group.id, type=group.type, buckets=buckets)

@@ -10,7 +10,18 @@ from textwrap import dedent
 
 from msgspec.structs import replace
 
-from ko_tui.ovn.explain.state import conntrack, events, firewall, kernel, load_balancers, raft, records, routers, show, switches
+from ko_tui.ovn.explain.state import (
+    conntrack,
+    events,
+    firewall,
+    kernel,
+    load_balancers,
+    raft,
+    records,
+    routers,
+    show,
+    switches,
+)
 from ko_tui.ovn.explain.state.model import ExplainedState, ToolOutput
 from ko_tui.ovn.output.sections import sections
 from ko_tui.util.regex import regex
@@ -53,7 +64,9 @@ def explain_state(text: str, kind: str = "", command: str = "") -> ExplainedStat
         kind = next(kinds, "") or kind_of_free_text(text)
     if not kind:
         return None
-    output = ToolOutput(text if kind == "log" else dedent(text), is_partial=bool(_FILTERED_COMMAND.search(command)))
+    output = ToolOutput(
+        text if kind == "log" else dedent(text), is_partial=bool(_FILTERED_COMMAND.search(command))
+    )
     explained = EXPLAINERS[kind](output)
     return replace(explained, kind=explained.kind or kind) if explained is not None else None
 

@@ -29,15 +29,21 @@ def explain_cluster_status(output: ToolOutput) -> ExplainedState | None:
 def _summary(status: RaftStatus) -> str:
     values = {"name": status.name, "nick": status.nick, "count": len(status.servers), "term": status.term}
     if status.is_leader:
-        return text_for("raft.leader", **values)
+        return tr("{name}: this server ({nick}) leads a Raft cluster of {count}, term {term}.", **values)
     if status.leader_nick:
-        return text_for("raft.follower", leader=status.leader_nick, **values)
-    return text_for("raft.no_leader", **values)
+        return tr(
+            "{name}: this server ({nick}) follows leader {leader} in a Raft cluster of {count}, term {term}.",
+            leader=status.leader_nick,
+            **values,
+        )
+    return tr(
+        "{name}: this server ({nick}) has no leader. Writes fail, and reads return stale data.", **values
+    )
 
 
 def _membership_problems(status: RaftStatus) -> Iterator[str]:
     if status.status not in ("cluster member", ""):
-        yield text_for("raft.status", status=status.status)
+        yield tr('Status is "{status}", not "cluster member".', status=status.status)
     addresses = ((server.address, _nick(server, status)) for server in status.servers)
     for address, nicks in shared_keys(addresses).items():
         yield tr(
@@ -52,9 +58,16 @@ def _quorum_problems(status: RaftStatus) -> Iterator[str]:
     silent = [server for server in status.peers if _is_silent(server, status)]
     for server in silent:
         if server.last_message_ms is None:
-            yield text_for("raft.never", nick=server.nick, address=server.address)
+            yield tr(
+                "Member {nick} ({address}) has never responded.", nick=server.nick, address=server.address
+            )
         else:
-            yield text_for("raft.silent", nick=server.nick, address=server.address, age=_age(server.last_message_ms))
+            yield tr(
+                "Member {nick} ({address}) has sent nothing for {age}.",
+                nick=server.nick,
+                address=server.address,
+                age=_age(server.last_message_ms),
+            )
     members = len(status.servers)
     alive = members - len(silent)
     if silent and alive < quorum(members):
@@ -65,11 +78,15 @@ def _quorum_problems(status: RaftStatus) -> Iterator[str]:
 
 def _progress_problems(status: RaftStatus) -> Iterator[str]:
     if status.not_applied or status.not_committed:
-        yield text_for("raft.waiting", not_committed=status.not_committed, not_applied=status.not_applied)
+        yield tr(
+            "Log entries not yet committed: {not_committed}; not yet applied: {not_applied}.",
+            not_committed=status.not_committed,
+            not_applied=status.not_applied,
+        )
     election_ms = status.election_won_ms if status.is_leader else status.election_started_ms
     if election_ms is not None and election_ms < RECENT_ELECTION_MS:
         reason = f" ({status.election_reason})" if status.election_reason else ""
-        yield text_for("raft.election", age=_age(election_ms), reason=reason)
+        yield tr("The last election was {age} ago{reason}.", age=_age(election_ms), reason=reason)
 
 
 def _is_silent(server: RaftServer, status: RaftStatus) -> bool:
@@ -90,12 +107,12 @@ def _row(server: RaftServer, status: RaftStatus) -> str:
     if not status.leader_nick:  # without a leader, the roles are unknown
         row = f"{nick}: {server.address}"
     elif nick == status.leader_nick:
-        row = text_for("raft.row_leader", nick=nick, address=server.address)
+        row = tr("{nick} at {address}: leader", nick=nick, address=server.address)
     else:
-        row = text_for("raft.row_member", nick=nick, address=server.address)
+        row = tr("{nick} at {address}: follower", nick=nick, address=server.address)
     behind = 0 if server.match_index is None else status.log_next - 1 - server.match_index
     if behind > 0 and not server.is_self:
-        row += text_for("raft.behind", count=behind)
+        row += tr(", {count} log entries behind", count=behind)
     return row
 
 
@@ -103,9 +120,9 @@ def _age(milliseconds: int) -> str:
     """Return a duration in the largest unit of which it has at least two."""
     seconds = milliseconds / 1000
     if seconds >= 2 * _DAY:
-        return text_for("age.days", count=round(seconds / _DAY))
+        return tr("{count} days", count=round(seconds / _DAY))
     if seconds >= 2 * _HOUR:
-        return text_for("age.hours", count=round(seconds / _HOUR))
+        return tr("{count} h", count=round(seconds / _HOUR))
     if seconds >= 2 * _MINUTE:
-        return text_for("age.minutes", count=round(seconds / _MINUTE))
-    return text_for("age.seconds", count=round(seconds))
+        return tr("{count} min", count=round(seconds / _MINUTE))
+    return tr("{count} s", count=round(seconds))

@@ -43,7 +43,7 @@ def explain_records(output: ToolOutput) -> ExplainedState | None:
         if all(record.keys() >= table.columns for record in records):
             return _explain_as_list(table, records)
     problems = [problem for record in records for problem in _problems(record)]
-    return ExplainedState(text_for("records.summary", count=len(records)), problems, list(map(_row, records)))
+    return ExplainedState(tr("Records: {count}.", count=len(records)), problems, list(map(_row, records)))
 
 
 def _cell_text(column: str, cell: str) -> str:
@@ -58,25 +58,31 @@ def _row(record: _Record) -> str:
 def _problems(record: _Record) -> Iterator[str]:
     yield from _session_problems(record)
     if record.get("logical_port") and record.get("type") in _BOUND_PORT_TYPES and record.get("chassis") == "":
-        yield text_for("records.unbound", logical_port=record["logical_port"])
+        yield tr("Port {logical_port} is not bound to any node.", logical_port=record["logical_port"])
     if name := record.get("name"):
         if record.get("type") == "" and record.get("up") == "false":
-            yield text_for("records.port_down", name=name)
+            yield tr("Port {name} is not up: no node has its interface ready.", name=name)
         if record.get("enabled") == "false":
-            yield text_for("records.disabled", name=name)
+            yield tr("{name} is disabled.", name=name)
         if record.get("error"):
-            yield text_for("records.interface", name=name, error=record["error"])
+            yield tr("Interface {name} failed: {error}", name=name, error=record["error"])
 
 
 def _session_problems(record: _Record) -> Iterator[str]:
     """Yield what is wrong with a record of ``BFD`` or ``Service_Monitor``."""
     status = record.get("status")
     if record.get("dst_ip") and status == "admin_down":
-        yield text_for("records.bfd", dst_ip=record["dst_ip"])
+        yield tr("The BFD session to {dst_ip} is not used: no route refers to it.", dst_ip=record["dst_ip"])
     if record.get("dst_ip") and status in ("down", "init"):
-        yield text_for("records.bfd_down", dst_ip=record["dst_ip"])
+        yield tr(
+            "The BFD session to {dst_ip} is down: routes through it are not used.", dst_ip=record["dst_ip"]
+        )
     if record.get("ip") and record.get("port") and status in ("offline", "error"):
-        yield text_for("records.offline", ip=record["ip"], port=record["port"])
+        yield tr(
+            "Endpoint {ip} port {port} fails the health check and gets no traffic.",
+            ip=record["ip"],
+            port=record["port"],
+        )
 
 
 def _explain_as_list(table: _ListedTable, records: list[dict[str, str]]) -> ExplainedState | None:
@@ -110,19 +116,26 @@ def _nat_line(record: _Record) -> str:
 
 
 def _qos_line(record: _Record) -> str:
-    return "{direction} {priority} ({match}) {action} ".format_map(record) + record["bandwidth"].replace(",", "")
+    return "{direction} {priority} ({match}) {action} ".format_map(record) + record["bandwidth"].replace(
+        ",", ""
+    )
 
 
 def _acl_line(record: _Record) -> str:
     after_lb = "[after-lb]" if "apply-after-lb=true" in record["options"] else ""
-    return "{direction} {priority} ({match}) {action} ".format_map(record) + f"{after_lb} [tier {record['tier']}]"
+    return (
+        "{direction} {priority} ({match}) {action} ".format_map(record)
+        + f"{after_lb} [tier {record['tier']}]"
+    )
 
 
 # The first that fits decides: a QoS record has all the columns that are listed for an ACL.
 _LISTED_TABLES = (
     _ListedTable("load_balancers", {"vips"}, _load_balancer_lines, explain_load_balancers),
     _ListedTable("routes", {"ip_prefix", "nexthop"}, _route_lines, routers.explain_static_routes),
-    _ListedTable("policies", {"nexthops", "priority", "match", "action"}, _policy_line, routers.explain_policies),
+    _ListedTable(
+        "policies", {"nexthops", "priority", "match", "action"}, _policy_line, routers.explain_policies
+    ),
     _ListedTable("nat", {"logical_ip", "external_ip", "type"}, _nat_line, routers.explain_nat),
     _ListedTable("qos", {"bandwidth", "direction", "priority", "match"}, _qos_line, switches.explain_qos),
     _ListedTable("acls", {"direction", "priority", "match", "action"}, _acl_line, switches.explain_acls),

@@ -13,20 +13,20 @@ from ko_tui.ovn.explain.wording import in_parentheses
 from ko_tui.ovn.output.listings import Nat, Policy, Route, parse_nat, parse_policies, parse_routes
 
 _POLICY_ROWS = {
-    "allow": N_(K("policy.allow")),
-    "drop": N_(K("policy.drop")),
-    "reroute": N_(K("policy.reroute")),
-    "jump": N_(K("policy.jump")),
+    "allow": N_("{priority}: if {match}, route as usual"),
+    "drop": N_("{priority}: if {match}, drop"),
+    "reroute": N_("{priority}: if {match}, send to {next_hops}"),
+    "jump": N_("{priority}: if {match}, go to another list of policies"),
 }
 _ROUTE_ROWS = {
-    "dst-ip": N_(K("route.dst-ip")),
-    "src-ip": N_(K("route.src-ip")),
-    "discard": N_(K("route.discard")),
+    "dst-ip": N_("to {prefix}: next hop {next_hop}{table}"),
+    "src-ip": N_("from {prefix}: next hop {next_hop}{table}"),
+    "discard": N_("to {prefix}: drop{table}"),
 }
 _NAT_ROWS = {
-    "snat": N_(K("nat.snat")),
-    "dnat": N_(K("nat.dnat")),
-    "dnat_and_snat": N_(K("nat.dnat_and_snat")),
+    "snat": N_("outbound from {logical_ip}: source becomes {external_ip}{port}"),
+    "dnat": N_("inbound to {external_ip}{port}: destination becomes {logical_ip}"),
+    "dnat_and_snat": N_("{external_ip}{port} <-> {logical_ip}, in both directions"),
 }
 
 
@@ -37,24 +37,45 @@ def explain_policies(output: ToolOutput) -> ExplainedState | None:
         return None
     purposes = [policy_purpose(policy.priority, policy.match) for policy in policies]
     is_kube_ovn = {"policy_subnet", "policy_node"} <= set(purposes)  # every default VPC has both
-    rows = [_policy_row(policy, purpose if is_kube_ovn else None) for policy, purpose in zip(policies, purposes, strict=True)]
-    return ExplainedState(text_for("policy.summary", count=len(policies)), list(_hidden_policies(policies)), rows)
+    rows = [
+        _policy_row(policy, purpose if is_kube_ovn else None)
+        for policy, purpose in zip(policies, purposes, strict=True)
+    ]
+    return ExplainedState(
+        tr("Routing policies: {count}. The highest priority that matches decides.", count=len(policies)),
+        list(_hidden_policies(policies)),
+        rows,
+    )
 
 
 def _hidden_policies(policies: Sequence[Policy]) -> Iterator[str]:
-    pairs = hidden_rules(policies, table=lambda _: None, effect=lambda policy: (policy.action, set(policy.next_hops), policy.mark))
+    pairs = hidden_rules(
+        policies,
+        table=lambda _: None,
+        effect=lambda policy: (policy.action, set(policy.next_hops), policy.mark),
+    )
     for policy, earlier in pairs:
         values = {"priority": policy.priority, "match": policy.match, "other": earlier.match}
         if earlier.priority == policy.priority:
-            yield text_for("policy.same_priority", **values)
+            yield tr(
+                'Two policies of priority {priority} match the same packets: "{other}" and "{match}". '
+                "Which one applies is undefined.",
+                **values,
+            )
         else:
-            yield text_for("policy.hidden", above=earlier.priority, **values)
+            yield tr(
+                'Policy {priority} "{match}" never applies: policy {above} "{other}" matches first.',
+                above=earlier.priority,
+                **values,
+            )
 
 
 def _policy_row(policy: Policy, purpose: str | None) -> str:
-    row = tr(_POLICY_ROWS[policy.action], priority=policy.priority, match=policy.match, next_hops=policy.next_hops)
+    row = tr(
+        _POLICY_ROWS[policy.action], priority=policy.priority, match=policy.match, next_hops=policy.next_hops
+    )
     if policy.mark:
-        row += text_for("policy.mark", mark=policy.mark)
+        row += tr(", and set packet mark {mark}", mark=policy.mark)
     return row + in_parentheses(describe_purpose(purpose))
 
 
@@ -67,8 +88,10 @@ def explain_static_routes(output: ToolOutput) -> ExplainedState | None:
     is_complete = " Routes\n" in output.text and not output.is_partial
     has_default = any(route.by == "src-ip" or route.prefix in ("0.0.0.0/0", "::/0") for route in routes)
     if is_complete and not has_default:
-        problems.append(text_for("route.no_default"))
-    return ExplainedState(text_for("route.summary", count=len(routes)), problems, [_route_row(route) for route in routes])
+        problems.append(tr("No default route: traffic to unknown networks is dropped."))
+    return ExplainedState(
+        tr("Static routes: {count}.", count=len(routes)), problems, [_route_row(route) for route in routes]
+    )
 
 
 def _ambiguous_routes(routes: Sequence[Route]) -> Iterator[str]:
@@ -87,23 +110,27 @@ def _ambiguous_routes(routes: Sequence[Route]) -> Iterator[str]:
 
 def _route_row(route: Route) -> str:
     template = _ROUTE_ROWS["discard" if route.next_hop == "discard" else route.by]
-    table = text_for("route.table", name=route.table) if route.table else ""
+    table = tr(" (route table {name})", name=route.table) if route.table else ""
     row = tr(template, prefix=route.prefix, next_hop=route.next_hop, table=table)
     if route.port:
-        row += text_for("route.port", port=route.port)
+        row += tr(" by port {port}", port=route.port)
     if route.learned:
-        row += text_for("route.learned")
+        row += tr(", learned from another cluster (OVN interconnection)")
     if route.ecmp:
-        row += text_for("route.ecmp")
+        row += tr(", one of several (ECMP)")
     if route.bfd:
-        row += text_for("route.bfd")
+        row += tr(", while BFD reports it up")
     return row
 
 
 def explain_nat(output: ToolOutput) -> ExplainedState:
     """Explain ``lr-nat-list``."""
     rules = parse_nat(output.text)
-    return ExplainedState(text_for("nat.summary", count=len(rules)), list(_ambiguous_nat(rules)), [_nat_row(rule) for rule in rules])
+    return ExplainedState(
+        tr("NAT rules: {count}.", count=len(rules)),
+        list(_ambiguous_nat(rules)),
+        [_nat_row(rule) for rule in rules],
+    )
 
 
 def duplicate_external_address(address: str, count: int) -> str:
@@ -119,7 +146,9 @@ def _ambiguous_nat(rules: Sequence[Nat]) -> Iterator[str]:
     inbound = ((rule.external_ip, rule.external_port, rule.only) for rule in rules if rule.type != "snat")
     for (address, _, _), count in repeated(inbound).items():
         yield duplicate_external_address(address, count)
-    outbound = ((rule.logical_ip, rule.external_ip) for rule in rules if rule.type != "dnat" and not rule.only)
+    outbound = (
+        (rule.logical_ip, rule.external_ip) for rule in rules if rule.type != "dnat" and not rule.only
+    )
     for address, external in shared_keys(outbound).items():
         yield tr(
             "{address} has more than one address for outbound traffic: {external}. Which one applies "
@@ -133,5 +162,5 @@ def _nat_row(rule: Nat) -> str:
     port = f":{rule.external_port}" if rule.external_port else ""
     row = tr(_NAT_ROWS[rule.type], logical_ip=rule.logical_ip, external_ip=rule.external_ip, port=port)
     if rule.logical_port:
-        row += text_for("nat.distributed", logical_port=rule.logical_port)
+        row += tr(" (on the node of port {logical_port})", logical_port=rule.logical_port)
     return row + in_parentheses(" ".join(rule.only.split()))

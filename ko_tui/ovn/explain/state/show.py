@@ -28,7 +28,12 @@ def explain_northbound(output: ToolOutput) -> ExplainedState:
     for router in routers:
         problems += [*_duplicate_nat_addresses(router), *_overlapping_ports(router)]
     ports = _children(entities, "port")
-    summary = text_for("nb.summary", switches=len(switches), routers=len(routers), ports=len(ports))
+    summary = tr(
+        "Northbound database: switches {switches}, routers {routers}, ports {ports}.",
+        switches=len(switches),
+        routers=len(routers),
+        ports=len(ports),
+    )
     rows = [_datapath_row(entity) for entity in entities if entity.kind in ("switch", "router")]
     return ExplainedState(summary, problems, rows)
 
@@ -44,8 +49,8 @@ def _children(entities: Sequence[Entity], kind: str) -> list[Entity]:
 def _datapath_row(datapath: Entity) -> str:
     count = len(datapath.of("port"))
     if datapath.kind == "switch":
-        return text_for("nb.switch", name=datapath.name, count=count)
-    return text_for("nb.router", name=datapath.name, count=count)
+        return tr("switch {name}: ports {count}", name=datapath.name, count=count)
+    return tr("router {name}: ports {count}", name=datapath.name, count=count)
 
 
 def _duplicate_addresses(switch: Entity, router_macs: Mapping[str, list[str]]) -> Iterator[str]:
@@ -57,7 +62,13 @@ def _duplicate_addresses(switch: Entity, router_macs: Mapping[str, list[str]]) -
     for port in switch.of("port"):
         owners += [(mac, port.name) for mac in router_macs.get(port.fields.get("router-port", ""), ())]
     for address, ports in shared_keys(owners).items():
-        yield text_for("nb.shared", address=address, ports=ports, switch=switch.name)
+        yield tr(
+            "Duplicate address {address} on switch {switch}: ports {ports}. Connections to it fail "
+            "at random.",
+            address=address,
+            ports=ports,
+            switch=switch.name,
+        )
 
 
 def _missing_peers(switches: Sequence[Entity], router_ports: Mapping[str, object]) -> Iterator[str]:
@@ -83,7 +94,11 @@ def _overlapping_ports(router: Entity) -> Iterator[str]:
     cidrs = ((port.name, cidr) for port in router.of("port") for cidr in port.strings("networks"))
     networks = [(port, network) for port, cidr in cidrs if (network := parse_network(cidr)) is not None]
     for (port, network), (other_port, other_network) in combinations(networks, 2):
-        if port != other_port and network.version == other_network.version and network.overlaps(other_network):
+        if (
+            port != other_port
+            and network.version == other_network.version
+            and network.overlaps(other_network)
+        ):
             yield tr(
                 "Router {router}: the networks of {first} and {second} overlap ({network}).",
                 router=router.name,
@@ -105,17 +120,29 @@ def explain_southbound(output: ToolOutput) -> ExplainedState:
         )
         for chassis in all_chassis
     ]
-    summary = text_for("sb.summary", count=len(all_chassis), ports=len(_children(all_chassis, "Port_Binding")))
+    summary = tr(
+        "Southbound database: chassis {count}, bound ports {ports}.",
+        count=len(all_chassis),
+        ports=len(_children(all_chassis, "Port_Binding")),
+    )
     return ExplainedState(summary, list(_chassis_problems(all_chassis)), rows)
 
 
 def _chassis_problems(all_chassis: Sequence[Entity]) -> Iterator[str]:
     hosts = ((_hostname(chassis), chassis.name) for chassis in all_chassis if _hostname(chassis))
     for host, names in shared_keys(hosts).items():
-        yield tr("Host {host} has more than one chassis: {chassis}. One of them is stale.", host=host, chassis=names)
+        yield tr(
+            "Host {host} has more than one chassis: {chassis}. One of them is stale.",
+            host=host,
+            chassis=names,
+        )
     addresses = ((address, chassis.name) for chassis in all_chassis for address in _tunnel_addresses(chassis))
     for address, names in shared_keys(addresses).items():
-        yield tr("Tunnel address {address} belongs to more than one chassis: {chassis}.", address=address, chassis=names)
+        yield tr(
+            "Tunnel address {address} belongs to more than one chassis: {chassis}.",
+            address=address,
+            chassis=names,
+        )
     for chassis in all_chassis:
         if not chassis.of("Encap"):
             yield tr("Chassis {chassis} has no tunnel address.", chassis=_hostname(chassis) or chassis.name)
@@ -133,16 +160,30 @@ def explain_vswitch(output: ToolOutput) -> ExplainedState:
     """Explain ``ovs-vsctl show``."""
     entities = parse_show(output.text)
     bridges = _of_kind(entities, "Bridge")
-    all_bridges = [Entity("Bridge", "?", children=entities), *bridges]  # ports may be pasted without their bridge
+    all_bridges = [
+        Entity("Bridge", "?", children=entities),
+        *bridges,
+    ]  # ports may be pasted without their bridge
     interfaces = _children(_children(all_bridges, "Port"), "Interface")
     tunnels = [interface for interface in interfaces if interface.option("remote_ip")]
     problems = [*_failed_interfaces(all_bridges), *_tunnel_problems(tunnels)]
     if not output.is_partial:
         problems += _missing_parts(output.text, bridges, tunnels)
     problems += _lost_connections(entities)
-    rows = [tr("bridge {name}: ports {count}", name=bridge.name, count=len(bridge.of("Port"))) for bridge in bridges]
-    rows += [tr("tunnel {port} to {address}", port=tunnel.name, address=tunnel.option("remote_ip")) for tunnel in tunnels]
-    summary = text_for("ovs.summary", bridges=len(bridges), ports=len(interfaces), tunnels=len(tunnels))
+    rows = [
+        tr("bridge {name}: ports {count}", name=bridge.name, count=len(bridge.of("Port")))
+        for bridge in bridges
+    ]
+    rows += [
+        tr("tunnel {port} to {address}", port=tunnel.name, address=tunnel.option("remote_ip"))
+        for tunnel in tunnels
+    ]
+    summary = tr(
+        "Open vSwitch: bridges {bridges}, interfaces {ports}, tunnels {tunnels}.",
+        bridges=len(bridges),
+        ports=len(interfaces),
+        tunnels=len(tunnels),
+    )
     return ExplainedState(summary, problems, rows)
 
 
@@ -175,9 +216,12 @@ def _tunnel_problems(tunnels: Sequence[Entity]) -> Iterator[str]:
 def _missing_parts(text: str, bridges: Sequence[Entity], tunnels: Sequence[Entity]) -> Iterator[str]:
     is_whole_node = "ovs_version" in text and "Port ovn0" in text.replace('"', "")
     if bridges and not any(bridge.name == "br-int" for bridge in bridges):
-        yield text_for("ovs.no_br_int")
+        yield tr("Bridge br-int not found: OVN has no integration bridge on this node.")
     elif is_whole_node and not tunnels:
-        yield text_for("ovs.no_tunnel")
+        yield tr(
+            "No tunnel: overlay pods here reach no other node. If the cluster has several nodes, "
+            "check their chassis: kubectl ko sbctl show"
+        )
 
 
 def _lost_connections(entities: Sequence[Entity]) -> Iterator[str]:

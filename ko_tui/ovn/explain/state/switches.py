@@ -13,16 +13,20 @@ from ko_tui.ovn.explain.state.model import ExplainedState, ToolOutput
 from ko_tui.ovn.explain.wording import in_parentheses
 from ko_tui.ovn.output.listings import Acl, Qos, parse_acls, parse_qos
 
-_DIRECTIONS = {"from-lport": N_(K("acl.from-lport")), "to-lport": N_(K("acl.to-lport"))}
+_DIRECTIONS = {"from-lport": N_("from the port"), "to-lport": N_("to the port")}
 _ALLOWED_ONLY = {
-    "from-lport": N_(K("acl.only.from-lport")),
-    "to-lport": N_(K("acl.only.to-lport")),
+    "from-lport": N_(
+        "Refused at the receiver by ACL {priority}: {match}. ACL {other} allows it at the sender only."
+    ),
+    "to-lport": N_(
+        "Refused at the sender by ACL {priority}: {match}. ACL {other} allows it at the receiver only."
+    ),
 }
 _QOS_SETTINGS = {
-    "dscp": N_(K("qos.dscp")),
-    "mark": N_(K("qos.mark")),
-    "rate": N_(K("qos.rate")),
-    "burst": N_(K("qos.burst")),
+    "dscp": N_("set DSCP {value}"),
+    "mark": N_("set packet mark {value}"),
+    "rate": N_("limit to {value} kbit/s"),
+    "burst": N_("allow bursts of {value} kbit"),
 }
 _QOS_LIMITS = frozenset(("rate", "burst"))
 
@@ -36,9 +40,16 @@ def explain_acls(output: ToolOutput) -> ExplainedState | None:
     refusing = [acl for acl in acls if not _allows(acl)]
     rows = [_acl_row(acl) for acl in acls]
     if allowing:
-        rows.append(text_for("acl.both"))
-    summary = text_for("acl.summary", count=len(acls), allow=len(allowing), refuse=len(refusing))
-    return ExplainedState(summary, [*_hidden_acls(acls), *_allowed_in_one_direction(allowing, refusing)], rows)
+        rows.append(tr("Both directions decide: what one allows, the other can still refuse."))
+    summary = tr(
+        "ACLs: {count}; {allow} allow, {refuse} refuse.",
+        count=len(acls),
+        allow=len(allowing),
+        refuse=len(refusing),
+    )
+    return ExplainedState(
+        summary, [*_hidden_acls(acls), *_allowed_in_one_direction(allowing, refusing)], rows
+    )
 
 
 def _allows(acl: Acl) -> bool:
@@ -53,9 +64,19 @@ def _hidden_acls(acls: Sequence[Acl]) -> Iterator[str]:
     ordered = sorted(acls, key=lambda acl: (_acl_table(acl), -acl.priority))
     for acl, earlier in hidden_rules(ordered, table=_acl_table, effect=_allows):
         if earlier.priority == acl.priority:
-            yield text_for("acl.same_priority", priority=acl.priority, match=acl.match)
+            yield tr(
+                "Two ACLs of priority {priority} match the same packets with different actions: "
+                '"{match}". Which one applies is undefined.',
+                priority=acl.priority,
+                match=acl.match,
+            )
         else:
-            yield text_for("acl.hidden", priority=acl.priority, match=acl.match, above=earlier.priority)
+            yield tr(
+                'ACL {priority} "{match}" never applies: an ACL of priority {above} matches first.',
+                priority=acl.priority,
+                match=acl.match,
+                above=earlier.priority,
+            )
 
 
 def _allowed_in_one_direction(allowing: Sequence[Acl], refusing: Sequence[Acl]) -> Iterator[str]:
@@ -66,19 +87,30 @@ def _allowed_in_one_direction(allowing: Sequence[Acl], refusing: Sequence[Acl]) 
             continue
         for other in allowing:
             if other.direction != acl.direction and covers(other.match, acl.match):
-                yield tr(_ALLOWED_ONLY[other.direction], priority=acl.priority, match=acl.match, other=other.priority)
+                yield tr(
+                    _ALLOWED_ONLY[other.direction],
+                    priority=acl.priority,
+                    match=acl.match,
+                    other=other.priority,
+                )
                 break
 
 
 def _acl_row(acl: Acl) -> str:
     direction = tr(_DIRECTIONS[acl.direction])
-    row = text_for("acl.row", direction=direction, priority=acl.priority, action=acl.action, match=acl.match)
+    row = tr(
+        "{direction}, {priority}: {action} if {match}",
+        direction=direction,
+        priority=acl.priority,
+        action=acl.action,
+        match=acl.match,
+    )
     if acl.after_lb:
-        row += text_for("acl.after_lb")
+        row += tr(", after load balancing")
     if acl.tier:
-        row += text_for("acl.tier", tier=acl.tier)
+        row += tr(", tier {tier}", tier=acl.tier)
     if acl.logged:
-        row += text_for("acl.logged", name=acl.log_name) if acl.log_name else text_for("acl.logged_unnamed")
+        row += tr(", logged as {name}", name=acl.log_name) if acl.log_name else tr(", logged")
     if "@ovn.sg." in acl.match:
         row += in_parentheses(_security_group_purpose(acl.priority))
     return row
@@ -100,24 +132,46 @@ def explain_qos(output: ToolOutput) -> ExplainedState | None:
     marks = [_with_settings(rule, limits=False) for rule in rules]
     limits = [_with_settings(rule, limits=True) for rule in rules]
     problems = [*_hidden_qos_rules(marks), *_hidden_qos_rules(limits)]
-    return ExplainedState(text_for("qos.summary", count=len(rules)), problems, [_qos_row(rule) for rule in rules])
+    return ExplainedState(
+        tr("QoS rules: {count}.", count=len(rules)), problems, [_qos_row(rule) for rule in rules]
+    )
 
 
 def _with_settings(rule: Qos, *, limits: bool) -> Qos:
     """Return a rule with only its limits, or only its marks."""
-    return replace(rule, sets={name: value for name, value in rule.sets.items() if (name in _QOS_LIMITS) == limits})
+    return replace(
+        rule, sets={name: value for name, value in rule.sets.items() if (name in _QOS_LIMITS) == limits}
+    )
 
 
 def _hidden_qos_rules(rules: Sequence[Qos]) -> Iterator[str]:
     active = [rule for rule in rules if rule.sets]
-    for rule, earlier in hidden_rules(active, table=lambda rule: rule.direction, effect=lambda rule: rule.sets):
+    for rule, earlier in hidden_rules(
+        active, table=lambda rule: rule.direction, effect=lambda rule: rule.sets
+    ):
         if earlier.priority == rule.priority:
-            yield text_for("qos.same_priority", priority=rule.priority, match=rule.match)
+            yield tr(
+                'Two QoS rules of priority {priority} match the same packets: "{match}". Which one '
+                "applies is undefined.",
+                priority=rule.priority,
+                match=rule.match,
+            )
         else:
-            yield text_for("qos.hidden", priority=rule.priority, match=rule.match, above=earlier.priority)
+            yield tr(
+                'QoS rule {priority} "{match}" never applies: a rule of priority {above} matches first.',
+                priority=rule.priority,
+                match=rule.match,
+                above=earlier.priority,
+            )
 
 
 def _qos_row(rule: Qos) -> str:
     settings = [tr(_QOS_SETTINGS[name], value=value) for name, value in rule.sets.items()]
     direction = tr(_DIRECTIONS[rule.direction])
-    return text_for("qos.row", direction=direction, priority=rule.priority, match=rule.match, does=settings)
+    return tr(
+        "{direction}, {priority}: if {match}, {does}",
+        direction=direction,
+        priority=rule.priority,
+        match=rule.match,
+        does=settings,
+    )
