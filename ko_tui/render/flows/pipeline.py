@@ -8,7 +8,6 @@ from msgspec import Struct
 from rich.cells import cell_len
 
 from ko_tui.backend.flows.pipeline import FlowOwners, Pipelines, RuleTable
-from ko_tui.catalog import text_for
 from ko_tui.i18n import plural, tr
 from ko_tui.ovn.explain.catalogue import meaning_of, purpose_text
 from ko_tui.ovn.explain.flow import explain_flow
