@@ -222,9 +222,9 @@ async def test_where_they_part_is_shown_first(running: Running, running_lab: Run
 async def test_the_engine_is_proposed_and_switched(running: Running, running_lab: RunningLab) -> None:
     async with running((160, 48), open_session=opening(running_lab), settings=START) as driven:
         builder = driven.app.screen
-        await driven.until(lambda: builder.proposal is not None)
+        await driven.until(lambda: builder.engine.proposal is not None)
         assert [m.topic for m in driven.heard(TaskResult)].count("engine") == 1
-        assert builder.proposal.engine == "ovn-trace" and 0 < (builder.proposal.flows or 0) < 5_000
+        assert builder.engine.proposal.engine == "ovn-trace" and 0 < (builder.engine.proposal.flows or 0) < 5_000
         for name, value in (
             ("source", "default/client"),
             ("destination", "default/server"),
@@ -248,8 +248,8 @@ async def test_a_big_cluster_is_traced_here(running: Running, running_lab: Runni
     small = Settings(start="trace", local_trace_flows=100)
     async with running((160, 48), open_session=opening(running_lab), settings=small) as driven:
         builder = driven.app.screen
-        await driven.until(lambda: builder.proposal is not None)
-        assert builder.proposal.engine == "local"
+        await driven.until(lambda: builder.engine.proposal is not None)
+        assert builder.engine.proposal.engine == "local"
         screen = await driven.traced(SAME_NODE)
         assert screen.result.engine == "local" and screen.result.plan.request.engine == "local"
         await driven.sees("Traced by ko-tui on")

@@ -62,7 +62,7 @@ async def test_a_whole_form_in_one_piece(running: Running) -> None:
         burst(driven, f"{CLIENT}\t10.96.0.10\t\x15udp\t53")
         await driven.until(
             lambda: (
-                [screen.values()[n] for n in ("source", "destination", "protocol", "port")]
+                [screen.form.values()[n] for n in ("source", "destination", "protocol", "port")]
                 == [CLIENT, "10.96.0.10", "udp", "53"]
             ),
             "every word in its own field",

@@ -17,8 +17,8 @@ from ko_tui.render.lines import Line, folded, plain
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.command_words import read_words
 from ko_tui.screens.tasks import BackgroundTask
-from ko_tui.screens.trace.builder import FormScreen
-from ko_tui.screens.trace.fields import Matcher
+from ko_tui.screens.form import FormScreen
+from ko_tui.screens.endpoint_matcher import EndpointMatcher
 from ko_tui.util.regex import regex
 from ko_tui.widgets.commands import Command
 from ko_tui.widgets.form import ChoiceList, Field, FieldInput, fitting_words
@@ -100,7 +100,7 @@ class CaptureScreen(FormScreen):
     def crumbs(self) -> Sequence[str]:
         return (self.field("endpoint").value,)
 
-    def show_result(self, answer: tuple[Inventory, Matcher]) -> None:
+    def show_result(self, answer: tuple[Inventory, EndpointMatcher]) -> None:
         if self.saved or (self.error_banner.error is not None and not self.seen):
             self.view.show_text(tr(self._advice()))
         self.mark_loaded(self.count_text)
@@ -138,29 +138,29 @@ class CaptureScreen(FormScreen):
 
     def on_input_changed(self, event: Input.Changed) -> None:
         event.stop()
-        self.offer()
+        self.offer_choices()
 
-    def offer(self) -> None:
+    def offer_choices(self) -> None:
         focused = self.focused
         field = focused.query_ancestor(Field) if isinstance(focused, FieldInput) else None
         items = []
         if field is not None and field.field_name == "endpoint" and not self.saved:
             last = field.value.rpartition(",")[2].strip()
             if self.matcher.find(last) is None:
-                items = self.matcher.items(last, sources=True)
+                items = self.matcher.choices(last, sources=True)
         self.choices.display = bool(items)
         self.choices.offer(fitting_words(items), items, marked=bool(items) and bool(field and field.value))
 
     def on_input_submitted(self, event: Input.Submitted) -> None:
         event.stop()
         item = self.choices.current
-        if self.begins_editing(self.field("endpoint").input):
+        if self.begin_editing(self.field("endpoint").input):
             return
         if self.choices.marked and item is not None:
             field = self.field("endpoint")
             before = field.value.rpartition(",")[0]
             field.value = f"{before},{item.value}" if before else item.value
-            self.offer()
+            self.offer_choices()
         else:
             self.action_start()
 

@@ -1,8 +1,8 @@
-"""The plan and the preview of the packet in the trace form, renewed at each change of a field."""
+"""The preview of the packet in the trace form, updated on every change of a field."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -12,8 +12,10 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.background import background_work
 from ko_tui.backend.cluster.services import backend_pods
 from ko_tui.backend.trace.preview import adapt_plan, can_adapt, trace_by_flows
-from ko_tui.i18n import N_
-from ko_tui.render.trace.plan import problem_lines, waiting_lines
+from ko_tui.i18n import tr
+from ko_tui.render.lines import BLANK, Line
+from ko_tui.render.trace.plan import plan_lines, problem_lines, waiting_lines
+from ko_tui.render.trace.preview import preview_lines
 
 if TYPE_CHECKING:
     from textual.timer import Timer
@@ -23,15 +25,15 @@ if TYPE_CHECKING:
     from ko_tui.backend.trace.model import TracePlan, TraceResult
     from ko_tui.backend.trace.request import TraceRequest
     from ko_tui.errors import KoError
-    from ko_tui.render.lines import Line
-    from ko_tui.screens.base import BaseScreen
+    from ko_tui.screens.form import FormScreen
+    from ko_tui.screens.trace.engine_choice import EngineChoice
 
-PAUSE = 0.25  # seconds without typing before the ends are looked up in a live cluster
+PAUSE_SECONDS = 0.25  # without typing, before endpoints are looked up in a live cluster
 TOPIC = "plan"
 
 
 class Preview(Struct, frozen=True):
-    """A plan, the pods behind its Service, and its trace if that costs the cluster nothing."""
+    """A plan, the pods behind its Service, and its trace if that needs no request to the cluster."""
 
     plan: TracePlan
     backends: Sequence[str]
@@ -39,75 +41,94 @@ class Preview(Struct, frozen=True):
 
 
 class Previewer:
-    """Resolves requests for a screen. ``show`` gets each preview, ``show_lines`` what is shown in place of one."""
+    """Fills the preview pane of a screen."""
 
-    def __init__(
-        self,
-        screen: BaseScreen,
-        show: Callable[[Preview], None],
-        show_lines: Callable[[Sequence[Line]], None],
-    ) -> None:
+    def __init__(self, screen: FormScreen, engine: EngineChoice) -> None:
         self._screen = screen
-        self._show = show
-        self._show_lines = show_lines
+        self._engine = engine
         self._timer: Timer | None = None
-        self.current: Preview | None = None  # of what is in the fields now
-        self._last: Preview | None = None  # its ends are used again
+        self.current: Preview | None = None  # of what the fields hold now
+        self._previous: Preview | None = None  # its resolved endpoints are reused
+
+    def start(self, request: TraceRequest) -> None:
+        """Make the preview at once if that needs no request to the cluster, else after a pause."""
+        screen = self._screen
+        previous = self._previous
+        if previous is not None and not can_adapt(previous.plan, request):
+            previous = None
+        show_waiting = partial(self.show_waiting, request.line())
+        if not screen.is_current or "trace" in screen.tasks:  # the preview would not be seen
+            show_waiting()
+        elif previous is not None or (screen.session is not None and not screen.session.live):
+            self._timer = screen.set_timer(PAUSE_SECONDS, show_waiting)  # until then the old verdict stays
+            self._resolve(request, previous)
+        else:
+            show_waiting()
+            resolve = partial(self._resolve, request, None, tr("resolving the packet"))
+            self._timer = screen.set_timer(PAUSE_SECONDS, resolve)
 
     def stop(self) -> None:
-        """Drop the current preview, and the one that is being made."""
+        """Drop the current preview, and cancel the one that is being made."""
         self.current = None
         self._screen.cancel_task(TOPIC)
         if self._timer is not None:
             self._timer.stop()
 
-    def forget_ends(self) -> None:
-        """Look up the ends again for the next request: they may have changed."""
-        self._last = None
+    def forget_endpoints(self) -> None:
+        """Resolve the endpoints again for the next request, because they may have changed."""
+        self._previous = None
 
-    def start(self, request: TraceRequest) -> None:
-        """Make the preview at once where that needs no request to the cluster, else after a pause."""
-        session = self._screen.session
-        last = self._last if self._last is not None and can_adapt(self._last.plan, request) else None
-        wait = partial(self._show_lines, waiting_lines(request.line()))
-        if not self._screen.is_current or "trace" in self._screen.tasks:  # nobody would see it
-            wait()
-        elif last is not None or (session is not None and not session.live):
-            self._timer = self._screen.set_timer(PAUSE, wait)  # the verdict before stays only for a moment
-            self._ask(request, last)
-        else:
-            wait()
-            self._timer = self._screen.set_timer(
-                PAUSE, partial(self._ask, request, None, N_("resolving the packet"))
-            )
+    def draw(self) -> None:
+        """Show the current preview, if there is one: the verdict, the packet's fields, and the engine."""
+        preview = self.current
+        if preview is None:
+            return
+        screen = self._screen
+        screen.field("backend").choices = ("", *preview.backends)
+        live = screen.session is not None and screen.session.live
+        verdict = preview_lines(preview.result, screen.pane.size.width - 1, flows_alone=live)
+        engine = self._engine.describe(preview.plan.request.engine)
+        self.show_lines([*verdict, BLANK, *plan_lines(preview.plan, engine)])
 
-    def _ask(self, request: TraceRequest, last: Preview | None, label: str = "") -> None:
-        question = partial(_make_preview, request, last)
-        self._screen.run_task(TOPIC, question, self._arrived, label=label, on_error=self._failed)
+    def show_waiting(self, text: str) -> None:
+        """Show a hint in place of a preview."""
+        self.show_lines(waiting_lines(text))
 
-    def _arrived(self, preview: Preview) -> None:
+    def show_problem(self, error: KoError) -> None:
+        """Show an error in place of a preview."""
+        self.show_lines(problem_lines(error))
+
+    def show_lines(self, lines: Sequence[Line]) -> None:
+        """Show lines in the pane, which keeps its scroll position."""
+        self._screen.pane.show(lines, stay=True)
+
+    def _resolve(self, request: TraceRequest, previous: Preview | None, label: str = "") -> None:
+        make_preview = partial(_make_preview, request, previous)
+        self._screen.run_task(TOPIC, make_preview, self._resolved, label=label, on_error=self._failed)
+
+    def _resolved(self, preview: Preview) -> None:
         self.stop()
-        self.current = self._last = preview
-        self._show(preview)
+        self.current = self._previous = preview
+        self.draw()
 
     def _failed(self, error: KoError) -> None:
         self.stop()
-        self._show_lines(problem_lines(error))
+        self.show_problem(error)
 
 
 @background_work()
-def _make_preview(request: TraceRequest, last: Preview | None, session: Session, cancel: Cancel) -> Preview:
-    if last is None:
+def _make_preview(request: TraceRequest, previous: Preview | None, session: Session, cancel: Cancel) -> Preview:
+    if previous is None:
         plan = session.preview(request)
         backends: Sequence[str] = [*backend_pods(session, plan.destination).values()]
     else:
-        plan = adapt_plan(session, last.plan, request)
-        backends = last.backends
+        plan = adapt_plan(session, previous.plan, request)
+        backends = previous.backends
     return Preview(plan, backends, None if cancel.cancelled else _trace(session, plan, cancel))
 
 
 def _trace(session: Session, plan: TracePlan, cancel: Cancel) -> TraceResult | None:
-    """Return the whole trace of a saved cluster, with its reply; of a live one what its flows alone do."""
+    """Return the full trace with its reply for a snapshot; for a live cluster, what the flows alone decide."""
     if session.live:
         return trace_by_flows(session, plan)
     result = session.trace(plan, cancel=cancel)

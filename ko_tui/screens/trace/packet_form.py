@@ -1,0 +1,193 @@
+"""The fields of the trace form as a whole: filling them in, completing names, and suggesting a port."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from textual.containers import Grid
+
+from ko_tui.backend.cluster.lookup import AllowedPorts, first_port
+from ko_tui.i18n import tr
+from ko_tui.ovn.packet import is_address
+from ko_tui.screens.form import FormScreen
+from ko_tui.screens.trace.fields import BY_NAME, ENDPOINT_FIELDS, FIELDS, FieldError, values_of
+from ko_tui.widgets.form import Field
+
+if TYPE_CHECKING:
+    from ko_tui.backend.cluster.endpoints import Endpoint
+    from ko_tui.backend.trace.request import Engine, TraceRequest
+
+
+class PacketForm:
+    """Reads and writes the fields of a screen. ``edited`` is the request that the form was opened to edit."""
+
+    def __init__(self, screen: FormScreen, edited: TraceRequest | None) -> None:
+        self._screen = screen
+        self._field = screen.field
+        self._edited = edited
+        self._port_is_for = ""  # the destination for which protocol and port were filled in
+        self._allowed_ports: AllowedPorts = {}
+
+    def grids(self) -> tuple[Grid, Grid]:
+        """Return new widgets for the main fields and for the others, which start hidden."""
+        more = Grid(*_make_fields(main=False), id="more-fields")
+        more.display = False
+        return Grid(*_make_fields(main=True), id="main-fields"), more
+
+    @property
+    def namespace(self) -> str:
+        """The namespace of a name that is typed without one."""
+        session = self._screen.session
+        return session.default_namespace if session is not None else "default"
+
+    def values(self) -> dict[str, str]:
+        """Return the text of each field, by name."""
+        return {spec.name: self._field(spec.name).value for spec in FIELDS}
+
+    def fill(self, request: TraceRequest, auto_engine: Engine) -> None:
+        """Put a request into the fields, and show the hidden ones if it sets any of them."""
+        values = values_of(request, engine=auto_engine)
+        for spec in FIELDS:
+            self._field(spec.name).value = values[spec.name]
+        self._port_is_for = request.destination
+        if any(values[spec.name] not in ("", spec.default) for spec in FIELDS if not spec.main):
+            self._screen.query_one("#more-fields").display = True
+
+    def fill_endpoint(self, name: str, args: str) -> None:
+        """Put ``KEY [PROTOCOL PORT]`` into From or To, and focus the field that is to be filled next."""
+        key, *service = args.split()
+        self._field(name).value = key
+        self.suggest_port(name)
+        for field, value in zip(("protocol", "port"), service, strict=False):
+            self._field(field).value = value
+        other = "destination" if name == "source" else "source"
+        self.focus(self.empty_endpoint() or ("port" if service else other))
+
+    def choose(self, name: str, key: str) -> None:
+        """Put a chosen endpoint into From or To, and focus the field that is to be filled next."""
+        self._field(name).value = key
+        self.suggest_port(name)
+        self.focus(self.empty_endpoint() or ("destination" if name == "source" else "port"))
+
+    def focus(self, name: str) -> None:
+        """Start editing a field."""
+        self._field(name).input.focus()
+
+    def empty_endpoint(self) -> str:
+        """Return the name of the first of From and To that is empty, or ""."""
+        return next((name for name in ENDPOINT_FIELDS if not self._field(name).value), "")
+
+    def field_to_edit(self) -> str:
+        """Return the name of the field that is most likely to be changed in a complete request."""
+        return "port" if self._field("port").value else "destination"
+
+    def find(self, text: str) -> Endpoint | None:
+        """Return the endpoint that has exactly this name."""
+        return self._screen.matcher.find(text, self.namespace)
+
+    def is_known(self, name: str) -> bool:
+        """Return whether From or To holds an endpoint, its value in the edited trace, or (To only) an address."""
+        text = self._field(name).value
+        if self._edited is not None and text == getattr(self._edited, name):
+            return True
+        return (name == "destination" and is_address(text)) or self.find(text) is not None
+
+    def matches(self, name: str) -> list[Endpoint]:
+        """Return the endpoints that match the text of From or To."""
+        return self._screen.matcher.matching(self._field(name).value, sources=name == "source")
+
+    def unknown_endpoint(self) -> FieldError | None:
+        """Return an error for the first of From and To that is filled in but not known."""
+        if not self._screen.matcher.endpoints:
+            return None
+        for name in ENDPOINT_FIELDS:
+            text = self._field(name).value
+            if text and not self.is_known(name):
+                return _unknown_endpoint_error(name, text, self.matches(name))
+        return None
+
+    def complete_name(self, name: str) -> None:
+        """Replace a partial name in From or To by the full name, if only one endpoint matches."""
+        field = self._field(name)
+        if name not in ENDPOINT_FIELDS or not field.value or self.is_known(name):
+            return
+        matches = self.matches(name)
+        if len(matches) == 1:
+            field.value = matches[0].key
+            self.suggest_port(name)
+
+    def suggest_port(self, changed_field: str) -> None:
+        """If To names a new destination, fill in its first port. A typed port stays if none is known."""
+        previous = self._port_is_for
+        destination = self._field("destination").value
+        if changed_field != "destination" or destination == previous or not self.is_known("destination"):
+            return
+        self._port_is_for = destination
+        port_field = self._field("port")
+        if port_field.value and self.find(previous) is None and previous in destination:
+            return  # the name was only completed
+        _, previous_port = self._first_port(previous)
+        protocol, port = self._first_port(destination)
+        if port or port_field.value in ("", previous_port):
+            self._field("protocol").value = protocol
+            port_field.value = port
+
+    def _first_port(self, name: str) -> tuple[str, str]:
+        """Return the protocol and port to suggest for a destination; the port is "" if none is known."""
+        endpoint = self.find(name)
+        port = first_port(endpoint, self._allowed_ports) if endpoint is not None else None
+        return (str(port[0]), str(port[1])) if port else ("tcp", "")
+
+    def keep_port(self) -> None:
+        """Record that the port was typed for the current destination, so that no suggestion replaces it."""
+        self._port_is_for = self._field("destination").value
+
+    def set_allowed_ports(self, allowed: AllowedPorts) -> None:
+        """Use the ports that policies allow for suggestions."""
+        self._allowed_ports = allowed
+        self.suggest_missing_port()
+
+    def suggest_missing_port(self) -> None:
+        """Suggest a port for a destination that was entered before its ports were known."""
+        values = self.values()
+        if self._screen.focused_field == "source" and values["protocol"] == "tcp" and not values["port"]:
+            self._port_is_for = ""
+            self.suggest_port("destination")
+
+    def action_more(self) -> None:
+        more = self._screen.query_one("#more-fields")
+        more.display = not more.display
+        self.focus("family" if more.display else "source")
+
+    def action_fields(self) -> None:
+        self.focus(self.empty_endpoint() or "source")
+
+    def action_swap(self) -> None:
+        source = self._field("source")
+        destination = self._field("destination")
+        source.value, destination.value = destination.value, source.value
+
+    def action_clear(self) -> None:
+        for spec in FIELDS:
+            self._field(spec.name).value = spec.default
+        self.action_fields()
+
+
+def _make_fields(*, main: bool) -> list[Field]:
+    return [
+        Field(spec.name, spec.label, value=spec.default, hint=spec.hint, choices=spec.choices)
+        for spec in FIELDS
+        if spec.main == main
+    ]
+
+
+def _unknown_endpoint_error(name: str, text: str, matches: list[Endpoint]) -> FieldError:
+    label = tr(BY_NAME[name].label)
+    if not matches:
+        problem = tr("{label}: {text} not found.", label=label, text=text)
+        return FieldError(name, problem, tr("Enter runs it anyway."))
+    if len(matches) == 1:
+        hint = tr("1 match: {key} (Enter or Tab: accept)", key=matches[0].key)
+    else:
+        hint = tr("{count:,} matches: ↑/↓ select, Enter accept", count=len(matches))
+    return FieldError(name, tr("{label}: {text} is not a complete name.", label=label, text=text), hint)
