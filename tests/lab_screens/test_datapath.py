@@ -224,7 +224,9 @@ async def test_the_engine_is_proposed_and_switched(running: Running, running_lab
         builder = driven.app.screen
         await driven.until(lambda: builder.engine.proposal is not None)
         assert [m.topic for m in driven.heard(TaskResult)].count("engine") == 1
-        assert builder.engine.proposal.engine == "ovn-trace" and 0 < (builder.engine.proposal.flows or 0) < 5_000
+        assert (
+            builder.engine.proposal.engine == "ovn-trace" and 0 < (builder.engine.proposal.flows or 0) < 5_000
+        )
         for name, value in (
             ("source", "default/client"),
             ("destination", "default/server"),

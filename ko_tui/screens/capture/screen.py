@@ -16,9 +16,9 @@ from ko_tui.i18n import N_, plural, tr
 from ko_tui.render.lines import Line, folded, plain
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.command_words import read_words
-from ko_tui.screens.tasks import BackgroundTask
-from ko_tui.screens.form import FormScreen
 from ko_tui.screens.endpoint_matcher import EndpointMatcher
+from ko_tui.screens.form import FormScreen
+from ko_tui.screens.tasks import BackgroundTask
 from ko_tui.util.regex import regex
 from ko_tui.widgets.commands import Command
 from ko_tui.widgets.form import ChoiceList, Field, FieldInput, fitting_words

@@ -56,7 +56,9 @@ class BuilderScreen(FormScreen):
             N_("trace"),
             action="run_trace",
         ),
-        Command("builder.more", "alt+a", N_("Show or hide all packet fields"), N_("all fields"), priority=True),
+        Command(
+            "builder.more", "alt+a", N_("Show or hide all packet fields"), N_("all fields"), priority=True
+        ),
         Command("builder.field", "i", N_("Edit fields"), N_("fields"), action="fields"),
         Command("builder.swap", "f10", N_("Swap From and To"), N_("swap ends")),
         Command(
@@ -336,7 +338,9 @@ class BuilderScreen(FormScreen):
             self._focus_before_trace = None
             self.notices.show_error(error)
 
-        self.run_task("trace", trace, open_result, label=tr("tracing"), on_error=show_error, opens_screen=True)
+        self.run_task(
+            "trace", trace, open_result, label=tr("tracing"), on_error=show_error, opens_screen=True
+        )
         if isinstance(self.focused, FieldInput):  # keys from now on are meant for the result
             self._focus_before_trace = self.focused
             self.set_focus(None)

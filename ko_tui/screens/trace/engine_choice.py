@@ -20,7 +20,9 @@ if TYPE_CHECKING:
 class EngineChoice:
     """Decides what "auto" stands for, and runs the commands that choose an engine, which call ``on_change``."""
 
-    def __init__(self, screen: FormScreen, edited: TraceRequest | None, on_change: Callable[[], None]) -> None:
+    def __init__(
+        self, screen: FormScreen, edited: TraceRequest | None, on_change: Callable[[], None]
+    ) -> None:
         self._screen = screen
         self._edited_was_local = edited is not None and edited.engine == "local"
         self._is_editing = edited is not None

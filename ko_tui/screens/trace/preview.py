@@ -117,7 +117,9 @@ class Previewer:
 
 
 @background_work()
-def _make_preview(request: TraceRequest, previous: Preview | None, session: Session, cancel: Cancel) -> Preview:
+def _make_preview(
+    request: TraceRequest, previous: Preview | None, session: Session, cancel: Cancel
+) -> Preview:
     if previous is None:
         plan = session.preview(request)
         backends: Sequence[str] = [*backend_pods(session, plan.destination).values()]
