@@ -87,6 +87,10 @@ class BaseScreen(ContentScreen):
             return (("j k", tr("scroll")), ("tab", tr("back to the list")))
         return (("enter", self.enter_hint),) if self.enter_hint else ()
 
+    def typing_hints(self) -> Sequence[tuple[str, str]]:
+        """Return the keys that replace all others in the key bar while the prompt is open."""
+        return self.prompt.hints()
+
     def open_line(self) -> None:
         """Open what the current line stands for (Enter)."""
         self.notices.explain_key(tr("This line cannot be opened."))
