@@ -37,10 +37,11 @@ from ko_tui.screens.stray_keys import handle_stray_key
 from ko_tui.screens.themes import THEMES, theme_variables
 from ko_tui.screens.timing import Timing
 from ko_tui.terminal import clipboard
-from ko_tui.terminal.driver import KeyboardDriver, KeyOrder
+from ko_tui.terminal.driver import KeyboardDriver
+from ko_tui.terminal.key_order import KeyOrder
 from ko_tui.util.files import has_journal
-from ko_tui.widgets.commands import keymap_problems, textual_keymap
-from ko_tui.widgets.input_history import History
+from ko_tui.widgets.input_history import InputHistory
+from ko_tui.widgets.keymap import keymap_problems, textual_keymap
 from ko_tui.widgets.scroll_bar import ThinBar
 from ko_tui.widgets.textual_compat import MISSING_WIDGET_ERRORS, CompatApp, Palette, ignore_missing_widgets
 
@@ -102,14 +103,14 @@ class KoTuiApp(CompatApp, inherit_bindings=False):
         self.completion_names: dict[str, list[str]] = {}  # by kind, such as endpoint, node or datapath
         self.requested_names: set[str] = set()  # the kinds that are loaded or being loaded
         self.guided_to = ""  # the last traced destination for which the demo showed a hint
-        self.command_history = History("commands", most=self.settings.history_lines)
-        self.trace_history = History("traces", most=self.settings.history_lines)
+        self.command_history = InputHistory("commands", most=self.settings.history_lines)
+        self.trace_history = InputHistory("traces", most=self.settings.history_lines)
         self.save_folder = Path.home()  # where the last file was saved
         self.animation_level = "none"
         self.glyphs = use_glyphs(self.settings.glyphs)
         for theme in THEMES:
             self.register_theme(theme)
-        self._theme_history = History("theme", most=1)
+        self._theme_history = InputHistory("theme", most=1)
         if (name := self._initial_theme()) in self.available_themes:
             self.set_initial_theme(name)
 

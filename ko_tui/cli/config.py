@@ -27,7 +27,7 @@ def run(args: argparse.Namespace) -> int:
         print(Path(args.config) if args.config else config_path())
     elif args.keys:
         from ko_tui.screens.registry import every_command
-        from ko_tui.widgets.commands import keymap_problems, textual_keymap
+        from ko_tui.widgets.keymap import keymap_problems, textual_keymap
 
         keys = load(Path(args.config) if args.config else None).keys
         changed = textual_keymap(keys)

@@ -89,7 +89,7 @@ def _fit(text: str, width: int, right: bool) -> str:
 
 
 def _cuts(text: str, width: int) -> Iterator[str]:
-    """Yield ever other pieces of a text that is too long, the usual one first, and last a number."""
+    """Yield different abbreviations of a long text: the usual one first, and numbered ones last."""
     sign = glyphs().ellipsis
     room = width - cell_len(sign)
     yield cut(text, width, middle=True)

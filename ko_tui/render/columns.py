@@ -12,7 +12,7 @@ from ko_tui.i18n import N_, tr
 from ko_tui.render.lines import Tone
 
 if TYPE_CHECKING:
-    from ko_tui.render.highlight import Language
+    from ko_tui.render.highlight import Syntax
 
 T = TypeVar("T")
 SPARE = 6  # the rank from which on a column is shown only where those of rank 0 need not be cut
@@ -23,8 +23,9 @@ FEW_ROWS = 6  # have room to wrap on any screen
 
 @dataclass(frozen=True, slots=True)
 class Column(Generic[T]):
-    """``text`` gives a row's cell; ``most`` and ``least`` bound its width; ``rank`` says who goes first when there is
-    no room (the highest leaves first); ``key`` sorts (default: the text)."""
+    """A column. ``text`` returns the cell of a row, and ``key`` its sort key (default: the text).
+
+    ``least`` and ``most`` limit its width. When room is short, the column with the highest ``rank`` is hidden first."""
 
     title: str
     text: Callable[[T], str]
@@ -36,8 +37,8 @@ class Column(Generic[T]):
     middle: bool = False  # cut in the middle, so that no two texts look the same
     key: Callable[[T], object] | None = None
     shown: Callable[[T], str] | None = None  # shorter than ``text``, which is what is searched and saved
-    language: Language = "plain"  # whose syntax is highlighted
-    is_id: bool = False  # random characters, in which the filter does not look
+    language: Syntax = "plain"  # whose syntax is highlighted
+    is_id: bool = False  # random characters, which the filter ignores
     is_answer: bool = False  # what the table is opened for: it gets the width, and the table wraps
     is_host: bool = False  # names of nodes: what all of them share is left out first
 
@@ -78,7 +79,7 @@ def _longest(column: Column[T], rows: Sequence[T]) -> int:
     if not rows:
         return column.least
     lengths = (cells(column.cell(row)) for row in rows)
-    if column.least == column.most:  # one cell that is not empty tells that there is something
+    if column.least == column.most:  # one cell with content is enough to keep the column
         return next(filter(None, lengths), 0)
     return max(lengths)
 

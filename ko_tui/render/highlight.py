@@ -1,4 +1,4 @@
-"""Colours for OVN and OpenFlow text, by the project's Pygments lexers; one line at a time, when it is looked at."""
+"""Colours for OVN and OpenFlow text, by the project's Pygments lexers; one line at a time, on demand."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import Any, Literal
 from ko_tui.render.lines import Line, Piece, Tone
 from ko_tui.util.escaping import visible
 
-Language = Literal["match", "actions", "flow", "trace", "openflow", "plain"]
+Syntax = Literal["match", "actions", "flow", "trace", "openflow", "plain"]
 _CLASSES = {
     "match": "OvnMatchLexer",
     "actions": "OvnActionLexer",
@@ -20,15 +20,15 @@ LONGEST = 4000  # characters of a line that are coloured
 
 
 @lru_cache(maxsize=8)
-def _lexer(language: Language) -> Any:
-    from ko_tui.render import lexers
+def _lexer(language: Syntax) -> Any:
+    from ko_tui.render import lexers  # Pygments would delay the first paint.
 
     return getattr(lexers, _CLASSES[language])(stripnl=False, ensurenl=False)
 
 
 @lru_cache(maxsize=4096)
-def highlight(text: str, language: Language) -> tuple[Piece, ...]:
-    """One line as pieces. What is too long, or in no language, is one plain piece."""
+def highlight(text: str, language: Syntax) -> tuple[Piece, ...]:
+    """Return one line as coloured pieces. A very long line stays plain."""
     if language == "plain" or len(text) > LONGEST:
         return ((text, ""),)
     tokens = ((kind, value.rstrip("\n")) for kind, value in _lexer(language).get_tokens(text))
@@ -40,13 +40,13 @@ def _tone(kind: object) -> Tone:
     return next((tone for name, tone in _TONES if str(kind).startswith(name)), "")
 
 
-def code_line(text: str, language: Language) -> Line:
-    """A text from a cluster as a line, set in."""
+def code_line(text: str, language: Syntax) -> Line:
+    """Return a text from a cluster as an indented, coloured line."""
     return [("   ", ""), *highlight(visible(text), language)]
 
 
-def colour_for(language: Language) -> Any:
-    """A function from a line of text to its pieces."""
+def colour_for(language: Syntax) -> Any:
+    """Return a function that colours one line of text."""
     return partial(highlight, language=language)
 
 

@@ -12,8 +12,8 @@ if TYPE_CHECKING:
     from ko_tui.config import Settings
     from ko_tui.screens.session_holder import SessionHolder
     from ko_tui.screens.timing import Timing
-    from ko_tui.terminal.driver import KeyOrder
-    from ko_tui.widgets.input_history import History
+    from ko_tui.terminal.key_order import KeyOrder
+    from ko_tui.widgets.input_history import InputHistory
 
 
 class AppState(Protocol):
@@ -27,8 +27,8 @@ class AppState(Protocol):
     reopen: Callable[[str], Callable[[], Session]] | None
     completion_names: dict[str, list[str]]
     requested_names: set[str]
-    command_history: History
-    trace_history: History
+    command_history: InputHistory
+    trace_history: InputHistory
     guided_to: str
     save_folder: Path
 

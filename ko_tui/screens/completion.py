@@ -15,7 +15,7 @@ from ko_tui.backend.cluster.tool_calls import TOOLS
 from ko_tui.catalog import read_texts
 from ko_tui.i18n import N_, current_language, tr
 from ko_tui.ovn.packet import TRANSPORTS
-from ko_tui.render.highlight import Language
+from ko_tui.render.highlight import Syntax
 from ko_tui.render.lines import Line
 from ko_tui.screens.command_words import option_names, split_words
 from ko_tui.screens.registry import commands_here
@@ -299,7 +299,7 @@ def _columns_option(words: list[str], last: str) -> list[Candidate]:
     return [(f"{option}={kept}{comma}{c}", "column") for c in columns if _fits(c, begun)]
 
 
-def language_of(words: Sequence[str]) -> Language:
+def language_of(words: Sequence[str]) -> Syntax:
     """Return the language in which the output of a call is highlighted."""
     text = " ".join(words)
     if "lflow-list" in text or (words[1:2] == ["dump-flows"] and words[0] == "sbctl"):

@@ -9,8 +9,9 @@ from ko_tui.i18n import tr
 from ko_tui.render.lines import Line, Piece
 from ko_tui.screens.worker import WorkerScreen
 from ko_tui.widgets.line_table import LineTable
-from ko_tui.widgets.line_view import LineView, TextView
+from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.side_pane import SidePane
+from ko_tui.widgets.text_view import TextView
 
 if TYPE_CHECKING:
     from pathlib import Path

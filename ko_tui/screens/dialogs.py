@@ -14,8 +14,8 @@ from textual.widgets import Static
 from ko_tui.i18n import tr
 from ko_tui.render.lines import BLANK, Line, glyphs
 from ko_tui.util.escaping import visible
+from ko_tui.widgets.content import FoldedText
 from ko_tui.widgets.panel import Panel
-from ko_tui.widgets.side_pane import Words
 from ko_tui.widgets.textual_compat import bind_key
 
 T = TypeVar("T")
@@ -42,7 +42,7 @@ class Window(Modal[bool]):
 
     def compose(self) -> ComposeResult:
         with Panel(title=tr("Confirm"), classes="window"):
-            yield Static(Words(self.lines), markup=False)
+            yield Static(FoldedText(self.lines), markup=False)
             yield from self.inputs()
 
     def inputs(self) -> ComposeResult:

@@ -29,13 +29,13 @@ class ListSearch:
             return
         problem = view.set_filter(text).problem
         screen.prompt.understood(problem)
-        if view.finding is None:  # another row may be under the cursor now
+        if view.line_search is None:  # another row may be under the cursor now
             screen.show_details()
         if problem:
             screen.notices.warn(problem)
         screen.update_title()
-        if view.finding is not None:
-            self._search(view, view.finding)
+        if view.line_search is not None:
+            self._search(view, view.line_search)
 
     def _search(self, view: LineView, search: LineSearch) -> None:
         """Go to the first match and count all. A long text is searched in slices, between keys."""
@@ -53,7 +53,7 @@ class ListSearch:
             return done
 
         async def search_rest() -> None:
-            while view.finding is search and not search_slice():
+            while view.line_search is search and not search_slice():
                 await asyncio.sleep(0)
 
         if not search_slice():

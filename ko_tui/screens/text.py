@@ -12,8 +12,8 @@ from ko_tui.render.highlight import colour_for
 from ko_tui.render.lines import FRAME, Line
 from ko_tui.screens.base import BaseScreen
 from ko_tui.widgets.commands import Command
-from ko_tui.widgets.line_view import TextView
 from ko_tui.widgets.panel import ListPanel
+from ko_tui.widgets.text_view import TextView
 
 FIND = Command("text.filter", "slash", N_("Find; n: next, N: previous"), N_("/find"), action="filter")
 SCANNED_LINES = 1000  # a text can have millions of lines, so only this many are inspected

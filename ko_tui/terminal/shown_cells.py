@@ -34,47 +34,71 @@ class ShownCells:
         self._cursor = (0, 0)
 
     def changes(self, frame: str) -> str:
-        """Return what is to be sent of a frame: runs of one style, and where they begin.
+        """Return the output that turns the previous frame into this one.
 
         In a frame a position precedes each piece of a line; the last position is that of the cursor.
         """
-        sent: list[str] = []
-        pen = self._cursor
-        place = self._cursor
-        ink = ""  # the style that the terminal writes in
+        output = _Output(self._cursor)
         for piece in _PIECE.finditer(frame):
-            place = line, column = int(piece[1]), int(piece[2])
-            shown = self._lines.setdefault(line, [])
+            line = int(piece[1])
+            column = int(piece[2])
+            self._cursor = (line, column)
             for style, text in _RUN.findall(piece[3]):
                 characters = _cells(text)
-                wanted = [(style, character) for character in characters]
-                end = column + len(wanted)
-                shown += [("", "")] * (end - len(shown))
-                if differ := list(compress(count(column), map(ne, shown[column:end], wanted))):
-                    shown[column:end] = wanted
-                    first = differ[0]
-                    last = differ[-1] + 1
-                    while not shown[first][1]:  # the rest of a wide character
-                        first -= 1
-                    while last < end and not shown[last][1]:
-                        last += 1
-                    if pen != (line, first):
-                        sent.append(f"\x1b[{line};{first}H")
-                    changed = "".join(characters[first - column : last - column])
-                    sent.append(_switch(ink, style) + changed)
-                    ink = style
-                    pen = line, last
-                column = end
-        sent.append(_switch(ink, ""))
-        if pen != place:
-            sent.append(f"\x1b[{place[0]};{place[1]}H")
-        self._cursor = place
-        return "".join(sent)
+                if changed := self._update(line, column, style, characters):
+                    start = changed.start - column
+                    output.write(line, changed, style, "".join(characters[start : start + len(changed)]))
+                column += len(characters)
+        return output.finish(self._cursor)
+
+    def _update(self, line: int, column: int, style: str, characters: list[str]) -> range:
+        """Store a run of cells. Return the columns from the first to the last cell that differs."""
+        shown = self._lines.setdefault(line, [])
+        wanted = [(style, character) for character in characters]
+        end = column + len(wanted)
+        shown += [("", "")] * (end - len(shown))
+        differing = list(compress(count(column), map(ne, shown[column:end], wanted)))
+        if not differing:
+            return range(0)
+        shown[column:end] = wanted
+        first = differing[0]
+        last = differing[-1] + 1
+        # Include both cells of a wide character.
+        while not shown[first][1]:
+            first -= 1
+        while last < end and not shown[last][1]:
+            last += 1
+        return range(first, last)
+
+
+class _Output:
+    """Text for the terminal, with only the necessary changes of position and style."""
+
+    def __init__(self, position: tuple[int, int]) -> None:
+        self._parts: list[str] = []
+        self._position = position
+        self._style = ""
+
+    def write(self, line: int, columns: range, style: str, text: str) -> None:
+        self._move_to((line, columns.start))
+        self._parts.append(_switch(self._style, style) + text)
+        self._style = style
+        self._position = (line, columns.stop)
+
+    def finish(self, cursor: tuple[int, int]) -> str:
+        """Return all text. It ends in the default style, with the cursor at ``cursor``."""
+        self._parts.append(_switch(self._style, ""))
+        self._move_to(cursor)
+        return "".join(self._parts)
+
+    def _move_to(self, position: tuple[int, int]) -> None:
+        if position != self._position:
+            self._parts.append(f"\x1b[{position[0]};{position[1]}H")
 
 
 @lru_cache(maxsize=1024)
 def _switch(old: str, new: str) -> str:
-    """Return what changes the terminal's style; where only colours differ, these alone."""
+    """Return the sequence that changes the terminal's style. If only colours differ, it only sets these."""
     if old == new or not old:
         return "" if old else new
     before = _STYLE.fullmatch(old)
@@ -87,7 +111,7 @@ def _switch(old: str, new: str) -> str:
 
 
 def _cells(text: str) -> list[str]:
-    """Return the character of each cell; "" for the rest of a wide one. A combining one belongs to the one before."""
+    """Return the text of each cell: "" for the second cell of a wide character; a combining mark joins its base."""
     if text.isascii():
         return [*text]
     cells: list[str] = []

@@ -1,8 +1,8 @@
-"""The fixed lines of every screen: modes, where one is, trouble, and the keys that matter here."""
+"""The fixed lines of every screen: tabs, breadcrumbs, the error banner, and the key bar."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
 from rich.cells import cell_len, set_cell_size
 from textual.binding import Binding
@@ -14,12 +14,12 @@ from ko_tui.render.lines import Line, Piece, fold, glyphs, plain
 from ko_tui.util.clock import now
 from ko_tui.util.escaping import one_line
 from ko_tui.widgets.commands import BY_MODE, PLACES
-from ko_tui.widgets.side_pane import content
+from ko_tui.widgets.content import content
 
 HELP = "app.help"
 CURRENT_TAB = "$block-cursor-foreground on $block-cursor-background bold"
-LEAST_CRUMBS = 14  # cells that are kept for saying where one is
-LEAST_LABEL = 12  # and for the name of the cluster, when it has to be cut
+MIN_CRUMBS_WIDTH = 14
+MIN_CLUSTER_WIDTH = 12
 
 
 class Bar(Static):
@@ -31,11 +31,11 @@ class Bar(Static):
 
     @property
     def room(self) -> int:
-        """Return its width, or before the first layout what it will be: else the first frame shows a cut line."""
+        """Its width. Before the first layout it is the app's, so that the first frame is not cut."""
         return self.size.width or self.app.size.width
 
     def say(self, line: Line) -> None:
-        safe = [(one_line(text), tone) for text, tone in line]
+        safe = _one_line(line)
         if safe != self.shown:
             self.shown = safe
             self.update(content([safe]), layout=False)
@@ -44,7 +44,7 @@ class Bar(Static):
 class FoldedBar(Bar):
     """A text over the whole width, in up to three lines."""
 
-    MOST = 3
+    MAX_LINES = 3
 
     def __init__(self, *, id: str | None = None) -> None:
         super().__init__(id=id)
@@ -53,19 +53,19 @@ class FoldedBar(Bar):
 
     def has_room(self, line: Line) -> bool:
         """Return whether all of a text can be shown."""
-        return len(fold(line, self.app.size.width - 1, hanging=1)) <= self.MOST
+        return len(fold(line, self.app.size.width - 1, hanging=1)) <= self.MAX_LINES
 
     def say(self, line: Line) -> None:
-        safe = [(one_line(text), tone) for text, tone in line]
+        safe = _one_line(line)
         width = self.app.size.width
         if safe == self.shown and width == self._folded_to:
             return
         self.shown = safe
         self._folded_to = width
         rows = fold(safe, width, hanging=1)
-        if len(rows) > self.MOST:
-            last = set_cell_size(plain(rows[self.MOST - 1]), width - 2).rstrip()
-            rows = [*rows[: self.MOST - 1], [(last + glyphs().ellipsis, safe[-1][1])]]
+        if len(rows) > self.MAX_LINES:
+            last = set_cell_size(plain(rows[self.MAX_LINES - 1]), width - 2).rstrip()
+            rows = [*rows[: self.MAX_LINES - 1], [(last + glyphs().ellipsis, safe[-1][1])]]
         if len(rows) != self._rows:
             self._rows = len(rows)
             self.styles.height = len(rows)
@@ -89,23 +89,29 @@ class ModeBar(Bar):
         self.lay_out()
 
     def lay_out(self) -> None:
-        here = BY_MODE.get(self.mode)
-        tabs = [(place.key, place.tab or place.title) for place in PLACES if place.key]
-        current = next((key for key, title in tabs if here and title == (here.tab or here.title)), "")
-        labels = {key: f" {key} {tr(title)} " for key, title in tabs}
+        current = _tab_key(self.mode)
+        labels = {place.key: f" {place.key} {tr(place.tab or place.title)} " for place in PLACES if place.key}
         if sum(map(cell_len, labels.values())) > self.room:
             labels = {key: label if key == current else f" {key} " for key, label in labels.items()}
-        shown = (
-            Content(label).stylize(CURRENT_TAB)
-            if key == current
-            else Content(label).stylize("$text-muted", 1, 2)
-            for key, label in labels.items()
+        self.update(
+            Content().join(_tab(label, key == current) for key, label in labels.items()), layout=False
         )
-        self.update(Content().join(shown), layout=False)
+
+
+def _tab_key(mode: str) -> str:
+    """Return the key of the tab that a mode belongs to, or ""."""
+    if mode not in BY_MODE:
+        return ""
+    title = BY_MODE[mode].tab or BY_MODE[mode].title
+    return next((place.key for place in PLACES if place.key and (place.tab or place.title) == title), "")
+
+
+def _tab(label: str, is_current: bool) -> Content:
+    return Content(label).stylize(CURRENT_TAB) if is_current else Content(label).stylize("$text-muted", 1, 2)
 
 
 class CrumbBar(Bar):
-    """Where one is on the left; count, age and mode of the connection on the right."""
+    """Breadcrumbs on the left; the count, the age and the mode of the connection on the right."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -114,7 +120,7 @@ class CrumbBar(Bar):
         self.spare: Line = ()
 
     def place(self, crumbs: Sequence[str], facts: Line, spare: Line = ()) -> None:
-        """Show the cluster, the title and the way down to this screen; ``facts`` by weight, ``spare`` if they fit."""
+        """Show breadcrumbs and ``facts``, the most important first. ``spare`` facts are only shown if all fits."""
         self.crumbs = crumbs
         self.facts = facts
         self.spare = spare
@@ -125,51 +131,65 @@ class CrumbBar(Bar):
 
     def lay_out(self) -> None:
         width = self.room
-        sign = f" {glyphs().crumb} "
-        facts = self._safe(self.facts)
-        spare = self._safe(self.spare)
-        left = [one_line(c) for c in self.crumbs if c]
+        facts = _one_line(self.facts)
+        spare = _one_line(self.spare)
+        crumbs = [one_line(crumb) for crumb in self.crumbs if crumb]
+        _shorten(crumbs, facts, spare, width)
+        _drop_facts(facts, width - MIN_CRUMBS_WIDTH)
+        right = _with_dots([*facts, *spare])
+        room = width - cell_len(plain(right)) - 2
+        text = _cut(_crumb_separator().join(crumbs), max(8, room))
+        parents, separator, current = text.rpartition(_crumb_separator())
+        gap = " " * max(1, room - cell_len(text))
+        self.say([(" " + parents + separator, "dim"), (current, "strong"), (gap, ""), *right])
 
-        def too_long() -> bool:
-            return cell_len(sign.join(left)) + cell_len(plain(self._joined([*facts, *spare]))) + 2 > width
 
-        if too_long() and len(left) > 2:
-            del left[1]  # the line above says it
-        while too_long() and spare:
-            spare.pop()
-        if too_long() and left:
-            over = cell_len(sign.join(left)) + cell_len(plain(self._joined(facts))) + 2 - width
-            left[0] = self._cut(left[0], max(LEAST_LABEL, cell_len(left[0]) - over))
-        while too_long() and len(left) > 2:
-            del left[1]
-        while len(facts) > 1 and width - cell_len(plain(self._joined(facts))) < LEAST_CRUMBS:
-            # What matters most comes first; a warning goes last.
-            facts.remove(next((f for f in reversed(facts) if f[1] not in ("warn", "bad")), facts[-1]))
-        right = self._joined([*facts, *spare])
-        text = self._cut(sign.join(left), max(8, width - cell_len(plain(right)) - 2))
-        gap = max(1, width - cell_len(text) - cell_len(plain(right)) - 2)
-        head, separator, tail = text.rpartition(sign)
-        pieces: list[Piece] = [(" " + head + separator, "dim"), (tail, "strong"), (" " * gap, "")]
-        self.say([*pieces, *right])
+def _shorten(crumbs: list[str], facts: list[Piece], spare: list[Piece], width: int) -> None:
+    """Remove and cut crumbs and spare facts, the least useful first, until the line fits."""
 
-    @staticmethod
-    def _safe(line: Line) -> list[Piece]:
-        return [(one_line(text), tone) for text, tone in line]
+    def excess() -> int:
+        return (
+            cell_len(_crumb_separator().join(crumbs))
+            + cell_len(plain(_with_dots([*facts, *spare])))
+            + 2
+            - width
+        )
 
-    @staticmethod
-    def _joined(facts: list[Piece]) -> list[Piece]:
-        """Return the facts with a dot between each two."""
-        dot: Piece = (f" {glyphs().dot} ", "dim")
-        return [piece for number, fact in enumerate(facts) for piece in ((dot, fact) if number else (fact,))]
+    if excess() > 0 and len(crumbs) > 2:
+        del crumbs[1]  # The tab above shows it.
+    while excess() > 0 and spare:
+        spare.pop()
+    if excess() > 0 and crumbs:
+        crumbs[0] = _cut(crumbs[0], max(MIN_CLUSTER_WIDTH, cell_len(crumbs[0]) - excess()))
+    while excess() > 0 and len(crumbs) > 2:
+        del crumbs[1]
 
-    @staticmethod
-    def _cut(text: str, room: int) -> str:
-        """Return as much of a text as ``room`` cells hold."""
-        return text if cell_len(text) <= room else set_cell_size(text, room - 1).rstrip() + glyphs().ellipsis
+
+def _drop_facts(facts: list[Piece], width: int) -> None:
+    """Remove facts from the end until they fit. Warnings go last, and one fact always stays."""
+    while len(facts) > 1 and cell_len(plain(_with_dots(facts))) > width:
+        facts.remove(next((fact for fact in reversed(facts) if fact[1] not in ("warn", "bad")), facts[-1]))
+
+
+def _crumb_separator() -> str:
+    return f" {glyphs().crumb} "
+
+
+def _one_line(line: Line) -> list[Piece]:
+    return [(one_line(text), tone) for text, tone in line]
+
+
+def _with_dots(facts: list[Piece]) -> list[Piece]:
+    dot: Piece = (f" {glyphs().dot} ", "dim")
+    return [piece for fact in facts for piece in (dot, fact)][1:]
+
+
+def _cut(text: str, width: int) -> str:
+    return text if cell_len(text) <= width else set_cell_size(text, width - 1).rstrip() + glyphs().ellipsis
 
 
 class Banner(FoldedBar):
-    """Trouble that does not stop the work: what it is, and what happens next. Hidden when there is none."""
+    """A problem that does not block the screen, and what happens next. Hidden if there is none."""
 
     def on_mount(self) -> None:
         self.display = False
@@ -180,7 +200,7 @@ class Banner(FoldedBar):
 
 
 class KeyBar(Bar):
-    """The keys of this place that have a label, as many as there is room for."""
+    """The keys that have a label, as many as fit."""
 
     def on_mount(self) -> None:
         self.screen.bindings_updated_signal.subscribe(self, self._changed)
@@ -195,43 +215,46 @@ class KeyBar(Bar):
     def lay_out(self) -> None:
         if not self.is_attached or not self.app.screen_stack or self.screen is not self.app.screen:
             return
-        actions: set[str] = set()  # with more than one key they are shown once
+        # While the user types, all other keys are text.
+        typing_hints: Sequence[tuple[str, str]] = getattr(self.screen, "typing_hints", tuple)()
+        hints: Sequence[tuple[str, str]] = typing_hints or getattr(self.screen, "hints", tuple)()
+        entries = [(key, f" {tr(label)}") for key, label in hints]
+        if not typing_hints:
+            room = self.room - sum(cell_len(key + label) + 2 for key, label in entries)
+            entries += map(self._words, self._fitting(self._labelled_bindings(), room))
         pieces: list[Piece] = []
-        room = self.room
-        # While something is typed every other key is a letter.
-        typing: Sequence[tuple[str, str]] = getattr(self.screen, "typing_hints", tuple)()
-        hints: Sequence[tuple[str, str]] = typing or getattr(self.screen, "hints", tuple)()
-        for key, words in hints:
-            label = tr(words)
-            pieces += [(" ", ""), (key, "head"), (f" {label} ", "dim")]
-            room -= cell_len(key + label) + 3
-        active = () if typing else self.screen.active_bindings.values()
-        shown = [a.binding for a in active if a.binding.show and a.enabled]
-        # The keys of this screen go first, then those of its list; those of all screens take the room that is left.
-        # Help keeps its room: it lists the keys that have none.
-        own = [command.id for command in getattr(self.screen, "commands", ())]
-        help_key = next((b for b in shown if b.id == HELP), None)
-        reserved = self._cells(help_key) if help_key is not None else 0
-        room -= reserved
-        for binding in sorted(
-            shown,
-            key=lambda b: ((b.id or "").startswith("app."), own.index(b.id) if b.id in own else len(own)),
-        ):
-            if binding.action in actions:
-                continue
-            actions.add(binding.action)
-            if binding is help_key:
-                room += reserved
-            need = self._cells(binding)
-            if need > room:
-                continue
-            room -= need
-            key, rest = self._words(binding)
-            pieces += [(" ", ""), (key, "head"), (f"{rest} ", "dim")]
+        for key, label in entries:
+            pieces += [(" ", ""), (key, "head"), (f"{label} ", "dim")]
         self.say(pieces)
 
+    def _labelled_bindings(self) -> list[Binding]:
+        """Return one binding for each action: those of the screen, then of its widgets, then of the app."""
+        order = [command.id for command in getattr(self.screen, "commands", ())]
+
+        def rank(binding: Binding) -> tuple[bool, int]:
+            position = order.index(binding.id) if binding.id in order else len(order)
+            return (binding.id or "").startswith("app."), position
+
+        active = self.screen.active_bindings.values()
+        by_action: dict[str, Binding] = {}
+        for binding in sorted(
+            (entry.binding for entry in active if entry.binding.show and entry.enabled), key=rank
+        ):
+            by_action.setdefault(binding.action, binding)
+        return list(by_action.values())
+
+    def _fitting(self, bindings: Sequence[Binding], room: int) -> Iterator[Binding]:
+        """Yield the bindings that fit. Room is reserved for Help, which lists the others."""
+        reserved = sum(self._cells(binding) for binding in bindings if binding.id == HELP)
+        for binding in bindings:
+            if binding.id == HELP:
+                reserved = 0
+            if self._cells(binding) <= room - reserved:
+                room -= self._cells(binding)
+                yield binding
+
     def _words(self, binding: Binding) -> tuple[str, str]:
-        """Return the key as it is bound now, and its label without the key when it begins with it."""
+        """Return the current key of a binding, and its label without a leading copy of that key."""
         key = self.app.get_key_display(binding)
         label = tr(binding.description)
         return key, label[len(key) :] if label.startswith(key) and not key.isalnum() else f" {label}"
@@ -241,7 +264,7 @@ class KeyBar(Bar):
         return cell_len("".join(self._words(binding))) + 2
 
 
-SKEW_S = 60.0
+CLOCK_SKEW_SECONDS = 60.0
 
 
 def age_words(taken_at: float, at: float | None = None) -> str:
@@ -249,7 +272,7 @@ def age_words(taken_at: float, at: float | None = None) -> str:
     if not taken_at:
         return ""
     seconds = (now() if at is None else at) - taken_at
-    if seconds < -SKEW_S:  # another machine recorded it, and the clocks differ
+    if seconds < -CLOCK_SKEW_SECONDS:  # another machine recorded it, and the clocks differ
         return tr("age unknown")
     if seconds < 5:
         return tr("now")

@@ -12,8 +12,8 @@ from ko_tui.render.grid import column_width, name_width
 from ko_tui.render.lines import Line, Piece, cut, padded, plain
 from ko_tui.util.escaping import one_line
 from ko_tui.widgets.commands import Command, bindings
+from ko_tui.widgets.filters import Filter, read_filter
 from ko_tui.widgets.line_view import MOVES, LineView
-from ko_tui.widgets.search import Filter, read_filter
 
 SIDEWAYS: tuple[Command, ...] = (
     Command("cells.left", "left,h", N_("Previous column"), action="sideways(-1)"),
@@ -22,7 +22,7 @@ SIDEWAYS: tuple[Command, ...] = (
 
 
 class CellGrid(LineView):
-    """``place`` is the cell under the cursor, as row and column of what was shown last, whatever the filter hides."""
+    """A grid whose ``place`` is the row and column of the cursor in the unfiltered cells."""
 
     commands: ClassVar[tuple[Command, ...]] = (
         *(command for command in MOVES if command.id not in ("list.left", "list.right")),
@@ -65,10 +65,8 @@ class CellGrid(LineView):
             return None
         return self._rows[min(self.cursor, len(self._rows) - 1)], self._columns[self._at]
 
-    # -- filter -----------------------------------------------------------------------------------------------
-
     def set_filter(self, text: str) -> Filter:
-        """Show the rows and columns whose names match; when no row does, all rows, and the same with columns."""
+        """Show the rows and columns whose names match. If no row or no column matches, show all of those."""
         self.filter = read_filter(text)
         self._narrow()
         self.lines_changed(cursor=0)
@@ -85,8 +83,6 @@ class CellGrid(LineView):
             self._columns = among or (columns if kept else ())
         self._at = max(0, min(self._at, len(self._columns) - 1))
         self._first = min(self._first, self._at)
-
-    # -- moving -----------------------------------------------------------------------------------------------
 
     def action_sideways(self, step: int) -> None:
         at = max(0, min(self._at + step, len(self._columns) - 1))
@@ -112,8 +108,6 @@ class CellGrid(LineView):
 
     def _name_width(self) -> int:
         return name_width(self.names, "namespace") + 1
-
-    # -- drawing ----------------------------------------------------------------------------------------------
 
     def line_count(self) -> int:
         return max(1, len(self._rows))

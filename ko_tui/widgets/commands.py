@@ -6,13 +6,11 @@ Textual. Keys that tmux (ctrl+b), screen (ctrl+a), flow control (ctrl+s, ctrl+q)
 
 from __future__ import annotations
 
-import unicodedata
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Literal
 
 from textual.binding import Binding, BindingType
-from textual.keys import KEY_TO_UNICODE_NAME, REPLACED_KEYS, Keys, _character_to_key
 
 from ko_tui.i18n import N_, tr
 
@@ -42,7 +40,7 @@ class Command:
 
     @property
     def does(self) -> str:
-        """Return the action that Textual runs."""
+        """The action that Textual runs."""
         return self.action or self.id.rpartition(".")[2].replace("-", "_")
 
 
@@ -50,16 +48,16 @@ def bindings(commands: Iterable[Command]) -> list[BindingType]:
     """Return the Textual bindings of these commands; those without a key are in the palette and behind ``:``."""
     return [
         Binding(
-            c.key,
-            c.does,
-            c.label or c.summary,
-            show=bool(c.label),
-            id=c.id,
-            tooltip=c.summary,
-            priority=c.priority,
+            command.key,
+            command.does,
+            command.label or command.summary,
+            show=bool(command.label),
+            id=command.id,
+            tooltip=command.summary,
+            priority=command.priority,
         )
-        for c in commands
-        if c.key
+        for command in commands
+        if command.key
     ]
 
 
@@ -280,89 +278,10 @@ EVERYWHERE: tuple[Command, ...] = (
 
 
 def by_colon(name: str, commands: Iterable[Command]) -> Command | None:
-    """Return the command with this ``:`` name, or the only one whose name begins so."""
+    """Return the command with this ``:`` name, or the only one with a name that begins with it."""
     listed = list(commands)
     for command in listed:
         if name in command.colon:
             return command
     begun = {c.id: c for c in listed if any(word.startswith(name) for word in c.colon)}
     return next(iter(begun.values())) if name and len(begun) == 1 else None
-
-
-# -- Keys that the configuration changes --
-
-
-TAKEN = {
-    "ctrl+a": N_("screen and readline"),
-    "ctrl+b": "tmux",
-    "ctrl+s": N_("the terminal's flow control"),
-    "ctrl+q": N_("the terminal's flow control"),
-    "ctrl+c": N_("stopping what runs"),
-}
-_ANY_SCREEN = "everywhere"
-_ANY_LIST = "lists"
-_NAMED = {key.value for key in Keys} | set(KEY_TO_UNICODE_NAME) | set(REPLACED_KEYS)
-Placed = tuple[str, Command]  # a place and a command of it
-
-
-def textual_keymap(keys: Mapping[str, str]) -> dict[str, str]:
-    """Return the keymap with Textual's names of keys: ``?`` is question_mark."""
-    return {name: ",".join(split_keys(text)) for name, text in keys.items()}
-
-
-def split_keys(text: str) -> list[str]:
-    """Return the keys of a comma-separated list."""
-    return [
-        _character_to_key(k) if len(k) == 1 else k for k in (part.strip() for part in text.split(",")) if k
-    ]
-
-
-def keymap_problems(keys: Mapping[str, str], commands: Iterable[Placed]) -> list[str]:
-    """Return what is wrong with a keymap, a sentence each: unknown ids and keys, and clashes."""
-    import difflib
-
-    placed = list(commands)
-    known = {command.id: command for _, command in placed}
-    told: list[str] = []
-    for name, text in keys.items():
-        if name not in known:
-            near = difflib.get_close_matches(name, known, 1)
-            hint = f" Is it {near[0]}?" if near else N_(" ko-tui config --keys lists them.")
-            told.append(f"[keys] names {name!r}, which is no command.{hint}")
-        for key in split_keys(text):
-            if not _is_key(key):
-                told.append(f"[keys] gives {name} the key {key!r}, which no keyboard sends.")
-            elif key in TAKEN:
-                told.append(f"[keys] gives {name} the key {key}, which belongs to {TAKEN[key]}.")
-    moved = {name: split_keys(text) for name, text in keys.items() if name in known}
-    return [*told, *dict.fromkeys(_clashes(moved, placed))]
-
-
-def _is_key(key: str) -> bool:
-    base = key.rpartition("+")[2] or "+"
-    if len(base) == 1 or base in _NAMED or (base[0] == "f" and base[1:].isdigit()):
-        return True
-    try:
-        return bool(unicodedata.lookup(base.replace("_", " ").upper()))
-    except KeyError:
-        return False
-
-
-def _clashes(moved: Mapping[str, list[str]], placed: list[Placed]) -> Iterator[str]:
-    for place, command in placed:
-        for key in moved.get(command.id, ()):
-            for other_place, other in placed:
-                meet = place == other_place or {_ANY_SCREEN, _ANY_LIST} & {place, other_place}
-                if meet and other.id != command.id and key in moved.get(other.id, split_keys(other.key)):
-                    yield _said(key, command, place, other, other_place, both=other.id in moved)
-
-
-def _said(key: str, command: Command, place: str, other: Command, other_place: str, *, both: bool) -> str:
-    first, second = sorted((command.id, other.id))
-    if other_place == _ANY_LIST and place != _ANY_LIST:
-        return f"The key {key} moves in lists ({other.id}): there {command.id} is not reached by it."
-    if place == _ANY_LIST and other_place != _ANY_LIST:
-        return f"The key {key} is {command.id} in lists now: there {other.id} is not reached by it."
-    if both:
-        return f"The key {key} was given to {first} and to {second}: only one of them is obeyed."
-    return f"The key {key} is {command.id} now; {other.id} gave way. See [keys] in the configuration file."

@@ -1,4 +1,4 @@
-"""The fields of a form, one on a line, and the list of choices below them."""
+"""The fields of a form, one on each line."""
 
 from __future__ import annotations
 
@@ -6,9 +6,6 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import ClassVar, Self
 
-from msgspec import Struct
-from rich.cells import cell_len
-from textual.actions import SkipAction
 from textual.app import ComposeResult
 from textual.binding import Binding
 from textual.containers import Horizontal
@@ -16,11 +13,10 @@ from textual.events import Key, Paste
 from textual.message import Message
 from textual.widgets import Input, Static
 
-from ko_tui.i18n import N_, plural, tr
-from ko_tui.render.lines import Line, Piece, Tone, padded
+from ko_tui.i18n import N_, tr
+from ko_tui.render.lines import padded
 from ko_tui.util.escaping import one_line
 from ko_tui.widgets.commands import PLACES, Command
-from ko_tui.widgets.line_view import LineView
 
 FIELD_KEYS: tuple[Command, ...] = (
     Command("form.next", "tab,down", N_("Next field or match"), action="step(1)"),
@@ -37,13 +33,13 @@ class LineInput(Input):
         """Return the value with control characters made visible: names come from the cluster too."""
         return one_line(value)
 
-    def _on_paste(self, event: Paste) -> None:
+    def on_paste(self, event: Paste) -> None:
         """Leave text of several lines to the screen, which explains it."""
         if len(event.text.strip().splitlines()) > 1:
             event.prevent_default()
 
     def put(self, text: str) -> None:
-        """Replace the text without a message: nobody typed it."""
+        """Replace the text without posting a Changed message."""
         with self.prevent(Input.Changed):
             self.value = text
         self.cursor_position = len(text)
@@ -70,7 +66,7 @@ class FieldInput(LineInput):
 
     @property
     def resting(self) -> bool:
-        """Return whether it has the focus though nobody asked to edit it: then tab keys, : and ? are not text."""
+        """Whether it got the focus by default. Then the keys of the tabs, : and ? keep their usual meaning."""
         return self.has_class("-resting")
 
     @resting.setter
@@ -95,31 +91,33 @@ class FieldInput(LineInput):
     def on_mouse_down(self) -> None:
         self.resting = False
 
-    def on_paste(self) -> None:
+    def on_paste(self, event: Paste) -> None:
         self.resting = False
 
     def action_step(self, step: int, key: str = "tab") -> None:
         self.post_message(self.Stepped(self.query_ancestor(Field), step, key))
 
     def action_cursor_right(self, select: bool = False) -> None:
-        if not self._turn(1):
+        if not self._step_choice(1):
             super().action_cursor_right(select)
 
     def action_cursor_left(self, select: bool = False) -> None:
-        if not self._turn(-1):
+        if not self._step_choice(-1):
             super().action_cursor_left(select)
 
-    def _turn(self, step: int) -> bool:
+    def _step_choice(self, step: int) -> bool:
         choices = self.query_ancestor(Field).choices
         if not choices or (self.value and self.value not in choices):
             return False
-        at = choices.index(self.value) if self.value in choices else (-1 if step > 0 else 0)
-        self.value = choices[(at + step) % len(choices)]
+        if self.value in choices:
+            self.value = choices[(choices.index(self.value) + step) % len(choices)]
+        else:
+            self.value = choices[0 if step > 0 else -1]
         return True
 
 
 class Field(Horizontal):
-    """``name`` is what the form calls it; ``choices`` are the only values it takes."""
+    """A label and an input. ``name`` identifies it in the form; left and right step through its ``choices``."""
 
     def __init__(
         self,
@@ -152,84 +150,8 @@ class Field(Horizontal):
 
     @value.setter
     def value(self, text: str) -> None:
-        # A person may arrive with values before the field is composed.
+        # A screen can be opened with values before its fields are composed.
         self._value = text
         for field in self.query(FieldInput):
             field.value = text
             field.cursor_position = len(text)
-
-
-# -- A short list to choose from while the focus is in a field --
-
-
-class ChoiceItem(Struct, frozen=True):
-    """``value`` is what is taken; ``text`` and ``about`` are shown."""
-
-    value: str
-    text: str
-    about: str = ""
-    tone: Tone = "name"
-
-
-MOST = 60  # items that are offered
-
-
-def fitting_words(items: Sequence[ChoiceItem]) -> str:
-    """Return the title above the items that fit what is typed; there may be more when they are MOST."""
-    return plural(
-        len(items), "1 match", "{count} matches" if len(items) < MOST else "the first {count} matches"
-    )
-
-
-class ChoiceList(LineView):
-    """Items with one marked; the cursor can be moved from outside while another widget has the focus."""
-
-    header_rows = 1
-
-    def __init__(self, *, id: str | None = None) -> None:
-        super().__init__(id=id)
-        self.items: Sequence[ChoiceItem] = ()
-        self.title = ""
-        self.marked = False  # Enter elsewhere takes the item under the cursor
-        self._longest = 0  # cells of an item's text
-
-    def offer(self, title: str, items: Sequence[ChoiceItem], *, marked: bool = False) -> None:
-        self.title = title
-        self.items = items
-        self.marked = marked and bool(items)
-        self._longest = max((cell_len(item.text) for item in items), default=0)
-        self.lines_changed(cursor=0)
-
-    @property
-    def current(self) -> ChoiceItem | None:
-        return self.items[self.cursor] if 0 <= self.cursor < len(self.items) else None
-
-    @property
-    def shows_cursor(self) -> bool:
-        return self.marked
-
-    def move_to(self, index: int, *, step: int = 1) -> None:
-        super().move_to(index, step=step)
-        self.marked = bool(self.items)
-        self.refresh()
-        self.post_message(self.Moved(self, self.cursor))
-
-    def action_step(self, step: int) -> None:
-        super().action_step(step if self.marked else 0)
-
-    def action_choose(self) -> None:
-        if not self.marked:
-            raise SkipAction  # Enter is for the form
-        super().action_choose()
-
-    def line_count(self) -> int:
-        return len(self.items)
-
-    def header(self, row: int) -> Line:
-        return [(tr(self.title), "dim")]
-
-    def line(self, index: int) -> Line:
-        item = self.items[index]
-        width = max(24, min(self._longest, self.size.width // 3))
-        pieces: list[Piece] = [(f"  {padded(item.text, width)} ", item.tone), (item.about, "dim")]
-        return pieces

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import time
 from contextlib import suppress
 from pathlib import Path
@@ -10,7 +11,7 @@ from typing import Any
 from ko_tui.util.files import locked, replace_file, state_path
 
 
-class History:
+class InputHistory:
     """Lines of one kind, newest last, each once. Several processes may add to it.
 
     A file that cannot be read or written is not an error: the lines are then kept for this process.
@@ -36,7 +37,6 @@ class History:
         """Add a line. It replaces an older entry of the same line, but keeps its ``name``."""
         if not line.strip() or self._most <= 0:
             return
-        import json
 
         new = {"line": line, "at": int(time.time()), **more}
         self._unwritten.append(new)
@@ -53,21 +53,22 @@ class History:
             self._entries = self._with(self.entries(), new)
 
     def _with(self, entries: list[dict[str, Any]], new: dict[str, Any]) -> list[dict[str, Any]]:
-        """Return the entries with a new one; of those without a name the last ones are kept."""
-        same = [e for e in entries if (e["line"], e.get("cluster")) == (new["line"], new.get("cluster"))]
-        older = next(iter(same), {})
-        if "name" in older:
-            new.setdefault("name", older["name"])
-        entries = [*(e for e in entries if e not in same), new]
-        kept = {id(e) for e in [e for e in entries if not e.get("name")][-self._most :]}
-        return [e for e in entries if e.get("name") or id(e) in kept]
+        """Return the entries with a new one at the end. Only entries without a name count towards the limit."""
+        others = []
+        for entry in entries:
+            if (entry["line"], entry.get("cluster")) != (new["line"], new.get("cluster")):
+                others.append(entry)
+            elif "name" in entry:
+                new.setdefault("name", entry["name"])
+        entries = [*others, new]
+        expired = [entry for entry in entries if not entry.get("name")][: -self._most]
+        return [entry for entry in entries if entry not in expired]
 
     def _read(self) -> list[dict[str, Any]]:
         try:
             text = self._path.read_text(encoding="utf-8", errors="replace")
         except OSError:
             return []
-        import json
 
         entries = []
         for line in text.splitlines():
@@ -78,8 +79,8 @@ class History:
         return entries
 
 
-class Walk:
-    """Steps through the older lines that begin with what is typed, and back to that."""
+class HistoryCursor:
+    """Steps through the older lines that begin with what is typed, and back to the typed text."""
 
     def __init__(self, lines: list[str], typed: str) -> None:
         self._lines = [line for line in lines if line.startswith(typed)]

@@ -2,10 +2,7 @@
 
 from __future__ import annotations
 
-import contextlib
-import dataclasses
-from bisect import insort
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from typing import Any, ClassVar, Generic, TypeVar
 
 from ko_tui.i18n import N_, tr
@@ -14,11 +11,11 @@ from ko_tui.render.columns import Column
 from ko_tui.render.lines import Line, wrapped
 from ko_tui.util.escaping import one_line
 from ko_tui.widgets.commands import Command, bindings
+from ko_tui.widgets.filters import Filter, read_filter
 from ko_tui.widgets.line_view import MOVES
-from ko_tui.widgets.search import Filter, read_filter
 from ko_tui.widgets.wrapping_view import WrappingView
 
-__all__ = ["SORTING", "Column", "LineTable", "LiveTable", "haystack_of"]
+__all__ = ["SORTING", "Column", "LineTable", "haystack_of"]
 
 T = TypeVar("T")
 SAMPLE = 2000  # rows looked at for column widths
@@ -31,7 +28,7 @@ SORTING: tuple[Command, ...] = (
 
 
 class LineTable(WrappingView, Generic[T]):
-    """Rows of any kind in columns. The rows are set whole by :meth:`show`; the filter and the cursor stay."""
+    """Rows of any type in columns. :meth:`show` replaces all rows, and keeps the filter and the cursor."""
 
     commands: ClassVar[tuple[Command, ...]] = (*MOVES, *SORTING)
     BINDINGS = bindings(SORTING)
@@ -50,22 +47,20 @@ class LineTable(WrappingView, Generic[T]):
         self.columns = self.all_columns = tuple(columns)
         self.identity = identity
         self.empty = empty
-        self.otherwise = otherwise  # what can be done when the filter lets nothing through
+        self.otherwise = otherwise  # a hint for when no row matches
         self.rows: Sequence[T] = ()
         self.order: Sequence[int] = range(0)
-        self.kept: Sequence[int] = range(0)  # what the filter leaves of ``order``
-        self.allowed: Callable[[T], bool] | None = None  # what else than the filter's words a row must meet
-        self.typed = ""  # the whole filter as it was typed, where that is more than its words
+        self.kept: Sequence[int] = range(0)  # the part of ``order`` that passes the filter
+        self.allowed: Callable[[T], bool] | None = None  # a condition in addition to the filter
+        self.typed = ""  # the whole filter as it was typed, if it has options too
         self.closest = False  # no row matches the filter: ``kept`` has those that are most like it
-        self.behind = ""  # or those behind this object, which does
-        self.instead: Sequence[str] = ()  # what is told of the filter where it lets nothing through
+        self.behind = ""  # or the rows behind this object, whose name matches
+        self.instead: Sequence[str] = ()  # texts that replace the rows if none matches
         self.sorted_by = -1
         self.reversed = False
         self._haystack: list[str] | None = None
         self._cells: CellWriter[T] = CellWriter((), (), 0)
         self._laid_out = -1
-
-    # -- rows -----------------------------------------------------------------------------------------------
 
     def show(self, rows: Sequence[T], haystack: list[str] | None = None, *, follow: bool = False) -> None:
         """Show other rows; the cursor stays on the row of the same identity. ``haystack``: see haystack_of.
@@ -73,7 +68,8 @@ class LineTable(WrappingView, Generic[T]):
         With ``follow`` a cursor on the first line stays on the first line, whatever row that is now.
         """
         current = None if follow and not self.cursor else self.current
-        self.rows, self.closest = rows, self.closest and rows == self.rows
+        self.closest = self.closest and rows == self.rows
+        self.rows = rows
         self._haystack = haystack
         self._sort()
         self._draw_again(current)
@@ -86,7 +82,7 @@ class LineTable(WrappingView, Generic[T]):
 
     @property
     def current(self) -> T | None:
-        """Return the row under the cursor."""
+        """The row under the cursor."""
         if 0 <= self.cursor < len(self.kept) and self.kept[self.cursor] < len(self.rows):
             return self.rows[self.kept[self.cursor]]
         return None
@@ -96,12 +92,10 @@ class LineTable(WrappingView, Generic[T]):
         return [self.rows[i] for i in self.kept]
 
     def haystack(self) -> list[str]:
-        """Return the text of each row that the filter looks at."""
+        """Return the searchable text of each row."""
         if self._haystack is None or len(self._haystack) != len(self.rows):
             self._haystack = haystack_of(self.rows, self.all_columns)
         return self._haystack
-
-    # -- filter and order -----------------------------------------------------------------------------------
 
     def set_filter(self, text: str) -> Filter:
         """Show the rows that match ``text``; return the filter as it was read."""
@@ -124,11 +118,11 @@ class LineTable(WrappingView, Generic[T]):
 
     @property
     def narrowed(self) -> bool:
-        """Return whether some rows may be hidden."""
+        """Whether some rows may be hidden."""
         return bool(self.filter.words) or self.allowed is not None
 
     def show_closest(self, indexes: Sequence[int], behind: str = "", instead: Sequence[str] = ()) -> None:
-        """Show the rows that are most like the filter, which no row matches, or those ``behind`` what it names."""
+        """Show substitutes when no row matches: the most similar rows, or those ``behind`` an object that does."""
         self.kept = indexes
         self.closest = True
         self.behind = behind
@@ -137,7 +131,7 @@ class LineTable(WrappingView, Generic[T]):
         self.lines_changed(cursor=0)
 
     def _narrow_again(self) -> None:
-        """Apply the same filter; while nothing matches it, those of the closest rows stay that still exist."""
+        """Apply the filter again. While no row matches, keep the substitutes that still exist."""
         closest = self.kept if self.closest else ()
         self._narrow(None)
         if closest and not len(self.kept):
@@ -146,7 +140,7 @@ class LineTable(WrappingView, Generic[T]):
             self.closest = bool(self.kept)
 
     def _narrow(self, older: Filter | None) -> None:
-        """Apply the filter; after an ``older`` one that let more through only to what that left."""
+        """Apply the filter. If it only narrows the ``older`` one, search only the rows that passed that."""
         kept = self.order
         if self.allowed is not None:
             kept = [place for place in kept if self.allowed(self.rows[place])]
@@ -163,7 +157,7 @@ class LineTable(WrappingView, Generic[T]):
         self.order = sorted(range(len(self.rows)), key=self._key(), reverse=self.reversed)
 
     def _key(self) -> Callable[[int], Any]:
-        """Return the sort key in use, for the place of a row."""
+        """Return the current sort key, as a function of the index of a row."""
         column = self.columns[self.sorted_by]
         rows = self.rows
         key = column.key or column.text
@@ -184,10 +178,10 @@ class LineTable(WrappingView, Generic[T]):
         self._draw_again(current)
 
     def read_again(self) -> None:
-        """Sort, filter and draw the same rows again: what their columns say has changed."""
+        """Sort, filter and draw the same rows again, after the texts of their columns have changed."""
         current = self.current
         self._haystack = None
-        if self.sorted_by >= 0:  # else no row moves, also where the source lists them in no order
+        if self.sorted_by >= 0:  # Without a sort column, the rows keep their order.
             self._sort()
         self._draw_again(current)
 
@@ -195,8 +189,6 @@ class LineTable(WrappingView, Generic[T]):
         self._laid_out = -1
         self._narrow_again()
         self.lines_changed(cursor=self._line_of(current))
-
-    # -- drawing --------------------------------------------------------------------------------------------
 
     def line_count(self) -> int:
         return len(self.kept) if len(self.kept) else len(self._empty_lines())
@@ -264,130 +256,6 @@ class LineTable(WrappingView, Generic[T]):
 
 
 def haystack_of(rows: Sequence[T], columns: Sequence[Column[T]]) -> list[str]:
-    """Return the text of each row, of all columns, for a filter to look at; may take long, so call it in a thread."""
+    """Return the searchable text of each row. This is slow for many rows, so call it in a thread."""
     readers = [c.text for c in columns if not c.is_id]
     return [" ".join([read(row) for read in readers]) for row in rows]
-
-
-# -- Rows that change while they are looked at --
-
-
-class LiveTable(LineTable[T]):
-    """``group`` names what a row belongs to: changes come by group, and ``identity`` tells its rows apart.
-
-    A row keeps its place in ``rows``. The place of one that is gone is not in ``order``, and the next new row takes it.
-    ``natural`` is the sort key while no column sorts. ``more`` columns are searched always, and shown when chosen.
-    """
-
-    def __init__(
-        self,
-        columns: Sequence[Column[T]],
-        *,
-        identity: Callable[[T], object],
-        group: Callable[[T], str],
-        natural: Callable[[T], Any],
-        more: Sequence[Column[T]] = (),
-        empty: str = "Empty.",
-        id: str | None = None,
-    ) -> None:
-        super().__init__(columns, identity=identity, empty=empty, id=id)
-        self._usual = self.columns
-        self.all_columns = (*columns, *more)
-        self.chosen = False
-        self.group = group
-        self.natural = natural
-        self._places: dict[str, tuple[int, ...]] | None = None  # of each group, from the first change on
-        self._free: list[int] = []
-
-    def show(self, rows: Sequence[T], haystack: list[str] | None = None, *, follow: bool = False) -> None:
-        self._places = None
-        self._free = []
-        super().show(rows, haystack, follow=follow)
-
-    @property
-    def count(self) -> int:
-        """Return the number of rows, filtered or not."""
-        return len(self.order)
-
-    def _sort(self) -> None:
-        if self._places is not None:
-            descending = self.reversed and self.sorted_by >= 0
-            self.order = sorted(self.order, key=self._key(), reverse=descending)
-        else:
-            super()._sort()
-
-    def _key(self) -> Callable[[int], Any]:
-        return super()._key() if self.sorted_by >= 0 else lambda place: self.natural(self.rows[place])
-
-    # -- changes --------------------------------------------------------------------------------------------
-
-    def apply(self, changes: Mapping[str, Sequence[T]]) -> None:
-        """Replace the rows of each group by those it has now; none when it is gone."""
-        if self._places is None:
-            self._places = {}
-            for place, row in enumerate(self.rows):
-                name = self.group(row)
-                self._places[name] = (*self._places.get(name, ()), place)
-        self.rows, self.order = list(self.rows), list(self.order)
-        here = self.kept[self.cursor] if self.cursor < len(self.kept) else -1
-        for name, rows in changes.items():
-            former = {self.identity(self.rows[place]): place for place in self._places.pop(name, ())}
-            if now := tuple(self._put(row, former.pop(self.identity(row), -1)) for row in rows):
-                self._places[name] = now
-            for place in former.values():
-                self.order.remove(place)
-                self._free.append(place)
-        self._narrow_again()
-        self._follow(here)
-
-    def _put(self, row: T, place: int) -> int:
-        """Put a row into its place, or a new one into a free place; return the place."""
-        assert isinstance(self.rows, list) and isinstance(self.order, list)
-        if place >= 0 and self.rows[place] == row:
-            return place
-        key = self._key()
-        haystack = self.haystack()
-        before = key(place) if place >= 0 else None
-        if before is None:
-            place = self._free.pop() if self._free else len(self.rows)
-        self.rows[place : place + 1] = [row]
-        haystack[place : place + 1] = haystack_of([row], self.all_columns)
-        if before is None or key(place) != before:
-            if before is not None:
-                self.order.remove(place)
-            descending = self.reversed and self.sorted_by >= 0
-            if descending:
-                self.order.reverse()
-            insort(self.order, place, key=key)
-            if descending:
-                self.order.reverse()
-        return place
-
-    def _follow(self, here: int) -> None:
-        """Draw the rows with the cursor on the same one as before, and that one where it was on the screen."""
-        line = self.cursor
-        with contextlib.suppress(ValueError):
-            line = self.kept.index(here)
-        if here < 0:
-            self._laid_out = -1
-        if self.sorted_by < 0 and round(self.scroll_y):
-            self._set_height(self.line_count() + self.header_rows)
-            self.scroll_to(y=self.scroll_y + line - self.cursor, animate=False, force=True)
-        self.lines_changed(cursor=line)
-
-    # -- columns --------------------------------------------------------------------------------------------
-
-    def choose_columns(self, titles: Sequence[str]) -> None:
-        """Show these columns in this order, whatever the room; for no titles all columns that fit."""
-        sorting = self.columns[self.sorted_by].title if self.sorted_by >= 0 else ""
-        by_name = {column.title: column for column in self.all_columns}
-        columns = tuple(dataclasses.replace(by_name[t], rank=0) for t in titles if t in by_name)  # noqa: TID251
-        self.chosen = bool(columns)
-        self.columns = columns or self._usual
-        shown = [column.title for column in self.columns]
-        self._laid_out = -1
-        if sorting and sorting not in shown:
-            self.sort_by(-1)
-        else:
-            self.sorted_by = shown.index(sorting) if sorting else -1
-            self.lines_changed()

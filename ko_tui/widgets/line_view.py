@@ -1,13 +1,12 @@
-"""A list of lines drawn on demand: a million rows cost what the visible ones cost.
+"""A list of lines that are drawn on demand, so that only the visible ones cost time.
 
-Over SSH a repaint of the whole list for one row of scrolling is what hurts, so the cursor jumps half a page when it
-reaches an edge; then most keys repaint two lines.
+Scrolling repaints the whole list, which is slow over SSH. So the list scrolls by half a page when the cursor reaches an
+edge, and most keys repaint only two lines.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from math import inf
 from typing import ClassVar
@@ -24,10 +23,11 @@ from textual.strip import Strip
 from textual.widget import Widget
 
 from ko_tui.i18n import N_
-from ko_tui.render.lines import Line, fold, folded, in_use, plain
+from ko_tui.render.lines import Line, in_use, plain
 from ko_tui.util.escaping import one_line
 from ko_tui.widgets.commands import Command, bindings
-from ko_tui.widgets.search import ALL, Filter, LineSearch, read_filter
+from ko_tui.widgets.filters import ALL, Filter, read_filter
+from ko_tui.widgets.search import LineSearch
 
 MOVES: tuple[Command, ...] = (
     Command("list.down", "down,j", N_("Next line"), action="step(1)"),
@@ -44,22 +44,19 @@ MOVES: tuple[Command, ...] = (
     Command("list.previous", "N", N_("Previous match"), action="match(-1)"),
     Command("list.choose", "enter", N_("Open the selected line"), action="choose"),
 )
+_TONES = ("dim", "name", "good", "bad", "warn", "accent", "head", "strong", "match", "code", "change")
 VERDICTS = frozenset({"good", "bad", "warn", "change"})
 
 
 class LineView(ScrollView, can_focus=True):
-    """Lines with a cursor. Subclasses say how many lines there are and what is in them."""
+    """Lines with a cursor. A subclass implements ``line_count`` and ``line``."""
 
     commands: ClassVar[tuple[Command, ...]] = MOVES
     BINDINGS = bindings(MOVES)
     ALLOW_SELECT = False
     COMPONENT_CLASSES: ClassVar[set[str]] = {
-        f"line--{tone}"
-        for tone in (
-            "dim", "name", "good", "bad", "warn", "accent", "head", "strong", "match", "code", "change", "cursor",
-            "cursor-blurred", "title",
-        )
-    }  # fmt: skip
+        f"line--{name}" for name in (*_TONES, "cursor", "cursor-blurred", "title")
+    }
     header_rows = 0
 
     cursor: reactive[int] = reactive(0, repaint=False, init=False)
@@ -86,9 +83,7 @@ class LineView(ScrollView, can_focus=True):
         self.shift = 0
         self.filter: Filter = ALL
         self.pattern: re.Pattern[str] | None = None  # of the filter, for marking
-        self.finding: LineSearch | None = None
-
-    # -- what subclasses say --------------------------------------------------------------------------------
+        self.line_search: LineSearch | None = None
 
     def line_count(self) -> int:
         """Return the number of lines."""
@@ -118,22 +113,20 @@ class LineView(ScrollView, can_focus=True):
         """Return whether the cursor may rest on the line."""
         return True
 
-    # -- drawing --------------------------------------------------------------------------------------------
-
     def lines_changed(self, *, cursor: int | None = None) -> None:
-        """Draw what looks different after lines changed, with the cursor on the line ``cursor`` when given."""
-        self.finding = None
+        """Redraw after the lines have changed. ``cursor`` moves the cursor to that line."""
+        self.line_search = None
         count = self.line_count()
         self._set_height(count + self.header_rows)
         line = max(0, min(self.cursor if cursor is None else cursor, count - 1))
         if line != self.cursor:
             self.cursor = line
         self.keep_cursor_in_sight()
-        self._keep_text_in_sight()
+        _keep_text_visible(self)
         self.refresh()
 
     def _set_height(self, height: int) -> None:
-        """Set the number of rows. Textual lays out the whole screen, which is only needed for another scroll bar."""
+        """Set the number of rows, without a new layout of the screen unless the scroll bar appears or goes."""
         size = Size(0, height)
         if self.size and self.show_vertical_scrollbar == (height > self.size.height):
             self.set_reactive(Widget.virtual_size, size)
@@ -144,7 +137,7 @@ class LineView(ScrollView, can_focus=True):
 
     def on_resize(self, _: events.Resize) -> None:
         self.keep_cursor_in_sight()
-        self._keep_text_in_sight()
+        _keep_text_visible(self)
 
     def on_focus(self) -> None:
         self.refresh_lines(self.cursor + self.header_rows)
@@ -155,55 +148,26 @@ class LineView(ScrollView, can_focus=True):
         width = self.size.width
         base = self.rich_style
         if y < self.header_rows:
-            title = base + self.get_component_rich_style("line--title", partial=True)
-            return self._strip(self.header(y), width, title, mark=False)
+            return paint_line(self, self.header(y), base + _style(self, "title"), marks_matches=False)
         index = y - self.header_rows + round(self.scroll_y)
         if index >= self.line_count():
             return Strip.blank(width, base)
-        return self._row_strip(index, self.line(index))
+        return self.row_strip(index, self.line(index))
 
-    def _row_strip(self, index: int, line: Line) -> Strip:
-        base = self.rich_style
-        is_cursor = index == self.cursor and self.shows_cursor
-        if is_cursor:
-            name = "line--cursor" if self.has_focus else "line--cursor-blurred"
-            base += self.get_component_rich_style(name, partial=True)
-        return self._strip(line, self.size.width, base, cursor=is_cursor)
+    def row_strip(self, index: int, line: Line) -> Strip:
+        """Return a line as it is painted for the row ``index``."""
+        if index != self.cursor or not self.shows_cursor:
+            return paint_line(self, line, self.rich_style)
+        cursor = _style(self, "cursor" if self.has_focus else "cursor-blurred")
+        return paint_line(self, line, self.rich_style + cursor, is_cursor=True)
 
     @property
     def shows_cursor(self) -> bool:
         return True
 
-    def _strip(
-        self, line: Line, width: int, base: Style, *, mark: bool = True, cursor: bool = False
-    ) -> Strip:
-        segments: list[Segment] = []
-        for text, tone in line:
-            style = base
-            # Under the cursor only what is a verdict keeps its colour: it reads better, and costs fewer bytes.
-            if tone and (not cursor or (tone in VERDICTS and not base.reverse)):
-                style += self.get_component_rich_style(f"line--{tone}", partial=True)
-                if cursor:
-                    style += Style(bgcolor=base.bgcolor)
-            shown = in_use(one_line(text))
-            if mark and self.pattern is not None:
-                match = self.get_component_rich_style("line--match", partial=True)
-                segments += _marked(shown, self.pattern, style, style + match)
-            else:
-                segments.append(Segment(shown, style))
-        strip = Strip(segments)
-        fitted = (
-            strip.crop_extend(self.shift, self.shift + width, base)
-            if self.shift
-            else strip.adjust_cell_length(width, base)
-        )
-        return fitted.simplify()  # last: what fills the line up goes with what looks the same before it
-
-    # -- moving ---------------------------------------------------------------------------------------------
-
     @property
     def page(self) -> int:
-        """Return the number of lines in sight."""
+        """The number of visible lines."""
         return max(1, self.size.height - self.header_rows)
 
     def watch_cursor(self, old: int, new: int) -> None:
@@ -212,7 +176,7 @@ class LineView(ScrollView, can_focus=True):
         self.post_message(self.Moved(self, new))
 
     def keep_cursor_in_sight(self) -> None:
-        """Scroll half a page when the cursor has left the lines in sight."""
+        """Scroll half a page if the cursor is not visible."""
         if not self.size.height:
             return
         top = round(self.scroll_y)
@@ -223,7 +187,7 @@ class LineView(ScrollView, can_focus=True):
         self.scroll_to(y=max(0, new_top), animate=False, force=True)
 
     def move_to(self, index: int, *, step: int = 1) -> None:
-        """Put the cursor on a line, or the next one in the direction of ``step`` where it may rest."""
+        """Move the cursor to a line, or to the next selectable one in the direction of ``step``."""
         count = self.line_count()
         if not count:
             return
@@ -248,30 +212,16 @@ class LineView(ScrollView, can_focus=True):
         self.move_to(self.line_count() - 1 if step > 0 else 0, step=-step)
 
     def action_shift(self, columns: int) -> None:
-        # The widest line in sight may be left of where the view is already: then right does not move it.
-        furthest = max(self.shift, self._width_in_sight() - self.size.width)
+        # If all visible lines end left of the view, the right key must not move it back.
+        furthest = max(self.shift, _visible_width(self) - self.size.width)
         shift = max(0, min(self.shift + columns, furthest))
         if shift != self.shift:
             self.shift = shift
             self.refresh()
 
-    def _width_in_sight(self) -> int:
-        """Return the cells of the widest line in sight. To measure all of a million lines would take seconds."""
-        first = round(self.scroll_y)
-        lines = [self.header(row) for row in range(self.header_rows)]
-        lines += [self.line(index) for index in range(first, min(first + self.page, self.line_count()))]
-        texts = ("".join(one_line(text) for text, _ in line) for line in lines)
-        return max((cell_len(text.rstrip()) for text in texts), default=0)
-
-    def _keep_text_in_sight(self) -> None:
-        """Shift back when every line now in sight ends left of it."""
-        if self.shift and (widest := self._width_in_sight()) <= self.shift:
-            self.shift = max(0, widest - self.size.width)
-            self.refresh()
-
     def watch_scroll_y(self, old_value: float, new_value: float) -> None:
         self.vertical_scrollbar.position = new_value
-        self._keep_text_in_sight()
+        _keep_text_visible(self)
         self.refresh()
 
     def action_choose(self) -> None:
@@ -279,47 +229,88 @@ class LineView(ScrollView, can_focus=True):
             self.post_message(self.Chosen(self, self.cursor))
 
     def row_at(self, y: int) -> int | None:
-        """Return the row that is drawn on the line ``y``, if there is one."""
+        """Return the row that is drawn on the line ``y``, or None."""
         index = y - self.header_rows + round(self.scroll_y)
         return index if y >= self.header_rows and index < self.line_count() else None
 
     def on_click(self, event: events.Click) -> None:
         if (index := self.row_at(event.y)) is not None:
-            second = index == self.cursor
+            was_selected = index == self.cursor
             self.move_to(index)
-            if second:
+            if was_selected:
                 self.action_choose()
-
-    # -- finding --------------------------------------------------------------------------------------------
 
     def set_filter(self, text: str) -> Filter:
         """Mark what matches ``text``, and begin to search for it. Return the filter."""
         if text != self.filter.text:
             self.filter = read_filter(text)
             self.pattern = self.filter.pattern
-            self.finding = None
+            self.line_search = None
             self.refresh()
         self.search()
         return self.filter
 
     def search(self) -> LineSearch | None:
-        """Return the search for what the filter matches, begun again when lines have changed; None without a filter."""
-        if self.finding is None and (test := self.filter.test) is not None:
-            self.finding = LineSearch(test, self.plain, self.line_count(), self.cursor)
-        return self.finding
+        """Return the search for the filter's matches, or None without a filter. It restarts when lines change."""
+        if self.line_search is None and (test := self.filter.test) is not None:
+            self.line_search = LineSearch(test, self.plain, self.line_count(), self.cursor)
+        return self.line_search
 
     def action_match(self, step: int) -> None:
-        finding = self.search()
-        if finding is None:
+        search = self.search()
+        if search is None:
             self.action_step(step)
             return
-        finding.look(inf)
-        found = filter(self.selectable, finding.beside(self.cursor, step))
-        self.move_to(next(found, self.cursor), step=step)
+        search.look(inf)
+        matches = filter(self.selectable, search.beside(self.cursor, step))
+        self.move_to(next(matches, self.cursor), step=step)
+
+
+def _style(view: LineView, name: str) -> Style:
+    return view.get_component_rich_style(f"line--{name}", partial=True)
+
+
+def paint_line(
+    view: LineView, line: Line, base: Style, *, marks_matches: bool = True, is_cursor: bool = False
+) -> Strip:
+    """Return the visible part of a line in the styles of a view, on the background of ``base``."""
+    segments: list[Segment] = []
+    for text, tone in line:
+        style = base
+        if tone and not is_cursor:
+            style += _style(view, tone)
+        elif tone in VERDICTS and not base.reverse:
+            # Under the cursor only verdicts keep their colour: that is easier to read, and sends fewer bytes.
+            style += _style(view, tone) + Style(bgcolor=base.bgcolor)
+        shown = in_use(one_line(text))
+        if marks_matches and view.pattern is not None:
+            segments += _marked(shown, view.pattern, style, style + _style(view, "match"))
+        else:
+            segments.append(Segment(shown, style))
+    if view.shift:
+        strip = Strip(segments).crop_extend(view.shift, view.shift + view.size.width, base)
+    else:
+        strip = Strip(segments).adjust_cell_length(view.size.width, base)
+    return strip.simplify()  # Last, so that the padding merges with the text before it.
+
+
+def _visible_width(view: LineView) -> int:
+    """Return the width of the widest visible line. Measuring all lines could take seconds."""
+    first = round(view.scroll_y)
+    lines = [view.header(row) for row in range(view.header_rows)]
+    lines += [view.line(index) for index in range(first, min(first + view.page, view.line_count()))]
+    return max((cell_len(one_line(plain(line)).rstrip()) for line in lines), default=0)
+
+
+def _keep_text_visible(view: LineView) -> None:
+    """Scroll left if every visible line ends left of the view."""
+    if view.shift and (widest := _visible_width(view)) <= view.shift:
+        view.shift = max(0, widest - view.size.width)
+        view.refresh()
 
 
 def _marked(text: str, pattern: re.Pattern[str], style: Style, match: Style) -> list[Segment]:
-    """Return a text in ``style``, and what the pattern finds in it in the style ``match``."""
+    """Return a text in ``style``, with the pattern's matches in the style ``match``."""
     segments: list[Segment] = []
     position = 0
     for hit in pattern.finditer(text):
@@ -330,95 +321,3 @@ def _marked(text: str, pattern: re.Pattern[str], style: Style, match: Style) -> 
         position = hit.end()
     segments.append(Segment(text[position:], style))
     return segments
-
-
-# -- Text, a line at a time --
-
-Colour = Callable[[str], Line]
-
-
-def uncoloured(text: str) -> Line:
-    return [(text, "")]
-
-
-class TextView(LineView):
-    """Lines of text; ``colour`` turns one into pieces once it is in sight. ``prose`` is folded, not cut."""
-
-    def __init__(
-        self, text: str = "", colour: Colour = uncoloured, *, prose: bool = False, id: str | None = None
-    ) -> None:
-        super().__init__(id=id)
-        self.colour = colour
-        self.texts: list[str] = text.split("\n") if text else []
-        self.lines: Sequence[Line] | None = None  # as pieces, when they were given so
-        # Folded anew for every width.
-        self.unfolded: Sequence[Line] | None = [uncoloured(t) for t in self.texts] if prose else None
-        self._folded_to = Size(0, 0)
-        self._origins: list[int] = []  # of each row, while folded: the line that it is a part of
-
-    def on_mount(self) -> None:
-        self.lines_changed()
-
-    def show_text(self, text: str) -> None:
-        self.show_texts(text.rstrip("\n").split("\n") if text else [])
-
-    def show_texts(self, texts: list[str]) -> None:
-        """Show these lines; the list is kept, not copied."""
-        self.lines = self.unfolded = None
-        self.texts = texts
-        self.lines_changed(cursor=0)
-
-    def show_lines(self, lines: Sequence[Line], *, stay: bool = False, fold: bool = False) -> None:
-        """Show lines of pieces; ``stay`` where the cursor is, for lists that are renewed; ``fold`` prose."""
-        self.unfolded = lines if fold else None
-        self._set(self._fold(lines) if fold else lines)
-        self.lines_changed(cursor=None if stay else 0)
-
-    def on_resize(self, _: events.Resize) -> None:
-        if self.unfolded is not None and self.outer_size != self._folded_to:
-            self._folded_to = self.outer_size
-            self._set(self._fold(self.unfolded))
-            self.lines_changed()
-
-    def _fold(self, lines: Sequence[Line]) -> list[Line]:
-        """Return the lines folded to the width, which is less when there will be a scroll bar."""
-        width, height = self.outer_size
-        if self.styles.scrollbar_gutter == "stable" or len(folded(lines, width)) > height:
-            width -= self.styles.scrollbar_size_vertical
-        rows: list[Line] = []
-        self._origins = []
-        for number, line in enumerate(lines):
-            parts = fold(line, width) if width > 0 else (line,)
-            rows += parts
-            self._origins += [number] * len(parts)
-        return rows
-
-    def _set(self, lines: Sequence[Line]) -> None:
-        self.lines = lines
-        self.texts = [plain(line) for line in lines]
-
-    def add_texts(self, texts: Sequence[str], *, follow: bool = True) -> None:
-        """Add lines at the end; to ``follow`` them, the cursor goes along when it was on the last one."""
-        at_end = self.cursor >= len(self.texts) - 1
-        self.texts.extend(texts)
-        self.lines_changed(cursor=len(self.texts) - 1 if follow and at_end else self.cursor)
-
-    def line_count(self) -> int:
-        return len(self.texts)
-
-    def line(self, index: int) -> Line:
-        return self.lines[index] if self.lines is not None else self.colour(self.texts[index])
-
-    def plain(self, index: int) -> str:
-        return self.texts[index]
-
-    def copied(self, index: int) -> str:
-        """Return the whole line that the row is a part of."""
-        if self.unfolded is not None and index < len(self._origins):
-            return plain(self.unfolded[self._origins[index]])
-        return self.texts[index]
-
-    def as_text(self) -> str:
-        """Return the text as it was before it was folded."""
-        texts = self.texts if self.unfolded is None else [plain(line) for line in self.unfolded]
-        return "\n".join(texts) + ("\n" if texts else "")

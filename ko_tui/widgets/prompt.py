@@ -1,4 +1,4 @@
-"""The line at the foot: a message, or what is being typed behind ``/`` or ``:``, with what could be meant above it."""
+"""The bottom line: a message, or the input after ``/`` or ``:`` with its completions above it."""
 
 from __future__ import annotations
 
@@ -7,7 +7,6 @@ from math import inf
 from typing import TYPE_CHECKING, ClassVar
 
 from rich.cells import cell_len
-from textual._time import get_time
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.containers import Horizontal
@@ -18,8 +17,9 @@ from ko_tui.i18n import tr
 from ko_tui.render.lines import Line, Tone, glyphs
 from ko_tui.util.escaping import one_line
 from ko_tui.widgets.bars import FoldedBar, KeyBar
-from ko_tui.widgets.input_history import Walk
-from ko_tui.widgets.side_pane import content
+from ko_tui.widgets.content import content
+from ko_tui.widgets.input_history import HistoryCursor
+from ko_tui.widgets.textual_compat import event_clock
 
 if TYPE_CHECKING:
     from textual.widgets import Input
@@ -97,11 +97,11 @@ class PromptLine(Horizontal):
         self.sign = ""
         self.told_at = 0.0
         self._covered: Line | None = None  # the hint that an answer hides
-        self.problem = ""  # why what is being typed is not understood
-        self.found = ""  # how much matches, in a list that shows the rest too
+        self.problem = ""  # why the input is invalid
+        self.found = ""  # the number of matches, for a list that is searched and not filtered
         self.history: list[str] = []
         self.completer: Completer | None = None
-        self._walk: Walk | None = None
+        self._walk: HistoryCursor | None = None
         self._candidates: Sequence[tuple[str, str]] = ()
         self._chosen = -1
         self._field: LineInput | None = None
@@ -111,7 +111,7 @@ class PromptLine(Horizontal):
 
     @property
     def field(self) -> LineInput:
-        """Return the input field, which is created on first use: the first paint does not need it."""
+        """The input field. It is created on first use, since importing Input would delay the first paint."""
         from ko_tui.widgets.form import LineInput
 
         if self._field is None:
@@ -127,20 +127,21 @@ class PromptLine(Horizontal):
     def tell(self, line: Line) -> None:
         """Show a message until the next."""
         if not self.sign:
-            self.told_at = get_time()
+            self.told_at = event_clock()
             self._covered = None
             self.words.say([(" ", ""), *line])
 
     def interject(self, line: Line) -> None:
-        """Show an answer to a key in the place of a hint, which returns when the answer is cleared."""
+        """Show feedback on a key in place of a hint. The hint returns when the feedback is cleared."""
         covered = self.words.shown if self._covered is None else self._covered
         self.tell(line)
         self._covered = () if _is_answer(covered) else covered
 
     def clear_answer(self, at: float = inf) -> None:
-        """Clear what a key was answered, if that was before ``at``; hints and details stay."""
-        # none while the screen is being built
-        for words in self.query(FoldedBar) if at > self.told_at else ():
+        """Clear the feedback on a key if it was shown before the time ``at``. Hints and details stay."""
+        if at <= self.told_at:
+            return
+        for words in self.query(FoldedBar):  # There is none while the screen is composed.
             if _is_answer(words.shown):
                 words.say(self._covered or ())
                 self._covered = None
@@ -164,9 +165,9 @@ class PromptLine(Horizontal):
         field = self.field
         field.display = True
         field.put(text)
-        if sign != ":":  # a whole text: what is typed replaces it
+        if sign != ":":  # Typing replaces the previous text.
             field.select_all()
-        # At once, not with the next message: the keys that follow are already on their way.
+        # Focus it now and not by a message, since the next keys may be queued already.
         self.screen.set_focus(field)
         self._offer(text)
 
@@ -216,7 +217,7 @@ class PromptLine(Horizontal):
 
     def action_walk(self, step: int) -> None:
         if self._walk is None:
-            self._walk = Walk(self.history, self.field.value)
+            self._walk = HistoryCursor(self.history, self.field.value)
         kept = self._walk
         self._set(self._walk.older() if step < 0 else self._walk.newer())
         self._walk = kept

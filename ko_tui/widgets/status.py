@@ -1,4 +1,4 @@
-"""The widgets of the Status screen. They know their size, and are given a function that draws for it."""
+"""The widgets of the Status screen. Each is given a function that returns its lines for a size."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from textual.widget import Widget
 
 from ko_tui.render.lines import Line, in_use
 from ko_tui.render.status.banner import STATE_LABELS, Headline, banner_rows
-from ko_tui.widgets.line_view import TextView
+from ko_tui.widgets.text_view import TextView
 
 
 class StatusBanner(Widget):

@@ -22,20 +22,20 @@ if TYPE_CHECKING:
 
 ROOM_FOR_RATES = 78  # cells from which a row shows them
 MOST_RATES = 8
-Key = TypeVar("Key")  # what names one stage or one lookup
+RowKey = TypeVar("RowKey")  # what names one stage or one lookup
 
 
-class TraceRow(Struct, Generic[Key]):
+class TraceRow(Struct, Generic[RowKey]):
     """A title, a stage, a fold that stands for several stages, or what follows them. ``key``: of a fold the first."""
 
     kind: Literal["title", "stage", "fold", "action", "end"]
-    key: Key
-    folded: Sequence[Key] = ()
+    key: RowKey
+    folded: Sequence[RowKey] = ()
     text: str = ""
     depth: int = 0
 
 
-def count_pieces(counts: Mapping[Key, FlowCount] | None, key: Key, *, width: int) -> list[Piece]:
+def count_pieces(counts: Mapping[RowKey, FlowCount] | None, key: RowKey, *, width: int) -> list[Piece]:
     """Return ``    12,345    +17 ``: packets, and how many came since the last count; nothing without counts.
 
     In a row of enough ``width``, the recent rates are drawn before them.
@@ -60,20 +60,20 @@ def _growth(count: FlowCount) -> str:
     return f"+{count.grown:,}" if count.grown else "="
 
 
-class FoldingList(LineView, Generic[Key]):
-    """Rows of a trace. ``open_quiet`` shows also the stages where nothing happens, which are folded otherwise."""
+class FoldingList(LineView, Generic[RowKey]):
+    """Rows of a trace. Stages without effect are folded, unless ``open_quiet`` is set."""
 
     def __init__(self, *, id: str | None = None, open_quiet: bool = False) -> None:
         super().__init__(id=id)
-        self.rows: list[TraceRow[Key]] = []
+        self.rows: list[TraceRow[RowKey]] = []
         self.open_quiet = open_quiet
-        self.opened: set[Key] = set()  # the first of each fold that was opened
-        self.counts: Mapping[Key, FlowCount] | None = None  # packets of each flow, when they were asked for
+        self.opened: set[RowKey] = set()  # the first of each fold that was opened
+        self.counts: Mapping[RowKey, FlowCount] | None = None  # packets of each flow, if counting is on
 
     def list_rows(self) -> None:
         """Fill ``rows``."""
 
-    def name_of(self, key: Key) -> str:
+    def name_of(self, key: RowKey) -> str:
         """Return the name of a stage."""
         raise NotImplementedError
 
@@ -81,23 +81,23 @@ class FoldingList(LineView, Generic[Key]):
         return len(self.rows)
 
     @property
-    def current_row(self) -> TraceRow[Key] | None:
+    def current_row(self) -> TraceRow[RowKey] | None:
         return self.rows[self.cursor] if 0 <= self.cursor < len(self.rows) else None
 
-    def show_counts(self, counts: Mapping[Key, FlowCount] | None) -> None:
+    def show_counts(self, counts: Mapping[RowKey, FlowCount] | None) -> None:
         """Show what the flows counted; None removes the column."""
         self.counts = counts
         self.lines_changed()
 
-    def fold(self, quiet: list[Key], depth: int = 0) -> None:
-        """Add a row for these stages, or one for each when there is one, or when it was opened; empty the list."""
+    def fold(self, quiet: list[RowKey], depth: int = 0) -> None:
+        """Add one folded row for these stages, and empty the list. A single stage or an opened fold stays unfolded."""
         if len(quiet) > 1 and quiet[0] not in self.opened:
             self.rows.append(TraceRow("fold", quiet[0], tuple(quiet), depth=depth))
         else:
             self.rows += [TraceRow("stage", key, depth=depth) for key in quiet]
         quiet.clear()
 
-    def fold_line(self, row: TraceRow[Key]) -> Line:
+    def fold_line(self, row: TraceRow[RowKey]) -> Line:
         names = ", ".join(dict.fromkeys(one_line(self.name_of(key)) for key in row.folded))
         count = tr("{count} without effect", count=len(row.folded))
         return [(f"{'  ' * row.depth}   {glyphs().closed} {count}: {names}", "dim")]

@@ -6,14 +6,19 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
+from textual._ansi_sequences import SYNC_END, SYNC_START
 from textual._styles_cache import StylesCache
+from textual._time import get_time
+from textual._xterm_parser import XTermParser
 from textual.app import App, ScreenStackError
 from textual.await_complete import AwaitComplete
 from textual.command import CommandList, CommandPalette
 from textual.css.query import NoMatches
 from textual.dom import DOMNode, NoScreen
 from textual.driver import Driver
-from textual.events import Mount
+from textual.drivers.linux_driver import LinuxDriver
+from textual.events import Key, Mount
+from textual.keys import _character_to_key
 from textual.message import Message
 from textual.screen import Screen
 from textual.widget import MountError, Widget
@@ -50,6 +55,66 @@ def clear_rendered_lines(widget: Widget) -> None:
 def release_removed_widgets() -> None:
     """Clear Textual's colour cache, whose keys keep up to 1,024 removed widgets and their rendered lines alive."""
     StylesCache.get_inner_outer.cache_clear()
+
+
+def event_clock() -> float:
+    """Return the current time on the clock of ``Message.time``, in seconds."""
+    return get_time()
+
+
+def key_name(character: str) -> str:
+    """Return Textual's name for the key of a character: ``question_mark`` for ``?``."""
+    return _character_to_key(character)
+
+
+def is_exiting(app: App[Any]) -> bool:
+    return app._exit
+
+
+def is_closing(node: DOMNode) -> bool:
+    return node._closing
+
+
+def top_screen(app: App[Any]) -> Screen[Any] | None:
+    """Return the screen on top, or None while the app switches between two modes."""
+    stack = app._screen_stacks.get(app._current_mode)
+    return stack[-1] if stack else None
+
+
+class SequenceParser(XTermParser):
+    """Textual's tables of terminal sequences, without its reader."""
+
+    def keys(self, sequence: str) -> list[Key]:
+        """Return the keys of one sequence or character."""
+        return list(self._sequence_to_key_events(sequence))
+
+
+class CompatDriver(LinuxDriver):
+    """Textual's Linux driver with fixes for suspension, errors of the input thread, and size reports."""
+
+    FRAME_START = SYNC_START
+    FRAME_END = SYNC_END
+
+    def screen_changed(self) -> None:
+        """Handle that the terminal was taken over or resized, so that its content is unknown."""
+
+    def _get_terminal_size(self) -> tuple[int, int]:
+        self.screen_changed()
+        return super()._get_terminal_size()
+
+    def _run_input_thread(self) -> None:
+        try:
+            self.run_input_thread()
+        except Exception as error:  # A defect: end the app and report it.
+            self._loop.call_soon_threadsafe(self._app._handle_exception, error)
+
+    def _sigcont_application(self, *_: object) -> None:
+        """Take the terminal again after ``fg``. After a mere SIGSTOP, the app still has it."""
+        if self._must_signal_resume:
+            self.resume_application_mode()
+
+    def _query_in_band_window_resize(self) -> None:
+        """Do not enable size reports in the input: SIGWINCH is enough."""
 
 
 class CompatApp(App[int], inherit_bindings=False):

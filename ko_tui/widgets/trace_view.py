@@ -15,9 +15,9 @@ from ko_tui.ovn.explain.model import Weight
 from ko_tui.render.lines import Line, glyphs
 from ko_tui.render.trace.packet import packet_strip, register_strip, state_lines
 from ko_tui.render.trace.stage_card import stage_card, stage_title
+from ko_tui.widgets.content import content
 from ko_tui.widgets.panel import Panel
 from ko_tui.widgets.rail_view import RailView
-from ko_tui.widgets.side_pane import content
 
 if TYPE_CHECKING:
     from textual.content import Content

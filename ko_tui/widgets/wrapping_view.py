@@ -6,7 +6,7 @@ from textual.geometry import Size
 from textual.strip import Strip
 
 from ko_tui.render.lines import Line
-from ko_tui.widgets.line_view import LineView
+from ko_tui.widgets.line_view import LineView, paint_line
 
 
 class WrappingView(LineView):
@@ -38,8 +38,8 @@ class WrappingView(LineView):
             return Strip.blank(self.size.width, self.rich_style)
         row, line = lines[number]
         if number and lines[number - 1][0] == row:  # the cursor marks one line, so that a key sends no more
-            return self._strip(line, self.size.width, self.rich_style)
-        return self._row_strip(row, line)
+            return paint_line(self, line, self.rich_style)
+        return self.row_strip(row, line)
 
     def refresh_lines(self, y_start: int, line_count: int = 1) -> None:
         """Redraw the line of a row, which is further down when those above it wrap."""

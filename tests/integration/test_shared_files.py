@@ -7,7 +7,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from ko_tui.widgets.input_history import History
+from ko_tui.widgets.input_history import InputHistory
 
 PROCESSES, LINES = 4, 25
 HISTORY = """
@@ -61,7 +61,7 @@ def run_together(program: str, folder: Path) -> None:
 
 def test_history(tmp_path: Path) -> None:
     run_together(HISTORY, tmp_path)
-    history = History("traces", directory=tmp_path)
+    history = InputHistory("traces", directory=tmp_path)
     assert sorted(history.lines()) == sorted(f"p{p} {n}" for p in range(PROCESSES) for n in range(LINES))
     assert sorted(e["name"] for e in history.entries() if "name" in e) == [f"p{p}" for p in range(PROCESSES)]
 

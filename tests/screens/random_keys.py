@@ -25,7 +25,7 @@ from ko_tui.config import Settings
 from ko_tui.errors import KoError
 from ko_tui.screens.notices import Notices
 from ko_tui.screens.tasks import InternalError
-from ko_tui.terminal.driver import Reader
+from ko_tui.terminal.key_reader import KeyReader
 from ko_tui.widgets.prompt import PromptLine
 
 KEYS = 60
@@ -90,7 +90,7 @@ async def session(seed: int, count: int = KEYS) -> None:
     try:
         async with app.run_test(size=chance.choice(((80, 24), (60, 15), (140, 40)))):
             for text in keys(seed, count):
-                reader = Reader()
+                reader = KeyReader()
                 for message in (*reader.feed(text), *reader.rest(9)):
                     app.post_message(message)
                 # Some keys come while the one before is still at work.

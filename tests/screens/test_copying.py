@@ -13,7 +13,7 @@ from ko_tui.config import Settings
 from ko_tui.screens.text import CommandsScreen
 from ko_tui.terminal.clipboard import MAX_OSC52, copy, osc52
 from ko_tui.util.files import state_path
-from ko_tui.widgets.input_history import History, Walk
+from ko_tui.widgets.input_history import HistoryCursor, InputHistory
 from tests.screens.conftest import Running, open_demo
 
 
@@ -56,11 +56,11 @@ def test_too_much_goes_to_the_file_alone() -> None:
 
 
 def test_history_keeps_names_and_forgets_the_oldest(tmp_path: Path) -> None:
-    history = History("x", most=2, directory=tmp_path)
+    history = InputHistory("x", most=2, directory=tmp_path)
     history.add("first", name="kept")
     for line in ("a", "b", "c", "first"):
         history.add(line)
-    again = History("x", most=2, directory=tmp_path)
+    again = InputHistory("x", most=2, directory=tmp_path)
     assert again.lines() == ["b", "c", "first"] or again.lines() == ["c", "first"]
     assert again.entries()[-1]["name"] == "kept"
     assert (tmp_path / "x.jsonl").stat().st_mode & 0o077 == 0
@@ -68,11 +68,11 @@ def test_history_keeps_names_and_forgets_the_oldest(tmp_path: Path) -> None:
 
 def test_a_broken_history_file_is_no_error(tmp_path: Path) -> None:
     (tmp_path / "x.jsonl").write_text('{"line": "good"}\nnonsense\n{"no": 1}\n')
-    assert History("x", directory=tmp_path).lines() == ["good"]
+    assert InputHistory("x", directory=tmp_path).lines() == ["good"]
 
 
 def test_walking_comes_back_to_what_was_typed() -> None:
-    walk = Walk(["trace a b", "pods x", "trace c d"], "trace")
+    walk = HistoryCursor(["trace a b", "pods x", "trace c d"], "trace")
     assert [walk.older(), walk.older(), walk.older()] == ["trace c d", "trace a b", "trace a b"]
     assert [walk.newer(), walk.newer()] == ["trace c d", "trace"]
 

@@ -16,10 +16,12 @@ from ko_tui.screens.registry import every_command
 from ko_tui.screens.tasks import TaskResult
 from ko_tui.screens.text import TextScreen
 from ko_tui.widgets.bars import CrumbBar
-from ko_tui.widgets.commands import EVERYWHERE, PLACES, keymap_problems, split_keys, textual_keymap
+from ko_tui.widgets.commands import EVERYWHERE, PLACES
+from ko_tui.widgets.keymap import keymap_problems, split_keys, textual_keymap
 from ko_tui.widgets.line_table import LineTable
-from ko_tui.widgets.line_view import LineView, TextView
+from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.prompt import PromptLine
+from ko_tui.widgets.text_view import TextView
 from tests.e2e.terminal import PROGRAM, Terminal, why_unavailable
 from tests.lab.places import until
 from tests.screens.conftest import Driven, Running, open_demo
@@ -320,25 +322,25 @@ PLACED = list(every_command())
     ("keys", "told"),
     [
         ({"pods.capture": "f11"}, []),
-        ({"pods.capture": "t"}, ["The key t is pods.capture now; pods.trace-from gave way"]),
+        ({"pods.capture": "t"}, ["The key t now runs pods.capture and not pods.trace-from"]),
         ({"pods.capture": "t", "pods.trace-from": "c"}, []),
-        ({"pods.capture": "X", "pods.details": "X"}, ["X was given to pods.capture and to pods.details"]),
-        ({"pods.capture": "?"}, ["question_mark is pods.capture now; app.help gave way"]),
-        ({"pods.capture": "j"}, ["The key j moves in lists (list.down)"]),
+        ({"pods.capture": "X", "pods.details": "X"}, ["X is assigned to pods.capture and pods.details"]),
+        ({"pods.capture": "?"}, ["question_mark now runs pods.capture and not app.help"]),
+        ({"pods.capture": "j"}, ["In lists, the key j runs list.down"]),
         (
             {"list.down": "t"},
             [
-                "The key t is list.down in lists now: there pods.trace-from is not reached",
-                "The key t is list.down in lists now: there map.trace is not reached",
-                "The key t is list.down in lists now: there drops.trace is not reached",
-                "The key t is list.down in lists now: there capture.trace is not reached",
-                "The key t is list.down in lists now: there packets.trace is not reached",
-                "The key t is list.down in lists now: there explanation.trace is not reached",
+                "In lists, the key t runs list.down and not pods.trace-from.",
+                "In lists, the key t runs list.down and not map.trace.",
+                "In lists, the key t runs list.down and not drops.trace.",
+                "In lists, the key t runs list.down and not capture.trace.",
+                "In lists, the key t runs list.down and not packets.trace.",
+                "In lists, the key t runs list.down and not explanation.trace.",
             ],
         ),
-        ({"pods.captur": "K"}, ["names 'pods.captur', which is no command. Is it pods.capture?"]),
-        ({"pods.capture": "notakey"}, ["the key 'notakey', which no keyboard sends"]),
-        ({"pods.capture": "ctrl+b"}, ["ctrl+b, which belongs to tmux"]),
+        ({"pods.captur": "K"}, ["'pods.captur'. Did you mean pods.capture?"]),
+        ({"pods.capture": "notakey"}, ["Unknown key for pods.capture in [keys]: 'notakey'"]),
+        ({"pods.capture": "ctrl+b"}, ["ctrl+b for pods.capture is reserved for tmux"]),
         ({"status.pause": "t"}, []),
     ],
 )
@@ -360,7 +362,7 @@ async def test_a_clash_is_told_on_the_screen(running: Running) -> None:
     async with running(
         (120, 40), open_session=open_demo, settings=Settings(keys={"pods.capture": "t"})
     ) as driven:
-        await driven.until(lambda: [n for n in driven.app._notifications if "gave way" in n.message])
+        await driven.until(lambda: [n for n in driven.app._notifications if "now runs" in n.message])
         await driven.press("t")
         await driven.until(lambda: driven.app.current_mode == "capture")
 

@@ -59,7 +59,7 @@ async def test_a_pod_finds_flows_whose_sets_and_groups_have_it(running: Running)
     ],
 )
 def test_filter_by_field(typed: str, match: str, fits: bool) -> None:
-    from ko_tui.widgets.search import read_filter
+    from ko_tui.widgets.filters import read_filter
 
     assert bool(read_filter(field_filter(typed)).keep([match])) is fits
 

@@ -22,8 +22,8 @@ from ko_tui.screens.dialogs import Window
 from ko_tui.screens.flows.logical import FlowsScreen
 from ko_tui.screens.text import TextScreen
 from ko_tui.widgets.bars import CrumbBar, KeyBar
-from ko_tui.widgets.line_view import TextView
 from ko_tui.widgets.prompt import PromptLine
+from ko_tui.widgets.text_view import TextView
 from tests.screens.conftest import Driven, Running, open_demo
 from tests.screens.recorded import NODES, Recorded, _pod, kube
 

@@ -12,7 +12,7 @@ from ko_tui.backend.session import Session
 from ko_tui.screens.inventory.pods import PodsScreen
 from ko_tui.screens.trace.builder import BuilderScreen
 from ko_tui.screens.trace.result import TraceScreen
-from ko_tui.terminal.driver import Reader
+from ko_tui.terminal.key_reader import KeyReader
 from ko_tui.widgets.prompt import PromptLine
 from tests.screens.conftest import TIMING, Driven, open_demo
 from tests.screens.recorded import CLIENT
@@ -22,7 +22,7 @@ Running = Callable[..., Any]
 
 def burst(driven: Driven, text: str) -> None:
     """What the terminal's driver does with bytes that were read at once."""
-    reader = Reader()
+    reader = KeyReader()
     for message in (*reader.feed(text), *reader.rest(9)):  # nothing more follows
         driven.app.post_message(message)
 

@@ -6,7 +6,7 @@ from msgspec.structs import replace
 
 from ko_tui.screens.tasks import TaskResult
 from ko_tui.screens.text import TextScreen
-from ko_tui.widgets.line_view import TextView
+from ko_tui.widgets.text_view import TextView
 from tests.screens.conftest import Driven, Running, open_demo
 from tests.screens.driving import drives
 

@@ -12,8 +12,9 @@ from ko_tui.render.trace.why_not import near_miss_lines
 from ko_tui.screens.tasks import TaskResult
 from ko_tui.screens.text import TextScreen
 from ko_tui.screens.trace.result import TraceScreen
-from ko_tui.widgets.line_view import LineView, TextView
-from ko_tui.widgets.side_pane import content
+from ko_tui.widgets.content import content
+from ko_tui.widgets.line_view import LineView
+from ko_tui.widgets.text_view import TextView
 from tests.screens.conftest import Driven, Running, open_demo
 from tests.screens.driving import drives
 

@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 from rich.cells import cell_len
 
 from ko_tui.render.lines import Line, fold, folded, plain
-from ko_tui.widgets.side_pane import Words
+from ko_tui.widgets.content import FoldedText
 
 WORDS = st.text(alphabet="ab [/]中文ש=…", max_size=60)
 LINES = st.lists(st.tuples(WORDS, st.sampled_from(["", "bad", "dim"])), max_size=6)
@@ -48,7 +48,7 @@ def test_without_a_width_nothing_changes() -> None:
 
 @given(st.lists(LINES, max_size=4), st.integers(min_value=4, max_value=90))
 def test_what_a_static_shows_fits_and_has_the_height_it_says(lines: list[Line], width: int) -> None:
-    text, height = Words(lines).within(width)
+    text, height = FoldedText(lines).within(width)
     rows = text.plain.split("\n")
     assert height == (len(rows) if lines else 0)
     assert all(cell_len(row) <= width for row in rows)
@@ -57,7 +57,7 @@ def test_what_a_static_shows_fits_and_has_the_height_it_says(lines: list[Line], 
 
 def test_a_paragraph_goes_on_at_the_edge_and_a_point_below_its_text() -> None:
     lines: list[Line] = [[("Nobody knows the way", "")], [("  • the way is known", "")], [("a\nb", "bad")]]
-    assert [row.rstrip() for row in Words(lines).within(14)[0].plain.split("\n")] == [
+    assert [row.rstrip() for row in FoldedText(lines).within(14)[0].plain.split("\n")] == [
         "Nobody knows",
         "the way",
         "  • the way is",
@@ -69,7 +69,7 @@ def test_a_paragraph_goes_on_at_the_edge_and_a_point_below_its_text() -> None:
 
 def test_columns_are_kept_from_the_edge_on_too() -> None:
     lines: list[Line] = [[("src IP      ", "name"), ("The address of the pod that sends it", "")]]
-    assert [row.rstrip() for row in Words(lines).within(36)[0].plain.split("\n")] == [
+    assert [row.rstrip() for row in FoldedText(lines).within(36)[0].plain.split("\n")] == [
         "src IP      The address of the pod",
         "            that sends it",
     ]

@@ -6,7 +6,7 @@ import tarfile
 from pathlib import Path
 
 from ko_tui.backend.operations.log_archive import LogArchive
-from ko_tui.widgets.input_history import History
+from ko_tui.widgets.input_history import InputHistory
 
 
 def test_a_name_from_a_cluster_leads_out_of_no_archive(tmp_path: Path) -> None:
@@ -18,7 +18,7 @@ def test_a_name_from_a_cluster_leads_out_of_no_archive(tmp_path: Path) -> None:
 
 
 def test_the_same_trace_in_two_clusters_is_kept_for_both(tmp_path: Path) -> None:
-    history = History("traces", directory=tmp_path)
+    history = InputHistory("traces", directory=tmp_path)
     for cluster in ("a", "b", "a"):
         history.add("default/client -> 10.96.0.1:443 tcp", cluster=cluster)
     assert [entry["cluster"] for entry in history.entries()] == ["b", "a"]

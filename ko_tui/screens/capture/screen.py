@@ -20,10 +20,12 @@ from ko_tui.screens.tasks import BackgroundTask
 from ko_tui.screens.trace.builder import FormScreen
 from ko_tui.screens.trace.fields import Matcher
 from ko_tui.util.regex import regex
+from ko_tui.widgets.choice_list import ChoiceList, matches_title
 from ko_tui.widgets.commands import Command
-from ko_tui.widgets.form import ChoiceList, Field, FieldInput, fitting_words
-from ko_tui.widgets.line_view import LineView, TextView
+from ko_tui.widgets.form import Field, FieldInput
+from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.panel import ListPanel, Panel
+from ko_tui.widgets.text_view import TextView
 
 if TYPE_CHECKING:
     from ko_tui.backend.capture.decode import EndpointPacket
@@ -149,7 +151,7 @@ class CaptureScreen(FormScreen):
             if self.matcher.find(last) is None:
                 items = self.matcher.items(last, sources=True)
         self.choices.display = bool(items)
-        self.choices.offer(fitting_words(items), items, marked=bool(items) and bool(field and field.value))
+        self.choices.offer(matches_title(items), items, marked=bool(items) and bool(field and field.value))
 
     def on_input_submitted(self, event: Input.Submitted) -> None:
         event.stop()

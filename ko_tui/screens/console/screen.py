@@ -24,10 +24,10 @@ from ko_tui.screens.confirmation import confirm_change
 from ko_tui.util.escaping import visible
 from ko_tui.util.regex import regex
 from ko_tui.widgets.commands import PLACES, Command, bindings
-from ko_tui.widgets.input_history import History
-from ko_tui.widgets.line_view import TextView
+from ko_tui.widgets.input_history import InputHistory
 from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.prompt import PromptLine
+from ko_tui.widgets.text_view import TextView
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.runner import CommandRun
@@ -185,9 +185,9 @@ class ConsoleScreen(OpenLineScreen):
         yield ListPanel(TextView("\n".join(map(tr, WELCOME)), prose=True, id="output"), title=tr("Output"))
 
     @property
-    def typed(self) -> History:
+    def typed(self) -> InputHistory:
         if not hasattr(self, "_typed_before"):
-            self._typed_before = History("console", most=self.ko.settings.history_lines)
+            self._typed_before = InputHistory("console", most=self.ko.settings.history_lines)
         return self._typed_before
 
     def set_up(self) -> None:

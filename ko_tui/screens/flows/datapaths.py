@@ -16,9 +16,9 @@ from ko_tui.screens.registry import make_screen
 from ko_tui.screens.table import TableScreen, filter_command
 from ko_tui.screens.tasks import TYPING_PAUSE
 from ko_tui.widgets.commands import Command, object_command
+from ko_tui.widgets.content import FoldedText
 from ko_tui.widgets.line_table import Column, LineTable
 from ko_tui.widgets.panel import Panel
-from ko_tui.widgets.side_pane import Words
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.cache import Cached
@@ -87,7 +87,7 @@ class PipelineScreen(TableScreen["DatapathInfo"]):
             id="datapaths",
         )
         yield Panel(table, title=tr("Switches and routers"), id="datapaths-panel")
-        legend = Words([[(f"{kind}  ", "accent"), (tr(words), "")] for kind, words in KINDS.items()])
+        legend = FoldedText([[(f"{kind}  ", "accent"), (tr(words), "")] for kind, words in KINDS.items()])
         yield Panel(Static(legend), title=tr("Kinds"), id="kinds-panel")
 
     def _count(self, datapath: DatapathInfo) -> str:

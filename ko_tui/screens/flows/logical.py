@@ -31,9 +31,9 @@ from ko_tui.screens.flows.logical_filter import field_filter, flow_test, matchin
 from ko_tui.screens.tasks import TYPING_PAUSE
 from ko_tui.widgets.bars import KeyBar
 from ko_tui.widgets.commands import Command, object_command
+from ko_tui.widgets.filters import read_filter
 from ko_tui.widgets.prompt import PromptLine
 from ko_tui.widgets.rule_browser import RuleBrowser
-from ko_tui.widgets.search import read_filter
 
 if TYPE_CHECKING:
     from ko_tui.backend.session import Session

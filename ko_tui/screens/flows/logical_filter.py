@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from ko_tui.backend.flows.pipeline import RuleTable
 from ko_tui.backend.flows.subjects import find_subjects
 from ko_tui.util.regex import regex
-from ko_tui.widgets.search import read_filter
+from ko_tui.widgets.filters import read_filter
 
 if TYPE_CHECKING:
     from ko_tui.backend.flows.logical import DatapathInfo

@@ -12,9 +12,9 @@ from textual.widgets import Static
 from ko_tui.i18n import tr
 from ko_tui.render.lines import BLANK, Line
 from ko_tui.screens.dialogs import Modal
+from ko_tui.widgets.content import content
 from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.panel import Panel
-from ko_tui.widgets.side_pane import content
 
 
 class ChosenColumns(NamedTuple):

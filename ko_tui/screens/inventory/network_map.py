@@ -16,9 +16,9 @@ from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.table import filter_command
 from ko_tui.util.escaping import json_text
 from ko_tui.widgets.commands import Command, object_command
+from ko_tui.widgets.filters import Filter, read_filter
 from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.panel import ListPanel
-from ko_tui.widgets.search import Filter, read_filter
 
 if TYPE_CHECKING:
     from ko_tui.backend.inventory.network_map import MapEntry

@@ -40,8 +40,9 @@ from ko_tui.util.clock import now
 from ko_tui.util.regex import regex
 from ko_tui.widgets.bars import age_words
 from ko_tui.widgets.commands import Command, logs_command, object_command
-from ko_tui.widgets.input_history import History
-from ko_tui.widgets.line_table import Column, LiveTable, haystack_of
+from ko_tui.widgets.input_history import InputHistory
+from ko_tui.widgets.line_table import Column, haystack_of
+from ko_tui.widgets.live_table import LiveTable
 from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.side_pane import SidePane
 
@@ -438,7 +439,7 @@ class PodsScreen(EndpointListScreen):
         self.told_of_state = False  # it is about the network of the current row
         self.updates = InventoryUpdates(self, self._rows_changed)
         self._names_timer: Timer | None = None
-        self._chosen_columns = History("pod-columns", most=1)
+        self._chosen_columns = InputHistory("pod-columns", most=1)
         self._labels: tuple[str, frozenset[str] | None] = ("", None)  # a selector, and what has these labels
 
     def body(self) -> Iterable[Widget]:

@@ -21,9 +21,10 @@ from ko_tui.screens.table import TableScreen
 from ko_tui.util.escaping import visible
 from ko_tui.widgets.commands import Command
 from ko_tui.widgets.line_table import Column, LineTable
-from ko_tui.widgets.line_view import LineView, TextView
+from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.prompt import PromptLine
+from ko_tui.widgets.text_view import TextView
 
 if TYPE_CHECKING:
     from ko_tui.backend.finding import Finding, Report

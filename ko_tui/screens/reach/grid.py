@@ -28,8 +28,8 @@ from ko_tui.screens.tasks import short_switch_interval
 from ko_tui.util.escaping import json_text
 from ko_tui.widgets.cell_grid import CellGrid
 from ko_tui.widgets.commands import Command
-from ko_tui.widgets.line_view import TextView
 from ko_tui.widgets.panel import ListPanel
+from ko_tui.widgets.text_view import TextView
 
 if TYPE_CHECKING:
     from ko_tui.backend.reach.grid import GridColumn, GridTarget, Grouping

@@ -21,9 +21,9 @@ from ko_tui.screens.jumps import open_trace
 from ko_tui.screens.links import object_of_endpoint
 from ko_tui.screens.table import TableScreen, filter_command
 from ko_tui.widgets.commands import Command, object_command
+from ko_tui.widgets.filters import read_filter
 from ko_tui.widgets.line_table import Column, LineTable
 from ko_tui.widgets.panel import ListPanel
-from ko_tui.widgets.search import read_filter
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.endpoints import Endpoint

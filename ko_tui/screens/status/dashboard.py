@@ -22,7 +22,8 @@ from ko_tui.screens.tasks import short_switch_interval
 from ko_tui.util.clock import now
 from ko_tui.widgets.bars import age_words
 from ko_tui.widgets.commands import Command, object_command
-from ko_tui.widgets.line_view import LineView, TextView
+from ko_tui.widgets.line_view import LineView
+from ko_tui.widgets.text_view import TextView
 
 if TYPE_CHECKING:
     from ko_tui.backend.finding import Finding

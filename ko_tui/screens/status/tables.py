@@ -13,7 +13,7 @@ from ko_tui.render.status.health import health_sections
 from ko_tui.screens.base import BaseScreen
 from ko_tui.util.escaping import json_text
 from ko_tui.widgets.commands import Command
-from ko_tui.widgets.line_view import TextView
+from ko_tui.widgets.text_view import TextView
 
 if TYPE_CHECKING:
     from ko_tui.backend.session import Session

@@ -37,8 +37,9 @@ from ko_tui.screens.trace.fields import (
 from ko_tui.screens.trace.preview import Preview, Previewer
 from ko_tui.screens.trace.recent import recent_traces, remember_trace
 from ko_tui.widgets.bars import KeyBar
+from ko_tui.widgets.choice_list import ChoiceList, matches_title
 from ko_tui.widgets.commands import Command
-from ko_tui.widgets.form import ChoiceList, Field, FieldInput, fitting_words
+from ko_tui.widgets.form import Field, FieldInput
 from ko_tui.widgets.panel import Panel
 from ko_tui.widgets.side_pane import SidePane
 
@@ -579,7 +580,7 @@ class BuilderScreen(FormScreen):
             else []
         )
         if items and (typed or not recent):
-            self.choices.offer(fitting_words(items) if typed else "suggestions", items, marked=bool(typed))
+            self.choices.offer(matches_title(items) if typed else "suggestions", items, marked=bool(typed))
         elif isinstance(self.focused, ChoiceList):
             return
         else:

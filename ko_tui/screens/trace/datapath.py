@@ -17,8 +17,9 @@ from ko_tui.screens.jumps import open_logical_flow
 from ko_tui.screens.links import flow_object
 from ko_tui.screens.trace.counters import CountingScreen
 from ko_tui.widgets.commands import Command, object_command
+from ko_tui.widgets.content import FoldedText
 from ko_tui.widgets.panel import Panel
-from ko_tui.widgets.side_pane import SidePane, Words
+from ko_tui.widgets.side_pane import SidePane
 from ko_tui.widgets.step_list import StepList
 
 if TYPE_CHECKING:
@@ -82,7 +83,7 @@ class DatapathScreen(CountingScreen):
 
     def _show(self, stage: int = -1) -> None:
         trace = self.trace
-        self.query_one("#verdict", Static).update(Words(summary_lines(trace)))
+        self.query_one("#verdict", Static).update(FoldedText(summary_lines(trace)))
         self.steps.show(trace, stage)
         lookups = sum(len(part.steps) for part in trace.passes)
         nodes = len({part.node for part in trace.passes})

@@ -13,11 +13,12 @@ from ko_tui.i18n import N_, tr
 from ko_tui.ovn.packet import TRANSPORTS, Protocol, is_address
 from ko_tui.util.clock import from_recorded
 from ko_tui.widgets.bars import age_words
-from ko_tui.widgets.form import MOST, ChoiceItem, Field
+from ko_tui.widgets.choice_list import MAX_CHOICES, ChoiceItem
+from ko_tui.widgets.form import Field
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.endpoints import Endpoint
-    from ko_tui.widgets.input_history import History
+    from ko_tui.widgets.input_history import InputHistory
 
 
 ENDS = ("source", "destination")
@@ -73,7 +74,7 @@ def _verdict_words(verdict: str) -> str:
     return {"controller": tr("unknown"), "left": tr("leaves OVN")}.get(verdict) or tr(verdict)
 
 
-def recent_items(traces: History, cluster: str) -> list[ChoiceItem]:
+def recent_items(traces: InputHistory, cluster: str) -> list[ChoiceItem]:
     """Return the packets that were traced in a cluster: named ones first, then the newest."""
     entries = [e for e in traces.entries() if e.get("cluster", cluster) == cluster]
     entries.sort(key=lambda e: (bool(e.get("name")), e.get("at", 0)), reverse=True)
@@ -261,12 +262,16 @@ class Matcher:
             from rapidfuzz import fuzz, process
 
             similar = process.extract(
-                " ".join(words), self._haystack, scorer=fuzz.partial_ratio, limit=MOST, score_cutoff=LIKENESS
+                " ".join(words),
+                self._haystack,
+                scorer=fuzz.partial_ratio,
+                limit=MAX_CHOICES,
+                score_cutoff=LIKENESS,
             )
             matches = [self.endpoints[i] for _, _, i in similar if self._traceable(i, sources)]
         if words:
             matches = sorted(matches[:MOST_RANKED], key=lambda e: _rank(e, words[0]))
-        return [_item(e) for e in matches[:MOST]]
+        return [_item(e) for e in matches[:MAX_CHOICES]]
 
 
 def _rank(endpoint: Endpoint, word: str) -> tuple[int, int]:

@@ -23,7 +23,7 @@ from ko_tui.screens.trace.counters import CountingScreen
 from ko_tui.screens.trace.recent import remember_trace
 from ko_tui.util.clock import to_record
 from ko_tui.util.escaping import visible
-from ko_tui.widgets.side_pane import Words
+from ko_tui.widgets.content import FoldedText
 
 if TYPE_CHECKING:
     from ko_tui.backend.session import Session
@@ -88,7 +88,7 @@ class TracedPacketScreen(CountingScreen):
         width, height = self.app.size
         keys = {name: shown[0] for name, shown in keys_of(self).items()}
         lines = head_lines(self.result, width, HEAD_ROWS[height >= TALL], keys)
-        self.query_one("#verdict", Static).update(Words(lines))
+        self.query_one("#verdict", Static).update(FoldedText(lines))
 
     def _began_elsewhere(self) -> bool:
         """Return whether the packet was sent in another cluster than this screen's, and say so."""

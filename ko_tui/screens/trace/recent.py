@@ -9,7 +9,7 @@ from ko_tui.i18n import N_, tr
 from ko_tui.screens.worker import WorkerScreen
 from ko_tui.util.clock import from_recorded
 from ko_tui.widgets.bars import age_words
-from ko_tui.widgets.form import ChoiceItem
+from ko_tui.widgets.choice_list import ChoiceItem
 
 if TYPE_CHECKING:
     from ko_tui.backend.trace.request import TraceRequest

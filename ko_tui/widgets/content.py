@@ -1,0 +1,84 @@
+"""Lines as content for Textual's Static widget."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING
+
+from textual.content import Content
+from textual.visual import Visual
+
+from ko_tui.render.lines import Line, Piece, Tone, fold, in_use, is_paragraph
+
+if TYPE_CHECKING:
+    from textual.css.styles import RulesMap
+    from textual.strip import Strip
+    from textual.style import Style
+    from textual.visual import RenderOptions
+
+
+STYLES: dict[Tone, str] = {
+    "": "",
+    "dim": "$text-muted",
+    "name": "$secondary",
+    "good": "$success",
+    "bad": "bold $error",
+    "warn": "$warning",
+    "accent": "$accent",
+    "head": "bold $primary",
+    "strong": "bold",
+    "match": "reverse",
+    "marked": "bold underline $accent",
+    "code": "$ko-code",
+    "change": "$ko-change",
+}
+
+
+def content(lines: Sequence[Line]) -> Content:
+    """Return lines of pieces as Textual content; nothing in them is read as markup."""
+    parts: list[Content | str | tuple[str, str]] = []
+    for number, line in enumerate(lines):
+        if number:
+            parts.append("\n")
+        parts += [(in_use(text), STYLES[tone]) if tone else in_use(text) for text, tone in line]
+    return Content.assemble(*parts)
+
+
+class FoldedText(Visual):
+    """Lines for a ``Static``, folded to its width. A list item or table row gets a hanging indent."""
+
+    def __init__(self, lines: Sequence[Line]) -> None:
+        self._lines = lines
+        self._folded: tuple[int, Content, int] = (0, Content(), 0)
+
+    def within(self, width: int) -> tuple[Content, int]:
+        """Return the text in rows of at most ``width`` cells, and the number of rows."""
+        if self._folded[0] != width:
+            rows: list[Line] = []
+            for part in (part for line in self._lines for part in _split_at_newlines(line)):
+                rows += fold(part, width, hanging=0 if is_paragraph(part) else None)
+            self._folded = (width, content(rows), len(rows))
+        return self._folded[1:]
+
+    def render_strips(
+        self, width: int, height: int | None, style: Style, options: RenderOptions
+    ) -> list[Strip]:
+        return self.within(width)[0].render_strips(width, height, style, options) if width else []
+
+    def get_optimal_width(self, rules: RulesMap, container_width: int) -> int:
+        return content(self._lines).get_optimal_width(rules, container_width)
+
+    def get_height(self, rules: RulesMap, width: int) -> int:
+        return self.within(width)[1] if width else 0
+
+
+def _split_at_newlines(line: Line) -> list[Line]:
+    """Split a line at the line breaks in its text."""
+    if not any("\n" in text for text, _ in line):
+        return [line]
+    parts: list[list[Piece]] = [[]]
+    for text, tone in line:
+        first, *more = text.expandtabs(4).split("\n")
+        parts[-1].append((first, tone))
+        parts += [[(rest, tone)] for rest in more]
+    return [*parts]
