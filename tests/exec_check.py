@@ -19,7 +19,8 @@ import re2
 from ko_tui.backend.cluster.runner import CommandRunner
 from ko_tui.backend.guard.check import check_argv
 from ko_tui.backend.guard.modes import ALLOW_WRITE, READ_ONLY, Mode
-from ko_tui.backend.kube.exec import Request, limited
+from ko_tui.backend.kube.exec import with_time_limit
+from ko_tui.backend.kube.exec_stream import ExecRequest
 from ko_tui.backend.source import ExecResult, PodRef, Source, program_name
 
 DEPLOY = Path(__file__).parent.parent / "deploy"
@@ -60,7 +61,7 @@ class CheckedSource:
     def exec(self, pod: PodRef, argv: Sequence[str], **options: Any) -> ExecResult:
         """See Source.exec."""
         if self._source.info.kind == "live":
-            sent = tuple(limited(Request(pod, argv)))
+            sent = tuple(with_time_limit(ExecRequest(pod, argv)))
             refuser = "the admission policy (stdin)" if options.get("stdin") else violation(sent, self._mode)
             if refuser:
                 violations.append(f"Refused by {refuser}: {shlex.join(argv)}")

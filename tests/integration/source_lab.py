@@ -10,9 +10,9 @@ import pytest
 import yaml
 
 from ko_tui.backend.kube.client import LiveSource
-from ko_tui.backend.kube.exec import ExecTiming
+from ko_tui.backend.kube.exec_stream import ExecTiming
 from ko_tui.backend.kube.kubeconfig import Impersonation, load_kubeconfig
-from ko_tui.backend.kube.lists import Backoff
+from ko_tui.backend.kube.watch import Backoff
 from ko_tui.backend.source import PodRef
 from tests.lab.handle import ApiOnlyLab
 
@@ -40,12 +40,12 @@ def opened(
     *,
     impersonate: Impersonation | None = None,
     timing: ExecTiming | None = None,
-    pace: Backoff | None = None,
+    backoff: Backoff | None = None,
     kubeconfig: str = "",
 ) -> Iterator[LiveSource]:
     """A source for a context of the lab; the proxies of this machine's environment do not count."""
     target = load_kubeconfig(kubeconfig or str(lab.kubeconfig), {}).target(context, impersonate)
-    source = LiveSource(target, environment={}, timing=timing, pace=pace)
+    source = LiveSource(target, environment={}, timing=timing, backoff=backoff)
     try:
         yield source
     finally:

@@ -6,7 +6,7 @@ import base64
 
 import pytest
 
-from ko_tui.backend.kube.connect import client_certificate_ended
+from ko_tui.backend.kube.tls import expired_at
 from ko_tui.backend.source import PODS, ApiUnavailableError
 from tests.integration.source_lab import changed_config, lab, module_lab, opened
 from tests.lab.api import certificates
@@ -18,8 +18,8 @@ __all__ = ["lab", "module_lab"]
 
 def test_an_old_kubeconfig_is_told_from_a_server_that_hangs_up(lab: ApiOnlyLab) -> None:
     certificate, key = lab.server.authority.client("admin", (MASTERS,), minutes=-60)
-    ended = client_certificate_ended(certificate)
-    assert ended.endswith(" UTC") and not client_certificate_ended(lab.server.authority.client("admin")[0])
+    ended = expired_at(certificate)
+    assert ended.endswith(" UTC") and not expired_at(lab.server.authority.client("admin")[0])
     user = {
         f"client-{name}-data": base64.b64encode(content).decode()
         for name, content in (("certificate", certificate), ("key", key))
@@ -47,4 +47,4 @@ def test_the_server_s_own(monkeypatch: pytest.MonkeyPatch) -> None:
     "text", [b"", b"no certificate", b"-----BEGIN CERTIFICATE-----\n=x\n-----END CERTIFICATE-----"]
 )
 def test_what_is_no_certificate_has_no_end(text: bytes) -> None:
-    assert client_certificate_ended(text) == ""
+    assert expired_at(text) == ""

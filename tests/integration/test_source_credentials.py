@@ -13,12 +13,9 @@ from typing import Any
 import pytest
 import yaml
 
-from ko_tui.backend.kube.credentials import (
-    PluginCredentials,
-    StaticCredentials,
-    bearer,
-    credentials_for,
-)
+from ko_tui.backend.kube.client import credentials_for
+from ko_tui.backend.kube.credential_plugin import PluginCredentials
+from ko_tui.backend.kube.credentials import StaticCredentials, bearer
 from ko_tui.backend.kube.kubeconfig import ConfigEntry, ContextConfig
 from ko_tui.backend.source import NODES, UnauthorizedError
 from ko_tui.errors import KoError
@@ -212,11 +209,11 @@ def test_a_legacy_auth_provider_is_read_by_the_official_client(tmp_path: Path) -
     code = (
         "import sys, json\n"
         "from pathlib import Path\n"
-        "from ko_tui.backend.kube.credentials import credentials_for\n"
-        "from ko_tui.backend.kube.kubeconfig import Section, Target\n"
-        f"user = Section({user!r}, Path({str(tmp_path)!r}))\n"
-        "cluster = Section({'server': 'https://127.0.0.1:1'}, user.base)\n"
-        "target = Target('c', 'c', 'u', 'https://127.0.0.1:1', 'default', cluster, user)\n"
+        "from ko_tui.backend.kube.client import credentials_for\n"
+        "from ko_tui.backend.kube.kubeconfig import ConfigEntry, ContextConfig\n"
+        f"user = ConfigEntry({user!r}, Path({str(tmp_path)!r}))\n"
+        "cluster = ConfigEntry({'server': 'https://127.0.0.1:1'}, user.base)\n"
+        "target = ContextConfig('c', 'c', 'u', 'https://127.0.0.1:1', 'default', cluster, user)\n"
         "assert 'kubernetes' not in sys.modules\n"
         "print(credentials_for(target).identity().authorization)\n"
         "models = ('kubernetes.client.api.', 'kubernetes.client.models.v1_pod')\n"

@@ -13,8 +13,9 @@ from collections.abc import Callable, Iterator
 import pytest
 
 from ko_tui.backend.kube.cancel import Abort
-from ko_tui.backend.kube.connect import Dialler, Proxy, bypassed, proxy_for
+from ko_tui.backend.kube.connect import Dialer
 from ko_tui.backend.kube.limiter import ConcurrencyLimiter
+from ko_tui.backend.kube.proxy import Proxy, bypasses_proxy, proxy_for
 from ko_tui.backend.source import ApiUnavailableError, Cancel
 
 Handler = Callable[[socket.socket], None]
@@ -112,7 +113,7 @@ def socks_proxy(seen: list[object], *, user: str = "", code: int = 0) -> Handler
     return handle
 
 
-def talks(dialler: Dialler) -> bool:
+def talks(dialler: Dialer) -> bool:
     with dialler.dial(5) as connection:
         connection.sendall(b"hello")
         return exactly(connection, 5) == b"hello"
@@ -122,10 +123,10 @@ def test_straight_and_through_each_kind_of_proxy() -> None:
     said: list[str] = []
     asked: list[object] = []
     with server(echo) as port, server(http_proxy(said)) as http, server(socks_proxy(asked)) as socks:
-        assert talks(Dialler("127.0.0.1", port))
-        assert talks(Dialler("127.0.0.1", port, Proxy("http", "127.0.0.1", http, "me", "secret")))
-        assert talks(Dialler("127.0.0.1", port, Proxy("socks5", "127.0.0.1", socks)))
-        assert talks(Dialler("localhost", port, Proxy("socks5h", "127.0.0.1", socks)))
+        assert talks(Dialer("127.0.0.1", port))
+        assert talks(Dialer("127.0.0.1", port, Proxy("http", "127.0.0.1", http, "me", "secret")))
+        assert talks(Dialer("127.0.0.1", port, Proxy("socks5", "127.0.0.1", socks)))
+        assert talks(Dialer("localhost", port, Proxy("socks5h", "127.0.0.1", socks)))
     assert f"CONNECT 127.0.0.1:{port} HTTP/1.1" in said[0]
     assert "Proxy-Authorization: Basic bWU6c2VjcmV0" in said[0]
     assert asked == [(1, "127.0.0.1"), (3, "localhost")]
@@ -134,35 +135,35 @@ def test_straight_and_through_each_kind_of_proxy() -> None:
 def test_socks_with_a_password() -> None:
     asked: list[object] = []
     with server(echo) as port, server(socks_proxy(asked, user="me")) as socks:
-        assert talks(Dialler("127.0.0.1", port, Proxy("socks5", "127.0.0.1", socks, "me", "secret")))
+        assert talks(Dialer("127.0.0.1", port, Proxy("socks5", "127.0.0.1", socks, "me", "secret")))
         with pytest.raises(ConnectionError, match="does not accept this user"):
-            Dialler("127.0.0.1", port, Proxy("socks5", "127.0.0.1", socks, "you", "x")).dial(5)
+            Dialer("127.0.0.1", port, Proxy("socks5", "127.0.0.1", socks, "you", "x")).dial(5)
         with pytest.raises(ConnectionError, match="no usable authentication method"):
-            Dialler("127.0.0.1", port, Proxy("socks5", "127.0.0.1", socks)).dial(5)
+            Dialer("127.0.0.1", port, Proxy("socks5", "127.0.0.1", socks)).dial(5)
     assert asked[0] == (b"me", b"secret")
 
 
 def test_a_proxy_that_refuses_says_why() -> None:
     refusing = http_proxy([], "HTTP/1.1 407 Proxy Authentication Required\r\n\r\n")
     with server(refusing) as http, pytest.raises(ConnectionError, match="407 Proxy Authentication"):
-        Dialler("127.0.0.1", 1, Proxy("http", "127.0.0.1", http)).dial(5)
+        Dialer("127.0.0.1", 1, Proxy("http", "127.0.0.1", http)).dial(5)
     with (
         server(socks_proxy([], code=2)) as socks,
         pytest.raises(ConnectionError, match="not allowed by its rules"),
     ):
-        Dialler("127.0.0.1", 1, Proxy("socks5", "127.0.0.1", socks)).dial(5)
+        Dialer("127.0.0.1", 1, Proxy("socks5", "127.0.0.1", socks)).dial(5)
 
 
 def test_a_silent_proxy_does_not_hold_us() -> None:
     with server(lambda c: threading.Event().wait(60) and None) as http, pytest.raises(TimeoutError):
-        Dialler("127.0.0.1", 1, Proxy("http", "127.0.0.1", http)).dial(0.2)
+        Dialer("127.0.0.1", 1, Proxy("http", "127.0.0.1", http)).dial(0.2)
 
 
 def test_nobody_listens() -> None:
     with socket.create_server(("127.0.0.1", 0)) as taken:
         port = taken.getsockname()[1]
     with pytest.raises(ConnectionRefusedError):
-        Dialler("127.0.0.1", port).dial(2)
+        Dialer("127.0.0.1", port).dial(2)
 
 
 def test_an_abort_ends_a_connection_attempt() -> None:
@@ -177,7 +178,7 @@ def test_an_abort_ends_a_connection_attempt() -> None:
         timer = threading.Timer(0.1, abort.trigger)
         timer.start()
         with pytest.raises(ConnectionAbortedError):
-            Dialler(*full.getsockname()).dial(30, abort)
+            Dialer(*full.getsockname()).dial(30, abort)
         timer.join()
 
 
@@ -202,7 +203,7 @@ def test_an_abort_ends_a_connection_attempt() -> None:
     ],
 )
 def test_no_proxy(host: str, no_proxy: str, exempt: bool) -> None:
-    assert bypassed(host, 6443, no_proxy) is exempt
+    assert bypasses_proxy(host, 6443, no_proxy) is exempt
 
 
 def test_which_proxy_is_used() -> None:

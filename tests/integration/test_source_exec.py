@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from ko_tui.backend.kube.client import SHORT_PER_POD, LiveSource
-from ko_tui.backend.kube.exec import ExecTiming
+from ko_tui.backend.kube.exec_stream import ExecTiming
 from ko_tui.backend.kube.kubeconfig import Impersonation
 from ko_tui.backend.source import (
     PODS,

@@ -13,7 +13,7 @@ from urllib.parse import parse_qs, urlsplit
 
 import pytest
 
-from ko_tui.backend.kube import http, lists
+from ko_tui.backend.kube import api_client, lists, watch
 from ko_tui.backend.kube.client import LiveSource
 from ko_tui.backend.kube.kubeconfig import Impersonation, KubeconfigError
 from ko_tui.backend.source import NODES, PODS, ApiUnavailableError, PodRef
@@ -90,7 +90,7 @@ CALLS: dict[str, Callable[[LiveSource], Any]] = {
 def test_an_endless_response(
     lab: ApiOnlyLab, monkeypatch: pytest.MonkeyPatch, call: str, status: int
 ) -> None:
-    monkeypatch.setattr(http, "BODY_LIMIT", 2 << 20)
+    monkeypatch.setattr(api_client, "BODY_LIMIT", 2 << 20)
     with (
         served(lab, endless(status)) as source,
         pytest.raises(ApiUnavailableError, match="larger than 2 MiB"),
@@ -99,7 +99,7 @@ def test_an_endless_response(
 
 
 def test_an_endless_event(lab: ApiOnlyLab, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(lists, "LINE_LIMIT", 2 << 20)
+    monkeypatch.setattr(watch, "LINE_LIMIT", 2 << 20)
     with served(lab, endless()) as source:
         event = next(source.watch(PODS))
     assert event.type == "LOST" and "larger than 2 MiB" in str(event.error)
@@ -248,7 +248,7 @@ def test_a_path_and_a_name_that_no_request_can_hold_as_they_are(lab: ApiOnlyLab)
         reply(b'{"kind":"PodList","metadata":{},"items":[]}')(request)
 
     with served(lab, respond) as source:
-        server = f"{source._rest.scheme}://{source._rest.host}:{source._rest.port}/clusters/é a%2Fb:1/"
+        server = f"{source._client.scheme}://{source._client.host}:{source._client.port}/clusters/é a%2Fb:1/"
         config = changed_config(lab, "path", {"token": "t", "as": " a b "}, server=server)
         with opened(lab, "x", kubeconfig=config) as other:
             assert other.list(PODS).items == []

@@ -16,9 +16,10 @@ from urllib.parse import urlsplit
 
 import pytest
 
+from ko_tui.backend.kube.api_errors import BadRequestError, ConflictError, status_error
 from ko_tui.backend.kube.client import LiveSource
-from ko_tui.backend.kube.connect import plain_end
-from ko_tui.backend.kube.http import BadRequestError, ConflictError, content, refusal
+from ko_tui.backend.kube.connect import relay_through
+from ko_tui.backend.kube.http import body_chunks
 from ko_tui.backend.kube.kubeconfig import Impersonation
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import (
@@ -183,12 +184,14 @@ def test_errors_have_kinds_and_the_server_s_words(
 def test_large_responses_are_compressed_and_chunked(many: ApiOnlyLab) -> None:
     """kube-apiserver 1.36 sends whatever exceeds 128 KiB so; its watches are chunked only."""
     with opened(many) as source:
-        response = source._rest.open("GET", "/api/v1/pods", {"limit": "2000"}, abort=source._rest.abort())
+        response = source._client.open(
+            "GET", "/api/v1/pods", {"limit": "2000"}, abort=source._client.new_abort()
+        )
         assert (
             response.headers["Content-Encoding"] == "gzip"
             and response.headers["Transfer-Encoding"] == "chunked"
         )
-        assert b"".join(content(response)).startswith(b'{"kind":"PodList"')
+        assert b"".join(body_chunks(response)).startswith(b'{"kind":"PodList"')
 
 
 def test_characters_in_two_chunks(lab: ApiOnlyLab, source: LiveSource) -> None:
@@ -238,7 +241,7 @@ def test_a_server_that_never_answers(lab: ApiOnlyLab, source: LiveSource) -> Non
 
 def test_a_read_time_out(lab: ApiOnlyLab, source: LiveSource) -> None:
     lab.faults.add("hang")
-    source._rest.read_timeout = 0.3
+    source._client.read_timeout = 0.3
     with pytest.raises(ApiUnavailableError, match="did not respond in time"):
         source.list(PODS)
 
@@ -309,7 +312,7 @@ def test_something_else_answers(lab: ApiOnlyLab) -> None:
 
 def test_a_kept_connection_that_has_died_is_replaced(lab: ApiOnlyLab, source: LiveSource) -> None:
     source.get(PODS, "default", "client")
-    source._rest._idle[-1].sock.shutdown(2)
+    source._client._idle[-1].sock.shutdown(2)
     assert source.get(PODS, "default", "client").name == "client"
 
 
@@ -381,7 +384,7 @@ def test_a_refused_token_is_read_again_once(lab: ApiOnlyLab) -> None:
             token.write_text("next-token")
             assert source.list(NODES).items
             token.write_text("wrong")
-            source._rest.credentials._until = 0.0  # type: ignore[attr-defined]
+            source._client.credentials._expiry = 0.0  # type: ignore[attr-defined]
             with pytest.raises(UnauthorizedError):
                 source.list(NODES)
         finally:
@@ -487,7 +490,7 @@ def test_through_a_proxy_that_speaks_tls(
     def handle(connection: socket.socket) -> None:
         # The proxy's own plain end: the same relay, seen from the other side.
         with contextlib.suppress(ssl.SSLError):
-            inner(plain_end(context.wrap_socket(connection, server_side=True)))
+            inner(relay_through(context.wrap_socket(connection, server_side=True)))
 
     token = {"token": "admin-token-of-the-lab"}
     blob = os.urandom(3_000_000)
@@ -552,7 +555,7 @@ def test_a_server_that_hangs_up_amid_the_handshake(lab: ApiOnlyLab) -> None:
     ],
 )  # fmt: skip
 def test_a_page_of_what_stands_before_the_server(status: int, page: str, said: str, step: str) -> None:
-    error = refusal(status, page.encode(), "list pods")
+    error = status_error(status, page.encode(), "list pods")
     assert isinstance(error, ApiUnavailableError) and said in error.what and "<" not in error.what
     assert step in error.next_step
 
@@ -567,14 +570,14 @@ def test_a_page_of_what_stands_before_the_server(status: int, page: str, said: s
     ],
 )  # fmt: skip
 def test_an_admission_policy_is_not_called_rbac(status: int, message: str, title: str) -> None:
-    error = refusal(status, json.dumps({"kind": "Status", "message": message}).encode(), "exec")
+    error = status_error(status, json.dumps({"kind": "Status", "message": message}).encode(), "exec")
     assert isinstance(error, ForbiddenError) and error.title == title
 
 
 def test_an_admission_policy_of_an_older_release_is_named() -> None:
     said = (Path(__file__).parents[2] / "deploy" / "rbac-read-only.yaml").read_text().split("message: '")[-1]
     message = f"ValidatingAdmissionPolicy 'ko-tui' denied request: {said.splitlines()[0]}"
-    error = refusal(422, json.dumps({"kind": "Status", "message": message}).encode(), "exec")
+    error = status_error(422, json.dumps({"kind": "Status", "message": message}).encode(), "exec")
     assert "older ko-tui" in error.next_step and "ko-tui rbac" in error.next_step
 
 
@@ -583,7 +586,7 @@ def test_a_command_beyond_the_cost_limit_of_an_admission_policy() -> None:
         "pods \"p\" is forbidden: ValidatingAdmissionPolicy 'ko-tui' with binding 'ko-tui' denied request: "
         "expression 'variables.line.matches(...)' resulted in error: operation cancelled: actual cost limit exceeded"
     )
-    error = refusal(422, json.dumps({"kind": "Status", "message": message}).encode(), "exec")
+    error = status_error(422, json.dumps({"kind": "Status", "message": message}).encode(), "exec")
     assert isinstance(error, ForbiddenError) and error.title == "Denied by an admission policy"
     assert error.what.startswith("The command is too long for the admission policy ko-tui")
     assert "Shorten the command" in error.next_step

@@ -9,7 +9,7 @@ import pytest
 
 from ko_tui.backend.kube.client import LiveSource
 from ko_tui.backend.kube.kubeconfig import Impersonation
-from ko_tui.backend.kube.lists import Backoff
+from ko_tui.backend.kube.watch import Backoff
 from ko_tui.backend.source import (
     NODES,
     SERVICES,
@@ -26,7 +26,7 @@ from tests.lab.handle import ApiOnlyLab
 from tests.lab.places import until
 
 __all__ = ["lab", "module_lab"]
-QUICK = Backoff(first=0.02, most=0.1, healthy=0.05, read=10)
+QUICK = Backoff(initial=0.02, maximum=0.1, reset_after=0.05, read_timeout=10)
 
 
 class Watcher:
@@ -71,7 +71,7 @@ def steps(watcher: Watcher) -> list[str]:
 
 
 def test_changes_come_from_the_version_of_the_list_on(lab: ApiOnlyLab) -> None:
-    with opened(lab, pace=QUICK) as source:
+    with opened(lab, backoff=QUICK) as source:
         listed = source.list(SERVICES)
         watcher = Watcher(source, version=listed.resource_version)
         body = {
@@ -89,7 +89,7 @@ def test_changes_come_from_the_version_of_the_list_on(lab: ApiOnlyLab) -> None:
 
 
 def test_a_cut_connection_is_resumed_without_loss_or_repetition(lab: ApiOnlyLab) -> None:
-    with opened(lab, pace=QUICK) as source:
+    with opened(lab, backoff=QUICK) as source:
         watcher = Watcher(source, version=source.list(SERVICES).resource_version)
         fault = lab.faults.add("drop_watch", after=2, times=3)
         for number in range(10):
@@ -101,7 +101,7 @@ def test_a_cut_connection_is_resumed_without_loss_or_repetition(lab: ApiOnlyLab)
 
 
 def test_history_that_is_gone_asks_for_a_new_list(lab: ApiOnlyLab) -> None:
-    with opened(lab, pace=QUICK) as source:
+    with opened(lab, backoff=QUICK) as source:
         watcher = Watcher(source, version=source.list(SERVICES).resource_version)
         label(lab, "before")
         until(lambda: steps(watcher), "the first change")
@@ -114,7 +114,7 @@ def test_history_that_is_gone_asks_for_a_new_list(lab: ApiOnlyLab) -> None:
 
 
 def test_a_compacted_version_is_the_same(lab: ApiOnlyLab) -> None:
-    with opened(lab, pace=QUICK) as source:
+    with opened(lab, backoff=QUICK) as source:
         old = source.list(SERVICES).resource_version
         label(lab, "compacted")
         lab.server.store.compact()
@@ -125,7 +125,7 @@ def test_a_compacted_version_is_the_same(lab: ApiOnlyLab) -> None:
 
 
 def test_a_server_that_ends_at_once_is_not_hammered(lab: ApiOnlyLab) -> None:
-    with opened(lab, pace=Backoff(first=0.1, most=0.4, read=5)) as source:
+    with opened(lab, backoff=Backoff(initial=0.1, maximum=0.4, read_timeout=5)) as source:
         fault = lab.faults.add("drop_watch", after=0)
         version = source.list(SERVICES).resource_version
         began = time.monotonic()
@@ -141,7 +141,7 @@ def test_a_server_that_ends_at_once_is_not_hammered(lab: ApiOnlyLab) -> None:
     ("code", "kind"), [(403, ForbiddenError), (404, NotFoundError), (401, UnauthorizedError)]
 )
 def test_what_waiting_does_not_mend_ends_the_watch(lab: ApiOnlyLab, code: int, kind: type[Exception]) -> None:
-    with opened(lab, pace=QUICK) as source:
+    with opened(lab, backoff=QUICK) as source:
         fault = lab.faults.add("http_status", verb="watch", code=code)
         watcher = Watcher(source)
         until(lambda: watcher.error, "the error")
@@ -149,7 +149,7 @@ def test_what_waiting_does_not_mend_ends_the_watch(lab: ApiOnlyLab, code: int, k
 
 
 def test_a_server_that_is_away_is_waited_for(lab: ApiOnlyLab) -> None:
-    with opened(lab, pace=QUICK) as source:
+    with opened(lab, backoff=QUICK) as source:
         version = source.list(SERVICES).resource_version
         fault = lab.faults.add("http_status", verb="watch", code=503, times=3)
         watcher = Watcher(source, version=version)
@@ -160,7 +160,7 @@ def test_a_server_that_is_away_is_waited_for(lab: ApiOnlyLab) -> None:
 
 
 def test_a_silent_connection_is_given_up(lab: ApiOnlyLab) -> None:
-    with opened(lab, pace=Backoff(first=0.02, most=0.1, read=0.2)) as source:
+    with opened(lab, backoff=Backoff(initial=0.02, maximum=0.1, read_timeout=0.2)) as source:
         watcher = Watcher(source, NODES, source.list(NODES).resource_version)
         count = lambda: len([a for a in lab.audit if a.verb == "watch" and a.path.endswith("nodes")])  # noqa: E731
         before = count()
@@ -187,7 +187,7 @@ def test_close_ends_a_quiet_watch_at_once(lab: ApiOnlyLab) -> None:
 
 
 def test_impersonation_reaches_the_watch(lab: ApiOnlyLab) -> None:
-    with opened(lab, impersonate=Impersonation("reader"), pace=QUICK) as source:
+    with opened(lab, impersonate=Impersonation("reader"), backoff=QUICK) as source:
         watcher = Watcher(source, NODES)
         until(lambda: watcher.events, "the first event")
         watcher.stop()
@@ -197,9 +197,10 @@ def test_impersonation_reaches_the_watch(lab: ApiOnlyLab) -> None:
 
 
 def test_lines_that_are_no_events_do_not_end_in_a_traceback() -> None:
-    from ko_tui.backend.kube.lists import _event, object_decoder
+    from ko_tui.backend.kube.decoding import object_decoder
+    from ko_tui.backend.kube.watch import parse_event
 
     mark = b'{"type":"BOOKMARK","object":{"metadata":{"resourceVersion":"9","creationTimestamp":null},"spec":null}}'
-    assert _event(mark, object_decoder(NODES), "w") == WatchEvent("BOOKMARK", None, "9")
+    assert parse_event(mark, object_decoder(NODES), "w") == WatchEvent("BOOKMARK", None, "9")
     with pytest.raises(ApiUnavailableError):
-        _event(b'{"type":"SURPRISE","object":{}}', object_decoder(NODES), "w")
+        parse_event(b'{"type":"SURPRISE","object":{}}', object_decoder(NODES), "w")

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.kube import exec as execs
+from ko_tui.backend.kube import client
 from tests.lab.handle import ApiOnlyLab
 from tests.lab_tests.command_line import CommandLine
 from tests.lab_tests.conftest import line
@@ -76,7 +76,7 @@ def lab() -> Iterator[ApiOnlyLab]:
 def test_nothing_is_claimed(
     lab: ApiOnlyLab, line: CommandLine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, fault: str
 ) -> None:
-    run = execs.run
+    run = client.run_exec
 
     def impatient(rest: Any, request: Any, *more: Any) -> Any:
         request.timeout = min(request.timeout, 0.05)  # what is silent stays silent
@@ -84,7 +84,7 @@ def test_nothing_is_claimed(
 
     kind, conditions = FAULTS[fault]
     if kind == "silent_peer":
-        monkeypatch.setattr(execs, "run", impatient)
+        monkeypatch.setattr(client, "run_exec", impatient)
     with lab.faults.active(kind, **conditions):
         wrong = list(verdicts(lab, line, tmp_path, COMMANDS))
     assert not wrong, "\n".join(wrong)

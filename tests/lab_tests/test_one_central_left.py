@@ -14,7 +14,7 @@ import pytest
 from ko_tui.app import KoTuiApp
 from ko_tui.backend.cluster.runner import CommandRunner
 from ko_tui.backend.kube.client import LiveSource
-from ko_tui.backend.kube.exec import ExecTiming
+from ko_tui.backend.kube.exec_stream import ExecTiming
 from ko_tui.backend.session import Session, SessionOptions
 from ko_tui.backend.source import ExecResult, PodRef
 from ko_tui.backend.trace.request import parse_line

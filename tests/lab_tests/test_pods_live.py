@@ -11,7 +11,7 @@ from typing import Any
 from ko_tui.app import KoTuiApp
 from ko_tui.backend.kube.client import LiveSource
 from ko_tui.backend.kube.kubeconfig import load_kubeconfig
-from ko_tui.backend.kube.lists import Backoff
+from ko_tui.backend.kube.watch import Backoff
 from ko_tui.backend.session import Session, SessionOptions
 from ko_tui.backend.source import PODS
 from ko_tui.screens.inventory.pods import InventoryChanged, PodsScreen
@@ -20,7 +20,7 @@ from tests.lab.places import until
 from tests.screens.conftest import Driven, own_files
 
 __all__ = ["own_files"]
-QUICK = Backoff(first=0.1, most=0.3, healthy=0.05, read=10)
+QUICK = Backoff(initial=0.1, maximum=0.3, reset_after=0.05, read_timeout=10)
 
 
 @asynccontextmanager
@@ -29,7 +29,7 @@ async def pods_screen(
 ) -> AsyncIterator[tuple[Driven, LiveSource, PodsScreen]]:
     """The program on the API, when its list has arrived and is followed."""
     target = load_kubeconfig(kubeconfig or str(lab.kubeconfig), {}).target(context, None)
-    source = LiveSource(target, environment={}, pace=QUICK)
+    source = LiveSource(target, environment={}, backoff=QUICK)
     messages: list[Any] = []
     app = KoTuiApp(lambda: Session(source, SessionOptions(kube_ovn_namespace="kube-system")))
     async with app.run_test(size=(120, 30), message_hook=messages.append) as pilot:

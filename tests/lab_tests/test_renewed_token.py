@@ -98,7 +98,7 @@ def test_between_two_pages_of_a_list(tmp_path: Path) -> None:
 
 
 def test_while_a_watch_holds(own_api: ApiOnlyLab, issuer: Issuer) -> None:
-    with opened(own_api, "x", kubeconfig=issuer.config, pace=QUICK) as source:
+    with opened(own_api, "x", kubeconfig=issuer.config, backoff=QUICK) as source:
         version = source.list(PODS).resource_version
         cancel = Cancel()
         events: list[WatchEvent] = []

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.app import KoTuiApp
-from ko_tui.backend.kube import http as rest
+from ko_tui.backend.kube import api_client
 from ko_tui.backend.kube.stall import StallDetector
 from ko_tui.backend.session import Session, SessionOptions
 from ko_tui.screens import base as place
@@ -22,7 +22,7 @@ def test_the_command_line_says_that_it_waits(
     own_api: ApiOnlyLab, line: CommandLine, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(StallDetector, "REPORT_AFTER_S", 0.2)
-    monkeypatch.setattr(rest, "READ_S", 2.0)
+    monkeypatch.setattr(api_client, "READ_S", 2.0)
     own_api.faults.add("hang")
     done = line(own_api, "status")
     waits, gives_up = done.err.splitlines()[:2]
@@ -49,11 +49,11 @@ async def test_the_screen_says_so_until_it_answers(
 
 def test_a_server_that_sends_is_not_silent(own_api: ApiOnlyLab) -> None:
     with opened(own_api) as source:
-        silence = source._rest.silence
+        silence = source._client.stall
         assert source.silent_for == 0
         with silence.waiting():
             until(lambda: source.silent_for > 0.2, "time to pass")
             before = source.silent_for
-            silence.heard()
+            silence.on_data()
             assert source.silent_for < before
         assert source.silent_for == 0

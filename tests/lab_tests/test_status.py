@@ -16,7 +16,6 @@ from typing import Any
 import pytest
 
 from ko_tui.backend.finding import Severity
-from ko_tui.backend.kube import http as rest
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.snapshot.save import save_snapshot
 from ko_tui.backend.snapshot.source import open_snapshot
@@ -430,7 +429,7 @@ def test_a_label_on_a_dead_pod(broken: RunningLab) -> None:
 @pytest.mark.slow
 def test_clocks_that_differ(running_lab: RunningLab, monkeypatch: pytest.MonkeyPatch) -> None:
     """Ours is ahead: nothing is wrong with the cluster. A node's is behind: its lease is renewed all the same."""
-    for module in (leases, rest):  # the lab lives in this process, with the clock as it is
+    for module in (leases, api_client):  # the lab lives in this process, with the clock as it is
         monkeypatch.setattr(module, "now", lambda: now() + 3600)
     assert not keys(health_when(running_lab, lambda h: bool(h.leases)))
     monkeypatch.undo()

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from ko_tui.backend.kube.lists import read_object
+from ko_tui.backend.kube.decoding import read_object
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.backend.what_if import trial
 from ko_tui.backend.what_if.edits import owner_of

@@ -19,7 +19,7 @@ import pytest
 
 from ko_tui.backend.cluster import all_nodes
 from ko_tui.backend.finding import Finding, Severity
-from ko_tui.backend.kube.exec import ExecTiming
+from ko_tui.backend.kube.exec_stream import ExecTiming
 from ko_tui.backend.operations import env_check, logs
 from ko_tui.backend.session import Session, SessionOptions
 from ko_tui.backend.snapshot import save

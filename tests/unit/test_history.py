@@ -19,7 +19,7 @@ from ko_tui.backend.database_log.changes import changes_since
 from ko_tui.backend.database_log.log import DatabaseLog
 from ko_tui.backend.database_log.times import parse_time
 from ko_tui.backend.history.connection_history import connection_history
-from ko_tui.backend.kube.lists import read_object
+from ko_tui.backend.kube.decoding import read_object
 from ko_tui.backend.session import SessionOptions, open_session
 from ko_tui.backend.trace.request import parse_words
 from ko_tui.cli import main

@@ -9,8 +9,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from ko_tui.backend.kube import exec as stream
-from ko_tui.backend.kube.exec import BadFrame, FrameReader, Piece
+from ko_tui.backend.kube import websocket
+from ko_tui.backend.kube.exec_errors import exit_code, handshake_error
+from ko_tui.backend.kube.websocket import BadFrameError, FrameEvent, FrameReader
 from ko_tui.backend.source import (
     ContainerNotFoundError,
     ExecError,
@@ -46,10 +47,10 @@ def test_channels_are_whole_however_frames_and_reads_are_cut(
         places = sorted({0, *(min(c, len(whole)) for c in cuts), len(whole)})
         parts = [whole[a:b] for a, b in itertools.pairwise(places)]
         for index, part in enumerate(parts):
-            opcode = stream.BINARY if index == 0 else stream.CONTINUATION
+            opcode = websocket.BINARY if index == 0 else websocket.CONTINUATION
             wire += server_frame(opcode, part, final=index == len(parts) - 1)
             if pings:  # control frames may stand between the fragments of a message
-                wire += server_frame(stream.PING, b"p")
+                wire += server_frame(websocket.PING, b"p")
         expected[channel] = expected.get(channel, b"") + payload
     reader, got, at = FrameReader(), {}, 0
     for size in itertools.cycle(reads):
@@ -65,13 +66,16 @@ def test_channels_are_whole_however_frames_and_reads_are_cut(
 def test_control_frames_and_empty_messages() -> None:
     wire = b"".join(
         [
-            server_frame(stream.BINARY, b"\x01"),  # a real server's empty first frame
-            server_frame(stream.BINARY, b""),
-            server_frame(stream.PONG, b"x"),
-            server_frame(stream.CLOSE, b"\x03\xe8"),
+            server_frame(websocket.BINARY, b"\x01"),  # a real server's empty first frame
+            server_frame(websocket.BINARY, b""),
+            server_frame(websocket.PONG, b"x"),
+            server_frame(websocket.CLOSE, b"\x03\xe8"),
         ]
     )
-    assert list(FrameReader().feed(wire)) == [Piece("pong", -1, b"x"), Piece("close", -1, b"\x03\xe8")]
+    assert list(FrameReader().feed(wire)) == [
+        FrameEvent("pong", -1, b"x"),
+        FrameEvent("close", -1, b"\x03\xe8"),
+    ]
 
 
 @pytest.mark.parametrize(
@@ -87,7 +91,7 @@ def test_control_frames_and_empty_messages() -> None:
     ],
 )
 def test_a_peer_that_does_not_speak_the_protocol(wire: bytes) -> None:
-    with pytest.raises(BadFrame):
+    with pytest.raises(BadFrameError):
         list(FrameReader().feed(wire))
 
 
@@ -97,8 +101,8 @@ def status(**fields: object) -> bytes:
 
 def test_exit_codes_of_the_status_channel() -> None:
     causes = {"causes": [{"reason": "ExitCode", "message": "7"}]}
-    assert stream.exit_code(status(status="Success")) == 0
-    assert stream.exit_code(status(status="Failure", reason="NonZeroExitCode", details=causes)) == 7
+    assert exit_code(status(status="Success")) == 0
+    assert exit_code(status(status="Failure", reason="NonZeroExitCode", details=causes)) == 7
 
 
 @pytest.mark.parametrize(
@@ -113,23 +117,21 @@ def test_exit_codes_of_the_status_channel() -> None:
 )
 def test_a_program_that_never_ran(message: str, kind: type[Exception]) -> None:
     with pytest.raises(kind):
-        stream.exit_code(status(status="Failure", message=message, reason="InternalError"))
+        exit_code(status(status="Failure", message=message, reason="InternalError"))
 
 
 def test_a_status_that_cannot_be_read() -> None:
     with pytest.raises(ExecError, match="cannot be read"):
-        stream.exit_code(b"\xff{")
+        exit_code(b"\xff{")
 
 
 def test_answers_where_the_stream_was_to_begin() -> None:
-    assert isinstance(
-        stream.handshake_refused(404, status(message='pods "x" not found'), "e"), ContainerNotFoundError
-    )
-    assert isinstance(stream.handshake_refused(401, b"", "e"), UnauthorizedError)
+    assert isinstance(handshake_error(404, status(message='pods "x" not found'), "e"), ContainerNotFoundError)
+    assert isinstance(handshake_error(401, b"", "e"), UnauthorizedError)
     # From 1.36 on the API server passes the kubelet's own refusal on, which is text.
-    plain = stream.handshake_refused(500, b'container not found ("openvswitch")', "e")
+    plain = handshake_error(500, b'container not found ("openvswitch")', "e")
     assert isinstance(plain, ContainerNotFoundError)
-    page = stream.handshake_refused(500, b"<html><title>Server Error</title></html>", "e")
+    page = handshake_error(500, b"<html><title>Server Error</title></html>", "e")
     assert isinstance(page, PodUnreachableError)
-    bad = stream.handshake_refused(400, status(message="container x is not valid for pod y"), "e")
+    bad = handshake_error(400, status(message="container x is not valid for pod y"), "e")
     assert isinstance(bad, ContainerNotFoundError)

@@ -4,8 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.backend.kube.http import decoded
-from ko_tui.backend.kube.lists import object_decoder
+from ko_tui.backend.kube.decoding import decode, object_decoder
 from ko_tui.backend.source import PODS, VPCS, ApiUnavailableError
 
 
@@ -15,7 +14,7 @@ def test_null_is_absent(kind: object) -> None:
         b'{"metadata":{"name":"a","labels":null,"annotations":null,"creationTimestamp":null,"ownerReferences":null},'
         b'"spec":null,"status":{"phase":null,"podIPs":[null,{"ip":"10.0.0.1"}]}}'
     )
-    found = decoded(object_decoder(kind), text, "get")  # type: ignore[arg-type]
+    found = decode(object_decoder(kind), text, "get")  # type: ignore[arg-type]
     assert found.name == "a" and found.labels == {} and found.spec == {}
     assert found.metadata.creation_timestamp == ""
     assert found.status == {"podIPs": [{"ip": "10.0.0.1"}]}
@@ -24,4 +23,4 @@ def test_null_is_absent(kind: object) -> None:
 @pytest.mark.parametrize("text", [b"", b"<html>", b'{"metadata":7}', b"[]", b'{"metadata":{"name":[]}}'])
 def test_what_is_no_object_is_told(text: bytes) -> None:
     with pytest.raises(ApiUnavailableError, match="cannot be parsed"):
-        decoded(object_decoder(PODS), text, "get")
+        decode(object_decoder(PODS), text, "get")

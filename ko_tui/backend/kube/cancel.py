@@ -1,7 +1,7 @@
-"""Cancelling network requests from another thread: one :class:`Abort` per call under way.
+"""Cancel network requests from another thread. Each call in progress has one :class:`Abort`.
 
-An abort knows the caller's :class:`Cancel` and the transport's own end (``close``). Whoever owns the socket
-stays its only user; the abort only shuts the raw socket down and makes :attr:`Abort.wake` readable.
+An abort is triggered by the caller's :class:`Cancel`, or by closing the client. It only shuts the raw socket down and
+makes :attr:`Abort.wake` readable, so the thread that owns the socket remains its only user.
 """
 
 from __future__ import annotations
@@ -16,12 +16,15 @@ from ko_tui.backend.source import Cancel
 
 
 class Abort:
-    """Ends one call from another thread. Use it as a context manager, which closes the wake pipe."""
+    """Ends one call from another thread. Use it as a context manager, which closes its sockets.
+
+    While it is open, it is a member of ``registry``.
+    """
 
     default_cancel: ClassVar[Cancel | None] = None
-    """Ends the calls that have no Cancel of their own; set by the command line."""
+    """Ends the calls that have no Cancel of their own. The command line sets it."""
 
-    def __init__(self, cancel: Cancel | None = None, live: weakref.WeakSet[Abort] | None = None) -> None:
+    def __init__(self, cancel: Cancel | None = None, registry: weakref.WeakSet[Abort] | None = None) -> None:
         self._lock = threading.Lock()
         self._event = threading.Event()
         self._socket: socket.socket | None = None
@@ -29,21 +32,24 @@ class Abort:
         self.wake, self._waker = socket.socketpair()
         self.wake.setblocking(False)
         self._waker.setblocking(False)
-        self._live = live
-        if live is not None:
-            live.add(self)
+        self._registry = registry
+        if registry is not None:
+            registry.add(self)
         if (cancel := cancel or Abort.default_cancel) is not None:
-            # Weak, since a Cancel may serve many calls and must not keep each of them.
-            me = weakref.ref(self)
+            self._trigger_on(cancel)
 
-            def trigger() -> None:
-                if (abort := me()) is not None:
-                    abort.trigger()
+    def _trigger_on(self, cancel: Cancel) -> None:
+        # A Cancel can serve many calls, and must not keep them alive.
+        reference = weakref.ref(self)
 
-            cancel.on_cancel(trigger)
+        def trigger() -> None:
+            if (abort := reference()) is not None:
+                abort.trigger()
+
+        cancel.on_cancel(trigger)
 
     def trigger(self) -> None:
-        """End the call: wakes every wait and shuts the attached socket down. Safe from any thread."""
+        """End the call: wake every wait and shut the attached socket down. Safe to call from any thread."""
         with self._lock:
             self._event.set()
             if self._closed:
@@ -51,22 +57,22 @@ class Abort:
             with suppress(OSError):
                 self._waker.send(b"x")
             if self._socket is not None:
-                shut_down(self._socket)
+                _shut_down(self._socket)
 
     @property
     def triggered(self) -> bool:
         return self._event.is_set()
 
     def wait(self, seconds: float) -> bool:
-        """Wait at most ``seconds``; return True when the call is to end."""
+        """Wait at most ``seconds``. Return True if the call was aborted."""
         return self._event.wait(seconds)
 
     def attach(self, sock: socket.socket | None) -> None:
-        """Set the socket that a trigger shuts down; shut it down at once when already triggered."""
+        """Set the socket that a trigger shuts down. Shut it down at once if the call was already aborted."""
         with self._lock:
             self._socket = sock
             if sock is not None and self._event.is_set():
-                shut_down(sock)
+                _shut_down(sock)
 
     def close(self) -> None:
         with self._lock:
@@ -74,8 +80,8 @@ class Abort:
             self._socket = None
             self.wake.close()
             self._waker.close()
-        if self._live is not None:
-            self._live.discard(self)
+        if self._registry is not None:
+            self._registry.discard(self)
 
     def __enter__(self) -> Abort:
         return self
@@ -84,7 +90,7 @@ class Abort:
         self.close()
 
 
-def shut_down(sock: socket.socket) -> None:
-    """Shut the raw socket down. Not ``SSLSocket.shutdown``: that takes the TLS state from its owner's hands."""
+def _shut_down(sock: socket.socket) -> None:
+    """Shut the raw socket down. ``SSLSocket.shutdown`` would discard TLS state that another thread is using."""
     with suppress(OSError):
         socket.socket.shutdown(sock, socket.SHUT_RDWR)

@@ -1,7 +1,6 @@
-"""A live cluster: the API server of one context as a source.
+"""A live cluster: the API server of one context as a :class:`~ko_tui.backend.source.Source`.
 
-Opening reads the kubeconfig only; the first request connects. Nothing here loads the Kubernetes client or the
-network libraries before they are needed, so that a screen can paint first.
+Opening it only reads the kubeconfig. The first request connects.
 """
 
 from __future__ import annotations
@@ -10,14 +9,23 @@ import re
 import threading
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, Unpack
-from urllib.parse import quote
+from typing import Unpack
 
-from msgspec import Struct
-
+from ko_tui.backend.kube.api_client import ApiClient
+from ko_tui.backend.kube.credential_plugin import PluginCredentials
+from ko_tui.backend.kube.credentials import Credentials, ProviderCredentials, StaticCredentials
+from ko_tui.backend.kube.decoding import read_object
+from ko_tui.backend.kube.exec import run_exec
+from ko_tui.backend.kube.exec_errors import start_timeout
+from ko_tui.backend.kube.exec_stream import ExecRequest, ExecTiming
 from ko_tui.backend.kube.kubeconfig import ConfigEntry, ContextConfig, Impersonation, load_kubeconfig
+from ko_tui.backend.kube.limiter import ConcurrencyLimiter
+from ko_tui.backend.kube.lists import list_all
+from ko_tui.backend.kube.urls import collection_path, object_path
+from ko_tui.backend.kube.watch import Backoff, Watch
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import (
+    PODS,
     Cancel,
     ExecCancelledError,
     ExecOptions,
@@ -31,20 +39,14 @@ from ko_tui.backend.source import (
     SourceInfo,
     WatchEvent,
 )
+from ko_tui.errors import register_secrets
 from ko_tui.i18n import tr
 
-if TYPE_CHECKING:
-    from ko_tui.backend.kube.exec import ExecTiming
-    from ko_tui.backend.kube.http import ApiClient
-    from ko_tui.backend.kube.lists import Backoff
-
-
-MAY_AGE_S = 60.0
-# Short commands share 16 places and four in one pod: a hung server of ovn-central takes up to two, and the other
-# servers in that pod must still be asked. Long ones (captures, watches of a log) have places of their
-# own, so that they cannot keep the short ones out.
+PERMISSION_AGE_S = 60.0
+# A hung server of ovn-central blocks up to two slots of its pod, and the other servers there must stay reachable.
 SHORT_EXECS = 16
 SHORT_PER_POD = 4
+# Long commands, such as captures, have their own slots, so that they cannot block short ones.
 LONG_EXECS = 32
 LONG_PER_POD = 4
 LONG_S = 120.0
@@ -58,154 +60,166 @@ def open_live(
     *,
     environment: Mapping[str, str] | None = None,
 ) -> LiveSource:
-    """Return the cluster of a context. Raises KubeconfigError; no connection is made yet.
+    """Return the cluster of a context, without connecting to it. Raises KubeconfigError.
 
-    ``environment`` stands for ``os.environ``.
+    ``environment`` replaces ``os.environ``.
     """
-    target = load_kubeconfig(kubeconfig, environment).target(context, impersonate)
+    config = load_kubeconfig(kubeconfig, environment).target(context, impersonate)
 
-    def user_now() -> ConfigEntry:
-        return load_kubeconfig(kubeconfig, environment).target(target.context).user
+    def reload_user() -> ConfigEntry:
+        return load_kubeconfig(kubeconfig, environment).target(config.context).user
 
-    return LiveSource(target, environment=environment, user_now=user_now)
+    return LiveSource(config, environment=environment, reload_user=reload_user)
 
 
-class LiveSource(Struct, eq=False, dict=True):
-    """See :class:`ko_tui.backend.source.interface.Source`. Safe to use from any number of threads.
+def credentials_for(
+    config: ContextConfig, reload_user: Callable[[], ConfigEntry] | None = None
+) -> Credentials:
+    """Return the credentials of a context's user, in kubectl's order of precedence."""
+    user = config.user
+    provider = user.values.get("auth-provider")
+    if isinstance(provider, dict):
+        settings = provider.get("config") or {}
+        register_secrets(*(str(value) for name, value in settings.items() if re.search("token|secret", name)))
+    if user.values.get("exec"):
+        return PluginCredentials(config)
+    if provider and not user.text("token") and not user.text("tokenFile"):
+        return ProviderCredentials(config)
+    return StaticCredentials(user, reload_user)
 
-    Lists and watches of pods hold the parts of ``spec`` and ``status`` that ko-tui reads; ``get`` gives all.
+
+class LiveSource:
+    """Implements :class:`~ko_tui.backend.source.Source` with requests to an API server. Thread-safe.
+
+    Lists and watches of pods contain only the fields in ``decoding.py``. :meth:`get` returns all fields.
     """
 
-    _target: ContextConfig
-    environment: Mapping[str, str] | None = None
-    timing: ExecTiming | None = None
-    pace: Backoff | None = None
-    user_now: Callable[[], ConfigEntry] | None = None
-
-    def __post_init__(self) -> None:
-        from ko_tui.backend.kube.limiter import ConcurrencyLimiter
-
-        self._lock = threading.Lock()
-        self._rest_or_none: ApiClient | None = None
-        self._closed = False
-        self._short = ConcurrencyLimiter(SHORT_EXECS, SHORT_PER_POD)
-        self._long = ConcurrencyLimiter(LONG_EXECS, LONG_PER_POD)
-        self._silent: dict[str, tuple[float, str]] = {}  # pod -> when and why it last began no command
-        self._may: dict[tuple[str, ...], tuple[float, bool]] = {}
-        target = self._target
-        person = self._target.impersonate
-        self._info = SourceInfo(
-            "live",
-            target.context,
-            target.cluster_name,
-            # Shown, logged and saved without user:password.
-            re.sub(r"^([\w+.-]+://)?[^/?#]*@", r"\1", target.server),
-            person.user if person else target.user_name,
-            target.namespace,
+    def __init__(
+        self,
+        config: ContextConfig,
+        *,
+        environment: Mapping[str, str] | None = None,
+        timing: ExecTiming | None = None,
+        backoff: Backoff | None = None,
+        reload_user: Callable[[], ConfigEntry] | None = None,
+    ) -> None:
+        self.timing = timing or ExecTiming()
+        self.backoff = backoff or Backoff()
+        self.info = SourceInfo(
+            kind="live",
+            label=config.context,
+            cluster=config.cluster_name,
+            server=re.sub(r"^([\w+.-]+://)?[^/?#]*@", r"\1", config.server),  # without user:password
+            user=config.impersonate.user if config.impersonate else config.user_name,
+            namespace=config.namespace,
         )
+        self._config = config
+        self._environment = environment
+        self._reload_user = reload_user
+        self._lock = threading.Lock()
+        self._opened_client: ApiClient | None = None
+        self._closed = False
+        self._short_execs = ConcurrencyLimiter(SHORT_EXECS, SHORT_PER_POD)
+        self._long_execs = ConcurrencyLimiter(LONG_EXECS, LONG_PER_POD)
+        self._start_timeouts: dict[str, tuple[float, str]] = {}  # pod -> time and message of the last one
+        self._permissions: dict[tuple[str, ...], tuple[float, bool]] = {}  # with the time of the check
 
     @property
-    def info(self) -> SourceInfo:
-        return self._info
+    def _client(self) -> ApiClient:
+        with self._lock:
+            if self._opened_client is None:
+                credentials = credentials_for(self._config, self._reload_user)
+                self._opened_client = ApiClient(self._config, credentials, environment=self._environment)
+                if self._closed:
+                    self._opened_client.close()
+            return self._opened_client
 
     @property
     def clock_ahead(self) -> float:
-        rest = self._rest_or_none
-        return rest.clock_ahead if rest is not None else 0.0
+        return self._opened_client.clock_ahead if self._opened_client else 0.0
 
     @property
     def silent_for(self) -> float:
-        rest = self._rest_or_none
-        return rest.silence.seconds if rest is not None else 0.0
+        return self._opened_client.stall.seconds if self._opened_client else 0.0
 
     def list(self, resource: Resource, **options: Unpack[ListOptions]) -> Listing:
-        from ko_tui.backend.kube.lists import list_all
-
-        return list_all(self._rest, resource, **options)
+        return list_all(self._client, resource, **options)
 
     def get(self, resource: Resource, namespace: str, name: str) -> KubeObject:
-        from ko_tui.backend.kube.lists import read_object
-
-        what = f"get {resource.plural}"
-        return read_object(self._rest.call("GET", self._path(resource, namespace, name), what=what), what)
+        action = f"get {resource.plural}"
+        return read_object(
+            self._client.call("GET", object_path(resource, namespace, name), action=action), action
+        )
 
     def watch(
         self, resource: Resource, *, resource_version: str = "", cancel: Cancel | None = None
     ) -> Iterator[WatchEvent]:
-        from ko_tui.backend.kube.lists import Backoff, watch
-
-        return watch(self._rest, resource, resource_version, cancel, self.pace or Backoff())
+        return Watch(self._client, resource, resource_version, self.backoff).events(cancel)
 
     def exec(self, pod: PodRef, argv: Sequence[str], **options: Unpack[ExecOptions]) -> ExecResult:
-        """See the interface. ``timeout`` starts when the command gets its place among those under way.
-
-        Cancelling closes the stream at once.
-        """
-        from ko_tui.backend.kube.exec import ExecTiming, Request, not_begun, run
-
-        request = Request(pod, argv, **options)
-        gate = self._long if request.timeout > LONG_S else self._short
+        """Run a command. Its ``timeout`` starts when it gets a slot. Cancelling closes the stream at once."""
+        request = ExecRequest(pod, argv, **options)
+        limiter = self._long_execs if request.timeout > LONG_S else self._short_execs
         key = f"{pod.namespace}/{pod.name}"
-        since = time.monotonic()
-        with self._rest.abort(request.cancel) as abort, gate.use(key, abort) as entered:
-            if not entered:
+        queued_at = time.monotonic()
+        with self._client.new_abort(request.cancel) as abort, limiter.slot(key, abort) as has_slot:
+            if not has_slot:
                 raise ExecCancelledError(tr("It was cancelled before it began."))
-            silent = self._silent.get(key)
-            if silent is not None and silent[0] >= since:
-                # Who has waited for a place behind one that was never begun need not find out again.
-                raise not_begun(silent[1])
+            if key in self._start_timeouts:
+                timed_out_at, problem = self._start_timeouts[key]
+                if (
+                    timed_out_at >= queued_at
+                ):  # a command ahead in the queue did not start, so this one would not
+                    raise start_timeout(problem)
             try:
-                return run(self._rest, request, abort, self.timing or ExecTiming())
+                return run_exec(self._client, request, abort, self.timing)
             except ExecTimeoutError as error:
                 if not error.begun:
-                    self._silent[key] = (time.monotonic(), error.what)
+                    self._start_timeouts[key] = (time.monotonic(), error.what)
                 raise
 
     def logs(self, pod: PodRef, *, tail: int = 200, timestamps: bool = False) -> bytes:
-        from ko_tui.backend.source import PODS
-
         query = {"tailLines": str(tail), "timestamps": str(timestamps).lower()}
         if pod.container:
             query["container"] = pod.container
-        path = self._path(PODS, pod.namespace, pod.name) + "/log"
-        return self._rest.call("GET", path, query, accept="*/*", what=f"log of {pod}")
+        path = object_path(PODS, pod.namespace, pod.name) + "/log"
+        return self._client.call("GET", path, query, accept="*/*", action=f"log of {pod}")
 
     def create(self, resource: Resource, namespace: str, body: JsonObject) -> KubeObject:
-        from ko_tui.backend.kube.lists import collection, read_object
-
-        what = f"create {resource.plural}"
-        content = self._rest.call("POST", collection(resource, namespace), body=body, what=what)
-        return read_object(content, what)
+        action = f"create {resource.plural}"
+        created = self._client.call("POST", collection_path(resource, namespace), body=body, action=action)
+        return read_object(created, action)
 
     def patch(
         self, resource: Resource, namespace: str, name: str, body: JsonObject, *, subresource: str = ""
     ) -> KubeObject:
-        from ko_tui.backend.kube.lists import read_object
-
-        what = f"patch {resource.plural}"
-        path = self._path(resource, namespace, name) + (f"/{subresource}" if subresource else "")
-        content = self._rest.call(
-            "PATCH", path, body=body, content_type="application/merge-patch+json", what=what
+        action = f"patch {resource.plural}"
+        path = object_path(resource, namespace, name) + (f"/{subresource}" if subresource else "")
+        patched = self._client.call(
+            "PATCH", path, body=body, content_type="application/merge-patch+json", action=action
         )
-        return read_object(content, what)
+        return read_object(patched, action)
 
     def check(self, resource: Resource, namespace: str, name: str, body: JsonObject) -> None:
-        path = self._path(resource, namespace, name)
-        query = {"fieldManager": "ko-tui", "force": "true"}
-        kind = "application/apply-patch+yaml"
-        what = f"check {resource.plural}"
-        self._rest.call("PATCH", path, query | {"dryRun": "All"}, body=body, content_type=kind, what=what)
+        path = object_path(resource, namespace, name)
+        query = {"fieldManager": "ko-tui", "force": "true", "dryRun": "All"}
+        action = f"check {resource.plural}"
+        self._client.call(
+            "PATCH", path, query, body=body, content_type="application/apply-patch+yaml", action=action
+        )
 
     def delete(self, resource: Resource, namespace: str, name: str) -> None:
-        self._rest.call("DELETE", self._path(resource, namespace, name), what=f"delete {resource.plural}")
+        self._client.call(
+            "DELETE", object_path(resource, namespace, name), action=f"delete {resource.plural}"
+        )
 
     def may(self, verb: str, resource: Resource, *, namespace: str = "", subresource: str = "") -> bool:
         key = (verb, resource.group, resource.plural, namespace, subresource)
-        with self._lock:
-            known = self._may.get(key)
-        if known is not None and time.monotonic() - known[0] < MAY_AGE_S:
-            return known[1]
-        attributes: dict[str, Any] = {
+        if key in self._permissions:
+            checked_at, allowed = self._permissions[key]
+            if time.monotonic() - checked_at < PERMISSION_AGE_S:
+                return allowed
+        attributes = {
             "verb": verb,
             "group": resource.group,
             "version": resource.version,
@@ -213,39 +227,19 @@ class LiveSource(Struct, eq=False, dict=True):
             "subresource": subresource,
             "namespace": namespace,
         }
-        body = {
+        review = {
             "apiVersion": "authorization.k8s.io/v1",
             "kind": "SelfSubjectAccessReview",
-            "spec": {"resourceAttributes": {k: v for k, v in attributes.items() if v}},
+            "spec": {"resourceAttributes": {name: value for name, value in attributes.items() if value}},
         }
-        allowed = self.create(ACCESS_REVIEWS, "", body).status.get("allowed") is True
-        with self._lock:
-            self._may[key] = (time.monotonic(), allowed)
+        allowed = self.create(ACCESS_REVIEWS, "", review).status.get("allowed") is True
+        self._permissions[key] = (time.monotonic(), allowed)
         return allowed
 
     def close(self) -> None:
-        """End all calls under way at once; later calls fail."""
+        """End all calls in progress. Later calls fail."""
         with self._lock:
             self._closed = True
-            rest = self._rest_or_none
-        if rest is not None:
-            rest.close()
-
-    @property
-    def _rest(self) -> ApiClient:
-        with self._lock:
-            if self._rest_or_none is None:
-                from ko_tui.backend.kube.credentials import credentials_for
-                from ko_tui.backend.kube.http import ApiClient
-
-                credentials = credentials_for(self._target, self.user_now)
-                self._rest_or_none = ApiClient(self._target, credentials, environment=self.environment)
-                if self._closed:
-                    self._rest_or_none.close()
-            return self._rest_or_none
-
-    @staticmethod
-    def _path(resource: Resource, namespace: str, name: str) -> str:
-        from ko_tui.backend.kube.lists import collection
-
-        return f"{collection(resource, namespace)}/{quote(name, safe='')}"
+            client = self._opened_client
+        if client is not None:
+            client.close()

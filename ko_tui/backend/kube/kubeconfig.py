@@ -1,15 +1,15 @@
-"""Kubeconfig as kubectl reads it: which files, how they merge, and what a context stands for.
+"""Read and merge kubeconfig files as kubectl does.
 
-Order: ``--kubeconfig``, then every file of ``$KUBECONFIG``, then ``~/.kube/config``, then the service account of
-the pod that we run in. In a merge the first file that names a cluster, user or context wins, and relative
-paths belong to the file that holds them (Kubernetes documentation, "Organizing Cluster Access").
+The order is ``--kubeconfig``, every file of ``$KUBECONFIG``, ``~/.kube/config``, and then the service account of the
+pod that ko-tui runs in. The first file that defines a cluster, user or context wins. Paths are relative to the file
+that contains them (Kubernetes documentation, "Organizing Cluster Access").
 """
 
 from __future__ import annotations
 
 import base64
 import os
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from itertools import chain
 from pathlib import Path
 from typing import Any
@@ -24,7 +24,7 @@ IN_CLUSTER = "in-cluster"
 
 
 class KubeconfigError(UsageError):
-    """The kubeconfig is missing, unreadable or does not hold what was asked for."""
+    """The kubeconfig is missing, unreadable or lacks a required entry."""
 
     title = N_("The kubeconfig cannot be used")
 
@@ -39,7 +39,7 @@ class Impersonation(Struct, frozen=True):
 
 
 class ConfigEntry(Struct, frozen=True):
-    """The values of one named entry, and the directory that its relative paths start from."""
+    """The values of one named entry, and the base directory of its relative paths."""
 
     values: Mapping[str, Any]
     base: Path
@@ -72,12 +72,12 @@ class ConfigEntry(Struct, frozen=True):
             return path.read_bytes()
         except (OSError, ValueError) as error:
             raise KubeconfigError(
-                tr("{key} {path} cannot be read: {why}.", key=key, path=path, why=reason_of(error))
+                tr("{key} {path} cannot be read: {reason}.", key=key, path=path, reason=reason_of(error))
             ) from None
 
 
 class ContextConfig(Struct, frozen=True):
-    """What a connection needs: the server, its certificate authority, and the user."""
+    """The settings of one context: the server, its certificate authority, and the user."""
 
     context: str
     cluster_name: str
@@ -112,45 +112,45 @@ class Kubeconfig(Struct, frozen=True):
     clusters: Mapping[str, ConfigEntry]
     users: Mapping[str, ConfigEntry]
     current: str
-    # Files that KUBECONFIG names and that do not exist: kubectl passes over them too.
+    # Files of KUBECONFIG that do not exist. kubectl ignores them too.
     missing: tuple[Path, ...] = ()
 
-    def _known(self) -> str:
-        gone = ", ".join(map(str, self.missing))
-        more = tr(" Files of KUBECONFIG that do not exist: {gone}.", gone=gone) if gone else ""
-        return tr(
-            "Contexts: {contexts}.{more}",
-            contexts=", ".join(self.contexts) or tr("none"),
-            more=more,
-        )
+    def _describe_contexts(self) -> str:
+        note = ""
+        if self.missing:
+            note = tr(
+                " Files of KUBECONFIG that do not exist: {files}.", files=", ".join(map(str, self.missing))
+            )
+        return tr("Contexts: {contexts}.{note}", contexts=", ".join(self.contexts) or tr("none"), note=note)
 
     def target(self, context: str | None = None, impersonate: Impersonation | None = None) -> ContextConfig:
         """Return the server and user of ``context`` (default: the current one). Raises KubeconfigError."""
         name = context or self.current
         if not name:
             raise KubeconfigError(
-                tr("No context is selected."), tr("Name one with --context. {known}", known=self._known())
+                tr("No context is selected."),
+                tr("Name one with --context. {contexts}", contexts=self._describe_contexts()),
             )
-        section = self.contexts.get(name)
-        if section is None:
-            raise KubeconfigError(tr("Context {name!r} not found.", name=name), self._known())
-        cluster = self.clusters.get(section.text("cluster"))
+        entry = self.contexts.get(name)
+        if entry is None:
+            raise KubeconfigError(tr("Context {name!r} not found.", name=name), self._describe_contexts())
+        cluster = self.clusters.get(entry.text("cluster"))
         if cluster is None or not cluster.text("server"):
             raise KubeconfigError(
                 tr(
-                    "The context {name!r} names the cluster {value!r}, which has no server.",
+                    "The context {name!r} names the cluster {cluster!r}, which has no server.",
                     name=name,
-                    value=section.text("cluster"),
+                    cluster=entry.text("cluster"),
                 ),
                 tr("See kubectl config view."),
             )
-        user = self.users.get(section.text("user"), ConfigEntry({}, cluster.base))
+        user = self.users.get(entry.text("user"), ConfigEntry({}, cluster.base))
         return ContextConfig(
             name,
-            section.text("cluster"),
-            section.text("user"),
+            entry.text("cluster"),
+            entry.text("user"),
             cluster.text("server").rstrip("/"),
-            section.text("namespace") or "default",
+            entry.text("namespace") or "default",
             cluster,
             user,
             _impersonation(user, impersonate),
@@ -165,31 +165,36 @@ def load_kubeconfig(
     Without any file, and inside a pod, the result describes the pod's service account.
     """
     env = os.environ if environment is None else environment
-    merged: dict[str, dict[str, ConfigEntry]] = {"contexts": {}, "clusters": {}, "users": {}}
+    merged = _merge(_files(kubeconfig, env))
+    if kubeconfig and merged.missing:
+        raise KubeconfigError(
+            tr("The file {path} does not exist.", path=merged.missing[0]), tr("Check --kubeconfig.")
+        )
+    if not merged.contexts and not kubeconfig and (service_account := in_cluster(env)):
+        return service_account
+    if not any((merged.contexts, merged.clusters, merged.users)):
+        files = kubeconfig or env.get("KUBECONFIG") or "~/.kube/config"
+        raise KubeconfigError(
+            tr("No cluster is configured: {files} is missing or empty.", files=files),
+            tr("Set --kubeconfig or KUBECONFIG, or try the demo with --demo."),
+        )
+    return merged
+
+
+def _merge(paths: Iterable[Path]) -> Kubeconfig:
+    entries: dict[str, dict[str, ConfigEntry]] = {"contexts": {}, "clusters": {}, "users": {}}
     current = ""
-    missing: list[Path] = []
-    for path in _files(kubeconfig, env):
+    missing = []
+    for path in paths:
         content = _read(path)
         if content is None:
-            if kubeconfig:
-                raise KubeconfigError(
-                    tr("The file {path} does not exist.", path=path), tr("Check --kubeconfig.")
-                )
             missing.append(path)
             continue
         current = current or str(content.get("current-context") or "")
-        for kind, into in merged.items():
-            for name, section in _entries(content, kind, path):
-                into.setdefault(name, section)
-    if not merged["contexts"] and not kubeconfig and (pod := in_cluster(env)) is not None:
-        return pod
-    if not any(merged.values()):
-        where = kubeconfig or env.get("KUBECONFIG") or "~/.kube/config"
-        raise KubeconfigError(
-            tr("No cluster is configured: {where} is missing or empty.", where=where),
-            tr("Set --kubeconfig or KUBECONFIG, or try the demo with --demo."),
-        )
-    return Kubeconfig(merged["contexts"], merged["clusters"], merged["users"], current, tuple(missing))
+        for kind, by_name in entries.items():
+            for name, entry in _entries(content, kind, path):
+                by_name.setdefault(name, entry)
+    return Kubeconfig(entries["contexts"], entries["clusters"], entries["users"], current, tuple(missing))
 
 
 def in_cluster(env: Mapping[str, str], account: Path = SERVICE_ACCOUNT) -> Kubeconfig | None:
@@ -198,12 +203,12 @@ def in_cluster(env: Mapping[str, str], account: Path = SERVICE_ACCOUNT) -> Kubec
     port = env.get("KUBERNETES_SERVICE_PORT")
     if not host or not port or not (account / "token").exists():
         return None
-    shown = f"[{host}]" if ":" in host else host
+    host = f"[{host}]" if ":" in host else host
     namespace = "default"
     if (account / "namespace").exists():
         namespace = (account / "namespace").read_text().strip() or namespace
     context = {"cluster": IN_CLUSTER, "user": IN_CLUSTER, "namespace": namespace}
-    cluster = {"server": f"https://{shown}:{port}", "certificate-authority": str(account / "ca.crt")}
+    cluster = {"server": f"https://{host}:{port}", "certificate-authority": str(account / "ca.crt")}
     return Kubeconfig(
         {IN_CLUSTER: ConfigEntry(context, account)},
         {IN_CLUSTER: ConfigEntry(cluster, account)},
@@ -223,6 +228,7 @@ def _files(kubeconfig: str | None, env: Mapping[str, str]) -> list[Path]:
 
 
 def _read(path: Path) -> dict[str, Any] | None:
+    """Return the content of a file, or None if it does not exist."""
     from ko_tui.util.yaml_reader import YAMLError, read_yaml  # yaml is slow to import
 
     try:
@@ -231,16 +237,18 @@ def _read(path: Path) -> dict[str, Any] | None:
         return None
     except (OSError, UnicodeDecodeError) as error:
         raise KubeconfigError(
-            tr("{path} cannot be read: {why}.", path=path, why=reason_of(error)),
+            tr("{path} cannot be read: {reason}.", path=path, reason=reason_of(error)),
             tr("Run ko-tui as a user who may read it, or name another with --kubeconfig."),
         ) from None
     try:
         content = next(iter(read_yaml(text, path)), None)
     except YAMLError as error:
-        # The problem alone: the context of a YAML error quotes the file, and with it secrets.
+        # Report only the line: the message of a YAML error quotes the file, which contains secrets.
         mark = getattr(error, "problem_mark", None)
-        where = tr(" (line {line})", line=mark.line + 1) if mark is not None else ""
-        raise KubeconfigError(tr("{path} is not valid YAML{where}.", path=path, where=where)) from None
+        position = tr(" (line {line})", line=mark.line + 1) if mark is not None else ""
+        raise KubeconfigError(
+            tr("{path} is not valid YAML{position}.", path=path, position=position)
+        ) from None
     if content is None:
         return {}
     if not isinstance(content, dict):
@@ -252,7 +260,7 @@ def _entries(content: Mapping[str, Any], kind: str, path: Path) -> list[tuple[st
     entries = content.get(kind) or []
     if not isinstance(entries, list):
         raise KubeconfigError(tr("{path}: {kind} is not a list.", path=path, kind=kind))
-    sections = []
+    named_entries = []
     for entry in entries:
         if not isinstance(entry, dict) or not entry.get("name"):
             raise KubeconfigError(tr("{path}: an entry of {kind} has no name.", path=path, kind=kind))
@@ -261,37 +269,43 @@ def _entries(content: Mapping[str, Any], kind: str, path: Path) -> list[tuple[st
             raise KubeconfigError(
                 tr("{path}: {kind} {entry!r} is not a mapping.", path=path, kind=kind, entry=entry["name"])
             )
-        sections.append((str(entry["name"]), ConfigEntry(values, path.absolute().parent)))
-    return sections
+        named_entries.append((str(entry["name"]), ConfigEntry(values, path.absolute().parent)))
+    return named_entries
 
 
-def texts(value: Any, key: str) -> tuple[str, ...]:
+def string_list(value: Any, key: str) -> tuple[str, ...]:
     """Return the items of a list in the kubeconfig as text. Raises KubeconfigError for anything else."""
     if not isinstance(value, list | None):
         raise KubeconfigError(tr("{key} is not a list.", key=key))
-    return tuple(str(each) for each in value or ())
+    return tuple(str(item) for item in value or ())
 
 
 def _impersonation(user: ConfigEntry, options: Impersonation | None) -> Impersonation | None:
-    """Return whom to impersonate: each field from the command line, else from the kubeconfig, as in kubectl."""
+    """Return whom to impersonate. As in kubectl, each field comes from the command line, else from the kubeconfig."""
     extra = user.values.get("as-user-extra") or {}
     if not isinstance(extra, dict):
         raise KubeconfigError(tr("as-user-extra is not a mapping."))
     options = options or Impersonation("")
-    person = Impersonation(
+    impersonation = Impersonation(
         options.user or user.text("as"),
-        options.groups or texts(user.values.get("as-groups"), "as-groups"),
+        options.groups or string_list(user.values.get("as-groups"), "as-groups"),
         options.uid or user.text("as-uid"),
-        options.extra or {str(k): texts(v, f"as-user-extra {k}") for k, v in extra.items()},
+        options.extra
+        or {str(key): string_list(value, f"as-user-extra {key}") for key, value in extra.items()},
     )
-    if not (person.user or person.groups or person.uid or person.extra):
+    if impersonation == Impersonation(""):
         return None
-    if not person.user:
+    _check_impersonation(impersonation)
+    return impersonation
+
+
+def _check_impersonation(impersonation: Impersonation) -> None:
+    if not impersonation.user:
         raise KubeconfigError(
             tr("Groups, a UID or extra fields are to be impersonated, but no user."),
             tr("Name the user with --as."),
         )
-    words = [person.user, person.uid, *person.groups, *person.extra, *chain(*person.extra.values())]
-    if any(ord(c) < 32 or ord(c) == 127 for c in chain(*words)):
+    extra = impersonation.extra
+    names = [impersonation.user, impersonation.uid, *impersonation.groups, *extra, *chain(*extra.values())]
+    if any(ord(character) < 32 or ord(character) == 127 for character in chain(*names)):
         raise KubeconfigError(tr("A name to impersonate holds a control character."))
-    return person

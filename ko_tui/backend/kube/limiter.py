@@ -1,8 +1,9 @@
-"""Limiter."""
+"""A limit on the number of concurrent calls."""
 
 from __future__ import annotations
 
 import threading
+from collections import Counter
 from collections.abc import Iterator
 from contextlib import contextmanager
 
@@ -10,40 +11,36 @@ from ko_tui.backend.kube.cancel import Abort
 
 
 class ConcurrencyLimiter:
-    """At most ``total`` calls at once, and ``per_key`` for one key.
+    """Allows ``total`` calls at a time, and ``per_key`` of them for the same key.
 
-    Both counts are taken together under one lock, so no caller holds one while it waits for the other.
+    Both limits are checked under one lock, so that no caller holds one slot while it waits for the other.
     """
 
     def __init__(self, total: int, per_key: int) -> None:
         self._total = total
         self._per_key = per_key
-        self._running: dict[str, int] = {}
+        self._running: Counter[str] = Counter()
         self._changed = threading.Condition()
 
     def enter(self, key: str, abort: Abort) -> bool:
-        """Wait for a place; return False when the call was aborted first."""
+        """Wait for a slot. Return False if the call was aborted first."""
         with self._changed:
             while not abort.triggered:
-                if self._running.get(key, 0) < self._per_key and sum(self._running.values()) < self._total:
-                    self._running[key] = self._running.get(key, 0) + 1
+                if self._running[key] < self._per_key and self._running.total() < self._total:
+                    self._running[key] += 1
                     return True
-                # An abort does not notify this condition: a short wait bounds its delay.
-                self._changed.wait(0.1)
+                self._changed.wait(0.1)  # an abort does not notify this condition
         return False
 
     def leave(self, key: str) -> None:
+        """Release a slot."""
         with self._changed:
-            left = self._running[key] - 1
-            if left:
-                self._running[key] = left
-            else:
-                del self._running[key]
+            self._running -= Counter([key])
             self._changed.notify_all()
 
     @contextmanager
-    def use(self, key: str, abort: Abort) -> Iterator[bool]:
-        """``with gate.use(key, abort) as entered``: False when the call was aborted first."""
+    def slot(self, key: str, abort: Abort) -> Iterator[bool]:
+        """Hold a slot during the block. Yield False if the call was aborted before it got one."""
         entered = self.enter(key, abort)
         try:
             yield entered

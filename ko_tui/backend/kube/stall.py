@@ -1,4 +1,4 @@
-"""Stall."""
+"""Detect an API server that accepts requests and sends no data."""
 
 from __future__ import annotations
 
@@ -12,40 +12,40 @@ from ko_tui.i18n import tr
 
 
 class StallDetector:
-    """Measures how long a server has sent nothing while requests wait. Safe for several threads.
+    """Measures how long a server has sent no data while requests are waiting. Thread-safe.
 
-    A server that responds to other requests meanwhile, or sends a long response in pieces, is slow and not silent.
+    A server that responds to other requests, or sends a long response slowly, is not stalled.
     """
 
     on_stall: ClassVar[Callable[[str], None] | None] = None
-    """Called with a message, once per server; set by the command line. Screens read :attr:`seconds`."""
+    """Gets a message once for each stalled server. The command line sets it; screens poll :attr:`seconds`."""
     REPORT_AFTER_S = 8.0
 
     def __init__(self, server: str) -> None:
         self._server = server
         self._lock = threading.Lock()
-        self._waiting = 0
+        self._waiting_requests = 0
         self._since = 0.0  # when the first waiting request began, or the last data arrived
         self._closed = threading.Event()
-        self._watcher: threading.Thread | None = None
+        self._reporter: threading.Thread | None = None
 
     @contextmanager
     def waiting(self) -> Iterator[None]:
-        """Mark a request as under way, until the end of its response."""
+        """Count a request as waiting during the block."""
         with self._lock:
-            if not self._waiting:
+            if not self._waiting_requests:
                 self._since = time.monotonic()
-            self._waiting += 1
-            if StallDetector.on_stall is not None and self._watcher is None:
-                self._watcher = threading.Thread(target=self._watch, name="ko-silence", daemon=True)
-                self._watcher.start()
+            self._waiting_requests += 1
+            if StallDetector.on_stall is not None and self._reporter is None:
+                self._reporter = threading.Thread(target=self._report_stall, name="ko-silence", daemon=True)
+                self._reporter.start()
         try:
             yield
         finally:
             with self._lock:
-                self._waiting -= 1
+                self._waiting_requests -= 1
 
-    def heard(self) -> None:
+    def on_data(self) -> None:
         """Record that data arrived from the server."""
         self._since = time.monotonic()
 
@@ -54,10 +54,10 @@ class StallDetector:
 
     @property
     def seconds(self) -> float:
-        """How long nothing has arrived while a request waits; 0 when none does."""
-        return time.monotonic() - self._since if self._waiting else 0.0
+        """How long the server has been stalled; 0 if no request is waiting."""
+        return time.monotonic() - self._since if self._waiting_requests else 0.0
 
-    def _watch(self) -> None:
+    def _report_stall(self) -> None:
         while not self._closed.wait(0.2):
             if self.seconds >= self.REPORT_AFTER_S and StallDetector.on_stall is not None:
                 StallDetector.on_stall(
