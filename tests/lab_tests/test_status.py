@@ -15,6 +15,7 @@ from typing import Any
 
 import pytest
 
+from ko_tui.backend.kube import api_client
 from ko_tui.backend.finding import Severity
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.snapshot.save import save_snapshot

@@ -54,7 +54,7 @@ from ko_tui.backend.follow.model import (
 from ko_tui.backend.follow.places import nodes_to_watch, ways_of
 from ko_tui.backend.follow.sampling import Share, share_of
 from ko_tui.backend.follow.segments import is_fast, is_stalled
-from ko_tui.backend.operations.temporary_objects import need_write
+from ko_tui.backend.operations.temporary.run import require_write_access
 from ko_tui.backend.source import Cancel, PodRef
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.plan import make_plan
@@ -138,7 +138,7 @@ def follow(
     """
     require_live_cluster(cluster)
     if probe:
-        need_write(cluster, tr("A probe sends packets as the pod"))
+        require_write_access(cluster, tr("A probe sends packets as the pod"))
         require_sender_in_cluster(result)
     cancel = cancel or Cancel()
     if result.balanced:  # the trace is that of a later packet, to an endpoint

@@ -22,7 +22,7 @@ from ko_tui.backend.kube.kubeconfig import ConfigEntry, ContextConfig, Impersona
 from ko_tui.backend.kube.limiter import ConcurrencyLimiter
 from ko_tui.backend.kube.lists import list_all
 from ko_tui.backend.kube.urls import collection_path, object_path
-from ko_tui.backend.kube.watch import Backoff, Watch
+from ko_tui.backend.kube.watch import Backoff, ResourceWatch
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import (
     PODS,
@@ -154,7 +154,7 @@ class LiveSource:
     def watch(
         self, resource: Resource, *, resource_version: str = "", cancel: Cancel | None = None
     ) -> Iterator[WatchEvent]:
-        return Watch(self._client, resource, resource_version, self.backoff).events(cancel)
+        return ResourceWatch(self._client, resource, resource_version, self.backoff).events(cancel)
 
     def exec(self, pod: PodRef, argv: Sequence[str], **options: Unpack[ExecOptions]) -> ExecResult:
         """Run a command. Its ``timeout`` starts when it gets a slot. Cancelling closes the stream at once."""

@@ -50,7 +50,7 @@ class _RawEvent(msgspec.Struct, frozen=True):
 _RAW_EVENT = msgspec.json.Decoder(_RawEvent)
 
 
-class Watch:
+class ResourceWatch:
     """A watch of one kind, from a resourceVersion on."""
 
     def __init__(

@@ -49,7 +49,7 @@ def passed(health: Health) -> Iterator[Finding]:
         if len(each.addresses) == 1:
             yield make_finding("endpoint.count", "ok", services=each.service, evidence=each.addresses[0])
     for database, members in health.members.items():
-        for member in filter(lambda m: m.well, members):
+        for member in filter(lambda m: m.is_healthy, members):
             name = SCHEMA[database]
             role = member.status.role
             yield make_finding(
