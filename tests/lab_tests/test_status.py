@@ -15,8 +15,8 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.kube import api_client
 from ko_tui.backend.finding import Severity
+from ko_tui.backend.kube import api_client
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.snapshot.save import save_snapshot
 from ko_tui.backend.snapshot.source import open_snapshot
