@@ -18,10 +18,10 @@ from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.completion import BRIDGE, completions, learn, node_of
 from ko_tui.screens.console.runner import ToolRunner
 from ko_tui.widgets.commands import PLACES, Command, bindings
-from ko_tui.widgets.input_history import History
-from ko_tui.widgets.line_view import TextView
+from ko_tui.widgets.input_history import InputHistory
 from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.prompt import PromptLine
+from ko_tui.widgets.text_view import TextView
 
 if TYPE_CHECKING:
     from ko_tui.backend.session import Session
@@ -68,8 +68,8 @@ class ConsoleScreen(BaseScreen):
         yield ListPanel(TextView("\n".join(map(tr, WELCOME)), prose=True, id="output"), title=tr("Output"))
 
     @cached_property
-    def _history(self) -> History:
-        return History("console", most=self.ko.settings.history_lines)
+    def _history(self) -> InputHistory:
+        return InputHistory("console", most=self.ko.settings.history_lines)
 
     def set_up(self) -> None:
         self.call_after_refresh(self._open_first_prompt)
