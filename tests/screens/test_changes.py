@@ -54,7 +54,9 @@ async def test_since_when_a_traced_connection_is_broken(running: Running) -> Non
         await driven.press("J")
         await driven.sees("Broken since", "now allows TCP 8080", "✖ ls_out_acl")
         await driven.press("left")
-        await driven.until(lambda: "✖ ls_out_acl" not in driven.text() and "│ prod/api-6b9f7 │" in driven.text())
+        await driven.until(
+            lambda: "✖ ls_out_acl" not in driven.text() and "│ prod/api-6b9f7 │" in driven.text()
+        )
         await driven.press("right", "tab")
         await driven.sees("no longer TCP 80", "✖ ls_out_acl")
 

@@ -26,7 +26,6 @@ from ko_tui.screens.table import DetailsScreen, filter_command, pane_command
 from ko_tui.util.clock import now
 from ko_tui.widgets.commands import Command, logs_command, object_command
 from ko_tui.widgets.line_table import haystack_of
-from ko_tui.widgets.input_history import InputHistory
 from ko_tui.widgets.live_table import LiveTable
 from ko_tui.widgets.panel import ListPanel
 

@@ -27,7 +27,7 @@ from ko_tui.screens.trace.preview import Previewer
 from ko_tui.screens.trace.recent import recent_traces, remember_trace
 from ko_tui.screens.trace.result import TraceScreen
 from ko_tui.widgets.bars import KeyBar
-from ko_tui.widgets.choice_list import ChoiceList, matches_title
+from ko_tui.widgets.choice_list import ChoiceList
 from ko_tui.widgets.commands import Command
 from ko_tui.widgets.form import Field, FieldInput
 from ko_tui.widgets.panel import Panel

@@ -9,10 +9,7 @@ from msgspec import Struct
 from ko_tui.backend.trace.request import SETTINGS, Engine, TraceRequest, check_request, with_settings
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import N_, tr
-from ko_tui.ovn.packet import TRANSPORTS
-from ko_tui.ovn.packet import Protocol
-from ko_tui.widgets.choice_list import MAX_CHOICES
-from ko_tui.widgets.choice_list import ChoiceItem
+from ko_tui.ovn.packet import TRANSPORTS, Protocol
 
 ENDPOINT_FIELDS = ("source", "destination")
 PROTOCOLS = ("tcp", "udp", "icmp", "sctp", "arp-request", "arp-reply", "nd-ns")
