@@ -67,7 +67,7 @@ def learn(screen: WorkerScreen, kind: str) -> None:
     screen.run_task(f"names-{name}", partial(names_of, name), arrived)
 
 
-MOST = 200
+MAX_CHOICES = 200
 PROTOCOLS = ("tcp", "udp", "icmp", "sctp", "arp request", "nd")
 
 
@@ -164,10 +164,10 @@ def stage_names() -> list[str]:
 def fitting(names: Sequence[str], typed: str) -> list[str]:
     """Return names that begin with what was typed, then those that contain it."""
     typed = typed.lower()
-    first = [n for n in names if n.lower().startswith(typed)][:MOST]
-    if len(first) < MOST and typed:
+    first = [n for n in names if n.lower().startswith(typed)][:MAX_CHOICES]
+    if len(first) < MAX_CHOICES and typed:
         chosen = set(first)
-        first += [n for n in names if typed in n.lower() and n not in chosen][: MOST - len(first)]
+        first += [n for n in names if typed in n.lower() and n not in chosen][: MAX_CHOICES - len(first)]
     return first
 
 

@@ -9,7 +9,7 @@ from rapidfuzz import fuzz, process
 
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.packet import is_address
-from ko_tui.widgets.form import MOST, ChoiceItem
+from ko_tui.widgets.choice_list import MAX_CHOICES, ChoiceItem
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.endpoints import Endpoint
@@ -56,7 +56,7 @@ class EndpointMatcher:
         if words:
             matches = matches or self._traceable(self._similar_indexes(" ".join(words)), sources)
             matches = sorted(matches[:MAX_RANKED], key=lambda endpoint: _rank(endpoint, words[0]))
-        return [_choice(endpoint) for endpoint in matches[:MOST]]
+        return [_choice(endpoint) for endpoint in matches[:MAX_CHOICES]]
 
     def _matching_indexes(self, words: list[str]) -> list[int]:
         if len(words) == 1 and is_address(words[0]):
@@ -65,7 +65,11 @@ class EndpointMatcher:
 
     def _similar_indexes(self, text: str) -> list[int]:
         similar = process.extract(
-            text, self._search_texts, scorer=fuzz.partial_ratio, limit=MOST, score_cutoff=MIN_SIMILARITY
+            text,
+            self._search_texts,
+            scorer=fuzz.partial_ratio,
+            limit=MAX_CHOICES,
+            score_cutoff=MIN_SIMILARITY,
         )
         return [index for _, _, index in similar]
 

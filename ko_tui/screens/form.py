@@ -9,7 +9,8 @@ from textual.widget import Widget
 
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.endpoint_matcher import EndpointMatcher
-from ko_tui.widgets.form import ChoiceList, Field, FieldInput
+from ko_tui.widgets.choice_list import ChoiceList
+from ko_tui.widgets.form import Field, FieldInput
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.inventory import Inventory

@@ -16,7 +16,7 @@ from ko_tui.screens.registry import make_screen
 if TYPE_CHECKING:
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
-    from ko_tui.ovn.explain.model import ObjectRef
+    from ko_tui.ovn.object_ref import ObjectRef
     from ko_tui.screens.links import ObjectLookup
 
 

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.endpoints import Endpoint
     from ko_tui.backend.session import Session
-    from ko_tui.ovn.explain.model import ObjectRef
+    from ko_tui.ovn.object_ref import ObjectRef
 
     # An object, or a function that finds it. The function runs in a thread.
     ObjectLookup = ObjectRef | Callable[[Session], ObjectRef | None] | None
@@ -24,7 +24,7 @@ def flow_object(session: Session, uuid: str) -> ObjectRef | None:
 
 def object_of_endpoint(endpoint: Endpoint) -> ObjectRef:
     """Return the Kubernetes object of an endpoint."""
-    from ko_tui.ovn.explain.model import ObjectRef  # the first paint must not wait for msgspec
+    from ko_tui.ovn.object_ref import ObjectRef  # the first paint must not wait for msgspec
 
     return ObjectRef(_OBJECT_KINDS.get(endpoint.kind, "Pod"), endpoint.name, namespace=endpoint.namespace)
 

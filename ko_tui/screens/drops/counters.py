@@ -40,7 +40,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.operations.temporary.drop_sampling import SamplingPlan
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
-    from ko_tui.ovn.explain.model import ObjectRef
+    from ko_tui.ovn.object_ref import ObjectRef
     from ko_tui.render.lines import Line, Tone
     from ko_tui.screens.links import ObjectLookup
 

@@ -6,7 +6,7 @@ import shlex
 from typing import TYPE_CHECKING
 
 from ko_tui.backend.cluster.runner import kubectl_line
-from ko_tui.ovn.explain.model import ObjectRef
+from ko_tui.ovn.object_ref import ObjectRef
 
 if TYPE_CHECKING:
     from ko_tui.backend.session import Session

@@ -17,7 +17,7 @@ from ko_tui.widgets.commands import Command, object_command
 
 if TYPE_CHECKING:
     from ko_tui.backend.session import Session
-    from ko_tui.ovn.explain.model import ObjectRef
+    from ko_tui.ovn.object_ref import ObjectRef
     from ko_tui.screens.links import ObjectLookup
 
 _PACKET = regex(r"\b(?P<protocol>tcp|udp|sctp|icmp)(?:v?6)? (?P<source>\S+) -> (?P<destination>[^\s;,]+)")

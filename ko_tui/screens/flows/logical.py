@@ -38,7 +38,7 @@ from ko_tui.widgets.rule_browser import RuleBrowser
 if TYPE_CHECKING:
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
-    from ko_tui.ovn.explain.model import ObjectRef
+    from ko_tui.ovn.object_ref import ObjectRef
     from ko_tui.ovn.output.lflow_list import Flow
     from ko_tui.screens.links import ObjectLookup
     from ko_tui.widgets.line_view import LineView

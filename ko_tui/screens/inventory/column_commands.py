@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING
 from ko_tui.i18n import tr
 from ko_tui.screens.inventory.column_dialog import ChosenColumns, ColumnChoice
 from ko_tui.screens.worker import WorkerScreen
-from ko_tui.widgets.input_history import History
-from ko_tui.widgets.line_table import LiveTable
+from ko_tui.widgets.input_history import InputHistory
+from ko_tui.widgets.live_table import LiveTable
 
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.endpoints import Endpoint
@@ -20,7 +20,7 @@ class ColumnCommands:
 
     def __init__(self, screen: WorkerScreen) -> None:
         self._screen = screen
-        self._history = History("pod-columns", most=1)
+        self._history = InputHistory("pod-columns", most=1)
 
     @property
     def _table(self) -> LiveTable[Endpoint]:

@@ -27,7 +27,7 @@ from ko_tui.screens.trace.preview import Previewer
 from ko_tui.screens.trace.recent import recent_traces, remember_trace
 from ko_tui.screens.trace.result import TraceScreen
 from ko_tui.widgets.bars import KeyBar
-from ko_tui.widgets.choice_list import ChoiceList
+from ko_tui.widgets.choice_list import ChoiceList, matches_title
 from ko_tui.widgets.commands import Command
 from ko_tui.widgets.form import Field, FieldInput
 from ko_tui.widgets.panel import Panel
@@ -242,7 +242,7 @@ class BuilderScreen(FormScreen):
             text = self.field(name).value
             matches = self.matcher.choices(text, sources=name == "source")
         if matches and text:
-            self.choices.offer(fitting_words(matches), matches, marked=True)
+            self.choices.offer(matches_title(matches), matches, marked=True)
         elif matches and not recent:
             self.choices.offer(tr("suggestions"), matches)
         elif isinstance(self.focused, ChoiceList):

@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
     from ko_tui.backend.trace.model import ServiceEndpoint, TraceResult
-    from ko_tui.ovn.explain.model import ObjectRef
+    from ko_tui.ovn.object_ref import ObjectRef
     from ko_tui.screens.links import ObjectLookup
 
 COPIED_CELLS = 100
