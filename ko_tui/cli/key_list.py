@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from ko_tui.backend.query import Frontend
 from ko_tui.i18n import tr
 from ko_tui.screens.registry import every_command
-from ko_tui.widgets.commands import keymap_problems, textual_keymap
+from ko_tui.widgets.keymap import keymap_problems, textual_keymap
 
 
 def list_keys(configured: Mapping[str, str], frontend: Frontend) -> str:

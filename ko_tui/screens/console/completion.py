@@ -9,7 +9,7 @@ from pathlib import Path
 from ko_tui.backend.cluster.tool_calls import TOOLS
 from ko_tui.backend.guard.tables import APPCTL, COMMANDS, CTL
 from ko_tui.i18n import N_
-from ko_tui.render.highlight import Language
+from ko_tui.render.highlight import Syntax
 from ko_tui.util.data_files import load_toml
 from ko_tui.util.regex import regex
 
@@ -72,7 +72,7 @@ def typed_node(text: str) -> str:
     return words[1] if len(words) > 1 and _needs_node(words[0]) else ""
 
 
-def output_language(words: Sequence[str]) -> Language:
+def output_language(words: Sequence[str]) -> Syntax:
     """Return the language in which the output of a call is highlighted."""
     text = " ".join(words)
     if "lflow-list" in text or (words[1:2] == ["dump-flows"] and words[0] == "sbctl"):
