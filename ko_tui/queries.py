@@ -100,7 +100,8 @@ QUERIES: dict[str, CommandEntry] = {
     ),
     "explain": CommandEntry(
         N_("explain OVN or OVS output, a match or an action; works offline"),
-        "ko_tui.cli.explain",
+        "ko_tui.backend.explain.query:Explain",
+        "ko_tui.render.explain.command:render_explain",
     ),
     "mcp": CommandEntry(
         N_("answer assistants, by the Model Context Protocol; read-only"),

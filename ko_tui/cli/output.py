@@ -117,16 +117,17 @@ def print_tool_output(text: str) -> None:
 
 def print_comparison(packets: tuple[str, str], a: ExplainedTrace, b: ExplainedTrace, *, as_json: bool) -> int:
     """Print where two traces diverge. Return the exit status: 0 the same path, 1 different paths."""
-    from ko_tui.ovn.explain.comparison import compare, comparison_json
+    from ko_tui.backend.query import to_json
+    from ko_tui.ovn.explain.comparison import compare
     from ko_tui.render.trace.comparison import comparison_lines
 
     compared = compare(a, b)
     print_result(
         as_json,
-        lambda: {"a": packets[0], "b": packets[1], **comparison_json(compared)},
+        lambda: {"a": packets[0], "b": packets[1], **to_json(compared)},
         lambda: comparison_lines(compared, packets),
     )
-    return 0 if compared.parts is None else 1
+    return 0 if compared.same else 1
 
 
 def print_report(

@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import io
 import json
 
 import pytest
 
-from ko_tui.cli.language_check import answer_lines, evaluate_line
+from ko_tui.backend.explain.against import evaluate_line
 from ko_tui.ovn.language.match import ExpressionError, parse
 from ko_tui.ovn.simulate.clauses import View, clauses, evaluate
 from ko_tui.ovn.simulate.matching import Scope
@@ -97,9 +96,7 @@ def test_lines_go_on_after_an_error() -> None:
         json.dumps({"match": "ip4", "microflow": "ip4 && ip6"}),
         json.dumps({"match": "ip6", "microflow": "ip4"}),
     ]
-    out = io.StringIO()
-    assert not answer_lines(lines, out, evaluate_line)
-    answers = [json.loads(line) for line in out.getvalue().splitlines()]
+    answers = [evaluate_line(line) for line in lines]
     assert [a.get("value", "error") for a in answers] == [True, *["error"] * 5, False]
     assert answers[4]["offset"] == 6
     assert "contradicts" in answers[5]["error"]

@@ -42,7 +42,7 @@ def compared(demo: Session, *lines: str) -> TraceComparison:
     ],
 )  # fmt: skip
 def test_where_two_packets_part(demo: Session, a: str, b: str, stage: str) -> None:
-    parts = compared(demo, a, b).parts
+    parts = compared(demo, a, b).divergence
     assert (parts.stage.stage.name if parts else "") == stage
 
 
@@ -87,7 +87,7 @@ def test_recorded_traces_are_compared_without_a_cluster(
         files.append(tmp_path / f"{source}.txt")
         files[-1].write_text(capsys.readouterr().out)
     assert main(["explain", str(files[0]), "--compare", str(files[1]), "--json"]) == 1
-    made = json.loads(capsys.readouterr().out)
+    made = json.loads(capsys.readouterr().out)["comparison"]
     assert made["verdicts"] == ["delivered", "dropped"]
     assert made["differences"][-1]["stage"] != "" and any(
         d["stage"] == "ls_out_acl" for d in made["differences"]

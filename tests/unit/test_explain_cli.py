@@ -8,9 +8,10 @@ import sys
 
 import pytest
 
+from ko_tui.backend.explain.query import Explain
+from ko_tui.backend.explain.text import kind_of
 from ko_tui.cli import main
 from ko_tui.ovn.output.sections import Section
-from ko_tui.render.explanation import kind_of
 from tests.unit.explain_fixtures import flow_lists, lflow_lists, openflow, traces
 
 
@@ -28,6 +29,25 @@ def explain(monkeypatch, capsys):
         return status, captured.out, captured.err
 
     return run
+
+
+def explanation(out):
+    """Return the explanation of the only output in the JSON of ``explain``."""
+    (section,) = json.loads(out)["sections"]
+    return section["explanation"]
+
+
+def test_a_text_is_explained_without_a_file():
+    result = Explain(text="+est+trk").run()
+    assert result.ok is True
+    assert [section.kind for section in result.sections] == ["state"]
+
+
+def test_unreadable_text_beside_an_output_is_a_finding():
+    result = Explain(text="$ one\nhello\n$ two\n+est+trk\n").run()
+    assert [(finding.key, finding.facts) for finding in result.findings] == [
+        ("explain.skipped", {"line": "hello"})
+    ]
 
 
 def test_a_trace_is_explained(explain):
@@ -51,7 +71,7 @@ def test_a_file_is_read_and_json_printed(explain, tmp_path):
     path = tmp_path / "trace.txt"
     path.write_text(traces("22.03.8")["trace-acl-np-ingress-drop"])
     status, out, _ = explain(str(path), "--json")
-    form = json.loads(out)
+    form = explanation(out)
     assert (status, form["verdict"], form["ovn_version"]) == (0, "dropped", "22.03")
     assert form["commands"] == []
     assert form["stages"][-1]["explanation"]["use"].startswith("NetworkPolicy")
@@ -69,7 +89,7 @@ def test_logical_flows_are_explained(explain):
     assert "Load balancing: Service to endpoint" in out
     assert "reg4: Service IP." in out
     status, out, _ = explain("--json", given="\n".join(lines))
-    assert [flow["stage"] for flow in json.loads(out)] == ["ls_in_lb"] * len(lines)
+    assert [flow["stage"] for flow in explanation(out)] == ["ls_in_lb"] * len(lines)
 
 
 def test_openflow_is_explained(explain):
@@ -78,7 +98,7 @@ def test_openflow_is_explained(explain):
     assert "OpenFlow table 0  from the physical port" in out
     assert "c95ededc" in out
     status, out, _ = explain("--json", given=openflow()["ofctl-dump-flows-node2"])
-    assert status == 0 and len(json.loads(out)) > 50
+    assert status == 0 and len(explanation(out)) > 50
 
 
 def test_a_switch_trace_tells_its_verdict(explain):
@@ -89,7 +109,7 @@ def test_a_switch_trace_tells_its_verdict(explain):
     _, everything, _ = explain("--all", given=openflow()["ofproto-trace-acl-np-ingress-drop"])
     assert "set_field:0x18/0xffff->reg13" in everything and "set_field:0x18/0xffff->reg13" not in out
     _, out, _ = explain("--json", given=openflow()["ofproto-trace-svc-dns-udp"])
-    form = json.loads(out)
+    form = explanation(out)
     assert form["verdict"] == "unfinished"
     assert form["passes"][0]["datapath_actions"] == "ct(zone=24,nat),recirc(0x3)"
     assert form["passes"][0]["flows"][0]["actions"][-1] == "resubmit(,8)"
@@ -103,7 +123,7 @@ def test_flows_of_the_datapath_are_explained(explain):
     assert status == 0
     assert "• send it out of port 7\n" in out and "packets seen: 43" in out
     _, out, _ = explain("--json", given=given)
-    rows = json.loads(out)
+    rows = explanation(out)
     assert len(rows) == given.count(", actions:")
     assert rows[0]["words"] == ["send it out of port 7"] and rows[0]["packets"] == 43
 
@@ -125,7 +145,7 @@ def test_flows_of_the_datapath_are_explained(explain):
 def test_every_form_of_dump_flows_is_read(explain, line, table, cookie):
     status, out, _ = explain("--json", given=line + "\n")
     assert status == 0
-    (row,) = json.loads(out)
+    (row,) = explanation(out)
     assert (row["table"], row["cookie"]) == (table, cookie)
     _, out, _ = explain(given=line + "\n")
     assert "00000000" not in out
@@ -137,7 +157,7 @@ def test_one_match_and_one_action(explain):
     status, out, _ = explain("--action", "reg0[2] = 1; next;", "--stage", "ls_in_pre_lb")
     assert out == "Set reg0[2]: Services need conntrack\nContinue to the next table\n"
     _, out, _ = explain("--match", "ip4", "--json")
-    assert json.loads(out) == [{"text": "It is IPv4", "source": "ip4"}]
+    assert json.loads(out)["sentences"] == [{"text": "It is IPv4", "source": "ip4", "parts": []}]
 
 
 def test_a_match_is_checked(explain):
@@ -205,7 +225,7 @@ def test_control_characters_are_shown_and_markup_is_text(explain):
 @pytest.mark.parametrize(
     ("text", "kind"),
     [
-        ("", ""),
+        ("", None),
         ("error parsing flow: x", "trace"),
         ('bridge("br-int")', "ofproto"),
         ("# icmp,reg14=0x1", "trace"),

@@ -8,10 +8,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from ko_tui.backend.explain.text import explain_text
 from ko_tui.i18n import set_language
 from ko_tui.ovn.explain.state.model import ExplainedState
 from ko_tui.ovn.explain.state.outputs import EXPLAINERS, explain_state
-from ko_tui.render.explanation import Known, explain_outputs
 
 STATES = Path(__file__).parent.parent / "fixtures" / "states"
 
@@ -184,10 +184,9 @@ def test_a_policy_of_another_network_has_no_use_in_kube_ovn() -> None:
     assert not any("(" in row for row in explained(foreign).rows)
     flow = "  table=15(lr_in_policy), priority=31000, match=({}), action=(next;)"
     told = [
-        explain_outputs(flow.format(match), Known(width=100))[0][2]
-        for match in ('inport == "x"', "ip4.dst == 10.0.0.0/8")
+        explain_text(flow.format(match)).sections[0] for match in ('inport == "x"', "ip4.dst == 10.0.0.0/8")
     ]
-    assert [bool(each.json()[0]["explanation"]["use"]) for each in told] == [False, True]
+    assert [bool(each.content[0].use) for each in told] == [False, True]
     own = explained((STATES / "lr-policy-list-ovn-cluster.txt").read_text()).rows
     assert (
         own[0]
@@ -215,9 +214,9 @@ def test_a_grepped_list_has_no_heading(file: str, word: str, summary: str) -> No
 
 
 def test_groups_are_no_flows() -> None:
-    ((kind, _, explanation),) = explain_outputs((STATES / "dump-groups.txt").read_text(), Known(width=100))
-    assert kind == "state"
-    assert "group 6: load balancing to [fd00:10:16::4]:53, [fd00:10:16::5]:53" in explanation.json()["rows"]
+    (section,) = explain_text((STATES / "dump-groups.txt").read_text()).sections
+    assert section.kind == "state"
+    assert "group 6: load balancing to [fd00:10:16::4]:53, [fd00:10:16::5]:53" in section.content.rows
     assert explained(" group_id=9,type=select\n").problems == [
         "Group 9 has no bucket: packets sent to it are dropped."
     ]

@@ -10,10 +10,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from ko_tui.backend.explain.text import kind_of
 from ko_tui.cli import main
 from ko_tui.ovn.explain.flow_records import TruncatedJsonError, holds_records, parse_flow_records, read_flows
 from ko_tui.ovn.output.sections import Section
-from ko_tui.render.explanation import kind_of
 from tests.unit.explain_fixtures import flow_lists, lflow_lists
 
 LIST = "ovn-sbctl list Logical_Flow"
@@ -88,7 +88,7 @@ def test_explained_like_lines(capsys: pytest.CaptureFixture[str], monkeypatch: p
 
     monkeypatch.setenv("LANG", "C")
     for command in WHOLE:
-        rows = json.loads(explained(flow_lists()[command], "--json"))
+        rows = json.loads(explained(flow_lists()[command], "--json"))["sections"][0]["explanation"]
         assert [row["stage"] for row in rows] == [
             "ls_in_check_port_sec",
             "ls_in_acl",

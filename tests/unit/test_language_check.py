@@ -4,19 +4,24 @@ from __future__ import annotations
 
 import io
 import json
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from functools import partial
 
 import pytest
 
+from ko_tui.backend.explain.check import SyntaxCheck, check_actions, check_lines, check_match, format_check
+from ko_tui.backend.query import to_json
 from ko_tui.cli import main
-from ko_tui.cli.language_check import Answer, answer_lines, check_actions, check_match, tell
+from ko_tui.util.escaping import json_text
 
 
-def told(check: Callable[[str], Answer], text: str) -> tuple[str, str]:
-    out, errors = io.StringIO(), io.StringIO()
-    tell(text, check(text), out, errors)
-    return out.getvalue(), errors.getvalue()
+def told(check: Callable[[str], SyntaxCheck], text: str) -> tuple[str, str]:
+    outcome = check(text)
+    return (format_check(text, outcome), "") if outcome.ok else ("", format_check(text, outcome))
+
+
+def answer_lines(lines: Iterable[str], out: io.StringIO, check: Callable[[str], SyntaxCheck]) -> bool:
+    return check_lines(lines, check, lambda outcome: print(json_text(to_json(outcome)), file=out))
 
 
 def test_one_object_a_line() -> None:

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from ko_tui.backend.explain.text import explain_text
 from ko_tui.backend.session import SessionOptions, open_session
 from ko_tui.backend.snapshot.source import SnapshotSource
 from ko_tui.backend.status.collect import collect_health
@@ -18,7 +19,7 @@ from ko_tui.i18n import LANGUAGES, set_language
 from ko_tui.ovn.explain import catalogue
 from ko_tui.ovn.explain.logs import explain_log, parse_messages
 from ko_tui.ovn.explain.state.outputs import explain_state
-from ko_tui.render.explanation import Known, explained_lines
+from ko_tui.render.explain.sections import explanation_lines
 from ko_tui.render.lines import plain
 from ko_tui.util.data_files import load_toml
 from ko_tui.util.escaping import utc_time
@@ -82,7 +83,9 @@ def test_an_archive_without_problems_is_not_silent(
 def test_excerpts_of_forty_reports() -> None:
     """Not read: a message without any head, and one that a mail program broke in two."""
     reports = re.findall(r"=== (.*)\n((?:(?!===).*\n)*)", FILE.with_name("log_reports.txt").read_text())
-    explained = [(words, " ".join(map(plain, explained_lines(text, Known())))) for words, text in reports]
+    explained = [
+        (words, " ".join(map(plain, explanation_lines(explain_text(text), 80)))) for words, text in reports
+    ]
     missed = {words for words, text in explained if words not in text or "no entry" in text}
     assert len(reports) == 40
     assert missed <= {"has not given it an address", "192.168.0.1 is set twice on switch n1"}
@@ -159,7 +162,8 @@ def test_a_long_log_is_read_in_parts_with_the_same_result(
     file, printed = tmp_path / "long.log", []
     file.write_text("".join(f"{line}\n" for _, line in REPORTS) * 4)
     for part in (1_000_000, 2000):
-        monkeypatch.setattr("ko_tui.cli.explain.PART", part)
+        monkeypatch.setattr("ko_tui.backend.explain.query.PART_BYTES", 2 * part)
+        monkeypatch.setattr("ko_tui.backend.explain.text.LONG_LOG", part)
         assert main(["explain", "--json", str(file)]) == 0
         printed.append(capsys.readouterr().out)
     assert printed[0] == printed[1] and f"Log lines: {4 * len(REPORTS)}," in printed[0]

@@ -11,6 +11,7 @@ from pathlib import Path
 
 import pytest
 
+from ko_tui.backend.explain.text import explain_text
 from ko_tui.ovn.explain.model import ExplainedTrace
 from ko_tui.ovn.explain.state.outputs import explain_state
 from ko_tui.ovn.explain.trace import explain_trace
@@ -18,7 +19,6 @@ from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.ovn.output.pasted import as_printed
 from ko_tui.ovn.output.sections import diff_sides
 from ko_tui.ovn.output.trace_model import Verdict
-from ko_tui.render.explanation import Known, explain_outputs
 from tests.unit.explain_fixtures import traces
 
 NAMES = ("trace-svc-dns-udp", "trace-acl-np-ingress-drop")
@@ -165,8 +165,9 @@ This flow is handled by the userspace slow path because it:
 @pytest.mark.parametrize("width", [80, 100, 120])
 def test_the_end_of_the_switch_s_actions_is_kept(width: int) -> None:
     for text in (SWITCH, wrapped(SWITCH, width)):
-        (_, _, explanation), *others = explain_outputs(text, Known(width=100))
-        assert explanation.headline == [("Sent out of 9", "good")] and not others
+        result = explain_text(text)
+        assert [section.headline for section in result.sections] == ["Sent out of 9"]
+        assert not result.findings
 
 
 def test_hidden_addresses_are_not_taken_for_others() -> None:

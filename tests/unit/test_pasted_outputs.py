@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from ko_tui.backend.explain.text import explain_text
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.cli import main
 from ko_tui.ovn.explain.model import ObjectRef
@@ -18,7 +19,7 @@ from ko_tui.ovn.explain.verdict import main_outcome
 from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.ovn.output.sections import sections, shell_command
 from ko_tui.ovn.output.trace_model import Verdict
-from ko_tui.render.explanation import Known, explained_lines
+from ko_tui.render.explain.sections import explanation_lines
 from ko_tui.render.lines import plain
 from tests.changed_demo import changed_demo
 from tests.unit.explain_fixtures import traces
@@ -161,7 +162,7 @@ def test_a_report_gets_its_answer_and_no_wrong_one(
 
 
 def words(text: str) -> str:
-    return "\n".join(map(plain, explained_lines(text, Known())))
+    return "\n".join(map(plain, explanation_lines(explain_text(text), 80)))
 
 
 GATEWAY = (PASTED / "nat-table-of-a-gateway.txt").read_text()

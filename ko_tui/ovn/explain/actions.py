@@ -45,16 +45,21 @@ def action_sentences(actions: str | list[Action], context: MatchContext) -> list
 
 def action_sentence(action: Action, context: MatchContext) -> Sentence:
     """Explain one action. The actions within its braces become the children of the sentence."""
-    children: list[Sentence] = []
     if isinstance(action, Call) and action.name == "ct_commit":
-        children = [
+        stored = [
             Sentence(capitalize(_describe_stored(inner, context)), str(inner)) for inner in action.actions
         ]
-    elif isinstance(action, Call):
-        children = [action_sentence(inner, context) for inner in action.actions]
+        return Sentence(
+            capitalize(_describe_commit(action, context)), str(action), stored, includes_children=True
+        )
+    children = (
+        [action_sentence(inner, context) for inner in action.actions] if isinstance(action, Call) else []
+    )
     text = _describe(action, context)
     if text is None:
-        return Sentence(tr("{text} (not recognised)", text=str(action)), str(action), children)
+        return Sentence(
+            tr("{text} (not recognised)", text=str(action)), str(action), children, is_recognized=False
+        )
     return Sentence(capitalize(text), str(action), children)
 
 

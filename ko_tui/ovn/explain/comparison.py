@@ -1,33 +1,48 @@
-"""Two traces held against each other: where a good and a bad packet part. Pure on explained traces.
+"""Compare two explained traces, such as those of a good and a bad packet, and find where their paths diverge.
 
-Stages are paired by their names in the order of the way, so that pods on two switches can be compared. A flow is the
-same when it says the same once each packet's own ports and addresses are taken out.
+Stages are paired by name and order, so that pods on different switches can be compared. Two flows are the same if
+they differ only in the ports and addresses of their own packets.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from difflib import SequenceMatcher
-from typing import Any, Literal
+from itertools import groupby
+from typing import ClassVar, Literal, NamedTuple
 
 from msgspec import Struct
 
-from ko_tui.catalog import text_for
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace, fields_of
+from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace
 from ko_tui.ovn.explain.symbolic_packet import UNKNOWN
+from ko_tui.ovn.explain.wording import join_list
 from ko_tui.ovn.output.trace_model import Verdict
 
-Side = Literal["a", "b"]
-RowKind = Literal["sentence", "group", "alike", "stage", "a", "b"]
-_OWN = ("inport", "outport", "eth.src", "eth.dst", "ip4.src", "ip4.dst", "ip6.src", "ip6.dst")
-_OWN_MORE = ("arp.sha", "arp.tha", "arp.spa", "arp.tpa", "nd.target", "reg0", "reg1", "xxreg0", "xxreg1")
+_PACKET_FIELDS = (
+    "inport",
+    "outport",
+    "eth.src",
+    "eth.dst",
+    "ip4.src",
+    "ip4.dst",
+    "ip6.src",
+    "ip6.dst",
+    "arp.sha",
+    "arp.tha",
+    "arp.spa",
+    "arp.tpa",
+    "nd.target",
+    "reg0",
+    "reg1",
+    "xxreg0",
+    "xxreg1",
+)
 
 
 class StagePair(Struct, frozen=True):
-    """A stage of one trace beside its counterpart in the other; None: that packet does not come here, or OVN did not
-    print it because the packet only goes on."""
+    """A stage of each trace. One is None if that packet does not reach the stage, or ovn-trace did not print it."""
 
     a: ExplainedStage | None
     b: ExplainedStage | None
@@ -35,160 +50,219 @@ class StagePair(Struct, frozen=True):
 
     @property
     def stage(self) -> ExplainedStage:
-        """Return the stage of whichever packet has one."""
+        """The stage of whichever trace has one."""
         stage = self.a or self.b
         assert stage is not None
         return stage
 
 
+class ComparedFlow(Struct, frozen=True):
+    """The flow that one packet matched in a stage."""
+
+    datapath: str
+    priority: int | None
+    match: str
+    uuid: str
+    actions: Sequence[str]
+
+
+class StageDifference(Struct, frozen=True):
+    """A stage in which the packets matched different flows; None for a packet without that stage."""
+
+    pipeline: str
+    table: int
+    stage: str
+    a: ComparedFlow | None
+    b: ComparedFlow | None
+
+
 class TraceComparison(Struct, frozen=True):
-    """The stages of both traces side by side, in the order of the way."""
+    """The stages of two traces side by side, in the order of the path."""
 
     a: ExplainedTrace
     b: ExplainedTrace
     pairs: tuple[StagePair, ...]
 
+    not_in_json: ClassVar[tuple[str, ...]] = ("a", "b", "pairs")
+    also_in_json: ClassVar[tuple[str, ...]] = ("same", "verdicts", "stages", "differences")
+
     @property
-    def parts(self) -> StagePair | None:
-        """Return where the packets part, or None when they go the same way.
+    def same(self) -> bool:
+        """Whether both packets take the same path."""
+        return all(pair.same for pair in self.pairs)
 
-        That is the first difference; when the verdicts differ, the last one up to where the verdict was made.
+    @property
+    def verdicts(self) -> list[str]:
+        return [str(self.a.verdict), str(self.b.verdict)]
+
+    @property
+    def stages(self) -> int:
+        """The number of stages that were compared."""
+        return len(self.pairs)
+
+    @property
+    def differences(self) -> list[StageDifference]:
+        return [_difference(pair) for pair in self.pairs if not pair.same]
+
+    @property
+    def divergence(self) -> StagePair | None:
+        """Where the paths diverge; None if they do not.
+
+        That is the first difference. If the verdicts differ, it is the last one up to the stage where a packet stops.
         """
-        differing = [pair for pair in self.pairs if not pair.same]
-        if not differing or self.a.verdict is self.b.verdict:
-            return differing[0] if differing else None
-        ends = [len(self.pairs)]
-        for trace, side in ((self.a, "a"), (self.b, "b")):
-            last = trace.stages[-1] if trace.stages and trace.verdict is not Verdict.DELIVERED else None
-            ends += [
-                at for at, pair in enumerate(self.pairs) if last is not None and getattr(pair, side) is last
-            ]
-        decided = [pair for pair in self.pairs[: min(ends) + 1] if not pair.same]
-        return decided[-1] if decided else differing[0]
+        first = next((pair for pair in self.pairs if not pair.same), None)
+        if self.a.verdict is self.b.verdict:
+            return first
+        last = None
+        for pair in self.pairs:
+            if not pair.same:
+                last = pair
+            if _stops_at(self.a, pair.a) or _stops_at(self.b, pair.b):
+                break
+        return last or first
 
 
-class ComparisonRow(Struct, frozen=True):
-    """A line of a comparison as a person reads it; ``text`` may hold names from the cluster."""
+def _is_last(trace: ExplainedTrace, stage: ExplainedStage | None) -> bool:
+    return stage is not None and stage is trace.stages[-1]
 
-    kind: RowKind
-    text: str
+
+def _stops_at(trace: ExplainedTrace, stage: ExplainedStage | None) -> bool:
+    return trace.verdict is not Verdict.DELIVERED and _is_last(trace, stage)
+
+
+def _difference(pair: StagePair) -> StageDifference:
+    flow = pair.stage.stage
+    return StageDifference(
+        pair.stage.pipeline, flow.table, flow.name, _compared_flow(pair.a), _compared_flow(pair.b)
+    )
+
+
+def _compared_flow(stage: ExplainedStage | None) -> ComparedFlow | None:
+    if stage is None:
+        return None
+    flow = stage.stage
+    return ComparedFlow(stage.datapath, flow.priority, flow.match, flow.uuid, flow.actions)
 
 
 def compare(a: ExplainedTrace, b: ExplainedTrace) -> TraceComparison:
     """Pair the stages of two traces."""
-    names = [[(stage.depth, stage.pipeline, stage.stage.name) for stage in trace.stages] for trace in (a, b)]
     pairs: list[StagePair] = []
-    matcher = SequenceMatcher(None, names[0], names[1], autojunk=False)
-    for kind, a_from, a_to, b_from, b_to in matcher.get_opcodes():
-        if kind == "equal":
-            for number in range(a_to - a_from):
-                one = a_from + number
-                other = b_from + number
-                same = _says(a, one) == _says(b, other)
-                pairs.append(StagePair(a.stages[one], b.stages[other], same))
-            continue
-        pairs += [StagePair(stage, None, stage.quiet) for stage in a.stages[a_from:a_to]]
-        pairs += [StagePair(None, stage, stage.quiet) for stage in b.stages[b_from:b_to]]
+    matcher = SequenceMatcher(None, _stage_keys(a), _stage_keys(b), autojunk=False)
+    for operation, a_start, a_end, b_start, b_end in matcher.get_opcodes():
+        if operation == "equal":
+            for a_index, b_index in zip(range(a_start, a_end), range(b_start, b_end), strict=True):
+                same = _generic_flow(a, a_index) == _generic_flow(b, b_index)
+                pairs.append(StagePair(a.stages[a_index], b.stages[b_index], same))
+        else:
+            pairs += [StagePair(stage, None, same=stage.quiet) for stage in a.stages[a_start:a_end]]
+            pairs += [StagePair(None, stage, same=stage.quiet) for stage in b.stages[b_start:b_end]]
     return TraceComparison(a, b, tuple(pairs))
 
 
-def _says(trace: ExplainedTrace, number: int) -> tuple[object, ...]:
-    """Return what a stage's flow says, without the packet's own ports and addresses."""
-    stage = trace.stages[number]
-    before = trace.stages[number - 1].packet if number else {}
+def _stage_keys(trace: ExplainedTrace) -> list[tuple[int, str, str]]:
+    return [(stage.depth, stage.pipeline, stage.stage.name) for stage in trace.stages]
+
+
+def _generic_flow(trace: ExplainedTrace, index: int) -> tuple[int | None, list[str]]:
+    """Return the priority, match and actions of a stage, with field names in place of the packet's own values."""
+    stage = trace.stages[index]
+    before = trace.stages[index - 1].packet if index else {}
+    field_names = _fields_by_value(before, stage.packet)
     texts = [stage.stage.match, *stage.stage.actions]
-    return (stage.stage.priority, *(_without(text, (before, stage.packet)) for text in texts))
+    if field_names:
+        values = "|".join(map(re.escape, sorted(field_names, key=len, reverse=True)))
+        pattern = re.compile(rf"(?<![\w.:-])(?:{values})(?![\w.:/-])")
+        texts = [pattern.sub(lambda value: f"<{field_names[value[0]]}>", text) for text in texts]
+    return stage.stage.priority, texts
 
 
-def _without(text: str, packets: tuple[Mapping[str, str], ...]) -> str:
-    """Return a text with the packet's own values replaced by the names of their fields."""
-    own: dict[str, str] = {}
-    for name in (*_OWN, *_OWN_MORE):
+def _fields_by_value(*packets: Mapping[str, str]) -> dict[str, str]:
+    fields: dict[str, str] = {}
+    for name in _PACKET_FIELDS:
         for packet in packets:
-            if len(value := packet.get(name, "")) > 1 and value != UNKNOWN:
-                own.setdefault(value, f"<{name}>")
-    if not own:
-        return text
-    longest = sorted(own, key=len, reverse=True)
-    pattern = re.compile(r"(?<![\w.:-])(?:" + "|".join(map(re.escape, longest)) + r")(?![\w.:/-])")
-    return pattern.sub(lambda match: own[match[0]], text)
+            value = packet.get(name, "")
+            if len(value) > 1 and value != UNKNOWN:
+                fields.setdefault(value, name)
+    return fields
+
+
+class ComparisonRow(Struct, frozen=True):
+    """A line of a comparison. ``text`` may contain names from the cluster."""
+
+    kind: Literal["sentence", "group", "alike", "stage", "a", "b"]
+    text: str
+
+
+class _Group(NamedTuple):
+    """A pipeline, on the datapath of each packet."""
+
+    pipeline: str
+    datapaths: list[str]
 
 
 def comparison_rows(comparison: TraceComparison) -> Iterator[ComparisonRow]:
-    """Yield the comparison in lines: in one sentence where the packets part, then each difference with both flows."""
-    parts = comparison.parts
-    if parts is None:
+    """Yield where the paths diverge, then each pipeline with its differences. Equal stages are only counted."""
+    divergence = comparison.divergence
+    if divergence is None:
         yield ComparisonRow("sentence", tr("Same path: {count} stages match.", count=len(comparison.pairs)))
         return
-    where = {"stage": parts.stage.stage.name, "datapath": parts.stage.datapath}
-    yield ComparisonRow("sentence", tr("Paths diverge at {datapath} / {stage}.", **where))
-    ended = {"a": comparison.a.stages[-1:], "b": comparison.b.stages[-1:]}
-    group: tuple[str, list[str]] = ("", [])
-    alike = 0
-    for at, pair in enumerate(comparison.pairs):
-        current = _group(pair, group)
-        if current != group or not pair.same:
-            if alike:
-                yield ComparisonRow("alike", tr("{count} alike", count=alike))
-            alike = 0
-        if current != group:
-            yield ComparisonRow("group", f"{' | '.join(current[1])}  {current[0]}")
-            group = current
+    stage = divergence.stage
+    yield ComparisonRow(
+        "sentence",
+        tr("Paths diverge at {datapath} / {stage}.", datapath=stage.datapath, stage=stage.stage.name),
+    )
+    shown, remainder = _split_remainder(comparison)
+    for group, members in groupby(zip(_groups(shown), shown, strict=True), key=lambda item: item[0]):
+        yield ComparisonRow("group", f"{' | '.join(group.datapaths)}  {group.pipeline}")
+        yield from _pair_rows([pair for _, pair in members])
+    if remainder is not None:
+        yield remainder
+
+
+def _split_remainder(comparison: TraceComparison) -> tuple[Sequence[StagePair], ComparisonRow | None]:
+    """Return the pairs up to the difference at which one trace ends, and a row that counts the other's stages."""
+    pairs = comparison.pairs
+    for index, pair in enumerate(pairs[:-1]):
         if pair.same:
-            alike += 1
             continue
-        yield ComparisonRow("stage", f"{pair.stage.stage.table}  {pair.stage.stage.name}  {pair.stage.title}")
-        yield ComparisonRow("a", _side(pair.a))
-        yield ComparisonRow("b", _side(pair.b))
-        alone: Side | None = "b" if pair.a in ended["a"] else "a" if pair.b in ended["b"] else None
-        rest = comparison.pairs[at + 1 :]
-        if alone is not None and rest and all(getattr(later, alone) is not None for later in rest):
-            yield ComparisonRow(alone, tr("has {count} more stages", count=len(rest)))
-            return
-    if alike:
-        yield ComparisonRow("alike", tr("{count} alike", count=alike))
+        rest = pairs[index + 1 :]
+        text = tr("has {count} more stages", count=len(rest))
+        if _is_last(comparison.a, pair.a):
+            return pairs[: index + 1], ComparisonRow("b", text)
+        if _is_last(comparison.b, pair.b):
+            return pairs[: index + 1], ComparisonRow("a", text)
+    return pairs, None
 
 
-def _group(pair: StagePair, before: tuple[str, list[str]]) -> tuple[str, list[str]]:
-    """Return the pipeline and the datapaths of a pair; where one packet has no stage it stays in the group before."""
-    names = list(dict.fromkeys(stage.datapath for stage in (pair.a, pair.b) if stage is not None))
-    alone = pair.a is None or pair.b is None
-    if alone and before[0] == pair.stage.pipeline and names[0] in before[1]:
-        return before
-    return pair.stage.pipeline, names
+def _groups(pairs: Sequence[StagePair]) -> Iterator[_Group]:
+    """Yield the group of each pair. A stage of only one packet stays in the previous group if it fits there."""
+    group = _Group("", [])
+    for pair in pairs:
+        datapaths = list(dict.fromkeys(stage.datapath for stage in (pair.a, pair.b) if stage is not None))
+        is_single = pair.a is None or pair.b is None
+        if not (is_single and group.pipeline == pair.stage.pipeline and datapaths[0] in group.datapaths):
+            group = _Group(pair.stage.pipeline, datapaths)
+        yield group
 
 
-def _side(stage: ExplainedStage | None) -> str:
+def _pair_rows(pairs: Sequence[StagePair]) -> Iterator[ComparisonRow]:
+    for same, run in groupby(pairs, key=lambda pair: pair.same):
+        if same:
+            yield ComparisonRow("alike", tr("{count} alike", count=len(list(run))))
+            continue
+        for pair in run:
+            yield ComparisonRow(
+                "stage", f"{pair.stage.stage.table}  {pair.stage.stage.name}  {pair.stage.title}"
+            )
+            yield ComparisonRow("a", _describe_flow(pair.a))
+            yield ComparisonRow("b", _describe_flow(pair.b))
+
+
+def _describe_flow(stage: ExplainedStage | None) -> str:
     if stage is None:
-        return text_for("compare.absent")
+        return tr("not reached")
     if stage.stage.no_match or stage.stage.priority is None:
         return tr("no flow matches: an implicit drop")
-    done = text_for("join.list").join(a.text for a in stage.actions if not a.source.startswith("next"))
+    actions = join_list(action.text for action in stage.actions if not action.source.startswith("next"))
     flow = tr("priority {priority}, {match}", priority=stage.stage.priority, match=stage.stage.match)
-    return f"{flow}: {done}" if done else flow
-
-
-def comparison_json(comparison: TraceComparison) -> dict[str, Any]:
-    """Return ``same``, the ``verdicts``, and the ``differences`` with both flows (docs/trace-json.md)."""
-    differing = [pair for pair in comparison.pairs if not pair.same]
-
-    def flow(stage: ExplainedStage | None) -> dict[str, Any] | None:
-        if stage is None:
-            return None
-        return {"datapath": stage.datapath, **fields_of(stage.stage, "priority match uuid actions")}
-
-    return {
-        "same": not differing,
-        "verdicts": [str(comparison.a.verdict), str(comparison.b.verdict)],
-        "stages": len(comparison.pairs),
-        "differences": [
-            {
-                "pipeline": pair.stage.pipeline,
-                "table": pair.stage.stage.table,
-                "stage": pair.stage.stage.name,
-                "a": flow(pair.a),
-                "b": flow(pair.b),
-            }
-            for pair in differing
-        ],
-    }
+    return f"{flow}: {actions}" if actions else flow

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from msgspec import Struct, field
+from msgspec.structs import replace
 
 from ko_tui.catalog import text_for
 from ko_tui.i18n import N_, tr
@@ -127,9 +128,9 @@ def match_sentence(match: str | Expression, context: MatchContext) -> Sentence:
     """Explain a match. Invalid text is returned as it is, and marked as not recognized."""
     tree = parsed(match, context.version) if isinstance(match, str) else match
     if tree is None:
-        return Sentence(tr("{text} (not recognised)", text=match), str(match))
+        return Sentence(tr("{text} (not recognised)", text=match), str(match), is_recognized=False)
     sentence = _explain(tree, context)
-    return Sentence(capitalize(sentence.text), str(match), sentence.children)
+    return replace(sentence, text=capitalize(sentence.text), source=str(match))
 
 
 def _explain(tree: Expression, context: MatchContext, *, negated: bool = False) -> Sentence:
@@ -176,7 +177,9 @@ def _all_of(clauses: list[Sentence], source: str) -> Sentence:
     )
     text = text_for("join.clause").join(first) + tr(" and {text}", text=last)
     is_deep = any(child.children for clause in clauses for child in clause.children)
-    return Sentence(tr("all of these hold") if is_deep or len(text) > MAX_INLINE else text, source, clauses)
+    if is_deep or len(text) > MAX_INLINE:
+        return Sentence(tr("all of these hold"), source, clauses)
+    return Sentence(text, source, clauses, includes_children=True)
 
 
 def _any_of(clauses: list[Sentence], source: str) -> Sentence:
@@ -186,9 +189,9 @@ def _any_of(clauses: list[Sentence], source: str) -> Sentence:
     *first, last = (clause.text for clause in clauses)
     text = text_for("join.clause").join(first) + tr(" or {text}", text=last)
     is_nested = any(clause.children for clause in clauses)
-    return Sentence(
-        tr("at least one of these holds") if is_nested or len(text) > MAX_INLINE else text, source, clauses
-    )
+    if is_nested or len(text) > MAX_INLINE:
+        return Sentence(tr("at least one of these holds"), source, clauses)
+    return Sentence(text, source, clauses, includes_children=True)
 
 
 def _explain_clauses(tree: And, context: MatchContext) -> list[Sentence]:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from enum import IntEnum
-from typing import Any, Literal
+from typing import Any, ClassVar, Literal
 
 from msgspec import Struct, field
 
@@ -64,7 +64,11 @@ class Sentence(Struct):
 
     text: str
     source: str = ""  # the OVN text that it explains
-    children: list[Sentence] = field(default_factory=list)
+    children: list[Sentence] = field(default_factory=list, name="parts")
+    is_recognized: bool = True
+    includes_children: bool = False  # the text contains those of all its children
+
+    not_in_json: ClassVar[tuple[str, ...]] = ("is_recognized", "includes_children")
 
 
 class ExplainedStage(Struct):

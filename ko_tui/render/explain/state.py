@@ -3,31 +3,29 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from typing import TYPE_CHECKING
 
-from ko_tui.catalog import text_for
 from ko_tui.i18n import tr
+from ko_tui.ovn.explain.state.model import ExplainedState
 from ko_tui.render.lines import Line, text_lines, warnings
 from ko_tui.util.escaping import visible
 
-if TYPE_CHECKING:
-    from ko_tui.ovn.explain.state.model import (
-        ExplainedState,
-    )
-
 
 def state_lines(state: ExplainedState) -> list[Line]:
-    """One sentence for all of it, the problems, then the rows; further lines of each are set in."""
+    """Return the summary, the problems and the rows. The further lines of a problem or row are indented."""
     lines: list[Line] = [[(visible(state.summary), "strong")]]
-    for at, (first, *rest) in enumerate(tr(text).split("\n") for text in (*state.problems, *state.rows)):
-        lines += warnings([first], "") if at < len(state.problems) else text_lines(first, indent="  ")
-        lines += text_lines(*rest, indent="    ")
+    for problem in state.problems:
+        first, *rest = problem.split("\n")
+        lines += [*warnings([first], ""), *text_lines(*rest, indent="    ")]
+    for row in state.rows:
+        first, *rest = row.split("\n")
+        lines += [*text_lines(first, indent="  "), *text_lines(*rest, indent="    ")]
     return lines
 
 
-def archive_lines(found: Sequence[tuple[str, ExplainedState]]) -> Iterator[Line]:
-    """Return what the messages of each log mean, those without a problem left out."""
-    for name, state in found:
+def archive_lines(logs: Sequence[tuple[str, ExplainedState]]) -> Iterator[Line]:
+    """Yield the name and the problems of each log of an archive."""
+    if not logs:
+        yield from text_lines(tr("No log has a warning or an error."))
+    for name, state in logs:
         yield [(f"=== {visible(name)}", "head")]
         yield from state_lines(state)
-    yield from () if found else text_lines(text_for("logs.calm"))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ko_tui.i18n import tr
+from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.match import MatchContext
 from ko_tui.ovn.explain.model import ObjectRef
@@ -31,24 +31,35 @@ from ko_tui.ovn.packet import TRANSPORTS
 from ko_tui.util.regex import regex
 
 _DIRECTIONS = {
-    **dict.fromkeys(("inport", "eth.src", "ip4.src", "ip6.src", "arp.spa"), tr("from {peer}")),
-    **dict.fromkeys(("outport", "eth.dst", "ip4.dst", "ip6.dst"), tr("to {peer}")),
-    **dict.fromkeys(("arp.tpa", "nd.target"), tr("for {peer}")),
+    **dict.fromkeys(("inport", "eth.src", "ip4.src", "ip6.src", "arp.spa"), N_("from {peer}")),
+    **dict.fromkeys(("outport", "eth.dst", "ip4.dst", "ip6.dst"), N_("to {peer}")),
+    **dict.fromkeys(("arp.tpa", "nd.target"), N_("for {peer}")),
 }
-_PORT_DIRECTIONS = {"inport": tr("in by {port}"), "outport": tr("out by {port}")}  # of no pod or node
+_PORT_DIRECTIONS = {"inport": N_("in by {port}"), "outport": N_("out by {port}")}  # of no pod or node
 _WHOLE_TERMS = {
-    'outport == "none"': tr("unknown destination"),
-    "arp.op == 1": tr("ARP request"),
-    "arp.op == 2": tr("ARP reply"),
+    'outport == "none"': N_("unknown destination"),
+    "arp.op == 1": N_("ARP request"),
+    "arp.op == 2": N_("ARP reply"),
     "ip.proto == 112": "VRRP",
 }
 _SHORT_NAMES = {
-    "ip": "IP", "nd": "ND", "nd_ns": "NS", "nd_na": "NA", "nd_rs": "RS", "nd_ra": "RA", "mldv1": "MLDv1",
-    "mldv2": "MLDv2", "eth.mcast": tr("multicast"), "ct.new": tr("new"), "ct.est": tr("established"),
-    "ct.rel": tr("related"), "ct.trk": tr("tracked"),
-    "ct.rpl": tr("reply"), "ct_mark.blocked": tr("blocked"),
-    "ct_label.blocked": tr("blocked"),
-}  # fmt: skip
+    "ip": "IP",
+    "nd": "ND",
+    "nd_ns": "NS",
+    "nd_na": "NA",
+    "nd_rs": "RS",
+    "nd_ra": "RA",
+    "mldv1": "MLDv1",
+    "mldv2": "MLDv2",
+    "eth.mcast": N_("multicast"),
+    "ct.new": N_("new"),
+    "ct.est": N_("established"),
+    "ct.rel": N_("related"),
+    "ct.trk": N_("tracked"),
+    "ct.rpl": N_("reply"),
+    "ct_mark.blocked": N_("blocked"),
+    "ct_label.blocked": N_("blocked"),
+}
 _IMPLIED_BY = {
     "ip": ("ip.", "ip4", "ip6", "tcp", "udp", "sctp", "icmp", "ct"),
     "ip4": ("ip4.", "icmp4"),
@@ -67,9 +78,9 @@ def match_summary(match: Expression, context: MatchContext, *, both_families: bo
 
     With ``both_families`` the match stands for its twin of the other IP version too.
     """
-    every = [_any_family(term) if both_families else term for term in terms(match)]
-    kept = sorted((term for term in every if not _is_implied(term, every)), key=_rank)
-    return ", ".join(_term_words(term, context, alone=len(kept) == 1) for term in kept)
+    all_terms = [_any_family(term) if both_families else term for term in terms(match)]
+    kept = sorted((term for term in all_terms if not _is_implied(term, all_terms)), key=_rank)
+    return ", ".join(_summarize_term(term, context, alone=len(kept) == 1) for term in kept)
 
 
 def object_label(reference: ObjectRef) -> str:
@@ -98,9 +109,8 @@ def _any_family(term: Expression) -> Expression:
 def _is_implied(term: Expression, others: Sequence[Expression]) -> bool:
     """Return whether a term adds nothing to the others in a summary."""
     if isinstance(term, Compare) and term.op == "!=" and isinstance(term.value, AddressSet):
-        return (
-            _POLICY_SET.fullmatch(term.value.name) is not None
-        )  # a rule's exceptions are a part of its peers
+        # The exceptions of a policy rule count as a part of its peers.
+        return _POLICY_SET.fullmatch(term.value.name) is not None
     prefixes = _IMPLIED_BY.get(str(term), ())
     return any(_field_name(other).startswith(prefixes) for other in others if other != term)
 
@@ -112,6 +122,7 @@ def _field_name(term: Expression) -> str:
 
 
 def _rank(term: Expression) -> int:
+    """Sort protocols first, then addresses and ports, other terms, and port groups."""
     name = _field_name(term)
     if any(isinstance(value, PortGroup) for compare in comparisons(term) for value in compare.values):
         return 3
@@ -121,33 +132,33 @@ def _rank(term: Expression) -> int:
     return 0 if is_protocol else 2
 
 
-def _term_words(term: Expression, context: MatchContext, *, alone: bool = False) -> str:
+def _summarize_term(term: Expression, context: MatchContext, *, alone: bool = False) -> str:
     match term:
         case Boolean(value):
             return tr("any packet") if value else tr("no packet")
         case FieldRef():
-            return _bit_words(str(term), True, context)
+            return _summarize_bit(str(term), True, context)
         case Not(FieldRef() as bit):
-            return _bit_words(str(bit), False, context)
+            return _summarize_bit(str(bit), False, context)
         case Not(inner):
-            return tr("not {condition}", condition=_term_words(inner, context))
+            return tr("not {condition}", condition=_summarize_term(inner, context))
         case Compare():
-            return _compare_words(term, context)
+            return _summarize_comparison(term, context)
         case Range():
-            return _range_words(term, context)
+            return _summarize_range(term, context)
         case ChassisResident(port):
             return tr("on the node of {port}", port=port_label(port, context.names))
-    words = _group_words(term, context)
-    return words if alone else f"({words})"
+    summary = _summarize_group(term, context)
+    return summary if alone else f"({summary})"
 
 
-def _group_words(group: And | Or, context: MatchContext) -> str:
+def _summarize_group(group: And | Or, context: MatchContext) -> str:
     if isinstance(group, And):
         return match_summary(group, context)
-    return f" {tr('or')} ".join(_term_words(term, context) for term in group.terms)
+    return f" {tr('or')} ".join(_summarize_term(term, context) for term in group.terms)
 
 
-def _bit_words(name: str, is_set: bool, context: MatchContext) -> str:
+def _summarize_bit(name: str, is_set: bool, context: MatchContext) -> str:
     title = tr(_SHORT_NAMES[name]) if name in _SHORT_NAMES else context.short_title(name)
     register = context.register(name)
     meaning = meaning_of("registers", register.key) if register else None
@@ -158,34 +169,34 @@ def _bit_words(name: str, is_set: bool, context: MatchContext) -> str:
     return tr("not {condition}", condition=title) if name in _SHORT_NAMES else tr("{text}: no", text=title)
 
 
-def _range_words(term: Range, context: MatchContext) -> str:
+def _summarize_range(term: Range, context: MatchContext) -> str:
     if (term.low_op, term.high_op) != ("<=", "<="):
         return str(term)
     values = str(term.low) if term.low == term.high else f"{term.low}-{term.high}"
-    return _field_words(str(term.field), values, context)
+    return _summarize_field(str(term.field), values, context)
 
 
-def _compare_words(term: Compare, context: MatchContext) -> str:
+def _summarize_comparison(term: Compare, context: MatchContext) -> str:
     name = str(term.field)
     if str(term) in _WHOLE_TERMS:
         return tr(_WHOLE_TERMS[str(term)])
     if term.op not in ("==", "!="):
         return f"{context.short_title(name)} {term.op} {term.value}"
     if context.kind(name) == "bool" and str(term.value) in ("0", "1"):
-        return _bit_words(name, (str(term.value) == "1") is (term.op == "=="), context)
-    words = _equality_words(term, context)
-    return words if term.op == "==" else tr("not {condition}", condition=words)
+        return _summarize_bit(name, (str(term.value) == "1") is (term.op == "=="), context)
+    summary = _summarize_equality(term, context)
+    return summary if term.op == "==" else tr("not {condition}", condition=summary)
 
 
-def _equality_words(term: Compare, context: MatchContext) -> str:
+def _summarize_equality(term: Compare, context: MatchContext) -> str:
     name = str(term.field)
-    values = dict.fromkeys(_value_words(value, name, context) for value in term.values)
+    values = dict.fromkeys(_summarize_value(value, name, context) for value in term.values)
     listed = ("/" if all(map(str.isdecimal, values)) else f" {tr('or')} ").join(values)
     is_raw_port = name in _PORT_DIRECTIONS and term.value == StringConstant(listed)
-    return tr(_PORT_DIRECTIONS[name], port=listed) if is_raw_port else _field_words(name, listed, context)
+    return tr(_PORT_DIRECTIONS[name], port=listed) if is_raw_port else _summarize_field(name, listed, context)
 
 
-def _field_words(name: str, values: str, context: MatchContext) -> str:
+def _summarize_field(name: str, values: str, context: MatchContext) -> str:
     protocol, _, side = name.partition(".")
     if protocol in TRANSPORTS and side == "dst":
         return f"{protocol.upper()} {values}"
@@ -194,7 +205,7 @@ def _field_words(name: str, values: str, context: MatchContext) -> str:
     return f"{context.short_title(name)} {values}"
 
 
-def _value_words(value: Value, field: str, context: MatchContext) -> str:
+def _summarize_value(value: Value, field: str, context: MatchContext) -> str:
     match value:
         case StringConstant(port):
             return port_label(port, context.names)

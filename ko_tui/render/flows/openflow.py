@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
 from ko_tui.i18n import tr
+from ko_tui.ovn.packet import split_actions
 from ko_tui.render.highlight import code_line, highlight
 from ko_tui.render.lines import BLANK, Line, Piece, glyphs, section
 from ko_tui.util.escaping import one_line, visible
@@ -25,56 +26,71 @@ def openflow_lines(
     row: str = "",
     named: Mapping[str, str] | None = None,
 ) -> list[Line]:
-    """An OpenFlow: its table, the logical flow that it is made from, counters, fields and actions.
+    """Return the table, origin, counters, match and actions of a flow.
 
-    Without ``asked`` it is not known yet whether a logical flow is behind it; ``row`` is the southbound row that it is
-    made from when none is; ``named`` says what the value of a field stands for.
+    ``decoded`` is the result of ``dump_flows.decode``, or None if that failed. ``table`` is the purpose of its table.
+    ``logical`` is the stage and match of the logical flow that it implements; if it has none, ``row`` is the
+    southbound row that it was made from. ``asked`` is whether its cookie has been looked up. ``named`` has the names
+    behind the values of its fields.
     """
-    g = glyphs()
-    lines: list[Line] = [
+    return [
         [
             (tr("Table {table}", table=flow.table), "head"),
             (tr("  priority {priority}", priority=flow.priority), "dim"),
         ],
         [(visible(table), "")],
+        *_origin_lines(flow.cookie, logical, row, is_looked_up=asked),
+        *section(tr("Counters"), [[(f" {_counters(flow, per_second)}", "")]]),
+        *_rule_lines(flow, decoded, named or {}),
     ]
-    cookie: Piece = (f"  {flow.cookie}", "dim")
-    if logical is not None:
-        made_from: list[Line] = [[(f" {one_line(logical[0])}", "name")], code_line(logical[1], "match")]
-        lines += section(tr("Created from logical flow"), made_from, cookie)
-    elif row:
-        lines += section(tr("Created by ovn-controller from"), [[(f" {one_line(row)}", "name")]], cookie)
-    elif flow.cookie.strip("0"):
-        words = "is not looked up yet: L does it"
-        if asked:
-            words = "names no logical flow: it is ovn-controller's own"
-        lines += [BLANK, [(tr("Its cookie {cookie} {words}.", cookie=flow.cookie, words=words), "dim")]]
-    rate = (
-        "" if per_second is None else tr("  {per_second:.1f}/s since the last refresh", per_second=per_second)
-    )
-    counted = (
-        tr("no counters")
-        if flow.packets is None
-        else tr("{packets:,} packets, {bytes:,} bytes", packets=flow.packets, bytes=flow.bytes or 0)
-    )
-    age = "" if flow.duration is None else tr("  in {duration:,.0f} s", duration=flow.duration)
-    lines += section(tr("Counters"), [[(f" {tr(counted)}{age}{rate}", "")]])
-    if decoded is None:
-        return [*lines, BLANK, [(tr("Not decoded:"), "warn")], code_line(flow.raw.strip(), "openflow")]
-    from ko_tui.ovn.packet import split_actions
 
+
+def _origin_lines(
+    cookie: str, logical: tuple[str, str] | None, row: str, *, is_looked_up: bool
+) -> list[Line]:
+    cookie_piece: Piece = (f"  {cookie}", "dim")
+    if logical is not None:
+        stage, match = logical
+        lines: list[Line] = [[(f" {one_line(stage)}", "name")], code_line(match, "match")]
+        return section(tr("Created from logical flow"), lines, cookie_piece)
+    if row:
+        return section(tr("Created by ovn-controller from"), [[(f" {one_line(row)}", "name")]], cookie_piece)
+    if not cookie.strip("0"):
+        return []
+    if is_looked_up:
+        text = tr("Its cookie {cookie} names no logical flow: it is ovn-controller's own.", cookie=cookie)
+    else:
+        text = tr("Its cookie {cookie} is not looked up yet: L does it.", cookie=cookie)
+    return [BLANK, [(text, "dim")]]
+
+
+def _counters(flow: OpenFlow, per_second: float | None) -> str:
+    text = tr("no counters")
+    if flow.packets is not None:
+        text = tr("{packets:,} packets, {bytes:,} bytes", packets=flow.packets, bytes=flow.bytes or 0)
+    if flow.duration is not None:
+        text += tr("  in {duration:,.0f} s", duration=flow.duration)
+    if per_second is not None:
+        text += tr("  {per_second:.1f}/s since the last refresh", per_second=per_second)
+    return text
+
+
+def _rule_lines(flow: OpenFlow, decoded: Mapping[str, Any] | None, names: Mapping[str, str]) -> list[Line]:
+    if decoded is None:
+        return [BLANK, [(tr("Not decoded:"), "warn")], code_line(flow.raw.strip(), "openflow")]
+    bullet = glyphs().bullet
     fields: list[Line] = [
         [
-            (f" {g.bullet} {one_line(name):<14} ", "name"),
+            (f" {bullet} {one_line(field):<14} ", "name"),
             (one_line(value), ""),
-            (f"  {one_line((named or {}).get(name, ''))}", "dim"),
+            (f"  {one_line(names.get(field, ''))}", "dim"),
         ]
-        for name, value in decoded["match"].items()
-        if name != "priority"
+        for field, value in decoded["match"].items()
+        if field != "priority"
     ]
     actions: list[Line] = [
-        [(f" {g.bullet} ", "dim"), *highlight(one_line(action), "openflow")]
+        [(f" {bullet} ", "dim"), *highlight(one_line(action), "openflow")]
         for action in split_actions(flow.actions)
     ]
-    lines += section(tr("When"), fields or [[(f" {g.bullet} {tr('every packet')}", "")]])
-    return [*lines, BLANK, [(tr("Then"), "head")], *actions]
+    when = section(tr("When"), fields or [[(f" {bullet} {tr('every packet')}", "")]])
+    return [*when, BLANK, [(tr("Then"), "head")], *actions]

@@ -5,11 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from msgspec import Struct
+from msgspec.structs import replace
 from rich.cells import cell_len
 
 from ko_tui.backend.flows.pipeline import FlowOwners, Pipelines, RuleTable
-from ko_tui.i18n import plural, tr
-from ko_tui.ovn.explain.catalogue import meaning_of, purpose_text
+from ko_tui.i18n import N_, plural, tr
+from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.flow import explain_flow
 from ko_tui.ovn.explain.match import MatchContext
 from ko_tui.ovn.explain.model import ExplainedFlow, ObjectRef, RegisterValue
@@ -25,34 +26,34 @@ from ko_tui.render.lines import Line, Piece, Tone, cut, fold, glyphs, padded, se
 from ko_tui.util.escaping import one_line
 from ko_tui.util.regex import regex
 
-VERBS: dict[EffectKind, tuple[str, Tone]] = {
-    "drop": (tr("DROP"), "bad"),
-    "reject": (tr("REJECT"), "bad"),
-    "allow": (tr("allow"), "good"),
-    "balance": (tr("balance"), "change"),
+_VERBS: dict[EffectKind, tuple[str, Tone]] = {
+    "drop": (N_("DROP"), "bad"),
+    "reject": (N_("REJECT"), "bad"),
+    "allow": (N_("allow"), "good"),
+    "balance": (N_("balance"), "change"),
     "dnat": ("DNAT", "change"),
     "snat": ("SNAT", "change"),
-    "rewrite": (tr("rewrite"), "change"),
-    "route": (tr("route"), ""),
-    "output": (tr("output"), ""),
-    "reply": (tr("reply"), ""),
-    "track": (tr("track"), ""),
-    "commit": (tr("commit"), ""),
-    "check": (tr("check"), "dim"),
-    "set": (tr("set"), "dim"),
-    "next": (tr("next"), "dim"),
+    "rewrite": (N_("rewrite"), "change"),
+    "route": (N_("route"), ""),
+    "output": (N_("output"), ""),
+    "reply": (N_("reply"), ""),
+    "track": (N_("track"), ""),
+    "commit": (N_("commit"), ""),
+    "check": (N_("check"), "dim"),
+    "set": (N_("set"), "dim"),
+    "next": (N_("next"), "dim"),
     "call": ("", ""),
-    "unknown": (tr("unknown"), "warn"),
+    "unknown": (N_("unknown"), "warn"),
 }
 WHOLE_PURPOSE_FROM = 100  # cells
-LEAST_TARGET = 8  # cells; a shorter piece of a target is left out
-MOST_VERB = 12
-LEAST_WHEN = 26  # cells that the conditions keep beside an owner
+MIN_TARGET = 8  # cells; a shorter piece of a target is left out
+MAX_VERB = 12  # cells
+MIN_WHEN = 26  # cells that the conditions keep beside an owner
 ENOUGH_WHEN = 40  # and beside a target
 SHORT_NAME = 15  # cells of the short name of a table
 TITLE_FROM = 26  # cells from which a table is listed by its title
 SUMMARY_FROM = 70  # and with its summary
-LABEL = 7  # cells before the text of a line of the details
+LABEL_CELLS = 7  # cells before the text of a line of the details
 _FAMILIES = {"IPv4": regex(r"\bip4\b"), "IPv6": regex(r"\bip6\b")}
 
 
@@ -72,7 +73,7 @@ class RuleRow(Struct, frozen=True):
 
     @property
     def text(self) -> str:
-        """Return its words, for a filter."""
+        """The text that a filter searches."""
         return f"{self.does} {self.when} {owner_label(self.owner)}"
 
 
@@ -88,13 +89,13 @@ def table_title(stage: str) -> str:
 
 
 def rule_row(twins: Twins, pipelines: Pipelines, owners: FlowOwners) -> RuleRow:
-    """Return what a rule does, when, and whose it is."""
+    """Return what a rule does, when, and which object owns it."""
     flows = flows_of(twins)
     flow = flows[0]
     if not flow.known:
-        return RuleRow("", tr(VERBS["unknown"][0]), "warn", "", one_line(flow.raw.strip()), None)
+        return RuleRow("", tr("unknown"), "warn", "", one_line(flow.raw.strip()), None)
     effect = effect_of(flow.stage, flow.actions, pipelines.version)
-    verb, tone = VERBS[effect.kind]
+    verb, tone = _VERBS[effect.kind]
     target = ", ".join(_targets(effect, pipelines.names))
     when = _when(flows, MatchContext(pipelines.version, flow.stage, pipelines.names.for_match(flow.match)))
     row = owners.of(flow)
@@ -123,10 +124,10 @@ def _when(flows: Sequence[Flow], context: MatchContext) -> str:
     if match is None:
         return flows[0].match
     families = _families(flows)
-    words = match_summary(match, context, both_families=len(families) > 1)
-    # A name does not tell the IP version, as an address does.
-    hides_family = families == ["IPv6"] and ":" not in words and "IPv6" not in words
-    return f"{words}, IPv6" if hides_family else words
+    summary = match_summary(match, context, both_families=len(families) > 1)
+    # An address shows its IP version, but the name that replaces it does not.
+    hides_family = families == ["IPv6"] and ":" not in summary and "IPv6" not in summary
+    return f"{summary}, IPv6" if hides_family else summary
 
 
 def _families(flows: Sequence[Flow]) -> list[str]:
@@ -134,7 +135,7 @@ def _families(flows: Sequence[Flow]) -> list[str]:
 
 
 def _group_owner(flow: Flow, pipelines: Pipelines) -> ObjectRef | None:
-    """Return the object of the port group that a flow applies to; it is known without a request."""
+    """Return the object of the port group that a flow applies to, which needs no request to the cluster."""
     match = parsed(flow.match, pipelines.version)
     if match is None:
         return None
@@ -165,7 +166,7 @@ class RuleColumns(Struct, frozen=True):
         parts = _wrapped(row.when, self.when) if wrap else [cut(row.when, self.when)]
         verb = cut(row.verb, self.does)
         room = self.does - cell_len(verb) - bool(verb)
-        target = cut(row.target, room) if room >= min(cell_len(row.target), LEAST_TARGET) else ""
+        target = cut(row.target, room) if room >= min(cell_len(row.target), MIN_TARGET) else ""
         first: Line = [
             (f"{row.priority:>5} ", "dim"),
             (verb, row.tone),
@@ -179,22 +180,22 @@ class RuleColumns(Struct, frozen=True):
 def rule_columns(rows: Sequence[RuleRow], width: int) -> RuleColumns:
     """Return the columns for these rows: the conditions get the width first, then the owner, then the targets."""
     room = width - 8
-    verb = min(MOST_VERB, _widest(tr("DOES"), *(row.verb or row.target for row in rows)))
+    verb = min(MAX_VERB, _widest(tr("DOES"), *(row.verb or row.target for row in rows)))
     when = min(_widest(tr("WHEN"), *(row.when for row in rows)), max(ENOUGH_WHEN, room // 2))
     owner, kinds = _owner_width(rows, room - verb - 2, when)
     room -= owner + 2 if owner else 0
     does = min(_widest(*(row.does for row in rows)), room - when)
-    does = does if does > verb + LEAST_TARGET else verb
+    does = does if does > verb + MIN_TARGET else verb
     return RuleColumns(does, max(1, room - does), owner, kinds)
 
 
 def _owner_width(rows: Sequence[RuleRow], room: int, when: int) -> tuple[int, bool]:
     """Return the width of the owners, and whether they are shown with their kinds."""
     whole = _widest(*(_owner_cell(row, kinds=True) for row in rows))
-    if whole + when + 2 * LEAST_TARGET <= room:
+    if whole + when + 2 * MIN_TARGET <= room:
         return whole, True
     short = min(_widest(*(_owner_cell(row, kinds=False) for row in rows)), room // 3)
-    return (short if room - short >= min(when, LEAST_WHEN) else 0), False
+    return (short if room - short >= min(when, MIN_WHEN) else 0), False
 
 
 def _widest(*texts: str) -> int:
@@ -239,23 +240,20 @@ def _table_purpose(stage: str, room: int) -> str:
 def table_details(stage: str, width: int) -> list[Line]:
     """Return the explanation of a table in rows of at most ``width`` cells: all of it if they are wide."""
     meaning = meaning_of("stages", stage)
-    if meaning is None:
-        parts = purpose_lines(tr("Unknown table: its flow is shown as it is."))
-    elif width >= WHOLE_PURPOSE_FROM:
-        parts = purpose_lines(purpose_text(meaning))
-    else:
-        parts = [[(meaning.summary, "")], *purpose_lines(tr("Kube-OVN: ") + meaning.kube_ovn)]
+    parts = purpose_lines(stage)
+    if meaning is not None and width < WHOLE_PURPOSE_FROM:
+        parts = [[(meaning.summary, "")], [(tr("Kube-OVN: "), "dim"), (meaning.kube_ovn, "")]]
     lines = [[(text.lstrip(" "), tone) for text, tone in part] for part in parts]
     return [row for line in lines for row in fold(line, width, hanging=0)]
 
 
 def rule_heading(twins: Twins) -> str:
-    """Return the priority of a rule, and in what its flows differ."""
+    """Return the priority of a rule, and how its flows differ."""
     flows = flows_of(twins)
     parts = [tr("priority {priority}", priority=flows[0].priority)]
     if len(flows) == 1:
         return f" {glyphs().dot} ".join(filter(None, (*parts, flows[0].uuid)))
-    parts.append(tr(plural(len(flows), "{count:,} flow", "{count:,} flows")))
+    parts.append(plural(len(flows), "{count:,} flow", "{count:,} flows"))
     if len(set(map(hint_of, flows))) > 1:
         parts.append(tr("new or established"))
     if len(_families(flows)) > 1:
@@ -309,8 +307,7 @@ def _explained(flow: Flow, pipelines: Pipelines) -> ExplainedFlow:
     explained = explain_flow(
         flow.stage, flow.match, flow.actions, priority=flow.priority, version=pipelines.version
     )
-    explained.uuid = flow.uuid
-    return explained
+    return replace(explained, uuid=flow.uuid)
 
 
 def _table_summary(stage: str) -> str:
@@ -319,9 +316,9 @@ def _table_summary(stage: str) -> str:
 
 
 def _labelled(label: str, pieces: Sequence[Piece], width: int) -> list[Line]:
-    """Return pieces behind their label, in rows of at most ``width`` cells; nothing if they are empty."""
+    """Return pieces after their label, in rows of at most ``width`` cells; no rows if they are empty."""
     line = [(one_line(text), tone) for text, tone in pieces if text]
     if not line:
         return []
-    first, *rest = fold(line, max(LABEL, width - LABEL), hanging=0)
-    return [[(padded(label, LABEL), "dim"), *first], *([(" " * LABEL, ""), *row] for row in rest)]
+    first, *rest = fold(line, max(LABEL_CELLS, width - LABEL_CELLS), hanging=0)
+    return [[(padded(label, LABEL_CELLS), "dim"), *first], *([(" " * LABEL_CELLS, ""), *row] for row in rest)]

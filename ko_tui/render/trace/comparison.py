@@ -47,7 +47,7 @@ def two_traces_lines(a: TraceResult, b: TraceResult, names: tuple[str, str] | No
 
 def describe_retrace(before: TraceResult, after: TraceResult) -> tuple[str, Tone]:
     """Return whether a packet that was traced again still goes the same way, and the tone to say it in."""
-    parts = compare(before.whole, after.whole).parts
+    parts = compare(before.whole, after.whole).divergence
     if parts is None:
         return N_("Traced again: same path."), "good"
     stage = one_line(parts.stage.stage.name)

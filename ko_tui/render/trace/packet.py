@@ -167,7 +167,8 @@ def _assignments(registers: Iterable[RegisterValue]) -> Iterator[str]:
     for register in registers:
         bit = _BIT.fullmatch(register.name)
         numbers = bits.setdefault((bit[1] if bit else one_line(register.name), _value(register)), [])
-        numbers += [bit[2]] if bit else []
+        if bit:
+            numbers.append(bit[2])
     for (name, value), numbers in bits.items():
         yield f"{name}[{','.join(numbers)}]={value}" if numbers else f"{name}={value}"
 

@@ -1,132 +1,138 @@
-"""The path of a packet as a picture: boxes for ports, switches and routers, and the nodes below."""
+"""The path of a packet as a picture: boxes for ports, switches and routers, with the nodes below."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import TYPE_CHECKING
+from collections.abc import Iterator, Sequence
 
 from rich.cells import cell_len, set_cell_size
 
-from ko_tui.i18n import tr
+from ko_tui.i18n import N_, tr
+from ko_tui.ovn.explain.model import Hop
 from ko_tui.render.lines import Line, Piece, Tone, cut, glyphs
 from ko_tui.util.escaping import one_line
 
-if TYPE_CHECKING:
-    from ko_tui.ovn.explain.model import Hop
-
-
-_ENDS: dict[str, Tone] = {"drop": "bad", "reply": "good", "controller": "warn"}
-_WORDS = {"drop": tr("DROPPED"), "reply": tr("answered"), "controller": tr("to controller")}
-LEAST = 8  # characters of a name that must stay readable in a box
-
-
-def _sign(kind: str) -> str:
-    g = glyphs()
-    return {"drop": g.bad, "reply": g.ok, "controller": g.unknown}.get(kind, "")
-
-
-def short(name: str, width: int) -> str:
-    """A name cut in the middle: both ends of a pod's name say something."""
-    return cut(one_line(name), width, middle=True)
+MIN_BOX_NAME = 8  # cells to which a name in a box may be cut
+MIN_CHAIN_NAME = 10
+_BOX_FRAME = 4  # cells of a box besides its name
+_BOX_GAP = 3
+_ENDINGS = {"drop": N_("DROPPED"), "reply": N_("answered"), "controller": N_("to controller")}
+_TONES: dict[str, Tone] = {
+    "drop": "bad",
+    "reply": "good",
+    "controller": "warn",
+    "router": "accent",
+    "switch": "name",
+}
+_BRACKETS = {"switch": ("[", "]"), "router": ("(", ")")}
 
 
 def picture(hops: Sequence[Hop], width: int, *, boxes: bool = True, nodes: Sequence[str] = ()) -> list[Line]:
-    """The whole way within ``width`` cells: boxes side by side where they fit, else a chain of names in lines.
+    """Return the path in ``width`` cells: as boxes if they are wanted and fit, else as a chain of names.
 
-    Below it are the nodes that the packet passes, with the tunnels between them.
+    Below it are the ``nodes`` that the packet passes, and the notes of the hops.
     """
     if not hops:
         return []
-    lines = _boxes(hops, width) if boxes else []
-    return [*(lines or _chain(hops, width)), *_nodes(nodes), *_notes(hops)]
+    lines = _box_lines(hops, width) if boxes else []
+    return [*(lines or _chain_lines(hops, width)), *_node_lines(nodes), *_note_lines(hops)]
 
 
-def _nodes(nodes: Sequence[str]) -> list[Line]:
-    if not nodes:
+def _box_lines(hops: Sequence[Hop], width: int) -> list[Line]:
+    """Return the three rows of the boxes; none if they do not fit."""
+    room = width - 2 - _BOX_GAP * (len(hops) - 1) - _BOX_FRAME * len(hops)
+    sizes = _shrink([max(cell_len(_label(hop)), cell_len(_kind(hop))) for hop in hops], room, MIN_BOX_NAME)
+    if sum(sizes) > room:
         return []
-    g = glyphs()
-    joined = f" {g.line} {tr('tunnel')} {g.line}{g.head} ".join(map(one_line, nodes))
-    return [[(f" {tr('on {nodes}', nodes=joined)}", "dim")]]
-
-
-def _tone(hop: Hop) -> Tone:
-    if hop.kind in _ENDS:
-        return _ENDS[hop.kind]
-    return {"router": "accent", "switch": "name"}.get(hop.kind, "strong")  # type: ignore[return-value]
-
-
-def _label(hop: Hop) -> str:
-    sign = _sign(hop.kind)
-    name = one_line(hop.label or hop.name or tr(_WORDS.get(hop.kind, hop.kind)))
-    return f"{sign} {name}" if sign else name
-
-
-def _boxes(hops: Sequence[Hop], width: int) -> list[Line]:
-    g = glyphs()
-    join = 3
-    room = width - 2 - join * (len(hops) - 1) - 4 * len(hops)
-    kinds = [tr(_WORDS.get(hop.kind, hop.kind)) for hop in hops]
-    wanted = [max(cell_len(_label(hop)), cell_len(kind)) for hop, kind in zip(hops, kinds, strict=True)]
-    while sum(wanted) > room:
-        widest = max(range(len(wanted)), key=wanted.__getitem__)
-        if wanted[widest] <= LEAST:
-            return []
-        wanted[widest] -= 1
+    signs = glyphs()
     top: list[Piece] = [(" ", "")]
     middle: list[Piece] = [(" ", "")]
     bottom: list[Piece] = [(" ", "")]
-    for number, (hop, size) in enumerate(zip(hops, wanted, strict=True)):
-        tone = _tone(hop)
-        frame: Tone = tone if hop.kind in _ENDS else "dim"
-        kind = short(kinds[number], size)
-        last = number == len(hops) - 1
-        edge = g.down if last else g.tee
-        name = set_cell_size(short(_label(hop), size), size)
-        bar = g.line * (size - cell_len(kind))
-        top += [(f"{g.box_tl}{g.line}", frame), (kind, frame), (f"{bar}{g.line}{g.box_tr}", frame)]
-        middle += [(f"{g.down} ", frame), (name, tone), (f" {edge}", frame)]
-        bottom += [(f"{g.box_bl}{g.line * (size + 2)}{g.box_br}", frame)]
-        if not last:
-            top.append((" " * join, ""))
-            middle.append((f"{g.line}{g.line}{g.head}", "dim"))
-            bottom.append((" " * join, ""))
+    for number, (hop, size) in enumerate(zip(hops, sizes, strict=True), 1):
+        is_last = number == len(hops)
+        frame: Tone = _tone(hop) if hop.kind in _ENDINGS else "dim"
+        kind = cut(_kind(hop), size, middle=True)
+        name = set_cell_size(cut(_label(hop), size, middle=True), size)
+        top_edge = signs.line * (size - cell_len(kind) + 1)
+        top += [(f"{signs.box_tl}{signs.line}", frame), (kind, frame), (f"{top_edge}{signs.box_tr}", frame)]
+        middle += [
+            (f"{signs.down} ", frame),
+            (name, _tone(hop)),
+            (f" {signs.down if is_last else signs.tee}", frame),
+        ]
+        bottom.append((f"{signs.box_bl}{signs.line * (size + 2)}{signs.box_br}", frame))
+        if not is_last:
+            top.append((" " * _BOX_GAP, ""))
+            middle.append((f"{signs.line}{signs.line}{signs.head}", "dim"))
+            bottom.append((" " * _BOX_GAP, ""))
     return [top, middle, bottom]
 
 
-def _chain(hops: Sequence[Hop], width: int) -> list[Line]:
-    """Names in a row, cut so that all fit; in several rows when they would say nothing any more."""
-    g = glyphs()
-    arrow = f" {g.line}{g.head} "
-    labels = [_label(h) for h in hops]
-    frames = [{"switch": "[]", "router": "()"}.get(h.kind, "") for h in hops]
-    room = width - 2 - len(arrow) * (len(hops) - 1) - sum(map(len, frames))
-    sizes = [cell_len(text) for text in labels]
-    while sum(sizes) > room and max(sizes) > LEAST + 2:
-        sizes[max(range(len(sizes)), key=sizes.__getitem__)] -= 1
-    lines: list[list[Piece]] = [[(" ", "")]]
-    used = 1
-    for number, (hop, text, size, frame) in enumerate(zip(hops, labels, sizes, frames, strict=True)):
-        shown = short(text, size)
-        shown = f"{frame[0]}{shown}{frame[1]}" if frame else shown
-        need = cell_len(shown) + (len(arrow) if number else 0)
-        if used + need > width and number:
-            lines.append([("  ", "")])
+def _chain_lines(hops: Sequence[Hop], width: int) -> list[Line]:
+    """Return the names with arrows between them, cut to fit one row, or in several rows if that is not enough."""
+    arrow = f" {glyphs().line}{glyphs().head} "
+    room = width - 2 - len(arrow) * (len(hops) - 1) - 2 * sum(hop.kind in _BRACKETS for hop in hops)
+    sizes = _shrink([cell_len(_label(hop)) for hop in hops], room, MIN_CHAIN_NAME)
+    first, *others = (_chain_link(hop, size) for hop, size in zip(hops, sizes, strict=True))
+    rows: list[list[Piece]] = [[(" ", ""), first]]
+    used = 1 + cell_len(first[0])
+    for link in others:
+        needed = len(arrow) + cell_len(link[0])
+        if used + needed > width:
+            rows.append([("  ", "")])
             used = 2
-        if number:
-            lines[-1].append((arrow, "dim"))
-        lines[-1].append((shown, _tone(hop)))
-        used += need
-    return list(lines)
+        rows[-1] += [(arrow, "dim"), link]
+        used += needed
+    return list(rows)
 
 
-def _notes(hops: Sequence[Hop]) -> list[Line]:
-    g = glyphs()
-    lines: list[Line] = []
+def _chain_link(hop: Hop, size: int) -> Piece:
+    opening, closing = _BRACKETS.get(hop.kind, ("", ""))
+    return f"{opening}{cut(_label(hop), size, middle=True)}{closing}", _tone(hop)
+
+
+def _shrink(sizes: Sequence[int], room: int, minimum: int) -> list[int]:
+    """Reduce the largest sizes until their sum fits into ``room``, but none below ``minimum``."""
+    sizes = list(sizes)
+    while sum(sizes) > room and max(sizes) > minimum:
+        sizes[sizes.index(max(sizes))] -= 1
+    return sizes
+
+
+def _node_lines(nodes: Sequence[str]) -> list[Line]:
+    if not nodes:
+        return []
+    signs = glyphs()
+    tunnel = f" {signs.line} {tr('tunnel')} {signs.line}{signs.head} "
+    return [[(f" {tr('on {nodes}', nodes=tunnel.join(map(one_line, nodes)))}", "dim")]]
+
+
+def _note_lines(hops: Sequence[Hop]) -> Iterator[Line]:
     for hop in hops:
-        if hop.note and (hop.kind != "router" or "->" in hop.note):  # not a next hop alone
-            tone: Tone = _ENDS.get(hop.kind, "change")
-            sign = _sign(hop.kind) or g.changed
-            place = f"{one_line(hop.label or hop.name)}: " if hop.name and hop.kind not in _ENDS else ""
-            note = one_line(hop.note).replace("->", g.arrow)
-            lines.append([(f" {sign} ", tone), (place, "dim"), (note, tone)])
-    return lines
+        if not hop.note or (
+            hop.kind == "router" and "->" not in hop.note
+        ):  # a router's next hop alone is routine
+            continue
+        note = one_line(hop.note).replace("->", glyphs().arrow)
+        if hop.kind in _ENDINGS:
+            yield [(f" {_sign(hop)} ", _tone(hop)), (note, _tone(hop))]
+        else:
+            name = f"{one_line(hop.label or hop.name)}: " if hop.name else ""
+            yield [(f" {glyphs().changed} ", "change"), (name, "dim"), (note, "change")]
+
+
+def _kind(hop: Hop) -> str:
+    return tr(_ENDINGS.get(hop.kind, hop.kind))
+
+
+def _label(hop: Hop) -> str:
+    name = one_line(hop.label or hop.name or _kind(hop))
+    return f"{_sign(hop)} {name}" if hop.kind in _ENDINGS else name
+
+
+def _sign(ending: Hop) -> str:
+    signs = glyphs()
+    return {"drop": signs.bad, "reply": signs.ok, "controller": signs.unknown}[ending.kind]
+
+
+def _tone(hop: Hop) -> Tone:
+    return _TONES.get(hop.kind, "strong")

@@ -24,8 +24,8 @@ if TYPE_CHECKING:
 
 TABLE_CELLS = 13  # for the short name of a table
 LEAD_CELLS = TABLE_CELLS + 7  # before the effect
-MOST_CELLS = 120  # of a printed row
-LEAST_SETS = 8  # cells that a long effect leaves to the registers
+MAX_CELLS = 120  # of a printed row
+MIN_SETS_CELLS = 8  # cells that a long effect leaves to the registers
 _EFFECT_TONES: dict[str, Tone] = {"rewrite": "change", "drop": "bad", "doubt": "warn"}
 
 
@@ -46,26 +46,27 @@ def verbose_rail_lines(rail: Rail, width: int) -> list[Line]:
     """Return all rows. Below each stage that is more than bookkeeping are its flow and what is known about it."""
     lines: list[Line] = []
     for row in rail.rows(Weight.IDLE):
-        lines.append(row_line(rail, row, min(width, MOST_CELLS)))
+        row_width = min(width, MAX_CELLS)
+        lines.append(row_line(rail, row, row_width))
         if row.kind == "stage":
-            shown = plain(lines[-1])
-            lines += [
-                [(f"{glyphs().down}    {one_line(text)}", "dim")]
-                for text in _flow_facts(rail.stages[row.stage], shown)
-            ]
+            for text in _flow_facts(rail.stages[row.stage], row_width):
+                lines.append([(f"{glyphs().down}    {one_line(text)}", "dim")])
     return lines
 
 
-def _flow_facts(stage: ExplainedStage, row: str) -> Iterator[str]:
+def _flow_facts(stage: ExplainedStage, width: int) -> Iterator[str]:
+    """Yield what the row of a stage lacks: its effect if that was cut, its flow, and its owners."""
     flow = stage.stage
-    if _effect_text(stage) not in row:
+    effect_cells = cell_len(_effect_text(stage))
+    room = width - LEAD_CELLS
+    if effect_cells + cell_len(plain(_sets_column(stage, room, effect_cells))) > room:
         yield stage.effect.text
     if stage.effect.weight is Weight.MAJOR and not flow.no_match:
         yield tr(
             "{table}, priority {priority}: {match}", table=flow.name, priority=flow.priority, match=flow.match
         )
         yield from stage.assumptions
-    for kind, name in dict.fromkeys((thing.kind, thing.path) for thing in stage.objects):
+    for kind, name in dict.fromkeys((owner.kind, owner.path) for owner in stage.objects):
         yield tr("created by {kind} {name}", kind=kind, name=name)
 
 
@@ -110,7 +111,7 @@ def _sets_column(stage: ExplainedStage, room: int, effect_cells: int) -> list[Pi
     names = set_register_names(stage)
     if not names:
         return []
-    least = max(LEAST_SETS, cell_len(names[0]) + len(" +9"))
+    least = max(MIN_SETS_CELLS, cell_len(names[0]) + len(" +9"))
     return [(f"  {_first_names(names, max(least, room - effect_cells - 2))}", "dim")]
 
 
@@ -133,7 +134,7 @@ def _first_names(names: Sequence[str], cells: int) -> str:
 def _spread(left: Line, right: Piece, width: int) -> Line:
     """Return ``left`` at the left edge and ``right`` at the right edge, as much of it as fits."""
     room = width - cell_len(plain(left)) - 2
-    note = cut(in_use(one_line(right[0])), room, middle=True) if room >= LEAST_SETS else ""
+    note = cut(in_use(one_line(right[0])), room, middle=True) if room >= MIN_SETS_CELLS else ""
     return [*left, (" " * (room + 2 - cell_len(note)), ""), (note, right[1])] if note else left
 
 
@@ -142,12 +143,9 @@ def _on_node(stage: ExplainedStage) -> str:
 
 
 def _endpoint(sign: Piece, name: str, address: str, tone: Tone) -> Line:
-    is_named = name not in address
-    return [
-        sign,
-        (f" {one_line(name if is_named else address)}", tone),
-        (f"  {one_line(address)}" * is_named, "dim"),
-    ]
+    if name in address:
+        return [sign, (f" {one_line(address)}", tone)]
+    return [sign, (f" {one_line(name)}", tone), (f"  {one_line(address)}", "dim")]
 
 
 def _sender(rail: Rail, index: int) -> tuple[Line, Piece]:
@@ -160,23 +158,26 @@ def _sender(rail: Rail, index: int) -> tuple[Line, Piece]:
 
 def _receiver(rail: Rail, index: int) -> tuple[Line, Piece]:
     stage = rail.stages[index]
+    address = RunningPacket(stage.packet).endpoint("dst")
+    if rail.verdict in (Verdict.DELIVERED, Verdict.REPLIED, Verdict.LEFT):
+        return _reached_receiver(rail, stage, address)
+    name = rail.ending.target or tr("receiver")
+    if rail.verdict is Verdict.DROPPED:
+        return _endpoint((glyphs().hollow, "dim"), name, address, "dim"), (tr("not reached"), "dim")
+    return _endpoint((glyphs().unknown, "warn"), name, address, ""), (tr("unknown"), "warn")
+
+
+def _reached_receiver(rail: Rail, stage: ExplainedStage, address: str) -> tuple[Line, Piece]:
     ending = rail.ending
     signs = glyphs()
-    address = RunningPacket(stage.packet).endpoint("dst")
     port = ending.hops[-1].label if ending.hops else ""
-    if rail.verdict is Verdict.DROPPED:
-        name = ending.target or tr("receiver")
-        return _endpoint((signs.hollow, "dim"), name, address, "dim"), (tr("not reached"), "dim")
     if rail.verdict is Verdict.LEFT:
         note = tr("leaves OVN by {port}", port=port)
         return _endpoint((signs.head, "accent"), ending.target or port, address, "strong"), (note, "dim")
     if rail.verdict is Verdict.REPLIED:
         return _endpoint((signs.filled, "good"), port, address, "strong"), (tr("gets the reply"), "dim")
-    if rail.verdict is Verdict.DELIVERED:
-        note = (ending.hops[-1].note if port else "") or _on_node(stage)
-        return _endpoint((signs.filled, "good"), port or ending.target, address, "strong"), (note, "dim")
-    name = ending.target or tr("receiver")
-    return _endpoint((signs.unknown, "warn"), name, address, ""), (tr("unknown"), "warn")
+    note = (ending.hops[-1].note if port else "") or _on_node(stage)
+    return _endpoint((signs.filled, "good"), port or ending.target, address, "strong"), (note, "dim")
 
 
 def _datapath_title(stage: ExplainedStage) -> Line:
@@ -213,7 +214,7 @@ def _tunnel_note(stage: ExplainedStage) -> Piece:
 def _copies(rail: Rail, _index: int) -> tuple[Line, Piece]:
     count = len(rail.stages) - len(rail.path)
     text = plural(count, "{count:,} stage of a copy or a reply", "{count:,} stages of copies or replies")
-    return [(f"{glyphs().tee} {tr(text)}", "dim")], ("", "")
+    return [(f"{glyphs().tee} {text}", "dim")], ("", "")
 
 
 _LANDMARKS: dict[str, Callable[[Rail, int], tuple[Line, Piece]]] = {

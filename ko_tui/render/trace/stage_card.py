@@ -11,6 +11,7 @@ from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.dataflow import OUTPORT, find_setter, values_first
 from ko_tui.ovn.explain.labels import port_label
 from ko_tui.ovn.explain.objects import ObjectNames, owner_label
+from ko_tui.render.flows.logical import priority_label
 from ko_tui.render.highlight import highlight
 from ko_tui.render.lines import Line, Piece, fold, glyphs, in_use, padded, with_ellipsis
 from ko_tui.render.trace.packet import changed_fields
@@ -56,8 +57,7 @@ class _Columns(NamedTuple):
 def stage_title(stage: ExplainedStage) -> str:
     """Return ``ls_out_acl · table 4 · priority 3000``."""
     flow = stage.stage
-    priority = tr("priority {priority}", priority=flow.priority) if flow.priority is not None else ""
-    parts = (flow.name, tr("table {table}", table=flow.table), priority)
+    parts = (flow.name, tr("table {table}", table=flow.table), priority_label(flow.priority))
     return f" {glyphs().dot} ".join(filter(None, parts))
 
 
@@ -153,7 +153,7 @@ def _match(stage: ExplainedStage) -> Line:
 def _flow_entries(stage: ExplainedStage) -> Iterator[_Entry]:
     if stage.stage.actions:
         yield _Entry(tr("Action"), [highlight(one_line(" ".join(stage.stage.actions)), "actions")])
-    owners = [*(owner_label(thing) for thing in stage.objects), stage.use]
+    owners = [*(owner_label(owner) for owner in stage.objects), stage.use]
     yield _Entry(tr("Owner"), [[(one_line(owner), "")] for owner in dict.fromkeys(owners) if owner])
 
 

@@ -135,7 +135,7 @@ def stage_lines(trace: ExplainedTrace, number: int) -> list[Line]:
         *spaced(
             text_lines("" if stage.known else tr("Unknown stage: its flow is shown as it is."), tone="warn")
         ),
-        *section(tr("About this table"), purpose_lines(stage.purpose) if stage.purpose else []),
+        *section(tr("About this table"), purpose_lines(flow.name) if stage.purpose else []),
         *section(tr("No flow of this table matched" if flow.no_match else "When"), when),
         *section(tr("Reads"), ([(" ", ""), *item] for item in read_items(trace.stages, number))),
         *section(tr("Then"), sentence_lines(stage.actions)),

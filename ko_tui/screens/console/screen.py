@@ -279,11 +279,11 @@ class ConsoleScreen(OpenLineScreen):
         width = self.view.size.width
 
         def question(session: Session, _cancel: Cancel) -> list[Line]:
-            from ko_tui.backend.flows.text_names import resolve_names
-            from ko_tui.render.explanation import Known, explained_lines
+            from ko_tui.backend.explain.cluster_names import explain_with_names
+            from ko_tui.render.explain.sections import explanation_lines
 
             text = "\n".join(printed)
-            return explained_lines(text, Known(*resolve_names(session, text), width), command)
+            return explanation_lines(explain_with_names(session, text, command), width)
 
         self.run_task("explain", question, partial(self._explained, printed), label=tr("explaining"))
 

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, ClassVar
 
-from ko_tui.backend.flows.text_names import resolve_names
+from ko_tui.backend.explain.cluster_names import explain_with_names
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.objects import object_tokens
 from ko_tui.ovn.packet import flow_words, split_port
-from ko_tui.render.explanation import Known, explained_lines
+from ko_tui.render.explain.sections import explanation_lines
 from ko_tui.render.lines import Line
 from ko_tui.screens.text import FIND, SCANNED_LINES, TextScreen
 from ko_tui.util.regex import regex
@@ -30,8 +30,8 @@ def explain_output(
 
     There are no lines if the output cannot be explained.
     """
-    context = Known(*resolve_names(session, text), width)
-    return explained_lines(text, context, command), context.objects
+    result = explain_with_names(session, text, command)
+    return explanation_lines(result, width), result.objects
 
 
 class ExplanationScreen(TextScreen):

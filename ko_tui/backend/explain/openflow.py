@@ -1,0 +1,252 @@
+"""Explain the outputs of Open vSwitch: ``dump-flows``, ``ofproto/trace`` and ``dpctl/dump-flows``."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import ClassVar
+
+from msgspec import Struct
+from msgspec.structs import asdict
+
+from ko_tui.catalog import find_text, text_for
+from ko_tui.i18n import N_, tr
+from ko_tui.ovn.explain.datapath_actions import describe_datapath_actions
+from ko_tui.ovn.explain.openflow import (
+    ExplainedOpenFlow,
+    describe_other_bridge,
+    explain_openflow,
+    explain_other_bridge,
+    other_bridge,
+)
+from ko_tui.ovn.explain.openflow_release import guess_release
+from ko_tui.ovn.explain.openflow_tables import openflow_table
+from ko_tui.ovn.output import datapath_flows, dump_flows, ofproto_trace
+from ko_tui.ovn.output.ofproto_trace import OfBlock, OfRule, OfTrace, OfVerdict
+from ko_tui.ovn.output.sections import Section
+from ko_tui.ovn.versions import OvnVersion
+
+_HEADLINES = {
+    OfVerdict.OUTPUT: N_("Sent out of {ports}"),
+    OfVerdict.TUNNEL: N_("Sent through a tunnel to another node, where the receiver's ACLs decide"),
+    OfVerdict.CONTROLLER: N_("Sent to ovn-controller"),
+    OfVerdict.DROPPED: N_("Dropped by the switch"),
+    OfVerdict.UNFINISHED: N_("Incomplete trace: the packet passes through the switch once more"),
+    OfVerdict.UNKNOWN: N_("The trace shows no result"),
+}
+
+
+class OpenFlowRow(Struct, frozen=True):
+    """An explained OpenFlow flow: an ``ExplainedOpenFlow`` with the fields of its table."""
+
+    table: int
+    title: str
+    stages: Sequence[str]
+    known: bool
+    priority: int | None
+    cookie: str
+    source: str
+    matches: str
+    does: Sequence[str]
+    packets: int | None
+
+
+class LookupRow(OpenFlowRow, frozen=True):
+    """A table lookup of an ``ofproto/trace``. ``lines`` are its actions with the switch's notes about them."""
+
+    match: str
+    no_match: bool
+    actions: Sequence[str]
+    lines: Sequence[str]
+
+    not_in_json: ClassVar[tuple[str, ...]] = ("lines", "matches", "does", "packets")
+
+
+class ExplainedDump(Struct, frozen=True):
+    """The flows of ``ovs-ofctl dump-flows``. Only the dump of a bridge other than br-int has a ``headline``."""
+
+    flows: Sequence[OpenFlowRow]
+    version: OvnVersion | None = None
+    headline: str = ""
+
+
+class SwitchPass(Struct, frozen=True):
+    """One pass of a packet through the switch. ``words`` describes each of its ``datapath_actions``."""
+
+    bridge: str
+    flow: str
+    datapath_actions: str
+    words: Sequence[str]
+    flows: Sequence[LookupRow]
+    recirculation: str  # its ID, if the pass resumes one
+    resumed_because: str
+
+
+class ExplainedSwitchTrace(Struct, frozen=True):
+    """An explained ``ofproto/trace``."""
+
+    verdict: OfVerdict
+    headline: str
+    next_step: str
+    outputs: Sequence[str]
+    slow_path: Sequence[str]
+    passes: Sequence[SwitchPass]
+    version: OvnVersion | None
+    trace: OfTrace
+
+    not_in_json: ClassVar[tuple[str, ...]] = ("version", "trace")
+
+    @property
+    def packet(self) -> str:
+        """The traced packet in OpenFlow's spelling."""
+        return next((switch_pass.flow for switch_pass in self.passes if switch_pass.flow), "")
+
+
+class DatapathFlowRow(Struct, frozen=True):
+    """A flow of the datapath. ``words`` describes each action; ``used`` is in seconds ago, or None for never."""
+
+    match: str
+    actions: str
+    words: Sequence[str]
+    packets: int
+    bytes: int
+    used: float | None
+    source: str
+
+
+class ExplainedDatapathDump(Struct, frozen=True):
+    """The flows of ``dpctl/dump-flows``: what the packets of the last seconds matched."""
+
+    flows: Sequence[DatapathFlowRow]
+
+
+def explain_dump(section: Section, version: OvnVersion | None) -> ExplainedDump | None:
+    """Explain ``ovs-ofctl dump-flows``. Return None if it has no flows."""
+    flows = [flow for flow in dump_flows.parse_dump(section.text) if flow.known]
+    bridge = other_bridge(section.text, section.command)
+    if bridge is None:
+        version = version or guess_release(flows)
+        dump = ExplainedDump([_row(flow) for flow in explain_openflow(flows, version)], version)
+    else:
+        dump = ExplainedDump(
+            [_row(flow) for flow in explain_other_bridge(flows)], headline=describe_other_bridge(bridge)
+        )
+    return dump if dump.flows else None
+
+
+def _row(flow: ExplainedOpenFlow) -> OpenFlowRow:
+    table = flow.table
+    return OpenFlowRow(
+        table.number,
+        table.title,
+        table.stages,
+        table.known,
+        flow.priority,
+        flow.cookie,
+        flow.source,
+        flow.matches,
+        flow.does,
+        flow.packets,
+    )
+
+
+def explain_switch_trace(section: Section, version: OvnVersion | None) -> ExplainedSwitchTrace | None:
+    """Explain an ``ofproto/trace``. Return None for other text, unless a command printed it: then it is an error."""
+    trace = ofproto_trace.parse(section.text)
+    version = version or guess_release(lookups_of(trace))
+    explained = explain_openflow(lookups_of(trace), version)
+    passes = [
+        _switch_pass(block, [next(explained) for _ in block.rules])
+        for block in trace.blocks
+        if block.flow or block.datapath_actions or block.rules
+    ]
+    if not passes and not section.command:
+        return None
+    return ExplainedSwitchTrace(
+        verdict=trace.verdict,
+        headline=_headline(trace),
+        next_step=_next_step(trace, version),
+        outputs=trace.outputs,
+        slow_path=trace.slow_path,
+        passes=passes,
+        version=version,
+        trace=trace,
+    )
+
+
+def lookups_of(trace: OfTrace) -> list[OfRule]:
+    """Return the table lookups of all passes."""
+    return [rule for block in trace.blocks for rule in block.rules]
+
+
+def _switch_pass(block: OfBlock, explained: Sequence[ExplainedOpenFlow]) -> SwitchPass:
+    lookups = [
+        LookupRow(
+            **asdict(_row(flow)),
+            match=rule.match,
+            no_match=rule.no_match,
+            actions=rule.actions,
+            lines=rule.lines,
+        )
+        for rule, flow in zip(block.rules, explained, strict=True)
+    ]
+    actions = describe_datapath_actions(block.datapath_actions)
+    return SwitchPass(
+        block.bridge,
+        block.flow,
+        block.datapath_actions,
+        actions,
+        lookups,
+        block.recirculation,
+        block.resumed_because,
+    )
+
+
+def _headline(trace: OfTrace) -> str:
+    if trace.drop_reason == "no_option":
+        return tr(
+            "No verdict: the packet comes from a tunnel, and the trace lacks its logical ports "
+            "(tun_metadata0)"
+        )
+    if trace.drop_reason:
+        return tr("Dropped by Open vSwitch: {reason}.", reason=describe_drop(trace))
+    headline = tr(_HEADLINES[trace.verdict], ports=", ".join(trace.outputs))
+    return f"{headline}: {trace.problem}" if trace.problem else headline
+
+
+def describe_drop(trace: OfTrace) -> str:
+    """Return why the switch drops the packet, as part of a sentence."""
+    table = trace.last.table if trace.last is not None else 0
+    return text_for(
+        f"openflow.why.{trace.drop_reason}", table=table, address=trace.tunnel_to, message=trace.problem
+    )
+
+
+def _next_step(trace: OfTrace, version: OvnVersion | None) -> str:
+    if trace.verdict not in (OfVerdict.DROPPED, OfVerdict.UNKNOWN):
+        return ""
+    last = trace.last
+    is_default_drop = trace.drop_reason == "drop" and last is not None and not last.priority
+    if is_default_drop and last and "lr_in_ip_routing" in openflow_table(last.table, version).stages:
+        return tr(
+            "In a router this is table lr_in_ip_routing: it has no route to the destination. List "
+            "the routes: kubectl ko nbctl lr-route-list ROUTER"
+        )
+    return find_text(f"openflow.next.{trace.drop_reason}") or ""
+
+
+def explain_datapath_dump(section: Section) -> ExplainedDatapathDump | None:
+    """Explain ``dpctl/dump-flows``. Return None if it has no flows."""
+    rows = [
+        DatapathFlowRow(
+            match=flow.match,
+            actions=flow.actions,
+            words=describe_datapath_actions("drop" if flow.drops else flow.actions),
+            packets=flow.packets,
+            bytes=flow.bytes,
+            used=flow.used,
+            source=flow.raw.strip(),
+        )
+        for flow in datapath_flows.parse_dump(section.text)
+        if flow.known
+    ]
+    return ExplainedDatapathDump(rows) if rows else None

@@ -1,0 +1,159 @@
+"""The query ``explain``."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import nullcontext
+from pathlib import Path
+from typing import TYPE_CHECKING, Annotated, ClassVar
+
+from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.explain.result import ExplainResult
+from ko_tui.backend.query import Frontend, Query, argument, option
+from ko_tui.backend.source import Cancel, ExecCancelledError
+from ko_tui.errors import UsageError
+from ko_tui.i18n import N_, tr
+from ko_tui.ovn.versions import DEFAULT, KNOWN, OvnVersion, known_release
+
+if TYPE_CHECKING:
+    from ko_tui.backend.cluster.connection import Cluster
+
+STDIN = "-"
+PART_BYTES = 2_000_000  # of a file that are read at a time
+
+
+class Explain(Query[ExplainResult], frozen=True):
+    """Explain traces, flows, lists and logs of OVN and Open vSwitch, the output of conntrack, iptables, nft
+    and ip, or a single match or action. Reads a file or standard input, and works offline."""
+
+    file: Annotated[
+        str,
+        argument("file to explain (default: standard input), or an archive of ko-tui log", metavar="FILE"),
+    ] = ""
+    text: Annotated[
+        str | None, option("explain this text instead of a file", metavar="TEXT", hidden=True)
+    ] = None
+    match: Annotated[
+        str | None, option("explain one match; with --check, - reads one per line", metavar="X")
+    ] = None
+    action: Annotated[
+        str | None, option("explain one action list; with --check, - reads one per line", metavar="X")
+    ] = None
+    check: Annotated[bool, option("validate the match or action, and show where it fails")] = False
+    against: Annotated[
+        str | None,
+        option(
+            "test whether this packet matches; with --match - and --against -: "
+            'JSON lines {"match", "microflow"}',
+            metavar="MICROFLOW",
+        ),
+    ] = None
+    stage: Annotated[str, option("table of the match or action: ls_in_acl_eval", metavar="TABLE")] = ""
+    ovn_version: Annotated[
+        str, option("OVN release, such as 24.03 (default: from the text)", metavar="V")
+    ] = ""
+    all: Annotated[bool, option("also show tables without effect, and the purpose of each")] = False
+    compare: Annotated[str, option("second trace: show where the two diverge (exit 1)", metavar="FILE")] = ""
+
+    json_help: ClassVar[str | None] = N_("print JSON (docs/trace-json.md)")
+
+    @property
+    def version(self) -> OvnVersion | None:
+        """The release of ``--ovn-version``; None if it is to be inferred."""
+        return known_release(self.ovn_version)
+
+    @property
+    def expression(self) -> str | None:
+        """The value of ``--match`` or ``--action``."""
+        return self.action if self.match is None else self.match
+
+    @property
+    def streams(self) -> bool:
+        return self.check or self.against is not None
+
+    @property
+    def prints_json(self) -> bool:
+        if self.check:
+            return self.json or self.expression == STDIN
+        return self.json or self.against is not None
+
+    def validate(self, options: SessionOptions) -> None:
+        if self.ovn_version and self.version is None:
+            raise UsageError(
+                tr("Unknown OVN release: {version}.", version=self.ovn_version),
+                tr("Known: {versions}.", versions=", ".join(KNOWN)),
+            )
+        if self.match is not None and self.action is not None:
+            raise UsageError(tr("Both --match and --action were given."), tr("Give one of them."))
+        if self.check and self.expression is None:
+            raise UsageError(
+                tr("--check needs --match or --action."),
+                tr("For example: --match 'ip4 && tcp.dst == 80' --check."),
+            )
+
+    def uses_cluster(self, options: SessionOptions) -> bool:
+        """Return whether a saved cluster was given that can name the objects in the text."""
+        explains_text = not (self.streams or self.expression is not None or self.compare or self._is_archive)
+        return explains_text and bool(options.demo or options.snapshot)
+
+    def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> ExplainResult:
+        from ko_tui.backend.explain.cluster_names import explain_with_names  # loads the code for clusters
+
+        return explain_with_names(cluster, "".join(self._read_input(cancel, frontend)), version=self.version)
+
+    def execute_offline(self, options: SessionOptions, cancel: Cancel, frontend: Frontend) -> ExplainResult:
+        version = self.version or DEFAULT
+        if self.check:
+            from ko_tui.backend.explain.check import run_check  # loads the parsers of OVN's language
+
+            return run_check(
+                self.expression or "",
+                frontend,
+                is_match=self.match is not None,
+                version=version,
+                stage=self.stage,
+                as_json=self.prints_json,
+            )
+        if self.against is not None:
+            from ko_tui.backend.explain.against import run_against  # loads the simulator
+
+            return run_against(self.match, self.against, version, frontend)
+        return self._explain(cancel, frontend)
+
+    def _explain(self, cancel: Cancel, frontend: Frontend) -> ExplainResult:
+        from ko_tui.backend.explain import inputs  # loads all explanations
+
+        if self.expression is not None:
+            text = frontend.stdin.read().strip() if self.expression == STDIN else self.expression
+            return inputs.explain_expression(
+                text, self.version or DEFAULT, self.stage, is_match=self.match is not None
+            )
+        if self.compare:
+            first = "".join(self._read_input(cancel, frontend))
+            second = "".join(_read_file(self.compare, cancel, frontend))
+            return inputs.compare_files((self.file or STDIN, self.compare), (first, second), self.version)
+        if self._is_archive:
+            return inputs.explain_log_archive(Path(self.file))
+        return inputs.explain_parts(self._read_input(cancel, frontend), self.version)
+
+    @property
+    def _is_archive(self) -> bool:
+        return self.file.endswith(".tar.gz")
+
+    def _read_input(self, cancel: Cancel, frontend: Frontend) -> Iterator[str]:
+        return iter([self.text]) if self.text is not None else _read_file(self.file, cancel, frontend)
+
+
+def _read_file(name: str, cancel: Cancel, frontend: Frontend) -> Iterator[str]:
+    """Yield a file or standard input in parts of whole lines. Raises UsageError if it cannot be read."""
+    try:
+        with nullcontext(frontend.stdin.buffer) if name in ("", STDIN) else Path(name).open("rb") as file:
+            while lines := file.readlines(PART_BYTES):
+                if cancel.cancelled:
+                    raise ExecCancelledError(tr("It was cancelled."))
+                yield b"".join(lines).decode("utf-8", "replace")
+    except OSError as error:
+        raise UsageError(
+            tr("{name} cannot be read: {strerror}.", name=name, strerror=error.strerror),
+            tr("Name a file, or - for standard input."),
+        ) from error

@@ -1,0 +1,39 @@
+"""The output of the command ``explain``."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from msgspec import UNSET
+
+from ko_tui.backend.explain.query import STDIN, Explain
+from ko_tui.backend.explain.result import ExplainResult
+from ko_tui.i18n import tr
+from ko_tui.render.explain.sections import section_lines, skipped_notes
+from ko_tui.render.explain.state import archive_lines
+from ko_tui.render.flows.logical import clause_lines
+from ko_tui.render.page import Block, Note, Page
+from ko_tui.render.trace.comparison import comparison_lines
+
+
+def render_explain(result: ExplainResult, query: Explain, page: Page) -> Iterator[Block]:
+    """Yield the explanation, with notes about what could not be read."""
+    if result.sentences is not UNSET:
+        yield from clause_lines(result.sentences)
+        if len(result.sentences) == 1 and not result.sentences[0].is_recognized:
+            yield Note(tr("--check shows where the syntax is wrong."))
+    elif result.logs is not UNSET:
+        yield from archive_lines(list(result.logs.items()))
+    elif result.comparison is not UNSET:
+        yield from comparison_lines(result.comparison, (query.file or STDIN, query.compare))
+    else:
+        yield from map(Note, skipped_notes(result))
+        yield from section_lines(result, page.width, everything=query.all)
+        if not result.sections:
+            yield Note(
+                tr(
+                    "No known output found. ko-tui explain reads traces, flows, lists and logs of OVN and "
+                    "Open vSwitch, and the output of conntrack, iptables, nft and ip; --match and --action "
+                    "take a single expression."
+                )
+            )
