@@ -1,15 +1,17 @@
-"""The cause of a lost packet in Kubernetes terms: the NetworkPolicy rule and the condition that fails, or the route.
+"""The cause of a lost packet in Kubernetes terms: the policy rule and the condition that fails, or the route.
 
-Facts: Kubernetes API reference (NetworkPolicy, AdminNetworkPolicy), kube-ovn pkg/apis/kubeovn/v1, ovn-northd(8) (router
-ingress tables for routes and policies).
+Sources: the Kubernetes API reference (NetworkPolicy, AdminNetworkPolicy), kube-ovn pkg/apis/kubeovn/v1, and
+ovn-northd(8) for the router tables of routes and policies.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
+from enum import Enum, auto
+from functools import partial
 
 from msgspec import Struct
-from msgspec.structs import replace
+from msgspec.structs import asdict, replace
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
@@ -18,259 +20,316 @@ from ko_tui.backend.cluster.lookup import endpoint_of_port, known_names, owner_o
 from ko_tui.backend.cluster.policies import namespace_labels
 from ko_tui.backend.cluster.services import host_of, load_balancer_backends
 from ko_tui.backend.cluster.static_routes import why_route_unused
-from ko_tui.backend.diagnosis.policy_rules import (
-    Peer,
-    Spec,
-    denying_rule,
-    describe_rules,
-    failed_rule,
-    group_rules,
-    policy_route,
-    private_subnet,
-    subnet_acl,
-)
+from ko_tui.backend.diagnosis.facts import ClusterFacts
+from ko_tui.backend.diagnosis.kube_ovn_policies import group_rules, policy_route, private_subnet, subnet_acl
+from ko_tui.backend.diagnosis.network_policies import Peer, denying_rule, describe_rules, failed_rule
+from ko_tui.backend.diagnosis.traced_packet import TracedPacket
+from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.flows.owners import flow_objects
+from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import PODS, NotFoundError
-from ko_tui.backend.trace.model import TracePlan, TraceResult
+from ko_tui.backend.views import Subnet, Vpc
 from ko_tui.catalog import text_for
-from ko_tui.errors import KoError
-from ko_tui.ovn.explain.model import ExplainedTrace, ObjectRef
+from ko_tui.i18n import join, tr
+from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.explain.symbolic_packet import UNKNOWN
-from ko_tui.ovn.explain.verdict import acl_use, egress_port, main_outcome, next_hop, packet_at, port_group
+from ko_tui.ovn.explain.verdict import acl_use, packet_at, port_group
 from ko_tui.ovn.output.trace_model import MISROUTED, Outcome, Stage, Verdict
 from ko_tui.util.regex import regex
 
-_TIER = "reg8[30..31]"  # the match of an ACL in a tier of its own: a policy of the whole cluster
+UNNAMED_CAUSES = frozenset({"network_policy", "cluster_policy", "unused_route", "acl_removed"})
+"""The keys of causes whose title does not name their object."""
+MAX_AGE = 60.0  # seconds for which objects and labels are cached
+_TIER = "reg8[30..31]"  # in the match of an ACL with a tier of its own: that of a cluster-wide policy
 _RULE_NUMBER = regex(r"\.ingress\.allow\.IPv[46]\.(\d+)")  # in the name of an address set
 _NEXT_HOP = regex(r"reg0 = ([0-9a-fA-F.:]+);")
-# what ovn-northd adds to the match of an ACL
 _ROUTE = regex(r"ip[46]\.(src|dst) == ([0-9a-fA-F.:/]+)")
 
 
-class Cause(Struct, frozen=True):
-    """What decided: a sentence (``text``, "" when unknown), and the object that a person would change.
+class CauseDetail(Enum):
+    """How much the title of a cause has to show."""
 
-    Of an object whose rules refuse the packet, ``peer`` is the other end, ``direction`` that of the rules, and
-    ``target`` the packet's destination address there.
+    PEER = auto()  # why this very peer does not match
+    RULE = auto()  # only the rule, so that all peers that fail by it get the same title
+    OBJECT = auto()  # the title is not shown, so no labels are read
+
+
+class Blocker(Struct, frozen=True):
+    """The object that stops a packet, as the search for a repair needs it.
+
+    If its rules refuse the packet, ``direction`` is that of the rules, ``peer`` the other end of the connection, and
+    ``target`` the packet's destination address at that point.
     """
 
-    text: str = ""
-    thing: ObjectRef | None = None
+    object: ObjectRef | None = None
     peer: Peer = Peer()
     direction: str = ""
     target: str = ""
 
+    @classmethod
+    def from_cause(cls, cause: Finding | None) -> Blocker:
+        if cause is None:
+            return cls()
+        facts = cause.facts
+        return cls(cause.cause, Peer(**facts.get("peer", {})), facts.get("direction", ""), facts.get("target", ""))
 
-def cause(
-    cluster: Cluster, plan: TracePlan, explained: ExplainedTrace, with_end: bool | None = True
-) -> Cause:
-    """Return the rule or route that decided, and the condition that fails.
 
-    Without ``with_end`` the sentence does not tell the sender apart: the same for all that fail by the same rule.
-    With None nobody reads it, and no labels are asked for.
+def find_cause(trace: TracedPacket, facts: ClusterFacts, detail: CauseDetail = CauseDetail.PEER) -> Finding | None:
+    """Return the rule or route that stops a packet; None if there is none, or if it cannot be read.
+
+    ``cause`` of the finding is the object that a person would change. The title is "" if only that object is known.
     """
-    try:
-        return _Case(cluster, plan, explained, with_end).cause()
-    except KoError:
-        return Cause()
+    outcome = trace.outcome
+    if outcome is None:
+        return None
+    return facts.read(tr("The rule that decides"), _CauseSearch(facts.cluster, trace, outcome, detail).find)
 
 
-class _Case(Struct, frozen=True):
-    """A trace whose cause is looked for. The methods raise the source's errors."""
+def allowing_rule(cluster: Cluster, trace: TracedPacket) -> str:
+    """Return which NetworkPolicy rule lets a delivered packet in, or that no policy blocks it. Raises KoError."""
+    names = known_names(cluster, trace.source, trace.destination)
+    for step in reversed(trace.flows.stages):
+        stage = step.stage
+        group = port_group(stage.match) if stage.name.startswith("ls_out_acl") else None
+        policy = names.port_group(group[1]) if group else None
+        if policy is not None and policy.kind == "NetworkPolicy" and acl_use(stage) == "acl_np_allow":
+            return text_for("cause.allowed", name=policy.path, rule=_ingress_rule(cluster, policy, stage)).strip()
+    return text_for("cause.not_blocked")
+
+
+def _ingress_rule(cluster: Cluster, policy: ObjectRef, stage: Stage) -> str:
+    """Return the description of the ingress rule behind an ACL; "" if its match does not show the rule's number."""
+    number = _RULE_NUMBER.search(stage.match)
+    if number is None:
+        return ""
+    rules = describe_rules(_get(cluster, policy).spec.get("ingress") or [], policy.namespace, "ingress")
+    index = int(number[1])
+    return rules[index] if index < len(rules) else ""
+
+
+class _CauseSearch(Struct, frozen=True):
+    """The search for the cause of one outcome. The methods raise the errors of the source."""
 
     cluster: Cluster
-    plan: TracePlan
-    explained: ExplainedTrace
-    with_end: bool | None
+    trace: TracedPacket
+    outcome: Outcome
+    detail: CauseDetail
 
-    def cause(self) -> Cause:
-        outcome = main_outcome(self.explained.trace)
-        end = self.plan.destination
-        if outcome is None:
-            return Cause()
+    def find(self) -> Finding | None:
+        trace = self.trace
+        outcome = self.outcome
         if outcome.reason == "resolve":
-            hop = next_hop(outcome, self.explained.stages)
-            return self._route(hop) if hop else Cause()
-        if outcome.reason == MISROUTED:
-            return self._route("")
-        stage = outcome.decided
-        vpc = ObjectRef("Vpc", outcome.datapath)
-        if outcome.reason == "no_route" and (
-            text := why_route_unused(self.cluster, outcome.datapath, self.plan.packet.ip_dst)
-        ):
-            return Cause(text, vpc)
-        if outcome.verdict is not Verdict.DROPPED or stage is None or outcome.reason == "acl_default":
-            return Cause()
-        outport = egress_port(outcome, self.explained.stages)
-        if outcome.reason == "port_security" and outport and end.lsp not in ("", outport):
-            return self._route("")
-        direction = "egress" if stage.name.startswith("ls_in") else "ingress"
-        packet = _with_endpoint(packet_at(outcome, self.explained.stages), self.plan, self.explained)
-        peer = self._peer(packet, direction)
-        target = packet.get(f"ip{self.plan.packet.family}.dst", "")
-        if stage.name == "lr_in_policy":
-            text = policy_route(_spec(self.cluster, vpc), stage, vpc.name)
-            found = Cause(text, self._route_object(stage, vpc.name) or vpc)
-        elif "_acl" in stage.name:
-            found = self._acl(stage, outcome, packet, peer, direction)
-        else:
-            return Cause()
-        return replace(found, peer=peer, direction=direction, target=target)
+            return self._route_to(trace.unresolved_hop) if trace.unresolved_hop else None
+        if outcome.reason == MISROUTED or self._is_dropped_at_other_port():
+            return self._route_to("")
+        if outcome.reason == "no_route" and (unused := self._unused_route()):
+            return unused
+        if outcome.verdict is not Verdict.DROPPED or outcome.decided is None or outcome.reason == "acl_default":
+            return None
+        return self._refusing_rule(outcome.decided)
 
-    def _acl(
-        self, stage: Stage, outcome: Outcome, packet: Mapping[str, str], peer: Peer, direction: str
-    ) -> Cause:
-        """Return the policy, security group or subnet behind an ACL that refused the packet."""
+    def _is_dropped_at_other_port(self) -> bool:
+        """Return whether port security drops the packet because a route took it to the wrong port."""
+        port = self.trace.egress_port
+        return self.outcome.reason == "port_security" and bool(port) and self.trace.destination.lsp not in ("", port)
+
+    def _unused_route(self) -> Finding | None:
+        router = self.outcome.datapath
+        text = why_route_unused(self.cluster, router, self.trace.packet.ip_dst)
+        return _cause("unused_route", text, ObjectRef("Vpc", router)) if text else None
+
+    def _refusing_rule(self, stage: Stage) -> Finding | None:
+        """Return the router policy or ACL that drops the packet, with the facts of a :class:`Blocker`."""
+        if stage.name != "lr_in_policy" and "_acl" not in stage.name:
+            return None
+        direction = "egress" if stage.name.startswith("ls_in") else "ingress"
+        packet = with_first_backend(packet_at(self.outcome, self.trace.flows.stages), self.trace)
+        target = packet.get(f"ip{self.trace.packet.family}.dst", "")
+        refused = Blocker(None, self._peer(packet, direction), direction, target)
+        cause = self._router_policy(stage) if stage.name == "lr_in_policy" else self._acl(stage, refused)
+        if cause is None:
+            return None
+        return replace(cause, facts={"peer": asdict(refused.peer), "direction": direction, "target": target})
+
+    def _router_policy(self, stage: Stage) -> Finding:
+        vpc = ObjectRef("Vpc", self.outcome.datapath)
+        text = policy_route(Vpc(_get(self.cluster, vpc)), stage)
+        return _cause("router_policy", text, self._route_object(stage, vpc.name) or vpc)
+
+    def _acl(self, stage: Stage, refused: Blocker) -> Finding | None:
+        """Return the policy, security group or subnet behind an ACL."""
         use = acl_use(stage)
-        group = port_group(stage.match)
-        names = known_names(self.cluster, self.plan.source, self.plan.destination)
-        thing = names.port_group(group[1]) if group else None
         if use in ("acl_sg_deny_all", "acl_sg_rule"):
-            end = self.plan.destination if direction == "ingress" else self.plan.source
-            if not end.lsp:  # of a Service or a floating IP, the pod behind it
-                end = endpoint_of_port(self.cluster, egress_port(outcome, self.explained.stages)) or end
-            groups = [ObjectRef("SecurityGroup", name) for name in end.security_groups]
-            specs = {each.name: _spec(self.cluster, each) for each in groups}
-            text = group_rules(specs, peer, direction, bool(self.with_end))
-            return Cause(text, groups[0]) if groups else Cause()
-        if use == "acl_np_drop" and thing is not None and thing.kind == "NetworkPolicy":
-            try:
-                rules = _spec(self.cluster, thing).get(direction) or []
-            except NotFoundError:
-                return Cause(text_for("cause.left_over", name=thing.path))
-            text = failed_rule(rules, peer, thing.namespace, direction, bool(self.with_end))
-            dns = f" {text_for('cause.dns')}" if text and direction == "egress" and peer.port == "53" else ""
-            return Cause(text + dns, thing)
-        subnet = ObjectRef("Subnet", outcome.datapath)
+            return self._security_groups(refused)
         if use == "acl_private_subnet":
-            spec = _spec(self.cluster, subnet)
-            there = packet.get(f"ip{self.plan.packet.family}.dst", "") if direction == "ingress" else ""
-            return Cause(private_subnet(spec, subnet.name, peer, there, bool(self.with_end)), subnet)
+            return self._private_subnet(refused)
+        group = port_group(stage.match)
+        if use == "acl_np_drop" and group is not None:
+            policy = known_names(self.cluster, self.trace.source, self.trace.destination).port_group(group[1])
+            if policy is not None and policy.kind == "NetworkPolicy":
+                return self._network_policy(policy, refused)
+        return self._other_acl(stage, refused, is_of_switch=group is None and _TIER not in stage.match)
+
+    def _security_groups(self, refused: Blocker) -> Finding | None:
+        pod = self.trace.destination if refused.direction == "ingress" else self.trace.source
+        if not pod.lsp:  # a Service or a floating IP
+            pod = endpoint_of_port(self.cluster, self.trace.egress_port) or pod
+        groups = [ObjectRef("SecurityGroup", name) for name in pod.security_groups]
+        if not groups:
+            return None
+        specs = {group.name: _get(self.cluster, group).spec for group in groups}
+        text = group_rules(specs, refused.peer, refused.direction, names_peer=self._names_peer)
+        return _cause("security_group", text, groups[0])
+
+    def _private_subnet(self, refused: Blocker) -> Finding:
+        subnet = ObjectRef("Subnet", self.outcome.datapath)
+        target = refused.target if refused.direction == "ingress" else ""
+        text = private_subnet(Subnet(_get(self.cluster, subnet)), refused.peer, target, names_peer=self._names_peer)
+        return _cause("private_subnet", text, subnet)
+
+    def _network_policy(self, policy: ObjectRef, refused: Blocker) -> Finding:
+        direction = refused.direction
+        try:
+            rules = _get(self.cluster, policy).spec.get(direction) or []
+        except NotFoundError:
+            return _cause("deleted_policy", text_for("cause.left_over", name=policy.path), None)
+        text = failed_rule(rules, refused.peer, policy.namespace, direction, names_peer=self._names_peer)
+        if text and direction == "egress" and refused.peer.port == "53":
+            text = join(" ", (text, text_for("cause.dns")))
+        return _cause("network_policy", text, policy)
+
+    def _other_acl(self, stage: Stage, refused: Blocker, *, is_of_switch: bool) -> Finding | None:
+        """Return the ACL of a subnet, or the cluster-wide policy, by the northbound row behind a flow."""
+        reference = ObjectRef("Subnet", self.outcome.datapath)
         row = flow_objects(self.cluster, [stage.uuid], required="ACL").get(stage.uuid) if stage.uuid else None
         if row is None and stage.uuid:
-            return Cause(text_for("cause.acl_gone", name=subnet.name), subnet)
-        if _TIER not in stage.match and group is None:
-            spec = _spec(self.cluster, subnet)
-            by_hand = replace(row, owner=None) if row is not None and not spec.get("acls") else None
-            return Cause(subnet_acl(spec, stage, subnet.name), by_hand or subnet)
-        thing = kubernetes_owner(row) if row is not None else None
-        if thing is None or thing.kind not in dict(CLUSTER_POLICY_KINDS):
-            return Cause()
-        return Cause(denying_rule(_spec(self.cluster, thing), peer, direction), thing)
+            return _cause("acl_removed", text_for("cause.acl_gone"), reference)
+        if not is_of_switch:
+            return self._cluster_policy(row, refused) if row is not None else None
+        subnet = Subnet(_get(self.cluster, reference))
+        if row is not None and not subnet.acls:  # it was added by hand
+            reference = replace(row, owner=None)
+        return _cause("subnet_acl", subnet_acl(subnet, stage), reference)
+
+    def _cluster_policy(self, row: ObjectRef, refused: Blocker) -> Finding | None:
+        policy = kubernetes_owner(row)
+        if policy is None or policy.kind not in dict(CLUSTER_POLICY_KINDS):
+            return None
+        text = denying_rule(_get(self.cluster, policy).spec, refused.peer, refused.direction)
+        return _cause("cluster_policy", text, policy)
+
+    @property
+    def _names_peer(self) -> bool:
+        return self.detail is CauseDetail.PEER
 
     def _peer(self, packet: Mapping[str, str], direction: str) -> Peer:
-        """Return the end that the policy's rules name."""
-        plan = self.plan
+        """Return the end of the connection that the rules of ``direction`` select."""
+        protocol = self.trace.packet.protocol
         side = "src" if direction == "ingress" else "dst"
-        address = packet.get(f"ip{plan.packet.family}.{side}", "")
-        end: Endpoint | None = plan.source if direction == "ingress" else plan.destination
-        if end is not None and (end.kind in ("service", "address") or address not in end.ips):
-            end = owner_of_address(self.cluster, address)
-        protocol = plan.packet.protocol
-        source_port, port = (packet.get(f"{protocol}.{each}", "") for each in ("src", "dst"))
-        name = end.key if end else address
-        peer = Peer(name, address, protocol=protocol.upper(), port=port, source_port=source_port)
-        if end is None or end.kind == "node" or end.host_network:
+        address = packet.get(f"ip{self.trace.packet.family}.{side}", "")
+        owner = self._owner(self.trace.source if direction == "ingress" else self.trace.destination, address)
+        peer = Peer(
+            owner.key if owner else address,
+            address,
+            protocol=protocol.upper(),
+            port=packet.get(f"{protocol}.dst", ""),
+            source_port=packet.get(f"{protocol}.src", ""),
+        )
+        if owner is None or owner.kind == "node" or owner.host_network:
             return peer
-        labels = self._labels_of(end)
-        of_namespace = namespace_labels(self.cluster, end.namespace)
-        return replace(peer, namespace=end.namespace, labels=labels, namespace_labels=of_namespace)
+        return replace(
+            peer,
+            namespace=owner.namespace,
+            labels=self._labels(owner),
+            namespace_labels=namespace_labels(self.cluster, owner.namespace),
+        )
 
-    def _labels_of(self, end: Endpoint) -> Mapping[str, str]:
-        """Return the labels of a pod, at most a minute old. Without ``with_end`` many will be asked for."""
-        answers = self.cluster.cache
+    def _owner(self, expected: Endpoint, address: str) -> Endpoint | None:
+        if expected.kind not in ("service", "address") and address in expected.ips:
+            return expected
+        return owner_of_address(self.cluster, address)
+
+    def _labels(self, pod: Endpoint) -> Mapping[str, str]:
         source = self.cluster.source
-        if self.with_end is None:
-            return {}
-        if self.with_end:
-            ask = lambda: source.get(PODS, end.namespace, end.name).labels  # noqa: E731
-            return answers.get(("pod-labels", end.namespace, end.name), ask, max_age=60.0).value
-        ask_all = lambda: {pod.metadata.uid: pod.labels for pod in source.list(PODS).items}  # noqa: E731
-        return answers.get("pod-labels", ask_all, max_age=60.0).value.get(end.uid, {})
 
-    def _route(self, hop: str) -> Cause:
-        """Return which route chose ``hop``, which does not answer; "" stands for a node past the receiver's subnet."""
-        past_subnet = not hop
-        for step in reversed(self.explained.stages):
+        def read_one() -> Mapping[str, str]:
+            return source.get(PODS, pod.namespace, pod.name).labels
+
+        def read_all() -> dict[str, Mapping[str, str]]:
+            return {item.metadata.uid: item.labels for item in source.list(PODS).items}
+
+        if self.detail is CauseDetail.OBJECT:
+            return {}
+        if self.detail is CauseDetail.PEER:
+            return self.cluster.cache.get(("pod-labels", pod.namespace, pod.name), read_one, max_age=MAX_AGE).value
+        # Many peers are traced for the same rule, so one list is cheaper.
+        return self.cluster.cache.get("pod-labels", read_all, max_age=MAX_AGE).value.get(pod.uid, {})
+
+    def _route_to(self, hop: str) -> Finding | None:
+        """Return the route or policy that chose ``hop``. "" is any next hop that leads past the receiver's subnet."""
+        for step in reversed(self.trace.flows.stages):
             stage = step.stage
-            router = step.datapath
-            if stage.name not in ("lr_in_ip_routing", "lr_in_policy"):
-                continue
-            chosen = next((found[1] for action in stage.actions if (found := _NEXT_HOP.search(action))), "")
+            chosen = _chosen_hop(stage)
             if not chosen or hop not in ("", chosen):
                 continue
             if stage.name == "lr_in_policy":
-                key = "cause.policy_route_inside" if past_subnet else "cause.policy_route"
-                text = text_for(key, router=router, match=stage.match, hop=chosen)
-                return Cause(text, self._route_object(stage, router))
-            found = _ROUTE.search(stage.match)
-            if found is None:
-                return Cause()
-            to_cluster = self.plan.destination.kind not in ("address", "node")
-            inside = past_subnet or (found[1] == "src" and to_cluster)
-            key = f"cause.{found[1]}_route_inside" if inside else f"cause.route_{found[1]}"
-            text = text_for(key, prefix=found[2], hop=chosen, router=router)
-            return Cause(text, self._route_object(stage, router))
-        return Cause()
+                text = _describe_policy_route(stage, step.datapath, chosen, is_misrouted=not hop)
+            else:
+                text = self._describe_route(stage, step.datapath, chosen, is_misrouted=not hop)
+            return _cause("route", text, self._route_object(stage, step.datapath)) if text else None
+        return None
+
+    def _describe_route(self, stage: Stage, router: str, hop: str, *, is_misrouted: bool) -> str:
+        route = _ROUTE.search(stage.match)
+        if route is None:
+            return ""
+        side, prefix = route.groups()
+        if side == "dst" and is_misrouted:
+            return text_for("cause.dst_route_inside", prefix=prefix, hop=hop, router=router)
+        if side == "dst":
+            return text_for("cause.route_dst", prefix=prefix, hop=hop, router=router)
+        if is_misrouted or self.trace.destination.kind not in ("address", "node"):
+            return text_for("cause.src_route_inside", prefix=prefix, hop=hop, router=router)
+        return text_for("cause.route_src", prefix=prefix, hop=hop, router=router)
 
     def _route_object(self, stage: Stage, router: str) -> ObjectRef | None:
-        """Return the Vpc whose spec has the route or policy, else its northbound row."""
+        """Return the Vpc if its spec has the route or policy of a flow, and otherwise the northbound row."""
         row = flow_objects(self.cluster, [stage.uuid]).get(stage.uuid) if stage.uuid else None
         if row is None:
             return None
-        spec = _spec(self.cluster, ObjectRef("Vpc", router))
-        listed = (*(spec.get("staticRoutes") or ()), *(spec.get("policyRoutes") or ()))
-        if any(str(each.get("cidr") or each.get("match")) in (row.name, stage.match) for each in listed):
-            return ObjectRef("Vpc", router)
-        return replace(row, owner=None)
+        reference = ObjectRef("Vpc", router)
+        vpc = Vpc(_get(self.cluster, reference))
+        in_spec = {route.cidr for route in vpc.static_routes} | {route.match for route in vpc.policy_routes}
+        return reference if in_spec & {row.name, stage.match} else replace(row, owner=None)
 
 
-def _with_endpoint(
-    packet: Mapping[str, str], plan: TracePlan, explained: ExplainedTrace
-) -> Mapping[str, str]:
-    """Return a packet to a Service as it goes to the first endpoint, when ovn-trace did not choose one."""
-    field = f"ip{plan.packet.family}.dst"
-    port = f"{plan.packet.protocol}.dst"
-    ends = load_balancer_backends(explained.trace) if packet.get(field) == UNKNOWN else ()
-    return {**packet, field: host_of(ends[0]), port: ends[0].rpartition(":")[2]} if ends else packet
+def _chosen_hop(stage: Stage) -> str:
+    """Return the next hop that a route or a router policy sets; "" for other flows."""
+    if stage.name not in ("lr_in_ip_routing", "lr_in_policy"):
+        return ""
+    return next((match[1] for action in stage.actions if (match := _NEXT_HOP.search(action))), "")
 
 
-def allowing_rule(cluster: Cluster, plan: TracePlan, explained: ExplainedTrace) -> Cause:
-    """Return the NetworkPolicy rule that let a delivered packet in, or that no policy blocks it."""
-    names = known_names(cluster, plan.source, plan.destination)
-    for step in reversed(explained.stages):
-        stage = step.stage
-        group = port_group(step.stage.match)
-        thing = names.port_group(group[1]) if group and stage.name.startswith("ls_out_acl") else None
-        if thing is None or thing.kind != "NetworkPolicy" or acl_use(stage) != "acl_np_allow":
-            continue
-        rule = ""
-        if found := _RULE_NUMBER.search(stage.match):
-            listed = _spec(cluster, thing).get("ingress") or []
-            rule = "".join(describe_rules(listed, thing.namespace, "ingress")[int(found[1]) :][:1])
-        return Cause(text_for("cause.allowed", name=thing.path, rule=rule).strip(), thing)
-    return Cause(text_for("cause.not_blocked"))
+def _describe_policy_route(stage: Stage, router: str, hop: str, *, is_misrouted: bool) -> str:
+    if is_misrouted:
+        return text_for("cause.policy_route_inside", router=router, match=stage.match, hop=hop)
+    return text_for("cause.policy_route", router=router, match=stage.match, hop=hop)
 
 
-def _spec(cluster: Cluster, thing: ObjectRef) -> Spec:
-    """Return the spec of an object, at most a minute old. Raises the source's errors."""
-    resource = KINDS[thing.kind]
-    ask = lambda: cluster.source.get(resource, thing.namespace, thing.name).spec  # noqa: E731
-    return cluster.cache.get(("spec", thing.kind, thing.path), ask, max_age=60.0).value
+def with_first_backend(packet: Mapping[str, str], trace: TracedPacket) -> Mapping[str, str]:
+    """Return the fields of a packet to a Service as they are for its first endpoint, if ovn-trace chose none."""
+    address_field = f"ip{trace.packet.family}.dst"
+    backends = load_balancer_backends(trace.flows.trace) if packet.get(address_field) == UNKNOWN else ()
+    if not backends:
+        return packet
+    port = backends[0].rpartition(":")[2]
+    return {**packet, address_field: host_of(backends[0]), f"{trace.packet.protocol}.dst": port}
 
 
-# -- Which rule of a policy, security group, subnet or VPC stops a packet, in words --
+def _cause(key: str, title: str, culprit: ObjectRef | None) -> Finding:
+    return Finding(Severity.CRITICAL, key, title, cause=culprit)
 
 
-# -- Policies of the whole cluster: AdminNetworkPolicy and its kind --
-
-
-# -- Security groups, subnets and VPCs of Kube-OVN --
-
-
-# -- What to do next: what to look at where a trace ends, and what it does not see --
-
-
-def service_endpoints(result: TraceResult) -> Sequence[str]:
-    """Return the endpoints that the Service's own flow chooses among."""
-    return result.balanced or load_balancer_backends(result.explained.trace)
+def _get(cluster: Cluster, reference: ObjectRef) -> KubeObject:
+    get = partial(cluster.source.get, KINDS[reference.kind], reference.namespace, reference.name)
+    return cluster.cache.get(("object", reference.kind, reference.path), get, max_age=MAX_AGE).value

@@ -1,162 +1,177 @@
-"""What to check next, by where a trace ends."""
+"""What to check next, by where the flows end. The texts are ``next.KEY`` in texts/explain.toml."""
 
 from __future__ import annotations
 
 import shlex
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.diagnosis.endpoints import meant_for_node
-from ko_tui.backend.trace.model import TracePlan
+from ko_tui.backend.diagnosis.endpoint_rules import NEIGHBOUR_REQUESTS
+from ko_tui.backend.diagnosis.facts import ClusterFacts
+from ko_tui.backend.diagnosis.model import NextStep
+from ko_tui.backend.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
 from ko_tui.catalog import text_for
 from ko_tui.i18n import join, tr
-from ko_tui.ovn.explain.model import ExplainedTrace
+from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.explain.objects import ObjectNames
-from ko_tui.ovn.explain.verdict import acl_use, egress_port, main_outcome, next_hop, port_group
+from ko_tui.ovn.explain.verdict import acl_use, port_group
 from ko_tui.ovn.output.trace_model import Outcome, Verdict
-from ko_tui.ovn.packet import Protocol
 
-Steps = Iterator[tuple[str, dict[str, object]]]  # key of the text, and what it names beside the common facts
+_WORKLOADS = ("Pod", "VirtualMachine")
+_FORWARDING_STEPS = {None: "node_decides", True: "node_masquerades", False: "node_routes"}  # by natOutgoing
 
 
-def next_steps(
-    plan: TracePlan,
-    explained: ExplainedTrace,
-    names: ObjectNames,
-    masquerades: Callable[[str], bool | None] = lambda subnet: None,
-) -> list[str]:
-    """Return what to do next, as sentences in the catalogue's language, the most useful first.
+def next_step(key: str, **facts: object) -> NextStep:
+    return NextStep(key, text_for(f"next.{key}", **facts))
 
-    ``masquerades`` returns whether a subnet has natOutgoing, None when unknown; it is called only where that matters.
-    """
-    outcome = main_outcome(explained.trace)
-    packet = plan.packet
+
+def delivered_step(key: str, pod: str) -> NextStep:
+    """Return the step ``delivered`` or ``answered``. It suggests the OpenFlow trace only until that has run."""
+    before = next_step(key, pod=pod, ovs=tr("check the OpenFlow path (--ovs), "))
+    return NextStep(key, before.text, next_step(key, pod=pod, ovs="").text)
+
+
+def steps_by_flows(trace: TracedPacket, names: ObjectNames, facts: ClusterFacts) -> Iterator[NextStep]:
+    """Yield what to check next, the most useful first."""
+    outcome = trace.outcome
     if outcome is None:
-        return []
-    facts = {
-        "source": packet.ip_src,
-        "target": packet.ip_dst,
-        "subnet": plan.source.switch,
-        "switch": outcome.datapath,
-        "router": outcome.datapath,
-        "port": outcome.port,
-    }
+        return
     if outcome.verdict is Verdict.DELIVERED:
-        steps = _delivered(plan, explained, outcome, names, masquerades)
+        yield from _after_delivery(trace, outcome, names, facts)
     elif outcome.verdict is Verdict.DROPPED:
-        steps = _dropped(plan, explained, outcome, names)
-    else:
-        steps = _resolve(plan, explained, outcome) if outcome.reason == "resolve" else iter(())
-    return [text_for(f"next.{key}", **{**facts, **own}) for key, own in steps]
+        yield from _after_drop(trace, outcome, names)
+    elif trace.unresolved_hop:
+        yield _while_resolving(trace)
 
 
-def _delivered(
-    plan: TracePlan,
-    explained: ExplainedTrace,
-    outcome: Outcome,
-    names: ObjectNames,
-    masquerades: Callable[[str], bool | None],
-) -> Steps:
-    outputs = list(dict.fromkeys(explained.trace.outputs))
-    source = plan.source
-    destination = plan.destination
-    port = outputs[0] if len(outputs) == 1 else ""
-    receiver = names.port(port) if port else None
+def gateway_node(trace: TracedPacket) -> str:
+    """Return the node where a packet, or the request for the MAC address of its next hop, leaves OVN."""
+    return next(reversed(trace.flows.nodes), trace.source.node or "NODE")
+
+
+def _after_delivery(
+    trace: TracedPacket, outcome: Outcome, names: ObjectNames, facts: ClusterFacts
+) -> Iterator[NextStep]:
+    target = trace.packet.ip_dst
+    port = trace.outputs[0] if len(trace.outputs) == 1 else ""
     if port.startswith("localnet.") or outcome.port_type == "localnet":
-        yield "physical", {"node": gateway_node(plan, explained)}
-    elif len(outputs) > 1 and plan.packet.protocol in (Protocol.ARP_REQUEST, Protocol.ND_NS):
-        yield "nobody", {}
-    elif receiver is not None and receiver.kind == "Node":
-        named = (destination.kind == "node" or destination.host_network) and destination.node == receiver.name
-        if named or meant_for_node(explained):
-            yield "node_itself", {}
-            return
-        masqueraded = masquerades(source.switch) if source.kind != "node" else None
-        key = {None: "node_decides", True: "node_masquerades", False: "node_routes"}[masqueraded]
-        tool = "iptables" if plan.packet.family == 4 else "ip6tables"
-        yield key, {"node": receiver.name, "iptables": tool}
-    elif receiver is not None and receiver.kind in ("Pod", "VirtualMachine"):
-        nic = f"@{receiver.detail}" if receiver.detail else ""
-        pod = f"{receiver.namespace}/{receiver.name}{nic}"
-        key = "answered" if "rpl" in "".join(plan.packet.ct[:1]) else "delivered"
-        yield key, {"pod": pod, "ovs": tr("check the OpenFlow path (--ovs), ")}
+        yield next_step("physical", node=gateway_node(trace), target=target)
+    elif port:
+        yield from _at_receiver(trace, names.port(port), facts)
+    elif trace.packet.protocol in NEIGHBOUR_REQUESTS:
+        yield next_step("nobody", target=target)
 
 
-def gateway_node(plan: TracePlan, explained: ExplainedTrace) -> str:
-    """Return the node where a packet leaves OVN, or the request for the MAC address of its next hop."""
-    return next(reversed(explained.nodes), plan.source.node or "NODE")
+def _at_receiver(trace: TracedPacket, receiver: ObjectRef | None, facts: ClusterFacts) -> Iterator[NextStep]:
+    if receiver is None:
+        return
+    if receiver.kind == "Node":
+        yield _at_node(trace, receiver.name, facts)
+    elif receiver.kind in _WORKLOADS:
+        yield delivered_step("answered" if trace.is_reply else "delivered", _nic_name(receiver))
 
 
-def _resolve(plan: TracePlan, explained: ExplainedTrace, outcome: Outcome) -> Steps:
-    hop = next_hop(outcome, explained.stages)
-    lines = (line for _, stage in explained.trace.stages() for line in stage.lines)
-    if hop and not any(line.output is not None and line.output.type == "localnet" for line in lines):
-        yield "nobody", {"target": hop}  # all that could answer is within OVN
-    elif hop:
-        yield "resolve", {"ip": hop, "node": gateway_node(plan, explained)}
+def _at_node(trace: TracedPacket, node: str, facts: ClusterFacts) -> NextStep:
+    if (trace.is_to_node and trace.destination.node == node) or trace.is_for_node_itself:
+        return next_step("node_itself")
+    source = trace.source
+    packet = trace.packet
+    nat_outgoing = facts.has_nat_outgoing(source.switch) if source.kind != "node" else None
+    return next_step(
+        _FORWARDING_STEPS[nat_outgoing],
+        node=node,
+        subnet=source.switch,
+        source=packet.ip_src,
+        target=packet.ip_dst,
+        iptables="iptables" if packet.family == 4 else "ip6tables",
+    )
 
 
-def _dropped(plan: TracePlan, explained: ExplainedTrace, outcome: Outcome, names: ObjectNames) -> Steps:
-    end = plan.source if outcome.pipeline != "egress" else plan.destination
+def _while_resolving(trace: TracedPacket) -> NextStep:
+    lines = (line for _, stage in trace.flows.trace.stages() for line in stage.lines)
+    if any(line.output is not None and line.output.type == "localnet" for line in lines):
+        return next_step("resolve", ip=trace.unresolved_hop, node=gateway_node(trace))
+    return next_step("nobody", target=trace.unresolved_hop)  # only a logical port could reply
+
+
+def _after_drop(trace: TracedPacket, outcome: Outcome, names: ObjectNames) -> Iterator[NextStep]:
+    destination = trace.destination
+    endpoint = destination if outcome.pipeline == "egress" else trace.source
+    datapath = outcome.datapath
     match outcome.reason:
         case "unbound":
-            yield from _unbound(outcome, names)
-        case "port_security" if end.ips:
-            own = text_for("join.list").join((*end.ips, end.mac) if end.mac else end.ips)
-            last = explained.last_packet
-            side = "src" if end is plan.source else "dst"
-            if end is plan.destination and end.lsp and end.lsp != egress_port(outcome, explained.stages):
-                yield "route", {}
-                return
-            if last.get(f"ip{plan.packet.family}.{side}") in end.ips and last.get(f"eth.{side}") == end.mac:
-                yield "port_differs", {"end": end.key, "own": own, "port": end.lsp}
-                return
-            yield f"port_security{'' if end is plan.source else '_out'}", {"port": end.key, "own": own}
-            if end.kind in ("pod", "vm", "attachment"):
-                yield "port_vips", {"annotation": f"{end.provider}.kubernetes.io/port_vips"}
+            yield _for_unbound_port(outcome, names.port(outcome.port))
+        case "port_security" if endpoint.ips:
+            yield from _for_port_security(trace, outcome, endpoint)
         case "acl" | "acl_default" | "reject":
-            yield from _acl(end, outcome, names)
-        case "no_route" | "route" | "policy" | "unknown_mac":
-            yield outcome.reason.removeprefix("no_"), {}
-        case "no_backend" if plan.destination.kind == "service":
-            yield "no_backend", {"namespace": plan.destination.namespace, "service": plan.destination.name}
+            yield _for_acl(endpoint, outcome, names)
+            yield next_step("why_not")
+        case "no_route" | "route":
+            yield next_step("route", target=trace.packet.ip_dst, router=datapath)
+        case "policy":
+            yield next_step("policy", router=datapath)
+        case "unknown_mac":
+            yield next_step("unknown_mac", switch=datapath)
+        case "no_backend" if destination.kind == "service":
+            yield next_step("no_backend", namespace=destination.namespace, service=destination.name)
 
 
-def _unbound(outcome: Outcome, names: ObjectNames) -> Steps:
-    """Yield the next step for a port that no node hosts."""
-    port = outcome.port
-    owner = names.port(outcome.port)
+def _for_unbound_port(outcome: Outcome, owner: ObjectRef | None) -> NextStep:
     if outcome.port_type in ("chassisredirect", "l3gateway"):
-        yield "unbound_gateway", {"port": port.removeprefix("cr-")}
-    elif owner is not None and owner.kind in ("Pod", "VirtualMachine"):
-        yield "unbound_pod", {"pod": owner.path + (f"@{owner.detail}" if owner.detail else "")}
-    elif owner is not None and owner.kind == "Node":
-        yield "unbound_interface", {"node": owner.name}
-    else:
-        yield "unbound_port", {}
+        return next_step("unbound_gateway", port=outcome.port.removeprefix("cr-"))
+    if owner is not None and owner.kind in _WORKLOADS:
+        return next_step("unbound_pod", pod=_nic_name(owner))
+    if owner is not None and owner.kind == "Node":
+        return next_step("unbound_interface", node=owner.name, port=outcome.port)
+    return next_step("unbound_port", port=outcome.port)
 
 
-def _acl(end: Endpoint, outcome: Outcome, names: ObjectNames) -> Steps:
-    """Yield the next steps for an ACL, by what Kube-OVN uses its priority for (kube-ovn pkg/util/const.go)."""
+def _for_port_security(trace: TracedPacket, outcome: Outcome, endpoint: Endpoint) -> Iterator[NextStep]:
+    is_at_receiver = outcome.pipeline == "egress"
+    if is_at_receiver and endpoint.lsp not in ("", trace.egress_port):  # a route led to another port
+        yield next_step("route", target=trace.packet.ip_dst, router=outcome.datapath)
+        return
+    side = "dst" if is_at_receiver else "src"
+    addresses = text_for("join.list").join(filter(None, (*endpoint.ips, endpoint.mac)))
+    if trace.last_address(side) in endpoint.ips and trace.last_packet.get(f"eth.{side}") == endpoint.mac:
+        yield next_step("port_differs", end=endpoint.key, own=addresses, port=endpoint.lsp)
+        return
+    yield next_step("port_security_out" if is_at_receiver else "port_security", port=endpoint.key, own=addresses)
+    if endpoint.kind in WORKLOAD_KINDS:
+        yield next_step("port_vips", annotation=f"{endpoint.provider}.kubernetes.io/port_vips")
+
+
+def _for_acl(endpoint: Endpoint, outcome: Outcome, names: ObjectNames) -> NextStep:
+    """Return the step for an ACL, by what Kube-OVN uses its priority for (kube-ovn pkg/util/const.go)."""
     stage = outcome.decided
-    purpose, match = (acl_use(stage), stage.match) if stage is not None else (None, "")
-    if purpose == "acl_np_drop" and end.namespace:
-        side, name = port_group(match) or ("", "")
-        policy = names.port_group(name) if name else None
-        if policy is None or policy.kind != "NetworkPolicy" or policy.namespace != end.namespace:
-            yield "network_policy", {"namespace": end.namespace}
-        else:
-            direction = "ingress" if side == "out" else "egress"
-            yield "policy_named", {"namespace": policy.namespace, "name": policy.name, "direction": direction}
-    elif purpose in ("acl_sg_deny_all", "acl_sg_rule") and "@ovn.sg." in match:
-        if end.security_groups:
-            listed = text_for("join.list").join(end.security_groups)
-            typed = join(" ", map(shlex.quote, end.security_groups))
-            yield "security_groups_named", {"end": end.key, "groups": listed, "typed": typed}
-        else:
-            yield "security_group", {}
-    elif purpose == "acl_private_subnet":
-        yield "private_subnet", {"subnet": outcome.datapath}
-    else:
-        yield "acl", {}
-    yield "why_not", {}
+    if stage is not None:
+        use = acl_use(stage)
+        if use == "acl_np_drop" and endpoint.namespace:
+            return _for_network_policy(endpoint, stage.match, names)
+        if use in ("acl_sg_deny_all", "acl_sg_rule") and "@ovn.sg." in stage.match:
+            return _for_security_groups(endpoint)
+        if use == "acl_private_subnet":
+            return next_step("private_subnet", subnet=outcome.datapath)
+    return next_step("acl", switch=outcome.datapath)
+
+
+def _for_network_policy(pod: Endpoint, match: str, names: ObjectNames) -> NextStep:
+    side, group = port_group(match) or ("", "")
+    policy = names.port_group(group) if group else None
+    if policy is None or policy.kind != "NetworkPolicy" or policy.namespace != pod.namespace:
+        return next_step("network_policy", namespace=pod.namespace)
+    direction = "ingress" if side == "out" else "egress"
+    return next_step("policy_named", namespace=policy.namespace, name=policy.name, direction=direction)
+
+
+def _for_security_groups(pod: Endpoint) -> NextStep:
+    if not pod.security_groups:
+        return next_step("security_group")
+    groups = text_for("join.list").join(pod.security_groups)
+    arguments = join(" ", map(shlex.quote, pod.security_groups))
+    return next_step("security_groups_named", end=pod.key, groups=groups, typed=arguments)
+
+
+def _nic_name(workload: ObjectRef) -> str:
+    """Return ``namespace/name``, and ``@provider`` after it for an attachment."""
+    return f"{workload.path}@{workload.detail}" if workload.detail else workload.path

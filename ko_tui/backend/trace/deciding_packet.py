@@ -1,4 +1,4 @@
-"""Find the packet that decides whether a connection works."""
+"""Find the packet that decides whether a connection works. It is not always the first one that was traced."""
 
 from __future__ import annotations
 
@@ -8,119 +8,129 @@ from collections.abc import Callable
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.diagnosis.cause import service_endpoints
-from ko_tui.backend.diagnosis.endpoints import conclude
-from ko_tui.backend.trace.model import (
-    TracePlan,
-    TraceResult,
-)
+from ko_tui.backend.cluster.packet_findings import info_note, warning_note
+from ko_tui.backend.diagnosis.traced_packet import EcmpSplit
+from ko_tui.backend.trace.model import TracePlan, TraceResult
 from ko_tui.catalog import text_for
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.model import Diagnosis, Remark
 from ko_tui.ovn.explain.trace import explain_trace
-from ko_tui.ovn.explain.verdict import main_outcome, packet_at
-from ko_tui.ovn.output.trace_model import Verdict, states_for_answer, whole
+from ko_tui.ovn.explain.verdict import packet_at
+from ko_tui.ovn.output.trace_model import Trace, Verdict, states_for_answer, whole
+from ko_tui.ovn.packet import with_port
 from ko_tui.util.regex import regex
 
-_SELECT = regex(r"\bselect\((?:values=\()?([\d=, ]+)\)")  # of a next hop (ovn-sb(5))
+SECOND_PACKET = "second_packet"  # the key of the note that the trace shows the second packet of a connection
+_SELECT = regex(r"\bselect\((?:values=\()?([\d=, ]+)\)")  # among next hops (ovn-sb(5))
+
+TraceFunction = Callable[..., TraceResult]
+"""Traces a plan. It takes the keyword ``connections`` for a packet that meets those of an earlier one."""
 
 
-def trace_worst_next_hop(result: TraceResult, run: Callable[[TracePlan], TraceResult]) -> TraceResult:
-    """Return the trace by the worst next hop of an ECMP route, since a connection may take any; others as they are."""
-    choices = (text for text in result.explained.trace.actions if "select(" in text)
+def trace_worst_next_hop(result: TraceResult, trace: Callable[[TracePlan], TraceResult]) -> TraceResult:
+    """Return the trace by the worst next hop of an ECMP route, since a connection may take any of them.
+
+    A trace without such a route, or with a requested next hop, is returned as it is.
+    """
     plan = result.plan
-    chosen_from = map(_SELECT.search, choices)
-    hops = next((re.findall(r"(\d+)(?:=\d+)?", found[1]) for found in chosen_from if found), [])
+    hops = _ecmp_members(result.flows.trace)
     if plan.request.select_id or len(hops) < 2:
         return result
-    made = [run(replace(plan, request=replace(plan.request, select_id=int(hop)))) for hop in hops]
-    worst = min(made, key=lambda one: (one.explained.arrives, one.explained.verdict is not Verdict.DROPPED))
+    results = [trace(replace(plan, request=replace(plan.request, select_id=hop))) for hop in hops]
+    worst = min(results, key=_badness)
     worst = replace(worst, plan=replace(worst.plan, request=plan.request))
-    explained = worst.explained
-    arriving = sum(one.explained.arrives for one in made)
-    if arriving in (0, len(made)):
-        explained.notes.append(
-            Remark(tr("The route has {count} ECMP next hops; the trace shows one.", count=len(made)))
-        )
-        return worst
-    verdict = Verdict.PARTLY if explained.verdict is Verdict.DROPPED else Verdict.UNKNOWN
-    facts = {
-        "arriving": arriving,
-        "count": len(made),
-        "why": (explained.reason or explained.headline).rstrip("."),
-    }
-    conclude(explained, Diagnosis("next_hops", facts, verdict))
-    return worst
+    arriving = sum(by_hop.diagnosis.arrives for by_hop in results)
+    if arriving in (0, len(hops)):
+        text = tr("The route has {count} ECMP next hops; the trace shows one.", count=len(hops))
+        return worst.with_notes(last=[info_note("ecmp", text, count=len(hops))])
+    why = (worst.explained.reason or worst.diagnosis.headline).rstrip(".")
+    return worst.with_observations(ecmp=EcmpSplit(arriving, len(hops), worst.diagnosis.verdict, why))
 
 
-def trace_deciding_packet(result: TraceResult, trace_again: Callable[..., TraceResult]) -> TraceResult:
-    """Return the trace of the packet that tells whether there is a connection: the same, or one that follows it.
+def _ecmp_members(trace: Trace) -> list[int]:
+    """Return the numbers that the first ``select`` of a trace chooses among."""
+    for action in trace.actions:
+        if "select(" in action and (members := _SELECT.search(action)):
+            return [int(number) for number in re.findall(r"(\d+)(?:=\d+)?", members[1])]
+    return []
 
-    That of a ping to OVN itself is the second request, since the reply belongs to the connection of the first. With
-    session affinity the first packet of a client only selects its endpoint, and the repeat goes there; ovn-trace has no
-    memory of the first, so the repeat is addressed to that endpoint.
+
+def _badness(result: TraceResult) -> tuple[bool, bool]:
+    """Return a sort key: dropped first, then unknown, then arriving."""
+    return result.diagnosis.arrives, result.diagnosis.verdict is not Verdict.DROPPED
+
+
+def trace_deciding_packet(result: TraceResult, trace: TraceFunction) -> TraceResult:
+    """Return the trace of the packet that decides whether the connection works: the same one, or a later one."""
+    result = _later_echo_request(result, trace)
+    if result.traced.reason == "affinity":
+        return _retransmission(result, trace)
+    return _second_packet_if_lost(result, trace)
+
+
+def _later_echo_request(result: TraceResult, trace: TraceFunction) -> TraceResult:
+    """Return the second request of a ping to OVN itself, if ACLs drop the reply to the first as a new connection."""
+    plan = result.plan
+    states = () if plan.request.ct else states_for_answer(result.flows.trace)
+    if not states:
+        return result
+    later = trace(replace(plan, packet=replace(plan.packet, ct=states), commands=result.commands))
+    text = tr(
+        "OVN's own reply belongs to the connection of the request, so a later request of the "
+        "same ping was traced (conntrack est, then est,rpl)."
+    )
+    return later.with_notes(first=[info_note("later_request", text)])
+
+
+def _retransmission(result: TraceResult, trace: TraceFunction) -> TraceResult:
+    """Return the retransmission of a packet that, with session affinity, only selected an endpoint.
+
+    ovn-trace has no memory of the first packet, so the retransmission is addressed to that endpoint.
     """
     plan = result.plan
-    if not plan.request.ct and (states := states_for_answer(result.explained.trace)):
-        result = trace_again(replace(plan, packet=replace(plan.packet, ct=states), commands=result.commands))
-        result.explained.notes.insert(
-            0,
-            Remark(
-                tr(
-                    "OVN's own reply belongs to the connection of the request, so a later request of the "
-                    "same ping was traced (conntrack est, then est,rpl)."
-                )
-            ),
-        )
-    explained = result.explained
-    plan = result.plan
-    outcome = main_outcome(explained.trace)
-    if outcome is None or outcome.reason != "affinity":
-        return _second_if_lost(result, trace_again)
-    packet = packet_at(outcome, explained.stages)
-    address = packet.get(f"ip{plan.packet.family}.dst", "")
-    port = packet.get(f"{plan.packet.protocol}.dst", "")
+    outcome = result.traced.outcome
+    fields = packet_at(outcome, result.flows.stages) if outcome is not None else {}
+    address = fields.get(f"ip{plan.packet.family}.dst", "")
+    port = fields.get(f"{plan.packet.protocol}.dst", "")
     if not address or not port.isdigit():
         return result
-    if address in plan.source.ips:  # a hairpin: it returns to the sender
-        for end in explained.trace.outcomes:
-            if end.verdict is Verdict.DROPPED:
-                end.verdict = Verdict.DELIVERED
-                end.reason = "output"
-                end.port = plan.packet.inport
-        explained.trace.verdict = whole(explained.trace)
-        there = explain_trace(explained.trace, backend=plan.lb_dst)
-        there.notes = explained.notes
-        return replace(result, explained=there)
-    repeated = replace(plan.packet, ip_dst=address, dst_port=int(port))
-    end_there = Endpoint("address", address, ips=(address,))
-    again = trace_again(
-        replace(plan, packet=repeated, destination=end_there, lb_dst="", commands=result.commands)
-    )
-    endpoint = f"[{address}]:{port}" if ":" in address else f"{address}:{port}"
-    again.explained.notes.insert(0, Remark(text_for("note.affinity", endpoint=endpoint)))
-    return replace(again, balanced=service_endpoints(result))
+    if address in plan.source.ips:
+        return _as_hairpin(result)
+    packet = replace(plan.packet, ip_dst=address, dst_port=int(port))
+    endpoint = Endpoint("address", address, ips=(address,))
+    repeat = trace(replace(plan, packet=packet, destination=endpoint, lb_dst="", commands=result.commands))
+    note = info_note("affinity", text_for("note.affinity", endpoint=with_port(address, port)))
+    repeat = repeat.with_observations(notes=(note, *repeat.observed.notes), is_affinity_repeat=True)
+    return replace(repeat, balanced=result.service_endpoints)
 
 
-def _second_if_lost(result: TraceResult, trace_again: Callable[..., TraceResult]) -> TraceResult:
-    """Return the trace of a connection's second packet if only the first arrives, else the result itself.
+def _as_hairpin(result: TraceResult) -> TraceResult:
+    """Return a trace that selected the sender itself as delivered to the sender."""
+    trace = result.flows.trace
+    for outcome in trace.outcomes:
+        if outcome.verdict is Verdict.DROPPED:
+            outcome.verdict = Verdict.DELIVERED
+            outcome.reason = "output"
+            outcome.port = result.plan.packet.inport
+    trace.verdict = whole(trace)
+    return replace(result, flows=explain_trace(trace, backend=result.plan.lb_dst)).with_observations()
 
-    Conntrack gives the second the endpoint's address before the ACLs; the first has the Service's address there.
+
+def _second_packet_if_lost(result: TraceResult, trace: TraceFunction) -> TraceResult:
+    """Return the second packet of a translated connection if only the first arrives.
+
+    Conntrack gives the second packet the endpoint's address before the ACLs. The first has the Service's there.
     """
     plan = result.plan
-    explained = result.explained
-    address = explained.last_packet.get(f"ip{plan.packet.family}.dst", plan.packet.ip_dst)
-    begun = result.connections is not None and not plan.request.ct
-    if not begun or explained.verdict is not Verdict.DELIVERED or address == plan.packet.ip_dst:
+    opens_connection = result.connections is not None and not plan.request.ct
+    if not opens_connection or result.diagnosis.verdict is not Verdict.DELIVERED:
         return result
-    second = trace_again(plan, connections=result.connections)
-    if second.explained.verdict is not Verdict.DROPPED:
+    if result.traced.last_address() in ("", plan.packet.ip_dst):
         return result
-    second.explained.notes.insert(
-        0,
-        tr(
-            "The first packet arrives and the connection opens. The trace shows the second packet, "
-            "which has the endpoint's address before the ACLs."
-        ),
+    second = trace(plan, connections=result.connections)
+    if second.diagnosis.verdict is not Verdict.DROPPED:
+        return result
+    text = tr(
+        "The first packet arrives and the connection opens. The trace shows the second packet, "
+        "which has the endpoint's address before the ACLs."
     )
-    return replace(second, balanced=service_endpoints(result))
+    return replace(second.with_notes(first=[warning_note(SECOND_PACKET, text)]), balanced=result.service_endpoints)

@@ -1,37 +1,37 @@
-"""Trace here instead of in the pod: the southbound contents are fetched once, then a trace takes milliseconds.
+"""Trace with the simulator in place of ovn-trace. Once the southbound database is fetched, that takes milliseconds.
 
-On a saved cluster this is the only way. On a live one it spares the pod, and ``both`` compares the two.
+A snapshot can be traced only this way. On a live cluster it spares the pod of the database leader.
 """
 
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Sequence
-from contextlib import suppress
-
-from msgspec.structs import replace
+from collections.abc import Callable, Iterator
 
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.lookup import check_port, known_names, missing_port
-from ko_tui.backend.cluster.port_bindings import PortBindings
-from ko_tui.backend.diagnosis.bindings import read_bindings, stop_outside_of_flows
-from ko_tui.backend.diagnosis.endpoints import is_translated, judge_ends
+from ko_tui.backend.cluster.lookup import check_port, missing_port
+from ko_tui.backend.cluster.packet_findings import info_note, warning_note
+from ko_tui.backend.diagnosis.bindings import stop_at_unbound_ports, stop_where_misrouted, stopped_node
+from ko_tui.backend.diagnosis.facts import ClusterFacts
+from ko_tui.backend.finding import Finding
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.model import TraceFailed, TracePlan, TraceResult
-from ko_tui.backend.trace.simulator_cache import _KEY, _lock, is_followed, load_simulator
+from ko_tui.backend.trace.simulator_cache import SIMULATOR_LOCK, load_simulator
 from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.model import ExplainedTrace, Remark
+from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.explain.verdict import headline, main_outcome, reason_text
-from ko_tui.ovn.output.trace_model import Trace
+from ko_tui.ovn.output.trace_model import Trace, Verdict
+from ko_tui.ovn.simulate import Options, Simulation, Simulator
 from ko_tui.ovn.simulate.clauses import state_of
 from ko_tui.ovn.simulate.flow_index import Flow
-from ko_tui.ovn.simulate.options import Options
 from ko_tui.ovn.simulate.packet_state import Tracker
-from ko_tui.ovn.simulate.simulator import Simulation, Simulator, closest, in_network, without_flow
+from ko_tui.ovn.simulate.simulator import closest, in_network, without_flow
 from ko_tui.util.regex import regex
+
+_NEXT_HOP = regex(r"\bx{0,2}reg0 = ([0-9a-fA-F.:]+);")
 
 
 def run_local(
@@ -41,251 +41,166 @@ def run_local(
     cancel: Cancel | None = None,
     connections: Tracker | None = None,
     real: Callable[[], str] | None = None,
-    bindings: PortBindings | None = None,
+    facts: ClusterFacts | None = None,
 ) -> TraceResult:
-    """Simulate a plan and explain the trace. Raises UsageError for an invalid packet, TraceFailed as ovn-trace does.
+    """Simulate a plan and explain the trace. Raises UsageError for an invalid packet, and TraceFailed.
 
-    A reply meets the ``connections`` of its request. Random choices are those of ``real``, which waits
-    for the output of ovn-trace.
+    A reply meets the ``connections`` of its request. ``real`` waits for the output of ovn-trace for the same plan;
+    random choices are then made as there.
     """
     started = time.monotonic()
-    ready = load_simulator(cluster, cancel=cancel).value
-    packet = _packet(plan, connections)
-    with _lock:
-        printed = ready.run(*packet)
-    text = real() if real is not None and max(printed.alternatives, default=1) > 1 else ""
-    with _lock:
-        printed = closest(ready, *packet, text, first=printed, flow_line=False) if text else printed
-        simulation = printed
+    simulator = load_simulator(cluster, cancel=cancel).value
+    options = simulator_options(plan, connections)
+    microflow = plan.packet.microflow()
+    with SIMULATOR_LOCK:
+        as_printed = simulator.run(None, microflow, options)
+    has_choices = max(as_printed.alternatives, default=1) > 1
+    real_text = real() if real is not None and has_choices else ""  # waits, so outside of the lock
+    with SIMULATOR_LOCK:
+        if real_text:
+            as_printed = closest(simulator, None, microflow, options, real_text, first=as_printed, flow_line=False)
+        corrected = None
         if connections is None:
-            begins = not plan.request.ct
-            simulation = in_network(ready, printed, begins=begins, any_path=plan.through_balancer) or printed
-        equal = equal_priority_notes(ready, simulation)
+            corrected = in_network(simulator, as_printed, begins=not plan.request.ct, any_path=plan.through_balancer)
+        simulation = corrected or as_printed
+        notes = simulation_notes(simulator, simulation)
+    check_simulation(simulation)
     trace = simulation.trace()
-    trace.text = printed.text
-    if simulation.failed:
-        check_port(simulation.text)
-        raise TraceFailed(
-            simulation.text.strip(), tr("The datapath or the port is not in these southbound contents.")
-        )
-    notes = [*correction_notes(simulation), *equal]
-    corrected = simulation is not printed
-    bindings = bindings or read_bindings(cluster)
-    explained = explain(cluster, plan, trace, bindings, notes, corrected=corrected)
-    return TraceResult(
-        plan=plan,
-        explained=explained,
+    trace.text = as_printed.text
+    facts = facts or ClusterFacts(cluster)
+    is_corrected = simulation is not as_printed
+    return TraceResult.diagnosed(
+        plan,
+        explain_flows(plan, trace, facts, backend="" if is_corrected else plan.lb_dst),
+        facts,
+        notes,
         commands=plan.commands,
         duration_ms=(time.monotonic() - started) * 1000,
         engine="local",
         connections=simulation.tracker,
-        steps=tuple({id(made): made.steps for made in (printed, simulation)}.values()),
+        steps=(as_printed.steps, simulation.steps) if is_corrected else (simulation.steps,),
     )
 
 
 def simulate_verdict(
     cluster: Cluster, plan: TracePlan, *, cancel: Cancel | None = None, connections: Tracker | None = None
 ) -> TraceResult:
-    """Simulate a plan once, as the network treats the packet, for its verdict: without text, notes and explanations.
+    """Simulate a plan as the network treats the packet, only for its verdict. Raises as :func:`run_local` does.
 
-    Raises as ``run_local`` does.
+    The result has no text of ovn-trace and no explanation of its stages, which makes this several times faster.
     """
     packet = plan.packet
-    ready = load_simulator(cluster, cancel=cancel).value
-    port = ready.southbound.ports.get(packet.inport)
-    is_new = set(packet.ct) <= {"new"}
+    simulator = load_simulator(cluster, cancel=cancel).value
+    port = simulator.southbound.ports.get(packet.inport)
     if port is None:
         raise missing_port(packet.inport)
-    # Of a known connection conntrack has only what the plan says.
-    tracker = connections or (Tracker() if is_new else None)
-    options = Options(
-        () if tracker is not None else packet.ct, plan.lb_dst, plan.request.select_id, tracker=tracker
+    # For an existing connection, conntrack has only the states of the plan.
+    tracker = connections or (Tracker() if set(packet.ct) <= {"new"} else None)
+    options = Options(packet.ct if tracker is None else (), plan.lb_dst, plan.request.select_id, tracker=tracker)
+    with SIMULATOR_LOCK:
+        simulation = simulator.send(port.datapath, state_of(packet) | {"inport": port.tunnel_key}, options)
+    trace = simulation.tree()
+    facts = ClusterFacts(cluster)
+    _apply_bindings(plan, trace, facts)
+    flows = _summarize_flows(plan, trace, simulation.stages(), facts)
+    return TraceResult.diagnosed(
+        plan, flows, facts, engine="local", connections=simulation.tracker, steps=(simulation.steps,)
     )
-    with _lock:
-        made = ready.send(port.datapath, state_of(packet) | {"inport": port.tunnel_key}, options)
-    trace = made.tree()
-    bindings = read_bindings(cluster)
-    stop_outside_of_flows(cluster, trace, plan, bindings)
-    explained = ExplainedTrace(trace, trace.verdict, "", stages=made.stages(), outcomes=trace.outcomes)
-    if not explained.arrives:
-        outcome = main_outcome(trace)
-        names = known_names(cluster, plan.source, plan.destination)
-        if outcome is not None:
-            explained.reason = reason_text(outcome, explained.stages, names)
-        decided = outcome.decided if outcome is not None else None
-        explained.headline = headline(trace, outcome, decided, explained.reason, names)
-    judge_ends(cluster, plan, explained, bindings)
-    return TraceResult(plan, explained, (), 0, "local", connections=made.tracker, steps=(made.steps,))
 
 
-def copy_notes(cluster: Cluster) -> list[str]:
-    """Return how old the copy is on which a packet of a live cluster was traced, and why it may be out of date."""
-    cached = cluster.cache.peek(_KEY)
-    if cached is None or not cluster.live:
-        return []
-    copy = tr("Traced by ko-tui on a live copy of the SB database.")
-    if not is_followed(cluster):
-        copy = tr("Traced by ko-tui on a copy of the SB database from {age:.0f} s ago.", age=cached.age)
-    return [copy, *filter(None, [cached.value.doubt])]
-
-
-def _packet(plan: TracePlan, connections: Tracker | None = None) -> tuple[None, str, Options]:
-    """Return what the simulator is given. The switch is that of the port: a router may have its name."""
-    options = Options(
-        plan.packet.ct, plan.lb_dst, plan.request.select_id, next_hop_replies=plan.next_hop_replies
-    )
-    if connections is not None:
-        options = replace(options, ct=(), lb_dst="", tracker=connections)
-    return None, plan.packet.microflow(), options
-
-
-def explain(
-    cluster: Cluster,
-    plan: TracePlan,
-    trace: Trace,
-    bindings: PortBindings,
-    notes: Sequence[str],
-    *,
-    corrected: bool,
+def _summarize_flows(
+    plan: TracePlan, trace: Trace, stages: list[ExplainedStage], facts: ClusterFacts
 ) -> ExplainedTrace:
-    """Explain a trace, with what decides beside its flows. One that was ``corrected`` names its own backend."""
-    stop_outside_of_flows(cluster, trace, plan, bindings)
-    names = known_names(cluster, plan.source, plan.destination)
-    backend = "" if corrected else plan.lb_dst
-    explained = explain_trace(trace, names=names, backend=backend, words=cluster.explains_stages)
-    explained.notes = [*plan.warnings, *notes, *explained.notes]
-    judge_ends(cluster, plan, explained, bindings)
-    return explained
+    """Return the flows with a headline and a reason only if they do not deliver the packet."""
+    if trace.verdict is Verdict.DELIVERED:
+        return ExplainedTrace(trace, trace.verdict, "", stages=stages, outcomes=trace.outcomes)
+    outcome = main_outcome(trace)
+    names = facts.names(plan.source, plan.destination)
+    reason = reason_text(outcome, stages, names) if outcome is not None else ""
+    title = headline(trace, outcome, outcome.decided if outcome is not None else None, reason, names)
+    return ExplainedTrace(trace, trace.verdict, title, reason=reason, stages=stages, outcomes=trace.outcomes)
 
 
-def simulated_alike(
-    cluster: Cluster,
-    plan: TracePlan,
-    real: Callable[[], str],
-    bindings: PortBindings,
-    cancel: Cancel | None,
+def explain_flows(plan: TracePlan, trace: Trace, facts: ClusterFacts, *, backend: str) -> ExplainedTrace:
+    """Correct a trace by the port bindings, and explain it. ``backend`` is the ``--lb-dst`` that it was made with."""
+    _apply_bindings(plan, trace, facts)
+    names = facts.names(plan.source, plan.destination)
+    return explain_trace(trace, names=names, backend=backend, words=facts.cluster.explains_stages)
+
+
+def _apply_bindings(plan: TracePlan, trace: Trace, facts: ClusterFacts) -> None:
+    source = plan.source
+    # On a node whose ovn-controller has stopped, the ports are unbound but still reach each other.
+    if source.node != plan.destination.node or not stopped_node(source, plan.destination, facts):
+        stop_at_unbound_ports(trace, plan.packet.inport, facts.bindings)
+    stop_where_misrouted(trace, source, plan.packet.ip_dst, plan.lb_dst, facts.bindings)
+
+
+def simulate_like_ovn_trace(
+    cluster: Cluster, plan: TracePlan, real: Callable[[], str], facts: ClusterFacts, cancel: Cancel | None
 ) -> TraceResult | None:
-    """Return the packet of an ovn-trace as the network treats it, simulated until ``real`` has its output.
+    """Return the packet of a run of ovn-trace as the network treats it. ``real`` waits for the output of that run.
 
-    None when the simulator does not come to the same text: then the southbound contents have changed since.
+    Returns None if the simulator fails or prints another text; then its copy of the database is out of date.
     """
-    with suppress(KoError):
-        made = run_local(cluster, plan, cancel=cancel, real=real, bindings=bindings)
-        if without_flow(made.explained.trace.text) == without_flow(text := real()):
-            made.explained.trace.text = text
-            return made
-    return None
+    try:
+        result = run_local(cluster, plan, cancel=cancel, real=real, facts=facts)
+        real_text = real()
+    except KoError:
+        return None  # the caller uses ovn-trace's own result, or reports its error
+    if without_flow(result.flows.trace.text) != without_flow(real_text):
+        return None
+    result.flows.trace.text = real_text
+    return result
 
 
-def is_doubtful(trace: Trace, plan: TracePlan) -> bool:
-    """Return whether a trace has met what ovn-trace is known to get wrong."""
-    misjudged = any(end.reason == "port_security" for end in trace.outcomes)
-    misjudged |= any("^" in text for text, _ in trace.skipped)
-    actions = trace.actions
-    turns_round = any(action.startswith("ct_lb") and plan.packet.ip_src in action for action in actions)
-    # Of what is not tracked, or translated by a router, the reply is not known by its state alone.
-    untracked = "reg0[16] = 1;" in actions or any(is_translated(stage) for _, stage in trace.stages())
-    return misjudged or turns_round or untracked or (trace.verdict != "delivered" and "ct_snat;" in actions)
+def simulator_options(plan: TracePlan, connections: Tracker | None = None) -> Options:
+    """Return the options for a plan. Give the simulator no datapath with them: a router may have the switch's name."""
+    select_id = plan.request.select_id
+    if connections is not None:
+        return Options((), "", select_id, tracker=connections, next_hop_replies=plan.next_hop_replies)
+    return Options(plan.packet.ct, plan.lb_dst, select_id, next_hop_replies=plan.next_hop_replies)
 
 
-def correction_notes(simulation: Simulation) -> list[str]:
-    """Return why ovn-trace reports another result, and the rules on the way that name an unknown address set."""
-    return [
-        *(Remark(text_for(f"note.network.{key}")) for key in simulation.corrections[:1]),
-        *(
-            tr("A rule has no effect, because its address set does not exist: {match}", match=match)
-            for match in simulation.without_set
-        ),
-    ]
-
-
-def compare_with_local(cluster: Cluster, result: TraceResult, *, cancel: Cancel | None = None) -> TraceResult:
-    """Return the result with the differences to a simulated trace on current contents."""
-    plan = result.plan
-    real = result.explained.trace
-    current = load_simulator(cluster, cancel=cancel, max_age=0.0).value
-    with _lock:  # random choices are made as ovn-trace made them
-        local = closest(current, *_packet(plan), real.text, flow_line=False)
-    return replace(result, engine="both", differences=differences(real, local.trace()))
-
-
-def differences(real: Trace, local: Trace) -> tuple[str, ...]:
-    """Return where two traces differ, as sentences. The first line, ``# ...``, is Open vSwitch's own and ignored."""
-    if real.text.partition("\n")[2] == local.text.partition("\n")[2]:
-        return ()
-    sentences = []
-    if real.verdict is not local.verdict:
-        sentences.append(
-            tr(
-                "ovn-trace reports {verdict}, the simulator {simulated}.",
-                verdict=real.verdict,
-                simulated=local.verdict,
-            )
+def check_simulation(simulation: Simulation) -> None:
+    """Raise NotTraceable or TraceFailed if a simulation could not begin."""
+    if simulation.failed:
+        check_port(simulation.text)
+        raise TraceFailed(
+            simulation.text.strip(), tr("The datapath or the port is not in these southbound contents.")
         )
-    here, there = ([(s.name, s.uuid, tuple(s.actions)) for _, s in trace.stages()] for trace in (real, local))
-    parted = next((n for n, (a, b) in enumerate(zip(here, there, strict=False)) if a != b), None)
-    if parted is not None:
-        a = here[parted]
-        b = there[parted]
-        what = (
-            tr("its actions")
-            if a[:2] == b[:2]
-            else tr("{a} {a2} here, {b} {b2} there", a=a[0], a2=a[1], b=b[0], b2=b[1])
-        )
-        random = tr("A load balancer's choice is random in ovn-trace.")
-        sentences.append(
-            tr(
-                "They diverge at stage {parted}: {what}. {random}",
-                parted=parted + 1,
-                what=what,
-                random=random,
-            )
-        )
-    elif len(here) != len(there):
-        sentences.append(
-            tr(
-                "ovn-trace visits {count} stages, the simulator {expected}.",
-                count=len(here),
-                expected=len(there),
-            )
-        )
-    return tuple(sentences) or (tr("The texts differ, the stages do not."),)
 
 
-# -- Flows of equal priority that match the same packet: Open vSwitch does not define which one a node takes --
-
-_NEXT_HOP = regex(r"\bx{0,2}reg0 = ([0-9a-fA-F.:]+);")
+def simulation_notes(simulator: Simulator, simulation: Simulation) -> list[Finding]:
+    """Return notes on where ovn-trace differs, on rules without effect, and on flows of equal priority."""
+    notes = [info_note("corrected", text_for(f"note.network.{key}"), by=key) for key in simulation.corrections[:1]]
+    for match in simulation.without_set:
+        text = tr("A rule has no effect, because its address set does not exist: {match}", match=match)
+        notes.append(warning_note("missing_address_set", text, match=match))
+    return notes + [warning_note("equal_priority", text) for text in equal_priority_notes(simulator, simulation)]
 
 
 def equal_priority_notes(simulator: Simulator, simulation: Simulation) -> list[str]:
-    """Return a note for each table of a trace where another flow could have been taken."""
-    notes = []
+    """Return a note for each table where several flows match. Open vSwitch does not define which one it takes."""
+    return list(dict.fromkeys(_equal_priority_notes(simulator, simulation)))
+
+
+def _equal_priority_notes(simulator: Simulator, simulation: Simulation) -> Iterator[str]:
     for step in simulation.steps:
         if step.flow is None:
             continue
         rivals = simulator.index.stage(step.datapath, step.pipeline, step.table).rivals(step.state, step.flow)
         if rivals:
-            facts = {
-                "stage": step.flow.name,
-                "priority": step.flow.priority,
-                "datapath": step.datapath.friendly,
-            }
-            choices = text_for("join.list").join(_choice(flow) for flow in (step.flow, *rivals))
-            notes.append(
-                tr(
-                    "{stage} of {datapath}: several flows of priority {priority} match, and each node may "
-                    "take another: {choices}.",
-                    **facts,
-                    choices=choices,
-                )
+            yield tr(
+                "{stage} of {datapath}: several flows of priority {priority} match, and each node may "
+                "take another: {choices}.",
+                stage=step.flow.name,
+                datapath=step.datapath.friendly,
+                priority=step.flow.priority,
+                choices=text_for("join.list").join(map(_describe_choice, (step.flow, *rivals))),
             )
-    return list(dict.fromkeys(notes))
 
 
-def _choice(flow: Flow) -> str:
-    """Return the next hop that a flow chooses and its match, else the match alone."""
+def _describe_choice(flow: Flow) -> str:
     hop = _NEXT_HOP.search(flow.actions_text)
     return tr("next hop {address} ({match})", address=hop[1], match=flow.match) if hop else flow.match
-
-
-# -- Why a packet was dropped: the flows that came nearest to letting it pass --

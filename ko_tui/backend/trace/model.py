@@ -1,31 +1,45 @@
-"""The plan and the result of a trace, and of the same packet's trace through the nodes' OpenFlow."""
+"""The plan and the result of a trace."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
+from functools import cached_property
+from typing import Any
 
 from msgspec import Struct
 from msgspec.structs import replace
 
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.packet_findings import warning_note
 from ko_tui.backend.cluster.runner import CommandRun
+from ko_tui.backend.cluster.services import load_balancer_backends
+from ko_tui.backend.diagnosis.facts import ClusterFacts
+from ko_tui.backend.diagnosis.model import Diagnosis, NextStep, flow_notes
+from ko_tui.backend.diagnosis.rules import diagnose, logical_flows
+from ko_tui.backend.diagnosis.traced_packet import Observations, TracedPacket
+from ko_tui.backend.finding import Finding
+from ko_tui.backend.trace.ofproto_model import DatapathTrace
 from ko_tui.backend.trace.request import OUTPUT_FORMS, Engine, TraceRequest
 from ko_tui.errors import ClusterError
 from ko_tui.i18n import N_
+from ko_tui.ovn.explain.model import ExplainedTrace
+from ko_tui.ovn.output.trace_model import Trace, Verdict
 from ko_tui.ovn.packet import Packet, split_port
+from ko_tui.ovn.simulate.flow_index import Step as SimulatedStep
+from ko_tui.ovn.simulate.packet_state import Tracker
 
-if TYPE_CHECKING:
-    from ko_tui.ovn.explain.model import ExplainedTrace
-    from ko_tui.ovn.simulate.flow_index import Step as SimulatedStep
-    from ko_tui.ovn.simulate.packet_state import Tracker
-from ko_tui.backend.trace.ofproto_model import DatapathTrace
+QUICK_MS = 3000.0  # after a longer run of ovn-trace, related packets are traced only on request
 
-QUICK_MS = 3000.0  # the longest run of ovn-trace that is followed by others unasked
+
+class TraceFailed(ClusterError):
+    """Neither ovn-trace nor the simulator gave a trace."""
+
+    title = N_("ovn-trace gave no trace")
 
 
 class FieldReason(Struct, frozen=True):
-    """Why a part of the packet is what it is: ``field`` as shown (``dst MAC``), ``value``, ``why`` a sentence."""
+    """Why a field of the packet has its value. ``field`` is an English label, such as ``dst MAC``."""
 
     field: str
     value: str
@@ -33,7 +47,7 @@ class FieldReason(Struct, frozen=True):
 
 
 class TracePlan(Struct, frozen=True):
-    """A request resolved against the cluster: the packet and the commands that will trace it."""
+    """A request resolved against the cluster: the packet to trace, and why its fields have their values."""
 
     request: TraceRequest
     packet: Packet
@@ -41,23 +55,33 @@ class TracePlan(Struct, frozen=True):
     destination: Endpoint
     reasons: tuple[FieldReason, ...] = ()
     warnings: tuple[str, ...] = ()
-    commands: tuple[CommandRun, ...] = ()  # what ran to resolve it
-    lb_dst: str = ""  # --lb-dst
+    commands: tuple[CommandRun, ...] = ()  # that ran to resolve it
+    lb_dst: str = ""  # the requested endpoint of a Service, as for --lb-dst
     # With --lb-dst, ovn-trace rewrites the packet before the load balancer. The simulator can show the real path.
     through_balancer: bool = False
     next_hop_replies: bool = False  # assume a MAC binding where there is none; only the simulator can
 
     @property
     def ovn_trace(self) -> tuple[str, ...]:
-        """Return the command of ovn-trace(8) for the packet."""
-        views = self.request.views
-        select_id = self.request.select_id
-        # Without an option ovn-trace prints a detailed trace, which is always needed here.
-        options = [f"--{view}" for view in OUTPUT_FORMS if views and (view == "detailed" or view in views)]
-        options += (f"--ct={state}" for state in self.packet.ct)
-        options += [f"--lb-dst={self.lb_dst}"] if self.lb_dst else []
-        options += [f"--select-id={select_id}"] if select_id else []
+        """The command line of ovn-trace(8) for the packet."""
+        options = [f"--{form}" for form in self._output_forms()]
+        options += [f"--ct={state}" for state in self.packet.ct]
+        if self.lb_dst:
+            options.append(f"--lb-dst={self.lb_dst}")
+        if self.request.select_id:
+            options.append(f"--select-id={self.request.select_id}")
         return ("ovn-trace", *options, *filter(None, [self.packet.datapath]), self.packet.microflow())
+
+    def _output_forms(self) -> list[str]:
+        """Return the forms to name. The detailed one is always needed, and is the default of ovn-trace."""
+        requested = self.request.views
+        return [form for form in OUTPUT_FORMS if form == "detailed" or form in requested] if requested else []
+
+    def traced(self, flows: ExplainedTrace, observed: Observations = NO_OBSERVATIONS) -> TracedPacket:
+        """Return the packet with its flows, as the rules take it."""
+        return TracedPacket(
+            self.packet, self.source, self.destination, flows, self.lb_dst, self.request.destination, observed
+        )
 
 
 class ServiceEndpoint(Struct, frozen=True):
@@ -69,36 +93,101 @@ class ServiceEndpoint(Struct, frozen=True):
     is_sender: bool = False
 
 
-class TraceResult(Struct, frozen=True):
-    """A finished trace with its explanation and everything that ran for it."""
+class TraceResult(Struct, frozen=True, dict=True):
+    """A finished trace. Read its verdict from ``diagnosis``; ``explained`` and ``whole`` are the same for renderers.
+
+    ``flows`` is what the logical flows alone do with the packet. ``packet_diagnosis`` is what the rules make of that,
+    of ``observed`` and of ``facts``.
+    """
 
     plan: TracePlan
-    explained: ExplainedTrace
-    commands: tuple[CommandRun, ...]
-    duration_ms: float
+    flows: ExplainedTrace
+    observed: Observations
+    facts: ClusterFacts
+    packet_diagnosis: Diagnosis
+    commands: tuple[CommandRun, ...] = ()
+    duration_ms: float = 0.0
     engine: Engine = "ovn-trace"
-    printed: str = ""  # by ovn-trace, in the views of the request
-    differences: tuple[str, ...] = ()  # engine "both": where the two disagree
-    datapath: DatapathTrace | None = None  # the same packet through the nodes' OpenFlow, if traced
-    return_path: ReturnPath | None = None  # the reply, if traced
-    cluster: str = ""  # context or file of the other cluster, if traced there
-    connections: Tracker | None = None  # that the packet left in conntrack, where that was simulated
-    steps: tuple[Sequence[SimulatedStep], ...] = ()  # the tables visited, of each simulation that was made
-    balanced: Sequence[str] = ()  # the endpoints of a Service with session affinity
-    continued: Continuation | None = None  # in another cluster, or behind a NAT gateway
+    printed: str = ""  # the output of ovn-trace in the requested forms
+    differences: tuple[str, ...] = ()  # between ovn-trace and the simulator, with the engine "both"
+    datapath: DatapathTrace | None = None  # the same packet in the OpenFlow of the nodes, if that was traced
+    return_path: ReturnPath | None = None  # the reply, if that was traced
+    cluster: str = ""  # the context or file of the other cluster, if the trace ran there
+    connections: Tracker | None = None  # conntrack after the packet, if that was simulated
+    steps: tuple[Sequence[SimulatedStep], ...] = ()  # the tables visited, for each simulation
+    balanced: Sequence[str] = ()  # the endpoints of the Service, if the traced packet does not show them
+    continued: Continuation | None = None
     choices: tuple[ServiceEndpoint, ...] = ()  # of a Service with several endpoints
 
+    @classmethod
+    def diagnosed(
+        cls,
+        plan: TracePlan,
+        flows: ExplainedTrace,
+        facts: ClusterFacts,
+        notes: Sequence[Finding] = (),
+        **fields: Any,
+    ) -> TraceResult:
+        """Return the result for the flows of a plan, with the verdict of the rules. ``notes`` are the engine's."""
+        warnings = (warning_note("request", text) for text in plan.warnings)
+        observed = Observations((*warnings, *notes, *flow_notes(flows)))
+        return cls(plan, flows, observed, facts, diagnose(plan.traced(flows, observed), facts), **fields)
+
+    @classmethod
+    def untraced(cls, cluster: Cluster, plan: TracePlan, why: str) -> TraceResult:
+        """Return a result with an unknown verdict, for a plan that could not be traced."""
+        flows = ExplainedTrace(Trace(""), Verdict.UNKNOWN, why)
+        facts = ClusterFacts(cluster)
+        return cls(plan, flows, NO_OBSERVATIONS, facts, Diagnosis((logical_flows(plan.traced(flows), facts),)))
+
+    def with_observations(self, **changes: Any) -> TraceResult:
+        """Return the result with other fields of ``observed``, and with the verdict of the rules on them."""
+        observed = replace(self.observed, **changes)
+        diagnosis = diagnose(self.plan.traced(self.flows, observed), self.facts)
+        return replace(self, observed=observed, packet_diagnosis=diagnosis)
+
+    def with_notes(self, *, first: Sequence[Finding] = (), last: Sequence[Finding] = ()) -> TraceResult:
+        """Return the result with further notes before and after its own. Use it before the detailed diagnosis."""
+        return self.with_observations(notes=(*first, *self.observed.notes, *last)) if first or last else self
+
+    def with_closest_miss(self, sentence: str) -> TraceResult:
+        """Return the result with a sentence on the flows that came closest to passing the packet."""
+        return replace(self, flows=replace(self.flows, why=sentence))
+
+    @property
+    def traced(self) -> TracedPacket:
+        return self.plan.traced(self.flows, self.observed)
+
+    @cached_property
+    def diagnosis(self) -> Diagnosis:
+        """The diagnosis of the packet, with what the traces of its reply and of its OpenFlow add."""
+        diagnosis = self.packet_diagnosis
+        if self.return_path is not None and self.return_path.next_steps:
+            diagnosis = replace(diagnosis, next_steps=self.return_path.next_steps)
+        if self.datapath is not None:
+            diagnosis = diagnosis.after_openflow(self.datapath.sender_fault)
+        return diagnosis
+
+    @cached_property
+    def explained(self) -> ExplainedTrace:
+        """The flows with the verdict and the texts of ``diagnosis``."""
+        return self.diagnosis.applied_to(self.flows)
+
+    @property
+    def service_endpoints(self) -> Sequence[str]:
+        """The endpoints that the load balancer of a Service chooses among."""
+        return self.balanced or load_balancer_backends(self.flows.trace)
+
     def shown_endpoint(self, choices: Sequence[ServiceEndpoint]) -> ServiceEndpoint | None:
-        """Return the one of the ``choices`` that the traced packet goes to; None if it was lost before."""
-        address = self.explained.last_packet.get(f"ip{self.plan.packet.family}.dst")
-        address = split_port(self.plan.lb_dst)[0] or address
+        """Return the one of the ``choices`` that the traced packet goes to; None if it is lost before."""
+        address = split_port(self.plan.lb_dst)[0] or self.traced.last_address()
         return next((choice for choice in choices if split_port(choice.address)[0] == address), None)
 
     @property
     def is_cheap(self) -> bool:
-        """Whether related packets, such as the reply, may be traced unasked.
+        """Whether related packets, such as the reply, may be traced without a request.
 
-        Each run of ovn-trace costs the database leader as much as this one did. The simulator costs it nothing.
+        Each run of ovn-trace costs the database leader as much as this one did. The simulator does not load it.
         """
         return self.engine == "local" or self.duration_ms < QUICK_MS
 
@@ -109,47 +198,51 @@ class TraceResult(Struct, frozen=True):
 
     @property
     def works(self) -> bool | None:
-        """Whether the packet arrives, and its reply where that was traced; None when the trace does not tell."""
+        """Whether the packet arrives, and its reply if that was traced; None if that is unknown."""
         whole = self.whole
-        if whole.verdict in ("delivered", "left", "replied"):
+        if whole.verdict in (Verdict.DELIVERED, Verdict.LEFT, Verdict.REPLIED):
             return not (self.return_path and self.return_path.why)
-        # Whether a next hop responds is not known, unless a route for other destinations is to blame.
-        blamed = whole.cause_object is not None and self.plan.destination.kind != "address"
-        return None if whole.verdict == "unknown" or (whole.verdict == "controller" and not blamed) else False
+        if whole.verdict is Verdict.CONTROLLER:
+            # The next hop may reply, unless a route that is meant for other destinations chose it.
+            is_misrouted = whole.cause_object is not None and self.plan.destination.kind != "address"
+            return False if is_misrouted else None
+        return None if whole.verdict is Verdict.UNKNOWN else False
 
     @property
     def whole(self) -> ExplainedTrace:
-        """The explanation of the whole way, with the continuation after the trace."""
-        here = self.explained
+        """The explanation of the whole path: the trace, followed by its continuation."""
+        first = self.explained
         if self.continued is None:
-            return here
-        there = self.continued.result.explained
-        elsewhere = self.continued.result.cluster != self.cluster
-        # The first node there is that of the gateway on this side.
-        own = here.nodes if here.nodes[-1:] == there.nodes[:1] else (*here.nodes, *there.nodes[:1])
+            return first
+        second = self.continued.result.explained
+        other_cluster = self.continued.result.cluster
+        changes_cluster = other_cluster != self.cluster
+        # The second part begins on the gateway node of the first.
+        first_nodes = first.nodes if first.nodes[-1:] == second.nodes[:1] else (*first.nodes, *second.nodes[:1])
+        # Both parts have the port where the packet goes on, and between clusters also the transit switch.
+        shared_hops = 2 if changes_cluster else 1
         return replace(
-            there,
+            second,
             headline=self.continued.headline,
             why="",
-            cause_object=None if elsewhere else there.cause_object,
-            stages=[*here.stages, *there.stages],
-            # Both have the port where it goes on, and the transit switch.
-            hops=[*here.hops, *there.hops[2 if elsewhere else 1 :]],
-            notes=[*here.notes, *there.notes],
-            nodes=(*_named(own, self.cluster), *_named(there.nodes[1:], self.continued.result.cluster)),
-            version=here.version,
+            cause_object=None if changes_cluster else second.cause_object,
+            stages=[*first.stages, *second.stages],
+            hops=[*first.hops, *second.hops[shared_hops:]],
+            notes=[*first.notes, *second.notes],
+            nodes=(*_with_cluster(first_nodes, self.cluster), *_with_cluster(second.nodes[1:], other_cluster)),
+            version=first.version,
         )
 
 
-def _named(nodes: Sequence[str], cluster: str) -> list[str]:
-    """Return nodes with the name of their cluster, if it is another one."""
+def _with_cluster(nodes: Sequence[str], cluster: str) -> list[str]:
+    """Return nodes with the name of their cluster before them, unless that is ""."""
     return [f"{cluster}: {node}" if cluster else node for node in nodes]
 
 
 class Continuation(Struct, frozen=True):
-    """The trace of the same packet in another cluster, or where a NAT gateway sent it back into its VPC.
+    """The trace of the same packet in another cluster, or after a NAT gateway has sent it back into its VPC.
 
-    ``headline`` tells the whole way.
+    ``headline`` describes the whole path.
     """
 
     headline: str
@@ -157,13 +250,11 @@ class Continuation(Struct, frozen=True):
 
 
 class ReturnPath(Struct, frozen=True):
-    """The trace of a packet's reply. ``why`` it does not come back is the end of a sentence, "" when it does."""
+    """The trace of a packet's reply. ``why`` it is lost is the end of a sentence, and "" if it arrives.
+
+    ``next_steps`` replace those of the request, unless they are empty.
+    """
 
     result: TraceResult
     why: str
-
-
-class TraceFailed(ClusterError):
-    """ovn-trace did not give a trace."""
-
-    title = N_("ovn-trace gave no trace")
+    next_steps: tuple[NextStep, ...] = ()

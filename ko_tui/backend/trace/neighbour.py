@@ -9,7 +9,8 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.diagnosis.bindings import nodes_passed, read_bindings
+from ko_tui.backend.diagnosis.bindings import place_on_nodes
+from ko_tui.backend.diagnosis.traced_packet import TracedPacket
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.local import run_local
 from ko_tui.backend.trace.model import TraceResult
@@ -18,60 +19,57 @@ from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace
 from ko_tui.ovn.explain.symbolic_packet import UNKNOWN
-from ko_tui.ovn.explain.verdict import main_outcome, next_hop
+from ko_tui.ovn.explain.verdict import main_outcome
 from ko_tui.ovn.output.trace_model import Outcome, Verdict
 from ko_tui.ovn.simulate.options import ASSUMED_MAC
 
 
-def add_path_after_reply(cluster: Cluster, result: TraceResult, *, cancel: Cancel | None = None) -> None:
-    """Set ``resumed`` of a trace that waits for a next hop outside of OVN, and name the assumption in its headline.
+def with_path_after_reply(cluster: Cluster, result: TraceResult, *, cancel: Cancel | None = None) -> TraceResult:
+    """Return a trace that waits for a next hop outside of OVN with the rest of its path, in ``resumed``.
 
-    The verdict stays unknown, since the next hop may not reply. Nothing is added unless the southbound contents are
-    here already.
+    The verdict stays unknown, since the next hop may not reply. Other traces are returned as they are, and so are all
+    unless the southbound database is cached.
     """
-    explained = result.explained
-    waiting = main_outcome(explained.trace)
-    if (
-        result.works is not None
-        or waiting is None
-        or waiting.reason != "resolve"
-        or not southbound_is_cached(cluster)
-    ):
-        return
+    waiting = result.traced
+    if waiting.reason != "resolve" or result.works is not None or not southbound_is_cached(cluster):
+        return result
     resumed = _trace_with_reply(cluster, result, cancel)
-    end = main_outcome(resumed.trace) if resumed is not None else None
-    if resumed is None or end is None or not _leaves_or_is_refused(end):
-        return
-    rest = _stages_after(waiting, explained, resumed)
-    if rest:
-        explained.resumed = replace(resumed, stages=rest)
-        explained.headline = _headline(next_hop(waiting, explained.stages), resumed, end)
+    outcome = main_outcome(resumed.trace) if resumed is not None else None
+    if resumed is None or outcome is None or not _is_independent_of_mac(outcome):
+        return result
+    rest = _stages_after_wait(waiting, resumed)
+    if not rest:
+        return result
+    diagnosis = result.packet_diagnosis
+    assuming = replace(diagnosis.deciding, title=_headline(waiting.unresolved_hop, resumed, outcome))
+    return replace(
+        result,
+        flows=replace(result.flows, resumed=replace(resumed, stages=rest)),
+        packet_diagnosis=diagnosis.preceded_by(assuming),
+    )
 
 
 def _trace_with_reply(cluster: Cluster, result: TraceResult, cancel: Cancel | None) -> ExplainedTrace | None:
     plan = replace(result.plan, next_hop_replies=True)
     try:
-        resumed = run_local(cluster, plan, cancel=cancel, real=lambda: result.explained.trace.text).explained
+        resumed = run_local(cluster, plan, cancel=cancel, real=lambda: result.flows.trace.text)
     except KoError:
-        return None
-    resumed.nodes = nodes_passed(cluster, resumed, plan.packet.inport, read_bindings(cluster))
-    return resumed
+        return None  # the trace up to the wait is complete without it
+    return resumed.diagnosis.applied_to(place_on_nodes(resumed.traced, resumed.facts))
 
 
-def _leaves_or_is_refused(end: Outcome) -> bool:
-    """Return whether the end does not depend on the assumed MAC address, which no logical port has."""
-    return (
-        end.port_type == "localnet" if end.verdict is Verdict.DELIVERED else end.reason in ("acl", "reject")
-    )
+def _is_independent_of_mac(outcome: Outcome) -> bool:
+    """Return whether an outcome does not depend on the assumed MAC address, which no logical port has."""
+    if outcome.verdict is Verdict.DELIVERED:
+        return outcome.port_type == "localnet"
+    return outcome.reason in ("acl", "reject")
 
 
-def _stages_after(
-    waiting: Outcome, original: ExplainedTrace, resumed: ExplainedTrace
-) -> list[ExplainedStage]:
-    """Return the stages that follow the wait; none if the second trace took other flows before it."""
-    index = next(index for index, stage in enumerate(original.stages) if stage.stage is waiting.stage)
-    flows = [[stage.stage.uuid for stage in trace.stages[:index]] for trace in (original, resumed)]
-    if flows[0] != flows[1]:
+def _stages_after_wait(waiting: TracedPacket, resumed: ExplainedTrace) -> list[ExplainedStage]:
+    """Return the stages after the wait, marked as assumed; none if the second trace took other flows before it."""
+    stages = waiting.flows.stages
+    index = next(index for index, stage in enumerate(stages) if stage is waiting.last_stage)
+    if [step.stage.uuid for step in stages[:index]] != [step.stage.uuid for step in resumed.stages[:index]]:
         return []
     rest = resumed.stages[index + 1 :]
     for stage in rest:
@@ -82,9 +80,9 @@ def _stages_after(
     return rest
 
 
-def _headline(hop: str, resumed: ExplainedTrace, end: Outcome) -> str:
+def _headline(hop: str, resumed: ExplainedTrace, outcome: Outcome) -> str:
     protocol = "ND" if ":" in hop else "ARP"
-    if end.verdict is not Verdict.DELIVERED:
+    if outcome.verdict is not Verdict.DELIVERED:
         return tr(
             "Waits for the {protocol} reply of next hop {hop}. Assuming that it replies, the packet "
             "is dropped: {reason}.",
@@ -93,12 +91,11 @@ def _headline(hop: str, resumed: ExplainedTrace, end: Outcome) -> str:
             reason=resumed.reason,
         )
     packet = resumed.last_packet
-    source = packet.get("ip4.src") or packet.get("ip6.src")
     return tr(
         "Leaves to {subnet} with source {source}, assuming that next hop {hop} replies to "
         "{protocol}. Its MAC address is not known yet.",
         hop=hop,
         protocol=protocol,
-        subnet=end.datapath,
-        source=source,
+        subnet=outcome.datapath,
+        source=packet.get("ip4.src") or packet.get("ip6.src"),
     )

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
 
+from msgspec.structs import replace
+
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.lookup import (
@@ -13,39 +15,154 @@ from ko_tui.backend.cluster.lookup import (
     owner_of_address,
     service_ports,
 )
-from ko_tui.backend.diagnosis.bindings import read_bindings
+from ko_tui.backend.diagnosis.details import with_cluster_options
+from ko_tui.backend.diagnosis.model import NextStep
+from ko_tui.backend.diagnosis.next_steps import delivered_step
 from ko_tui.backend.source import Cancel
-from ko_tui.backend.trace.model import (
-    ReturnPath,
-    TracePlan,
-    TraceResult,
-)
+from ko_tui.backend.trace.model import ReturnPath, TracePlan, TraceResult
 from ko_tui.backend.trace.next_hop import WrongGateway
 from ko_tui.backend.trace.plan import plan_between
 from ko_tui.backend.trace.request import TraceRequest, check_request
 from ko_tui.backend.trace.run import run_trace
-from ko_tui.catalog import text_for
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.ovn.packet import IP_PROTOCOLS, Protocol, split_port
 
-REPLY_STATE = ("est,rpl",) * 4
+REPLY_STATE = ("est,rpl",) * 4  # for each pass through conntrack
+TCP_SYN_ACK = 0x12
 
 
-TCP_SYN_ACK = 18
+def trace_return_path(
+    cluster: Cluster,
+    result: TraceResult,
+    *,
+    cancel: Cancel | None = None,
+    known: Mapping[str, Endpoint] = {},
+    run: Callable[..., TraceResult] = run_trace,
+) -> ReturnPath | None:
+    """Trace the reply of a delivered packet. Raises ClusterError.
+
+    Returns None if the reply cannot be traced, or if the verdict on a Service already includes the replies. ``known``
+    are endpoints by key, which saves lookups. ``run`` traces a plan as :func:`run_trace` does.
+    """
+    if result.flows.endpoints or result.continued is not None or not has_traceable_reply(result):
+        return None
+    try:
+        plan = _plan_traceable_reply(cluster, result, known)
+    except WrongGateway as error:
+        steps = (NextStep("wrong_gateway", error.next_step),)
+        advised = replace(result, packet_diagnosis=replace(result.packet_diagnosis, next_steps=steps))
+        return ReturnPath(advised, error.what, steps)
+    if plan is None:
+        return None
+    reply = run(cluster, plan, cancel=cancel, connections=result.connections)
+    if _waits_for_router_outside(reply, result.plan.source):
+        return None
+    why = why_reply_is_lost(reply, result)
+    return ReturnPath(reply, why, () if why else _steps_after_reply(result, plan.source))
+
+
+def _plan_traceable_reply(cluster: Cluster, result: TraceResult, known: Mapping[str, Endpoint]) -> TracePlan | None:
+    """Return the plan of the reply; None if something outside of OVN decides where it enters."""
+    try:
+        request = reply_request(cluster, result, known)
+    except UsageError:  # a hairpin, or an unknown receiver
+        return None
+    sender = result.plan.source
+    destination = result.plan.destination
+    plan = plan_reply(cluster, request, sender, known or {destination.key: destination})
+    if request.src_ip and request.src_ip not in plan.source.ips:  # the request left the cluster
+        return None
+    if plan.source.kind == "attachment" and plan.source.switch != sender.switch:  # the pod's routes select the NIC
+        return None
+    return plan
+
+
+def _waits_for_router_outside(reply: TraceResult, client: Endpoint) -> bool:
+    """Return whether the reply to a client outside waits for the MAC address of a next hop on a physical network."""
+    if reply.diagnosis.verdict is not Verdict.CONTROLLER or client.kind != "address":
+        return False
+    return any(port in reply.facts.bindings.networks for _, port, _ in reply.flows.trace.passed)
+
+
+def _steps_after_reply(result: TraceResult, responder: Endpoint) -> tuple[NextStep, ...]:
+    """Return the next steps of a request whose reply arrives. The last one no longer suggests to check the reply."""
+    steps = result.packet_diagnosis.next_steps
+    if not steps or responder.kind not in ("pod", "vm"):
+        return ()
+    return (*steps[:-1], with_cluster_options(delivered_step("answered", responder.key), result.facts))
+
+
+def has_traceable_reply(result: TraceResult) -> bool:
+    """Return whether the packet opens a connection and arrives at one port, so that its reply can be traced.
+
+    Conntrack reverses a translated source address, and only a simulated trace has conntrack.
+    """
+    diagnosis = result.diagnosis
+    trace = result.traced
+    if not diagnosis.arrives or diagnosis.verdict is Verdict.LEFT or result.plan.request.ct:
+        return False
+    keeps_source = trace.last_address("src") == trace.packet.ip_src
+    return len(trace.outputs) == 1 and (keeps_source or result.connections is not None)
+
+
+def why_reply_is_lost(reply: TraceResult, request: TraceResult) -> str:
+    """Return why a reply does not reach the sender of the request, as the end of a sentence; "" if it does."""
+    sender = request.plan.source
+    outputs = reply.parts[-1].flows.trace.outputs
+    if sender.lsp in outputs:
+        return ""
+    explained = reply.whole
+    if not explained.arrives:
+        return explained.cause or explained.reason or explained.headline
+    ports = ", ".join(dict.fromkeys(outputs))
+    family = request.plan.packet.family
+    target = explained.last_packet.get(f"ip{family}.dst", "")
+    if target in sender.ips:
+        return tr("it goes to {port}, which also has the address {address}", port=ports, address=target)
+    source = explained.last_packet.get(f"ip{family}.src", "")
+    return tr("it leaves by {port} with the source address {source}", port=ports, source=source)
 
 
 def reply_request(cluster: Cluster, result: TraceResult, known: Mapping[str, Endpoint] = {}) -> TraceRequest:
-    """Return the request for the reply; ``known`` are endpoints by key.
+    """Return the request for the reply of a packet. ``known`` are endpoints by key.
 
-    Raises UsageError when the packet was not delivered to a known endpoint.
+    Raises UsageError if the packet was not delivered to a known endpoint.
     """
     plan = result.plan
+    packet = plan.packet
+    trace = result.traced
+    port = _receiving_port(result)
+    address = trace.last_address()
+    candidates = _possible_responders(cluster, plan.destination, port, address, known)
+    responder = next((candidate for candidate in candidates if candidate and candidate.lsp == port), None)
+    if responder is None:
+        raise UsageError(
+            tr("No pod, VM or node with the port {port} is known.", port=port), tr("Refresh the pod list.")
+        )
+    # A node that only forwards the packet does not reply itself. The reply enters through it, from outside.
+    is_forwarded = responder.kind == "node" and address != responder.ip(packet.family)
+    return TraceRequest(
+        source=responder.key,
+        destination=trace.last_address("src") or packet.ip_src,
+        protocol=packet.protocol,
+        src_port=_responder_port(plan, trace.last_packet.get(f"{packet.protocol}.dst", "")),
+        dst_port=packet.src_port,
+        family=packet.family,
+        src_ip=address if is_forwarded else "",
+        tcp_flags=TCP_SYN_ACK if packet.protocol is Protocol.TCP else packet.tcp_flags,
+        ct=REPLY_STATE,
+        namespace=plan.request.namespace,
+        engine=plan.request.engine,
+    )
+
+
+def _receiving_port(result: TraceResult) -> str:
+    """Return the port that replies to a packet. Raises UsageError if there is no reply to trace."""
     packet = result.plan.packet
-    last = result.explained.last_packet
-    ends = result.explained.outcomes
-    port = next((o.port for o in ends if o.verdict is Verdict.DELIVERED and o.port and not o.port_type), "")
+    delivered = (outcome for outcome in result.flows.outcomes if outcome.verdict is Verdict.DELIVERED)
+    port = next((outcome.port for outcome in delivered if outcome.port and not outcome.port_type), "")
     if not port:
         raise UsageError(
             tr("No reply to trace: the packet was not delivered to a port of this cluster."),
@@ -63,123 +180,34 @@ def reply_request(cluster: Cluster, result: TraceResult, known: Mapping[str, End
             ),
             tr("Trace the same Service from another pod; on the node, ofproto/trace shows the learned flow."),
         )
-    address = last.get(f"ip{packet.family}.dst", "")
+    return port
 
-    def candidates() -> Iterator[Endpoint | None]:
-        yield plan.destination
-        yield known_port(cluster, port)
-        yield from known.values()
-        yield owner_of_address(cluster, address) if address else None
-        yield from cluster.inventory().endpoints  # a list of all pods takes long in a large cluster
 
-    responder = next((end for end in candidates() if end is not None and end.lsp == port), None)
-    if responder is None:
-        raise UsageError(
-            tr("No pod, VM or node with the port {port} is known.", port=port), tr("Refresh the pod list.")
-        )
-    # A node that only hands the packet on is not the one that replies: the reply comes in by it, from outside.
-    other = responder.kind == "node" and address != responder.ip(packet.family)
-    return TraceRequest(
-        source=responder.key,
-        destination=last.get(f"ip{packet.family}.src", packet.ip_src),
-        protocol=packet.protocol,
-        src_port=_responder_port(plan, last.get(f"{packet.protocol}.dst", "")),
-        dst_port=packet.src_port,
-        family=packet.family,
-        src_ip=address if other else "",
-        tcp_flags=TCP_SYN_ACK if packet.protocol is Protocol.TCP else packet.tcp_flags,
-        ct=REPLY_STATE,
-        namespace=plan.request.namespace,
-        engine=plan.request.engine,
-    )
+def _possible_responders(
+    cluster: Cluster, destination: Endpoint, port: str, address: str, known: Mapping[str, Endpoint]
+) -> Iterator[Endpoint | None]:
+    """Yield the endpoints that may have a port, the cheapest lookup first."""
+    yield destination
+    yield known_port(cluster, port)
+    yield from known.values()
+    if address:
+        yield owner_of_address(cluster, address)
+    yield from cluster.inventory().endpoints
 
 
 def _responder_port(plan: TracePlan, delivered_to: str) -> int:
-    """Return the port that replies: the one delivered to, a chosen backend's, or the Service's target port."""
-    asked = (plan.packet.dst_port, plan.packet.protocol)
+    """Return the port that replies: the translated one, the requested backend's, or the Service's target port."""
+    packet = plan.packet
+    translated = delivered_to if delivered_to != str(packet.dst_port) else ""
     ports = service_ports(plan.destination)
-    served = (port.target for port in ports if (port.number, port.protocol) == asked)
-    changed = delivered_to if delivered_to != str(asked[0]) else ""
-    known = (changed, split_port(plan.lb_dst)[1], next(served, ""))
-    return next((int(port) for port in known if port.isdigit()), asked[0])
+    targets = (port.target for port in ports if (port.number, port.protocol) == (packet.dst_port, packet.protocol))
+    candidates = (translated, split_port(plan.lb_dst)[1], next(targets, ""))
+    return next((int(port) for port in candidates if port.isdigit()), packet.dst_port)
 
 
-def plan_reply(
-    cluster: Cluster, request: TraceRequest, sender: Endpoint, known: Mapping[str, Endpoint]
-) -> TracePlan:
-    """Return the plan of a reply to ``sender``; the responder is looked up if it is not ``known``."""
+def plan_reply(cluster: Cluster, request: TraceRequest, sender: Endpoint, known: Mapping[str, Endpoint]) -> TracePlan:
+    """Return the plan of a reply to ``sender``. The responder is looked up unless it is ``known``."""
     responder = known.get(request.source) or find_source(cluster, request.source, request.namespace)
     if request.destination not in sender.ips:  # its address was translated
         sender = find_endpoint(cluster, request.destination, request.namespace)
     return plan_between(cluster, check_request(request), responder, sender)
-
-
-def trace_return_path(
-    cluster: Cluster,
-    result: TraceResult,
-    *,
-    cancel: Cancel | None = None,
-    known: Mapping[str, Endpoint] = {},
-    run: Callable[..., TraceResult] = run_trace,
-) -> ReturnPath | None:
-    """Trace the reply of a delivered packet; return None where it cannot be judged (see ``may_be_judged``),
-    or was traced for each endpoint of a Service.
-
-    ``known`` are endpoints by key, and ``run`` traces it. Raises ClusterError kinds.
-    """
-    if result.explained.endpoints or result.continued is not None or not has_traceable_reply(result):
-        return None
-    try:
-        request = reply_request(cluster, result, known)
-        destination = result.plan.destination
-    except UsageError:  # a hairpin, or an unknown receiver
-        return None
-    try:
-        plan = plan_reply(cluster, request, result.plan.source, known or {destination.key: destination})
-    except WrongGateway as error:
-        result.explained.next_steps = [error.next_step]
-        return ReturnPath(result, error.what)
-    if request.src_ip and request.src_ip not in plan.source.ips:  # it left the cluster
-        return None
-    if plan.source.kind == "attachment" and plan.source.switch != result.plan.source.switch:
-        return None  # the pod's own routes decide by which NIC it answers
-    back = run(cluster, plan, cancel=cancel, connections=result.connections)
-    outside = any(port in read_bindings(cluster).networks for _, port, _ in back.explained.trace.passed)
-    if back.explained.verdict is Verdict.CONTROLLER and result.plan.source.kind == "address" and outside:
-        return None  # the router asks for the MAC address of its next hop outside first
-    why = why_reply_is_lost(back, result)
-    if not why and result.explained.next_steps and plan.source.kind in ("pod", "vm"):
-        ovs = "" if result.datapath is not None else tr("check the OpenFlow path (--ovs), ")
-        step = text_for("next.answered", pod=plan.source.key, ovs=ovs)
-        result.explained.next_steps[-1] = cluster.options.add_cluster_flags_in(step)
-    return ReturnPath(back, why)
-
-
-def has_traceable_reply(result: TraceResult) -> bool:
-    """Return whether the reply can be judged: the packet began a connection and arrived at one port, with the sender's
-    own address.
-
-    A translated address is translated back by conntrack, which only a simulated trace has.
-    """
-    plan = result.plan
-    explained = result.explained
-    one = explained.verdict is not Verdict.LEFT and len(set(explained.trace.outputs)) == 1
-    if not one or not explained.arrives or plan.request.ct:
-        return False
-    translated = explained.last_packet.get(f"ip{plan.packet.family}.src", "") != plan.packet.ip_src
-    return not translated or result.connections is not None
-
-
-def why_reply_is_lost(back: TraceResult, result: TraceResult) -> str:
-    """Return why the reply to a packet does not reach its sender: the end of a sentence; "" when it does."""
-    reply = back.whole
-    if result.plan.source.lsp in reply.trace.outputs:
-        return ""
-    if not reply.arrives:
-        return reply.cause or reply.reason or reply.headline
-    port = ", ".join(dict.fromkeys(reply.trace.outputs))
-    family = result.plan.packet.family
-    source, target = (reply.last_packet.get(f"ip{family}.{side}", "") for side in ("src", "dst"))
-    if target in result.plan.source.ips:
-        return tr("it goes to {port}, which also has the address {address}", port=port, address=target)
-    return tr("it leaves by {port} with the source address {source}", port=port, source=source)

@@ -1,4 +1,4 @@
-"""A trace to a Service: a connection may be sent to any of its endpoints."""
+"""A trace to a Service. A connection may be sent to any of its endpoints, so each of them is checked."""
 
 from __future__ import annotations
 
@@ -8,13 +8,18 @@ from concurrent.futures import ThreadPoolExecutor
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.endpoints import Endpoint, by_address
 from ko_tui.backend.cluster.lookup import owner_of_address, pods_of
+from ko_tui.backend.cluster.node_state import prefetch_node_state
+from ko_tui.backend.cluster.packet_findings import info_note, verdict_finding
 from ko_tui.backend.cluster.services import backend_pods, host_of
-from ko_tui.backend.diagnosis.cause import service_endpoints
-from ko_tui.backend.diagnosis.endpoints import on_lost_node
-from ko_tui.backend.reach.reachability import Tracer
+from ko_tui.backend.diagnosis.endpoint_rules import check_node_ready
+from ko_tui.backend.diagnosis.model import ENDPOINT_NOTES, SERVICE_SUMMARY, Diagnosis
+from ko_tui.backend.diagnosis.next_steps import next_step
+from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.source import Cancel
+from ko_tui.backend.trace.connection_check import ConnectionCheck
+from ko_tui.backend.trace.deciding_packet import SECOND_PACKET
 from ko_tui.backend.trace.local import simulate_verdict
 from ko_tui.backend.trace.model import ServiceEndpoint, TracePlan, TraceResult
 from ko_tui.backend.trace.plan import make_plan
@@ -25,78 +30,135 @@ from ko_tui.backend.trace.simulator_cache import southbound_is_cached
 from ko_tui.catalog import text_for
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.model import EndpointRemark
 from ko_tui.ovn.output.trace_model import Verdict
 
-NAMED = 3  # endpoints in a sentence
-MOST = 5
-"""Endpoints that are traced in the cluster; on contents that are here already, all are."""
+MAX_NAMED = 3  # endpoints in one sentence
+MAX_TRACED = 5  # endpoints that ovn-trace runs for; the simulator checks all
+
+Problems = Mapping[str, str]
+"""Why each endpoint does not respond; "" if it does. An endpoint for which that is not known is left out."""
 
 
 def with_endpoints(cluster: Cluster, result: TraceResult, *, cancel: Cancel | None = None) -> TraceResult:
-    """Return a trace to a Service with the verdict on each of its endpoints, replies included.
+    """Return a trace to a Service with the verdict on all of its endpoints, their replies included.
 
-    The trace shows an endpoint that does not respond, if there is one, and the sender itself only if no other
-    qualifies. A trace to anything else, to a chosen endpoint, or of a known connection is returned as it is. Raises
-    UsageError for a chosen endpoint that the Service does not have.
+    The trace shows an endpoint that does not respond, if there is one, and the sender itself only if there is no
+    other. A trace to anything else, to a requested endpoint, or of an existing connection is returned as it is. Raises
+    UsageError for a requested endpoint that the Service does not have.
     """
     plan = result.plan
-    endpoints = service_endpoints(result)
-    _check_chosen(plan, endpoints)
+    endpoints = result.service_endpoints
+    _check_requested_endpoint(plan, endpoints)
     if plan.lb_dst or plan.request.ct or len(endpoints) < 2:
         return result
-    reasons = _judge_endpoints(cluster, result, endpoints, cancel)
-    choices = _choices(cluster, plan, endpoints, reasons)
+    problems = _check_endpoints(cluster, result, cancel)
+    choices = _choices(cluster, plan, endpoints, problems)
     service = plan.request.destination if result.balanced else plan.destination.key
-    has_summary = _needs_summary(result, reasons)
-    if endpoint := _better_endpoint(result, choices, has_summary=has_summary):
-        result = _to(cluster, plan.request, endpoint, cancel)
-    result.explained.endpoints = reasons
-    if has_summary:
-        _summarize(cluster, result, service, len(endpoints))
-    return replace(result, choices=choices)
+    needs_summary = _needs_summary(result.diagnosis, problems)
+    if endpoint := _better_endpoint(result, choices, needs_summary=needs_summary):
+        result = _trace_to(cluster, plan.request, endpoint, cancel)
+    diagnosis = result.packet_diagnosis
+    if needs_summary:
+        diagnosis = _with_summary(cluster, result, problems, _headline(service, problems, len(endpoints)))
+    flows = replace(result.flows, endpoints=dict(problems))
+    return replace(result, flows=flows, packet_diagnosis=diagnosis, choices=choices)
 
 
 def with_endpoint(
     cluster: Cluster, result: TraceResult, endpoint: str, *, cancel: Cancel | None = None
 ) -> TraceResult:
-    """Return a trace to a Service with the path to another of its endpoints, and the same verdict on the Service.
-
-    Raises ClusterError kinds.
-    """
-    other = _to(cluster, result.plan.request, endpoint, cancel)
-    summary = result.explained
-    shown = other.explained
-    if summary.endpoints and _needs_summary(result, summary.endpoints):
-        shown.verdict = summary.verdict
-        shown.headline = summary.headline
-        shown.cause = summary.cause
-    shown.endpoints = summary.endpoints
-    return replace(other, choices=result.choices)
+    """Return a trace to a Service with the path to another of its endpoints, and the same verdict on the Service."""
+    other = _trace_to(cluster, result.plan.request, endpoint, cancel)
+    diagnosis = other.packet_diagnosis
+    if summary := result.diagnosis.find({SERVICE_SUMMARY}):
+        causes = (replace(cause, cause=diagnosis.cause_object) for cause in result.diagnosis.causes)
+        diagnosis = replace(diagnosis.preceded_by(summary), causes=tuple(causes))
+    flows = replace(other.flows, endpoints=result.flows.endpoints)
+    return replace(other, flows=flows, packet_diagnosis=diagnosis, choices=result.choices)
 
 
-def _check_chosen(plan: TracePlan, endpoints: Sequence[str]) -> None:
-    if endpoints and plan.lb_dst and host_of(plan.lb_dst) not in map(host_of, endpoints):
-        raise UsageError(
-            tr("{backend} is not an endpoint of {end}.", backend=plan.lb_dst, end=plan.destination.key),
-            tr(
-                "Its endpoints: {endpoints}.",
-                endpoints=", ".join(endpoints[:MOST]) + (", …" if len(endpoints) > MOST else ""),
-            ),
-        )
+def _check_requested_endpoint(plan: TracePlan, endpoints: Sequence[str]) -> None:
+    if not endpoints or not plan.lb_dst or host_of(plan.lb_dst) in map(host_of, endpoints):
+        return
+    listed = ", ".join(endpoints[:MAX_TRACED]) + (", …" if len(endpoints) > MAX_TRACED else "")
+    raise UsageError(
+        tr("{backend} is not an endpoint of {end}.", backend=plan.lb_dst, end=plan.destination.key),
+        tr("Its endpoints: {endpoints}.", endpoints=listed),
+    )
 
 
-def _judge_endpoints(
-    cluster: Cluster, result: TraceResult, endpoints: Sequence[str], cancel: Cancel | None
-) -> dict[str, str]:
-    """Return endpoint -> why it does not respond, "" when it does; empty where tracing them costs too much."""
+def _trace_to(cluster: Cluster, request: TraceRequest, endpoint: str, cancel: Cancel | None) -> TraceResult:
+    """Trace a request to one endpoint. The plan of the result keeps the request as it was."""
+    plan = make_plan(cluster, replace(request, backend=endpoint))
+    result = run_trace(cluster, replace(plan, through_balancer=True), cancel=cancel)
+    note = info_note("shown_endpoint", text_for("endpoints.shown", endpoint=endpoint), endpoint=endpoint)
+    diagnosis = result.packet_diagnosis.without_notes({"backend", *ENDPOINT_NOTES}).preceded_by(note)
+    return replace(result, plan=replace(result.plan, request=request), packet_diagnosis=diagnosis)
+
+
+def _check_endpoints(cluster: Cluster, result: TraceResult, cancel: Cancel | None) -> Problems:
+    """Check the endpoints of a Service, unless that would load the database leader too much."""
     if southbound_is_cached(cluster):
-        return _simulated(cluster, result, endpoints, cancel)
-    return _traced(cluster, result, endpoints[:MOST], cancel) if result.is_cheap else {}
+        return _simulate_endpoints(cluster, result, cancel)
+    return _trace_endpoints(cluster, result, cancel) if result.is_cheap else {}
+
+
+def _simulate_endpoints(cluster: Cluster, result: TraceResult, cancel: Cancel | None) -> Problems:
+    endpoints = sorted(result.service_endpoints)
+    known = _known_pods(cluster, result.plan.destination, endpoints, cancel)
+    owners = by_address(known)
+    pods = {backend: owners[host_of(backend)][0] for backend in endpoints if len(owners.get(host_of(backend), ())) == 1}
+    check = ConnectionCheck(cluster, {pod.key: pod for pod in known}, cancel)
+    try:
+        if result.balanced:  # its packet went to the endpoint itself
+            result = simulate_verdict(cluster, make_plan(cluster, result.plan.request), cancel=cancel)
+        prefetch_node_state(cluster, (pod.node for pod in pods.values()))
+        checks = {backend: check.check_backend(result, backend, pods.get(backend)) for backend in endpoints}
+    except KoError:
+        return {}  # the endpoints are then shown as not traced
+    return {backend: _title(check.problem) for backend, check in checks.items() if not check.is_open}
+
+
+def _title(problem: Finding | None) -> str:
+    return problem.title if problem is not None else ""
+
+
+def _known_pods(cluster: Cluster, service: Endpoint, backends: Sequence[str], cancel: Cancel | None) -> list[Endpoint]:
+    """Return endpoints that include the pods behind a Service. A single command reads only its namespace."""
+    if cluster.read_ahead is not None:
+        pods = pods_of(cluster, service.namespace)
+        if {ip for pod in pods for ip in pod.ips}.issuperset(map(host_of, backends)):
+            return pods
+    return list(cluster.inventory(cancel=cancel).endpoints)
+
+
+def _trace_endpoints(cluster: Cluster, result: TraceResult, cancel: Cancel | None) -> Problems:
+    def find_problem(endpoint: str) -> str | None:
+        try:
+            return _trace_endpoint(cluster, result.plan.request, endpoint, cancel)
+        except KoError:
+            return None  # it is then shown as not traced
+
+    endpoints = result.service_endpoints[:MAX_TRACED]
+    with ThreadPoolExecutor(MAX_TRACED) as pool:
+        problems = zip(endpoints, pool.map(find_problem, endpoints), strict=True)
+        return {endpoint: problem for endpoint, problem in problems if problem is not None}
+
+
+def _trace_endpoint(cluster: Cluster, request: TraceRequest, endpoint: str, cancel: Cancel | None) -> str | None:
+    """Return why an endpoint does not respond; "" if it does, and None if that is not known."""
+    result = _trace_to(cluster, request, endpoint, cancel)
+    if not result.diagnosis.arrives:
+        return result.explained.cause or result.diagnosis.headline
+    pod = owner_of_address(cluster, host_of(endpoint))
+    if pod is not None and (lost_node := check_node_ready(pod, result.facts)):
+        return lost_node.title
+    path = trace_return_path(cluster, result, cancel=cancel)
+    return path.why if path is not None else None
 
 
 def _choices(
-    cluster: Cluster, plan: TracePlan, endpoints: Sequence[str], reasons: Mapping[str, str]
+    cluster: Cluster, plan: TracePlan, endpoints: Sequence[str], problems: Problems
 ) -> tuple[ServiceEndpoint, ...]:
     """Return the endpoints in the order in which they are offered: failing ones first, the sender last."""
     pods = backend_pods(cluster, plan.destination)
@@ -104,7 +166,7 @@ def _choices(
         ServiceEndpoint(
             address=endpoint,
             pod=pods.get(host_of(endpoint), ""),
-            responds=not reasons[endpoint] if endpoint in reasons else None,
+            responds=not problems[endpoint] if endpoint in problems else None,
             is_sender=host_of(endpoint) in plan.source.ips,
         )
         for endpoint in endpoints
@@ -112,125 +174,78 @@ def _choices(
     return tuple(sorted(choices, key=lambda choice: (choice.responds is not False, choice.is_sender)))
 
 
-def _needs_summary(result: TraceResult, reasons: Mapping[str, str]) -> bool:
-    """Return whether the endpoints add to the verdict of the one trace."""
-    if not any(reasons.values()):
-        return bool(reasons) and result.explained.verdict is not Verdict.PARTLY
-    return result.explained.arrives or not all(reasons.values())
+def _needs_summary(diagnosis: Diagnosis, problems: Problems) -> bool:
+    """Return whether the endpoints add something to the verdict on the one traced packet."""
+    if not any(problems.values()):
+        return bool(problems) and diagnosis.verdict is not Verdict.PARTLY
+    return diagnosis.arrives or not all(problems.values())
 
 
-def _better_endpoint(result: TraceResult, choices: Sequence[ServiceEndpoint], *, has_summary: bool) -> str:
-    """Return the endpoint to show instead of the one that the trace picked; "" to keep that."""
+def _better_endpoint(result: TraceResult, choices: Sequence[ServiceEndpoint], *, needs_summary: bool) -> str:
+    """Return the endpoint to show in place of the one that the trace picked; "" to keep that."""
     first = choices[0]
-    shown = result.shown_endpoint(choices)
-    if has_summary and first.responds is False:
+    if needs_summary and first.responds is False:
         return first.address
-    is_poor = shown is None or (
-        shown.is_sender and not first.is_sender
-    )  # not evident from the trace, or a hairpin
-    return first.address if is_poor and result.is_cheap else ""
+    shown = result.shown_endpoint(choices)
+    is_needless_hairpin = shown is not None and shown.is_sender and not first.is_sender
+    return first.address if (shown is None or is_needless_hairpin) and result.is_cheap else ""
 
 
-def _summarize(cluster: Cluster, result: TraceResult, service: str, count: int) -> None:
-    """Replace the verdict on one endpoint with that on all ``count`` endpoints of the Service."""
-    explained = result.explained
-    reasons = result.explained.endpoints
-    responding = [endpoint for endpoint, reason in reasons.items() if not reason]
-    key = "all"
-    if len(responding) < len(reasons):
-        key = "some"
-        _add_failures(cluster, result)
+def _headline(service: str, problems: Problems, count: int) -> str:
+    responding = sum(not problem for problem in problems.values())
+    if len(problems) < count:
+        return text_for("endpoints.traced", end=service, traced=len(problems), count=count, respond=responding)
+    if responding < count:
+        return text_for("endpoints.some", end=service, count=count, respond=responding)
+    return text_for("endpoints.all", end=service, count=count)
+
+
+def _with_summary(cluster: Cluster, result: TraceResult, problems: Problems, headline: str) -> Diagnosis:
+    """Return the diagnosis of the shown endpoint, preceded by the verdict on the whole Service."""
+    diagnosis = result.packet_diagnosis
+    service = result.plan.destination
+    responding = [endpoint for endpoint, problem in problems.items() if not problem]
+    verdict = diagnosis.verdict
+    if len(responding) < len(problems):
+        verdict = Verdict.PARTLY
+        diagnosis = _with_failures(cluster, service, diagnosis, problems)
     if responding:
-        named = _named(cluster, result.plan, responding)
-        explained.notes.append(EndpointRemark(text_for("endpoints.well", endpoints=named)))
-    facts = {"end": service, "traced": len(reasons), "count": count, "respond": len(responding)}
-    explained.headline = text_for(f"endpoints.{'traced' if len(reasons) < count else key}", **facts)
+        text = text_for("endpoints.well", endpoints=_name_endpoints(cluster, service, responding))
+        diagnosis = diagnosis.followed_by(info_note("responding_endpoints", text, endpoints=responding))
+    summary = verdict_finding(SERVICE_SUMMARY, verdict, headline, traced=len(problems), responding=len(responding))
+    return diagnosis.preceded_by(summary)
 
 
-def _add_failures(cluster: Cluster, result: TraceResult) -> None:
-    """Name the endpoints that do not respond as the cause, those with the same reason together."""
-    explained = result.explained
-    hosts: dict[str, list[str]] = {}
-    for endpoint, reason in explained.endpoints.items():
-        if reason:
-            hosts.setdefault(reason, []).append(host_of(endpoint))
-    if explained.arrives:  # its reply is lost
-        explained.next_steps = [text_for("next.endpoint")]
-    second = tr(
-        "The first packet arrives and the connection opens. The trace shows the second packet, "
-        "which has the endpoint's address before the ACLs."
+def _with_failures(cluster: Cluster, service: Endpoint, diagnosis: Diagnosis, problems: Problems) -> Diagnosis:
+    """Return a diagnosis whose causes are the endpoints that do not respond, without the notes on the one packet."""
+    by_problem: dict[str, list[str]] = {}
+    for endpoint, problem in problems.items():
+        if problem:
+            by_problem.setdefault(problem, []).append(endpoint)
+    causes = tuple(
+        Finding(
+            Severity.CRITICAL,
+            "failing_endpoints",
+            text_for("endpoints.lost", endpoint=_name_endpoints(cluster, service, endpoints), why=problem),
+            facts={"endpoints": endpoints},
+            cause=diagnosis.cause_object,
+        )
+        for problem, endpoints in list(by_problem.items())[:MAX_NAMED]
     )
-    explained.notes = [note for note in explained.notes if isinstance(note, EndpointRemark) or note == second]
-    explained.cause = "\n".join(
-        text_for("endpoints.lost", endpoint=_named(cluster, result.plan, hosts[reason]), why=reason)
-        for reason in list(hosts)[:NAMED]
-    )
-    explained.verdict = Verdict.PARTLY
+    of_one_packet = {note.key for note in diagnosis.notes} - {SECOND_PACKET, "unread", *ENDPOINT_NOTES}
+    # If the shown packet arrives, its reply is what is lost.
+    steps = (next_step("endpoint"),) if diagnosis.arrives else diagnosis.next_steps
+    return Diagnosis(diagnosis.without_notes(of_one_packet).findings, causes, steps)
 
 
-def _named(cluster: Cluster, plan: TracePlan, endpoints: Sequence[str]) -> str:
-    """Return the first of a Service's endpoints with their pods, also of those that it has lost."""
-    pods = backend_pods(cluster, plan.destination)
-    names = list[str]()
-    for host in map(host_of, endpoints[:NAMED]):
+def _name_endpoints(cluster: Cluster, service: Endpoint, endpoints: Sequence[str]) -> str:
+    """Return the first few endpoints with their pods, also for those that the Service no longer has."""
+    pods = backend_pods(cluster, service)
+    names = []
+    for host in map(host_of, endpoints[:MAX_NAMED]):
         owner = None if host in pods else owner_of_address(cluster, host)
         pod = owner.key if owner is not None else pods.get(host)
         names.append(f"{host} ({pod})" if pod else host)
-    names += [tr("and {count} more", count=len(endpoints) - NAMED)] if len(endpoints) > NAMED else []
+    if len(endpoints) > MAX_NAMED:
+        names.append(tr("and {count} more", count=len(endpoints) - MAX_NAMED))
     return text_for("join.list").join(names)
-
-
-def _to(cluster: Cluster, request: TraceRequest, endpoint: str, cancel: Cancel | None) -> TraceResult:
-    """Trace a request to one endpoint; the plan keeps the request as it was."""
-    plan = make_plan(cluster, replace(request, backend=endpoint))
-    result = run_trace(cluster, replace(plan, through_balancer=True), cancel=cancel)
-    explained = result.explained
-    requested = text_for("end.backend", backend=plan.lb_dst)
-    notes = [note for note in explained.notes if note != requested and not isinstance(note, EndpointRemark)]
-    explained.notes = [EndpointRemark(text_for("endpoints.shown", endpoint=endpoint)), *notes]
-    return replace(result, plan=replace(result.plan, request=request))
-
-
-def _simulated(
-    cluster: Cluster, result: TraceResult, endpoints: Sequence[str], cancel: Cancel | None
-) -> dict[str, str]:
-    """Return what _traced does, of all endpoints, by simulation."""
-    plan = result.plan
-    ends = list[Endpoint]()
-    if cluster.read_ahead is not None:  # the pods of a Service are in its namespace
-        ends = pods_of(cluster, plan.destination.namespace)
-    if not {ip for end in ends for ip in end.ips}.issuperset(map(host_of, endpoints)):
-        ends = [*cluster.inventory(cancel=cancel).endpoints]
-    known = {end.key: end for end in ends}
-    tracer = Tracer(cluster, replace(plan.request, engine="local"), plan.destination, known, cancel)
-    try:
-        if result.balanced:  # the packet of the result went to the endpoint itself
-            result = simulate_verdict(cluster, make_plan(cluster, plan.request), cancel=cancel)
-        judged = replace(result, explained=replace(result.explained, next_steps=[]))
-        reasons, unknown = tracer.why_not_backends(judged, endpoints)
-        return {endpoint: why for endpoint, why in reasons.items() if endpoint not in unknown}
-    except KoError:
-        return {}
-
-
-def _traced(
-    cluster: Cluster, result: TraceResult, endpoints: Sequence[str], cancel: Cancel | None
-) -> dict[str, str]:
-    """Return endpoint -> why it does not respond, "" when it does; one that cannot be judged is left out."""
-
-    def why(endpoint: str) -> str | None:
-        try:
-            one = _to(cluster, result.plan.request, endpoint, cancel)
-            if not one.explained.arrives:
-                return one.explained.cause or one.explained.headline
-            owner = owner_of_address(cluster, host_of(endpoint))
-            if owner is not None and (lost := on_lost_node(cluster, owner)):
-                return lost.text()
-            back = trace_return_path(cluster, one, cancel=cancel)
-            return back.why if back is not None else None
-        except KoError:
-            return None
-
-    with ThreadPoolExecutor(MOST) as pool:
-        found = zip(endpoints, pool.map(why, endpoints), strict=True)
-        return {endpoint: reason for endpoint, reason in found if reason is not None}

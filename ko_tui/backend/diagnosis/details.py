@@ -1,0 +1,113 @@
+"""The detailed diagnosis of a trace that a person reads: with its cause, further notes, and next steps."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterator, Sequence
+
+from msgspec.structs import replace
+
+from ko_tui.backend.cluster.lookup import endpoint_of_port
+from ko_tui.backend.cluster.node_state import unresponsive_controllers
+from ko_tui.backend.cluster.packet_findings import warning_note
+from ko_tui.backend.cluster.static_routes import ignored_routes
+from ko_tui.backend.diagnosis.cause import find_cause
+from ko_tui.backend.diagnosis.facts import ClusterFacts
+from ko_tui.backend.diagnosis.model import Diagnosis, NextStep
+from ko_tui.backend.diagnosis.next_steps import next_step, steps_by_flows
+from ko_tui.backend.diagnosis.rules import RULES, apply_rules
+from ko_tui.backend.diagnosis.traced_packet import TracedPacket
+from ko_tui.backend.finding import Finding
+from ko_tui.i18n import join, tr
+from ko_tui.ovn.explain.model import ObjectRef
+from ko_tui.ovn.output.trace_model import Verdict
+
+TUNNEL_NOT_SHOWN = "gateway"  # the key of the note that the tunnel to a gateway node is missing in a trace
+
+
+def diagnose_in_detail(trace: TracedPacket, facts: ClusterFacts, fix_args: Sequence[str] = ()) -> Diagnosis:
+    """Return the diagnosis of a packet with its cause and next steps.
+
+    ``fix_args`` are the arguments of ``ko-tui fix`` for this packet; without them, that command is not suggested.
+    """
+    decision = Diagnosis(tuple(apply_rules(RULES, trace, facts)))
+    cause = find_cause(trace, facts) if decision.is_by_flows else None
+    steps = _next_steps(trace, facts, decision)
+    if cause is not None and cause.cause is not None:
+        steps = _with_object_step(steps, trace, cause.cause, fix_args)
+    findings = (
+        *_unused_route_notes(trace, facts, decision, cause),
+        *decision.findings,
+        *_silent_controller_notes(trace, facts),
+        *_engine_notes(trace),
+        *facts.unread.values(),
+    )
+    causes = (cause,) if cause is not None and cause.title else ()
+    return Diagnosis(findings, causes, tuple(with_cluster_options(step, facts) for step in steps))
+
+
+def with_cluster_options(step: NextStep, facts: ClusterFacts) -> NextStep:
+    """Return a step whose commands have the options, such as ``--context``, that select the traced cluster."""
+    add_options = facts.cluster.options.aimed_within
+    return NextStep(step.key, add_options(step.text), add_options(step.text_after_openflow))
+
+
+def _unused_route_notes(
+    trace: TracedPacket, facts: ClusterFacts, decision: Diagnosis, cause: Finding | None
+) -> list[Finding]:
+    """Return a note for each route or policy that would apply to the packet, but that ovn-northd leaves out."""
+    if facts.cluster.live and decision.arrives and trace.destination.kind != "address":
+        return []  # not worth the queries
+    packet = trace.packet
+    texts = facts.read(
+        "Logical_Router_Static_Route",
+        lambda: list(ignored_routes(facts.cluster, trace.flows.stages, src=packet.ip_src, dst=packet.ip_dst)),
+    )
+    notes = [warning_note("unused_route", text) for text in texts or ()]
+    return [note for note in notes if cause is None or note.title != cause.title]
+
+
+def _silent_controller_notes(trace: TracedPacket, facts: ClusterFacts) -> Iterator[Finding]:
+    for node in unresponsive_controllers(facts.cluster, (trace.source.node, trace.destination.node)):
+        text = tr(
+            "ovn-controller on {node} does not respond or is not connected: the node may not have "
+            "the latest rules yet.",
+            node=node,
+        )
+        yield warning_note("silent_controller", text, node=node)
+
+
+def _engine_notes(trace: TracedPacket) -> Sequence[Finding]:
+    """Return the notes of the trace itself. The tunnel to a gateway is shown if the nodes are known."""
+    notes = trace.observed.notes
+    if trace.flows.nodes or not trace.source.node:  # a packet from outside enters at the gateway
+        return [note for note in notes if note.key != TUNNEL_NOT_SHOWN]
+    return notes
+
+
+def _next_steps(trace: TracedPacket, facts: ClusterFacts, decision: Diagnosis) -> list[NextStep]:
+    steps = [NextStep(finding.key, finding.next_step) for finding in decision.findings if finding.next_step]
+    is_open = decision.verdict in (Verdict.LEFT, Verdict.UNKNOWN) or decision.deciding.key == "passes_gateway"
+    if decision.is_by_flows or (is_open and not steps):
+        names = facts.names(trace.source, trace.destination)
+        steps += steps_by_flows(_with_refusing_pod(trace, facts), names, facts)
+    return steps
+
+
+def _with_refusing_pod(trace: TracedPacket, facts: ClusterFacts) -> TracedPacket:
+    """Return the trace with the pod whose port dropped the packet in place of a Service or an address."""
+    if trace.flows.verdict is not Verdict.DROPPED or trace.egress_port in ("", trace.destination.lsp):
+        return trace
+    return replace(trace, destination=endpoint_of_port(facts.cluster, trace.egress_port) or trace.destination)
+
+
+def _with_object_step(
+    steps: list[NextStep], trace: TracedPacket, culprit: ObjectRef, fix_args: Sequence[str]
+) -> list[NextStep]:
+    """Return the steps with one that shows, or repairs, the object behind the cause."""
+    if culprit.uuid:  # a northbound row that no Kubernetes object describes
+        show = next_step("row", table=culprit.kind, uuid=culprit.uuid)
+        return [*steps, show] if trace.destination.kind in ("address", "node") else [show, *steps]
+    if fix_args and trace.flows.verdict is Verdict.DROPPED:
+        return [*steps, next_step("fix", words=join(" ", map(shlex.quote, fix_args)))]
+    return steps

@@ -1,0 +1,186 @@
+"""What the rules can read about a cluster. Each fact is read when it is first needed."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from concurrent.futures import Future
+from typing import TypeVar
+
+from ko_tui.backend.cluster import chassis, lookup, node_state, services
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.port_bindings import MAX_AGE, PortBindings, port_bindings
+from ko_tui.backend.diagnosis import nat_gateway
+from ko_tui.backend.finding import Finding, Severity
+from ko_tui.backend.source import NODES, SUBNETS, NotFoundError
+from ko_tui.backend.views import Node, Subnet
+from ko_tui.errors import ClusterError, KoError
+from ko_tui.i18n import tr
+from ko_tui.ovn.explain.objects import ObjectNames
+from ko_tui.ovn.output.nat_rules import Flow
+from ko_tui.ovn.ovsdb.rows import Row, many
+
+T = TypeVar("T")
+
+BINDINGS = "Port_Binding"
+BINDINGS_SECONDS = 5.0  # to wait for the port bindings once the trace itself has finished
+_NO_BINDINGS = PortBindings({})
+
+
+class ClusterFacts:
+    """The facts for the diagnosis of one trace.
+
+    No method raises KoError. One that cannot read its fact returns None or an empty value, and adds a finding to
+    ``unread``. Values come from the cluster's cache, so an instance is cheap. ``bindings`` is a read of the port
+    bindings that has already been started.
+    """
+
+    def __init__(self, cluster: Cluster, bindings: Future[PortBindings] | None = None) -> None:
+        self.cluster = cluster
+        self.unread: dict[str, Finding] = {}  # by the table or kind that could not be read
+        self._started_bindings = bindings
+        self._bindings: PortBindings | None = None
+        self._node_names: Mapping[str, str] | None = None
+
+    def read(self, name: str, read: Callable[[], T]) -> T | None:
+        """Return the result of ``read``; None if its object does not exist, or if ``name`` cannot be read."""
+        if name in self.unread:
+            return None
+        try:
+            return read()
+        except NotFoundError:
+            return None
+        except KoError as error:
+            title = tr("{name} could not be read: {why}", name=name, why=error.what)
+            self.unread[name] = Finding(
+                Severity.UNKNOWN, "unread", title, next_step=error.next_step, facts={"name": name}
+            )
+            return None
+
+    @property
+    def bindings(self) -> PortBindings:
+        """The port bindings. They have no ports if they cannot be read; ``unread`` then has BINDINGS."""
+        if self._bindings is None:
+            self._bindings = self.read(BINDINGS, self._read_bindings) or _NO_BINDINGS
+        return self._bindings
+
+    def _read_bindings(self) -> PortBindings:
+        future = self._started_bindings
+        if future is None:
+            cached = self.cluster.cache.peek("port-bindings")
+            if not self.cluster.live or (cached is not None and cached.age <= MAX_AGE):
+                return port_bindings(self.cluster)
+            future = self.cluster.pool.submit(port_bindings, self.cluster)
+        try:
+            return future.result(BINDINGS_SECONDS)
+        except TimeoutError:
+            raise ClusterError(tr("No response within {seconds:.0f} s.", seconds=BINDINGS_SECONDS)) from None
+
+    @property
+    def node_names(self) -> Mapping[str, str] | None:
+        """The name of each node that has a chassis, by the UUID of the chassis."""
+        if self._node_names is None:
+            self._node_names = self.read("Chassis", lambda: chassis.node_names(self.cluster))
+        return self._node_names
+
+    def in_userspace(self, node: str) -> bool | None:
+        """Return whether ovs-vswitchd forwards the packets of a node (DPDK), and not the kernel."""
+        return self.read("Chassis", lambda: chassis.in_userspace(self.cluster, node))
+
+    def bridge_mappings(self, node: str) -> Mapping[str, str] | None:
+        """Return the bridge of each physical network of a node."""
+        return self.read("Chassis", lambda: chassis.bridge_mappings(self.cluster, node))
+
+    def tunnel_types(self, node: str) -> set[str] | None:
+        return self.read("Encap", lambda: chassis.tunnel_types(self.cluster, node))
+
+    def node_fault(self, node: str, *, by_tunnel: bool) -> Finding | None:
+        """Return why a node forwards no packets, or none ``by_tunnel``."""
+        return self.read("Open vSwitch", lambda: node_state.node_fault(self.cluster, node, by_tunnel=by_tunnel))
+
+    def lacks_ovn0(self, node: str) -> bool | None:
+        return self.read("Open vSwitch", lambda: node_state.lacks_ovn0(self.cluster, node))
+
+    def interfaces_down(self, node: str) -> Mapping[str, str]:
+        """Return the logical port of each interface of a node that is down; "" for a NIC."""
+        return self.read("Open vSwitch", lambda: node_state.interfaces_down(self.cluster, node)) or {}
+
+    def uplinks_down(self, node: str, bridge: str) -> str | None:
+        """Return the NICs of a bridge if all of them are down."""
+        return self.read("Open vSwitch", lambda: node_state.uplinks_down(self.cluster, node, bridge))
+
+    def allowed_recirculations(self, node: str) -> int | None:
+        return self.read("Open vSwitch", lambda: node_state.allowed_recirculations(self.cluster, node))
+
+    def device_to(self, node: str, address: str) -> str | None:
+        """Return the device by which a node sends to an address; "" if it has no route."""
+        return self.read("Open vSwitch", lambda: node_state.device_to(self.cluster, node, address))
+
+    def rows(self, table: str, *columns: str) -> Sequence[Row]:
+        """Return columns of a northbound table, at most a minute old."""
+        return self.read(table, lambda: self.cluster.rows("nb", table, columns, max_age=60.0).value) or ()
+
+    def is_disabled(self, table: str, port: str) -> bool:
+        """Return whether a row of Logical_Switch_Port or Logical_Router_Port has ``enabled=false``."""
+        where = (f'name="{port}"',)
+        rows = self.read(table, lambda: self.cluster.rows("nb", table, ("name", "enabled"), where=where).value)
+        return any(False in many(row["enabled"]) for row in rows or ())
+
+    def address_set(self, name: str) -> Sequence[str] | None:
+        """Return the addresses of a southbound address set."""
+        where = (f'name="{name}"',)
+        table = "Address_Set"
+        rows = self.read(table, lambda: self.cluster.rows("sb", table, ("addresses",), where=where).value)
+        return many(rows[0]["addresses"]) if rows else None
+
+    def is_stale_endpoint(self, service: Endpoint, backend: str) -> bool:
+        """Return whether no EndpointSlice of a Service has ``ADDRESS:PORT``."""
+        stale = self.read(
+            "EndpointSlice",
+            lambda: services.stale_endpoints(self.cluster, service.namespace, service.name, [backend]),
+        )
+        return bool(stale)
+
+    def offline_endpoints(self, service: Endpoint) -> Sequence[str] | None:
+        """Return the addresses of a Service's endpoints that OVN's health check has taken out."""
+        return self.read(
+            "Service_Monitor", lambda: services.offline_endpoints(self.cluster, service.namespace, service.name)
+        )
+
+    def receiver(self, destination: Endpoint, address: str) -> Endpoint:
+        """Return the pod that gets a packet for ``address``; the destination itself if none is known."""
+        return self.read("Pod", lambda: lookup.receiver(self.cluster, destination, address)) or destination
+
+    def names(self, source: Endpoint, destination: Endpoint) -> ObjectNames:
+        """Return the Kubernetes names of ports and addresses, as far as they are cached."""
+        return lookup.known_names(self.cluster, source, destination)
+
+    def is_node_ready(self, name: str) -> bool | None:
+        get_node = partial(self.cluster.source.get, NODES, "", name)
+        cached = self.read("Node", lambda: self.cluster.cache.get(("node", name), get_node, max_age=10.0))
+        return Node(cached.value).is_ready if cached is not None else None
+
+    def subnets(self) -> Sequence[Subnet]:
+        def list_subnets() -> list[Subnet]:
+            return [Subnet(item) for item in self.cluster.source.list(SUBNETS).items]
+
+        cached = self.read("Subnet", lambda: self.cluster.cache.get("subnet views", list_subnets, max_age=10.0))
+        return cached.value if cached is not None else ()
+
+    def has_nat_outgoing(self, subnet: str) -> bool | None:
+        return self.read("Subnet", lambda: Subnet(self.cluster.source.get(SUBNETS, "", subnet)).nat_outgoing)
+
+    def dnat_object(self, flow: Flow) -> tuple[str, str] | None:
+        """Return kind and name of the object that requests a DNAT rule for a packet."""
+        return self.read("IptablesDnatRule", lambda: nat_gateway.find_dnat_object(self.cluster, flow))
+
+    def snat_object(self, source: str) -> str | None:
+        """Return the name of the IptablesSnatRule that covers an address."""
+        return self.read("IptablesSnatRule", lambda: nat_gateway.find_snat_object(self.cluster, source))
+
+
+class NoFacts(ClusterFacts):
+    """Facts that read nothing. With them, the rules use only the packet, its endpoints and the flows."""
+
+    def read(self, name: str, read: Callable[[], T]) -> T | None:
+        return None

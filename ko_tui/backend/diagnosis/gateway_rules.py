@@ -1,0 +1,178 @@
+"""Rules about a packet that OVN delivers to the NAT gateway or egress gateway of a VPC."""
+
+from __future__ import annotations
+
+from ko_tui.backend.cluster.packet_findings import verdict_finding
+from ko_tui.backend.diagnosis.facts import ClusterFacts
+from ko_tui.backend.diagnosis.nat_gateway import NAT_GATEWAY, GatewayPass
+from ko_tui.backend.diagnosis.traced_packet import TracedPacket
+from ko_tui.backend.finding import Finding
+from ko_tui.i18n import join, tr
+from ko_tui.ovn.output.nat_rules import NatRule
+from ko_tui.ovn.output.trace_model import Verdict
+
+
+def lost_at_gateway(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+    """Report a packet, or its reply, that is lost at a gateway pod."""
+    gateway = trace.observed.gateway
+    if gateway is None or not gateway.is_known:
+        return None
+    if gateway.interface == "lo" and gateway.dnat is None:
+        return None if gateway.flow.protocol == "icmp" else _no_dnat_rule(gateway, facts)
+    if not gateway.forwards:
+        return _forwarding_off(gateway)
+    if gateway.interface is None:
+        return _no_route(gateway)
+    return _reply_lost(gateway, facts) or _no_backend(gateway)
+
+
+def _no_dnat_rule(gateway: GatewayPass, facts: ClusterFacts) -> Finding:
+    title = tr(
+        "Dropped by NAT gateway {gateway}: it has no DNAT rule for {target} and this port.",
+        gateway=gateway.name,
+        target=gateway.flow.destination,
+    )
+    return _dropped("gateway_no_dnat", gateway, title, missing_dnat_advice(facts.dnat_object(gateway.flow)))
+
+
+def missing_dnat_advice(requested_by: tuple[str, str] | None) -> str:
+    """Return what to do about a missing DNAT rule, given kind and name of the object that requests it."""
+    return _recreate(*requested_by) if requested_by else tr("Add an IptablesFIPRule or IptablesDnatRule.")
+
+
+def _forwarding_off(gateway: GatewayPass) -> Finding:
+    is_ipv6 = ":" in gateway.flow.destination
+    title = tr(
+        "Dropped by gateway {gateway}: forwarding of {family} is off there.",
+        gateway=gateway.name,
+        family="IPv6" if is_ipv6 else "IPv4",
+    )
+    if is_ipv6 and gateway.kind == NAT_GATEWAY:
+        advice = text_for("gateway.only_ipv4")
+    else:
+        advice = text_for("gateway.recreate", gateway=gateway.name)
+    return _dropped("gateway_not_forwarding", gateway, title, advice)
+
+
+def _no_route(gateway: GatewayPass) -> Finding:
+    title = tr(
+        "Dropped by NAT gateway {gateway}: it has no route to {target}.",
+        gateway=gateway.name,
+        target=gateway.flow.destination,
+    )
+    advice = tr(
+        "In {gateway}, see ip route, and whether its interface to the physical network is up.",
+        gateway=gateway.name,
+    )
+    return _dropped("gateway_no_route", gateway, title, advice)
+
+
+def _reply_lost(gateway: GatewayPass, facts: ClusterFacts) -> Finding | None:
+    """Return a finding if the gateway keeps the source address, so that no reply comes back through it."""
+    if gateway.snat is not None or ":" in gateway.flow.destination:
+        return None
+    if gateway.dnat is not None:
+        # The objects of a snapshot do not show the gateway's own hairpin rules.
+        return _no_hairpin_snat(gateway, gateway.dnat.to[0]) if gateway.is_live else None
+    # The policies of an egress gateway may leave addresses as they are.
+    return _no_snat_rule(gateway, facts) if gateway.kind == NAT_GATEWAY else None
+
+
+def _no_hairpin_snat(gateway: GatewayPass, backend: str) -> Finding:
+    title = tr(
+        "NAT gateway {gateway} translates {target} to {address} but keeps the source address, so "
+        "the reply bypasses the gateway and the connection fails.",
+        gateway=gateway.name,
+        target=gateway.flow.destination,
+        address=backend,
+    )
+    advice = tr("Inside the VPC, connect to {address} directly.", address=backend)
+    return _dropped("gateway_no_hairpin", gateway, title, advice)
+
+
+def _no_snat_rule(gateway: GatewayPass, facts: ClusterFacts) -> Finding:
+    source = gateway.flow.source
+    title = tr(
+        "Lost behind NAT gateway {gateway}: it has no SNAT rule for {source}, so no reply arrives.",
+        gateway=gateway.name,
+        source=source,
+    )
+    if name := facts.snat_object(source):
+        advice = _recreate("IptablesSnatRule", name)
+    else:
+        advice = tr("Add an IptablesSnatRule for {source}.", source=source)
+    return _dropped("gateway_no_snat", gateway, title, advice)
+
+
+def _no_backend(gateway: GatewayPass) -> Finding | None:
+    if gateway.dnat is None or not gateway.backend_problem:
+        return None
+    title = join(" ", (describe_dnat(gateway, gateway.dnat), gateway.backend_problem))
+    return _dropped("gateway_no_backend", gateway, title, "")
+
+
+def _dropped(key: str, gateway: GatewayPass, title: str, advice: str) -> Finding:
+    return verdict_finding(key, Verdict.DROPPED, title, advice, gateway=gateway.name)
+
+
+def _recreate(kind: str, name: str) -> str:
+    return tr("{kind} {name} covers it, but the gateway lacks its rule: recreate {name}.", kind=kind, name=name)
+
+
+def passes_gateway(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+    """Report how a gateway pod sends a packet on."""
+    gateway = trace.observed.gateway
+    if gateway is None or not gateway.is_known:
+        return None
+    return verdict_finding("passes_gateway", trace.flows.verdict, _describe(gateway), gateway=gateway.name)
+
+
+def _describe(gateway: GatewayPass) -> str:
+    flow = gateway.flow
+    if gateway.dnat is not None:
+        return describe_dnat(gateway, gateway.dnat)
+    if gateway.interface == "lo":
+        return tr(
+            "Delivered to NAT gateway {gateway}, which has the address {target}.",
+            gateway=gateway.name,
+            target=flow.destination,
+        )
+    if gateway.snat is None:
+        return tr("Sent out by gateway {gateway} without NAT, from {source}.", gateway=gateway.name, source=flow.source)
+    address = gateway.snat.to[0] if gateway.snat.to else tr("of the gateway")
+    sent = tr("Sent out by NAT gateway {gateway} from the address {address}.", gateway=gateway.name, address=address)
+    if not gateway.is_live:
+        return sent
+    return join(" ", (sent, tr("Its rule has counted {count} connections.", count=f"{gateway.snat.packets:,}")))
+
+
+def describe_dnat(gateway: GatewayPass, rule: NatRule) -> str:
+    """Return a sentence on how a gateway sends a packet back into its VPC."""
+    backends = ", ".join(rule.to)
+    if len(rule.to) > 1:
+        backends = tr("one of {count} backends ({backends})", count=len(rule.to), backends=backends)
+    return tr(
+        "NAT gateway {gateway} translates {target} to {address} and sends the packet back into the VPC.",
+        gateway=gateway.name,
+        target=gateway.flow.destination,
+        address=backends,
+    )
+
+
+def gateway_note(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+    """Note that the rules of a gateway could not be read, or that its packets need a route back."""
+    gateway = trace.observed.gateway
+    if gateway is None:
+        return None
+    if not gateway.is_known:
+        text = tr(
+            "The NAT rules of gateway {gateway} could not be read: {why}", gateway=gateway.name, why=gateway.error
+        )
+        return Finding(Severity.UNKNOWN, "unread", text, facts={"name": gateway.name})
+    if gateway.dnat or gateway.snat or gateway.interface == "lo" or lost_at_gateway(trace, facts):
+        return None
+    text = tr(
+        "Replies arrive only if the external network has a route to {source} through this gateway.",
+        source=gateway.flow.source,
+    )
+    return warning_note("gateway_without_nat", text, gateway=gateway.name)

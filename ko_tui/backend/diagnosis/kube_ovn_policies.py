@@ -1,0 +1,118 @@
+"""Describe which rule of a SecurityGroup, Subnet or Vpc stops a packet (kube-ovn pkg/apis/kubeovn/v1)."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+
+from ko_tui.backend.cluster.addresses import in_networks
+from ko_tui.backend.diagnosis.network_policies import SIDES, Peer, Spec
+from ko_tui.backend.views import Subnet, Vpc
+from ko_tui.catalog import text_for
+from ko_tui.i18n import tr
+from ko_tui.ovn.explain.priorities import ACL_OFFSET
+from ko_tui.ovn.output.trace_model import Stage
+from ko_tui.util.regex import regex
+
+# ovn-northd puts a hint before the match of an ACL.
+_HINTED = regex(r"reg0\[\d+\] == 1 && \((.*)\)|\(reg0\[\d+\] == 1\) && (.*)")
+
+
+def group_rules(specs: Mapping[str, Spec], peer: Peer, direction: str, *, names_peer: bool = True) -> str:
+    """Return what the security groups of a port allow instead of this packet, or that OVN lacks one of their rules.
+
+    ``specs`` are those of the groups, by name. Without ``names_peer``, the text does not describe the packet.
+    """
+    names = ", ".join(specs)
+    groups = [spec.get(f"{direction}Rules") or [] for spec in specs.values()]
+    if any(_certainly_allows(rules, peer) for rules in groups):
+        return tr(
+            "SecurityGroup {names} allows this {direction}, but OVN does not apply the rule to the "
+            "port yet. Check the log of kube-ovn-controller.",
+            names=names,
+            direction=direction,
+        )
+    allowed = [describe_group_rule(rule, direction) for rules in groups for rule in rules if _is_allowing(rule)]
+    if allowed:
+        text = text_for("cause.groups", names=names, direction=direction, rules="; ".join(allowed))
+    else:
+        text = text_for("cause.groups_nothing", names=names, direction=direction)
+    return text + _describe_packet(peer, direction) if names_peer else text
+
+
+def _describe_packet(peer: Peer, direction: str) -> str:
+    packet = f"{peer.protocol} {peer.port}".strip()
+    if direction == "ingress":
+        return text_for("cause.packet_from", packet=packet, address=peer.address)
+    return text_for("cause.packet_to", packet=packet, address=peer.address)
+
+
+def _is_allowing(rule: Spec) -> bool:
+    return rule.get("policy") == "allow"
+
+
+def _certainly_allows(rules: Sequence[Spec], peer: Peer) -> bool:
+    """Return whether a rule of a group matches, and no rule of it could take precedence and deny."""
+    return all(map(_is_allowing, rules)) and any(_matches(rule, peer) for rule in rules)
+
+
+def _matches(rule: Spec, peer: Peer) -> bool:
+    remote = str(rule.get("remoteAddress") or "")
+    if "/" not in remote or not peer.address or not in_networks(peer.address, remote):
+        return False
+    if _protocol(rule) not in (peer.protocol, "IP", "IPv6" if ":" in peer.address else "IPv4"):
+        return False
+    low = rule.get("portRangeMin")
+    if not low:
+        return True
+    return peer.port.isdecimal() and int(low) <= int(peer.port) <= int(rule.get("portRangeMax") or low)
+
+
+def _protocol(rule: Spec) -> str:
+    """Return the protocol of a security group's rule; for all protocols, IP, IPv4 or IPv6."""
+    protocol = str(rule.get("protocol")).upper()
+    if protocol != "ALL":
+        return protocol
+    return str(rule.get("ipVersion") or "ip").replace("ip", "IP")
+
+
+def describe_group_rule(rule: Spec, direction: str) -> str:
+    """Return a rule of a security group in a few words: ``TCP 80-90 from 10.16.0.0/16``."""
+    low = rule.get("portRangeMin")
+    high = rule.get("portRangeMax")
+    ports = low if high in (None, low) else f"{low}-{high}"
+    traffic = f"{_protocol(rule)} {ports}" if low else _protocol(rule)
+    remote = rule.get("remoteAddress") or rule.get("remoteSecurityGroup") or ""
+    return f"{traffic} {SIDES[direction]} {remote}".strip()
+
+
+def private_subnet(subnet: Subnet, peer: Peer, target: str = "", *, names_peer: bool = True) -> str:
+    """Return which networks may connect to a private subnet; for its own pod and a ``target``, which it may reach."""
+    cidr = subnet.cidr_block
+    allowed = ", ".join([cidr, *subnet.allowed_subnets])
+    if target and in_networks(peer.address, cidr) and not in_networks(target, cidr):
+        return text_for("cause.private_subnet_out", name=subnet.name, allowed=allowed)
+    text = text_for("cause.private_subnet", name=subnet.name, allowed=allowed)
+    return text + text_for("cause.not_among", address=peer.address) if names_peer else text
+
+
+def subnet_acl(subnet: Subnet, stage: Stage) -> str:
+    """Return which ACL refused the packet: an entry of the Subnet's ``acls``, or one that only OVN has."""
+    for number, acl in enumerate(subnet.acls, 1):
+        if stage.priority == acl.priority + ACL_OFFSET and acl.match and acl.match in stage.match:
+            return text_for("cause.subnet_acl", number=number, name=subnet.name, match=acl.match)
+    priority = (stage.priority or ACL_OFFSET) - ACL_OFFSET
+    return text_for("cause.switch_acl", name=subnet.name, priority=priority, match=acl_match(stage.match))
+
+
+def acl_match(match: str) -> str:
+    """Return the match of an ACL, given that of its logical flow."""
+    hinted = _HINTED.fullmatch(match)
+    return (hinted[1] or hinted[2]) if hinted else match
+
+
+def policy_route(vpc: Vpc, stage: Stage) -> str:
+    """Return which router policy drops the packet: an entry of the Vpc's ``policyRoutes``, or one that only OVN has."""
+    for number, route in enumerate(vpc.policy_routes, 1):
+        if route.match == stage.match:
+            return text_for("cause.vpc_policy", number=number, name=vpc.name, match=stage.match)
+    return text_for("cause.router_policy", name=vpc.name, match=stage.match, priority=stage.priority)

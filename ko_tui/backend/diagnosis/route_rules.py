@@ -1,0 +1,288 @@
+"""Rules about routing: in OVN's routers, at the border of OVN, and in the kernels of pods and nodes."""
+
+from __future__ import annotations
+
+from ipaddress import ip_address
+
+from msgspec.structs import replace
+
+from ko_tui.backend.cluster.addresses import in_networks
+from ko_tui.backend.cluster.packet_findings import packet_finding
+from ko_tui.backend.diagnosis.endpoint_rules import misses_destination
+from ko_tui.backend.diagnosis.facts import ClusterFacts
+from ko_tui.backend.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
+from ko_tui.backend.finding import Finding
+from ko_tui.backend.views import DEFAULT_VPC, Subnet
+from ko_tui.catalog import text_for
+from ko_tui.ovn.explain.objects import port_object
+from ko_tui.ovn.output.trace_model import Verdict
+from ko_tui.ovn.ovsdb.rows import many
+from ko_tui.ovn.packet import IP_PROTOCOLS
+
+
+def unequal_next_hops(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+    """Report an ECMP route by which the packet arrives through some next hops, but not through all."""
+    ecmp = trace.observed.ecmp
+    if ecmp is None:
+        return None
+    verdict = Verdict.PARTLY if ecmp.worst is Verdict.DROPPED else Verdict.UNKNOWN
+    return packet_finding("next_hops", verdict, arriving=ecmp.arriving, count=ecmp.count, why=ecmp.why)
+
+
+def no_router(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+    """Report a switch of the sender or the receiver that has neither a router nor a physical network."""
+    stage = trace.outcome.stage if trace.outcome is not None else None
+    if stage is not None and stage.name == "ls_in_l2_unknown":
+        endpoint = trace.source
+    elif trace.reason == "resolve":
+        endpoint = trace.destination
+    else:
+        return None
+    if in_networks(trace.packet.ip_dst, trace.source.cidr) or not _is_isolated(endpoint.lsp, facts):
+        return None
+    return packet_finding("no_router", Verdict.DROPPED, switch=endpoint.switch)
+
+
+def _is_isolated(port_name: str, facts: ClusterFacts) -> bool:
+    """Return whether the switch of a port has no localnet port and no port with a peer."""
+    bindings = facts.bindings
+    port = bindings.ports.get(port_name)
+    if port is None or bindings.way_out(port_name):
+        return False
+    return not any(other.datapath == port.datapath and other.peer for other in bindings.ports.values())
+
+
+def next_hop_without_port(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+    """Report a next hop that no port has, on a switch where nothing else could reply."""
+    hop = trace.unresolved_hop
+    if not hop or trace.last_stage is None or trace.last_stage.block is None:
+        return None
+    port = facts.bindings.closed_to(trace.last_stage.block.inport, hop)
+    return packet_finding("nobody", Verdict.DROPPED, target=hop, port=port) if port else None
+
+
+def router_is_next_hop(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+    """Report a next hop that is an address of the router itself.
+
+    Kube-OVN's default VPC has such a default route. Policies are meant to send the pods of each node's port group
+    to that node instead, so the finding names what is missing for this pod.
+    """
+    if trace.reason != "resolve" or not trace.is_ordinary_request or _may_leave_by_other_nic(trace):
+        return None
+    router = _router_with_own_next_hop(trace, facts)
+    if not router:
+        return None
+    source = trace.source
+    packet = trace.packet
+    group = f"{source.switch}.{source.node}".replace("-", ".")
+    members = facts.address_set(f"{group}_ip{packet.family}")
+    if members is None:
+        key = "own_hop"
+    elif packet.ip_src in members:
+        key = "no_node_policy"
+    else:
+        key = "not_in_group" if packet.ip_src in source.ips else "vip_not_in_group"
+    return packet_finding(
+        key,
+        Verdict.DROPPED,
+        ip=trace.unresolved_hop,
+        router=router,
+        end=source.key,
+        node=source.node,
+        target=packet.ip_dst,
+        group=group,
+        address=packet.ip_src,
+    )
+
+
+def _router_with_own_next_hop(trace: TracedPacket, facts: ClusterFacts) -> str:
+    """Return the router where the packet waits if the next hop is an address of that router; otherwise ""."""
+    stage = trace.last_stage
+    if stage is None or stage.block is None:
+        return ""
+    bindings = facts.bindings
+    router_port = bindings.ports.get(stage.block.inport)
+    owners = {bindings.ports[name].datapath for name in bindings.routed(trace.source.lsp, trace.unresolved_hop)}
+    return stage.datapath if router_port is not None and router_port.datapath in owners else ""
+
+
+def no_gateway_node(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+    """Report a NAT rule for the packet on a router whose external port has no gateway node.
+
+    Without one, a router has no flows for its NAT rules (ovn-nb(5), Logical_Router, nat).
+    """
+    router, port = _external_router_port(trace, facts)
+    if not port or f"cr-{port}" in facts.bindings.ports:
+        return None
+    packet = trace.packet
+    routers = [row for row in facts.rows("Logical_Router", "name", "nat") if row["name"] == router]
+    rule_ids = {uuid for row in routers for uuid in many(row["nat"])}
+    for rule in facts.rows("NAT", "_uuid", "external_ip", "logical_ip"):
+        applies = packet.ip_dst == rule["external_ip"] or in_networks(packet.ip_src, str(rule["logical_ip"]))
+        if applies and rule["_uuid"] in rule_ids:
+            return packet_finding("no_gateway", Verdict.DROPPED, port=port, router=router, address=packet.ip_dst)
+    return None
+
+
+def leaves_untranslated(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+    """Report a packet that a router sends to a physical network with the pod's own source address."""
+    if not trace.outputs or not all(port in facts.bindings.networks for port in trace.outputs):
+        return None
+    packet = trace.packet
+    keeps_address = trace.last_address("src") == packet.ip_src and packet.ip_src in trace.source.ips
+    router, port = _external_router_port(trace, facts)
+    if not port or not keeps_address or trace.source.lsp in trace.outputs:
+        return None
+    return packet_finding("own_address", Verdict.LEFT, port=port, router=router, address=packet.ip_dst)
+
+
+def _external_router_port(trace: TracedPacket, facts: ClusterFacts) -> tuple[str, str]:
+    """Return the last router on the path and its output port, if that is on a physical network; otherwise two ""."""
+    egress = (step.block for step in reversed(trace.flows.stages) if step.stage.name.startswith("lr_out"))
+    block = next(egress, None)
+    if block is None:
+        return "", ""
+    port = block.outport.removeprefix("cr-")
+    return (block.datapath, port) if facts.bindings.way_out(port) else ("", "")
+
+
+def hidden_behind_nodes(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+    """Report a packet that leaves to a physical network for a pod that is hidden there by natOutgoing."""
+    source = trace.source
+    if not trace.goes_to_physical_network or trace.destination.vpc not in ("", source.vpc):
+        return None
+    address = trace.last_address()
+    if not address or leaves_untranslated(trace, facts):
+        return None
+    for subnet in facts.subnets():
+        if subnet.vpc == source.vpc and _is_hidden(subnet) and in_networks(address, subnet.cidr_block):
+            return packet_finding(
+                "behind_nodes", Verdict.DROPPED, address=address, subnet=subnet.name, switch=source.switch
+            )
+    return None
+
+
+def _is_hidden(subnet: Subnet) -> bool:
+    """Return whether routers outside have no route to a subnet: it is a masqueraded overlay without BGP."""
+    return subnet.nat_outgoing and not subnet.vlan and not subnet.ovn_annotation("bgp")
+
+
+def leaves_ovn(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+    """Report a packet that OVN hands to a node or a physical network, to be routed further."""
+    if not trace.goes_to_nodes and not trace.goes_to_physical_network:
+        return None
+    if trace.needs_load_balancer:
+        return _service_request_leaves(trace)
+    return _direct_request_leaves(trace) if misses_destination(trace) else None
+
+
+def _service_request_leaves(trace: TracedPacket) -> Finding | None:
+    if trace.is_load_balanced:
+        return _leaves_for_address(trace)
+    if trace.goes_to_physical_network and trace.stays_on_switch:
+        return _leaves_for_destination("leaves_underlay", trace)
+    return None
+
+
+def _direct_request_leaves(trace: TracedPacket) -> Finding | None:
+    destination = trace.destination
+    if destination.kind in WORKLOAD_KINDS and destination.lsp:
+        return _leaves_for_destination("leaves_by_node" if trace.goes_to_nodes else "leaves_underlay", trace)
+    if trace.is_to_node and f"node-{destination.node}" in trace.outputs:
+        return None
+    if trace.is_to_node and trace.goes_to_physical_network:
+        return _leaves_for_destination("leaves_underlay", trace)
+    return _leaves_for_address(trace)
+
+
+def _leaves_for_destination(key: str, trace: TracedPacket) -> Finding:
+    switch = trace.flows.stages[-1].datapath if trace.goes_to_physical_network else trace.source.switch
+    address = trace.packet.ip_dst
+    return packet_finding(
+        key, Verdict.LEFT, end=trace.destination.key, address=address, vpc=trace.source.vpc, switch=switch
+    )
+
+
+def _leaves_for_address(trace: TracedPacket) -> Finding | None:
+    if trace.goes_to_nodes and trace.is_for_node_itself:
+        return None
+    address = trace.last_address() or trace.packet.ip_dst
+    return packet_finding("leaves", Verdict.LEFT, port=trace.outputs[0], address=address)
+
+
+def node_bypasses_ovn(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+    """Report that a sending node has no route into OVN for the packet."""
+    source = trace.source
+    if source.kind != "node" or not trace.is_direct_request or not _is_routed_by_kernel(trace):
+        return None
+    if leaves_ovn(trace, facts):
+        return None
+    address = trace.packet.ip_dst
+    is_for_node_network = trace.is_to_node and not in_networks(address, source.cidr)
+    if not is_for_node_network and _routes_by_ovn0(source.node, address, facts) is not False:
+        return None
+    if facts.lacks_ovn0(source.node):
+        return packet_finding("no_ovn0", Verdict.DROPPED, node=source.node)
+    return _kernel_decides("node_sends", Verdict.LEFT, place=source.key, address=address)
+
+
+def _routes_by_ovn0(node: str, address: str, facts: ClusterFacts) -> bool | None:
+    """Return whether a node has a route by ovn0 to an address; None if that is not known.
+
+    Kube-OVN makes one for each ready overlay subnet of the default VPC (kube-ovn pkg/daemon, reconcileRouters).
+    """
+    device = facts.device_to(node, address)
+    if device is not None:
+        return device == "ovn0"
+    subnets = facts.subnets()
+    if not subnets:
+        return None
+    routed = (subnet for subnet in subnets if not subnet.vlan or subnet.logical_gateway)
+    return any(subnet.vpc == DEFAULT_VPC and in_networks(address, subnet.cidr_block) for subnet in routed)
+
+
+def sender_selects_nic(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+    """Report that the routes of the sending pod may select another NIC than the traced attachment."""
+    if not _may_leave_by_other_nic(trace) or not trace.is_ordinary_request:
+        return None
+    verdict = Verdict.UNKNOWN if trace.flows.arrives else None
+    return _kernel_decides("nic_sends", verdict, place=trace.source.key, address=trace.packet.ip_dst)
+
+
+def _may_leave_by_other_nic(trace: TracedPacket) -> bool:
+    source = trace.source
+    if source.kind != "attachment" or in_networks(trace.packet.ip_dst, source.cidr):
+        return False
+    return _is_routed_by_kernel(trace)
+
+
+def receiver_selects_nic(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+    """Report a packet from another subnet to an attachment NIC. The pod may send its reply by its first NIC."""
+    deliveries = (end for end in trace.flows.outcomes if end.verdict is Verdict.DELIVERED and not end.port_type)
+    delivery = next(deliveries, None)
+    if delivery is None or delivery.datapath == trace.source.switch or ".ovn" not in delivery.port:
+        return None
+    if not trace.is_ordinary_request or not _is_routed_by_kernel(trace):
+        return None
+    return _kernel_decides(
+        "nic_answers",
+        Verdict.UNKNOWN,
+        port=delivery.port,
+        place=_receiver_name(trace, delivery.port),
+        address=trace.packet.ip_src,
+    )
+
+
+def _receiver_name(trace: TracedPacket, port: str) -> str:
+    pod = port_object(port) if trace.destination.kind == "address" else None
+    return pod.path if pod is not None else trace.destination.key
+
+
+def _is_routed_by_kernel(trace: TracedPacket) -> bool:
+    """Return whether a route selects the packet's interface. For ARP, ND and multicast, the sender names it."""
+    return trace.packet.protocol in IP_PROTOCOLS and not ip_address(trace.packet.ip_dst).is_multicast
+
+
+def _kernel_decides(key: str, verdict: Verdict | None, **facts: str) -> Finding:
+    next_step = text_for("next.route_get", place=facts["place"], address=facts["address"])
+    return replace(packet_finding(key, verdict, **facts), next_step=next_step)

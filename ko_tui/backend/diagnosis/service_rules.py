@@ -1,0 +1,157 @@
+"""Rules about Services and load balancers."""
+
+from __future__ import annotations
+
+from ko_tui.backend.cluster.lookup import service_ports
+from ko_tui.backend.cluster.packet_findings import packet_finding
+from ko_tui.backend.cluster.services import host_of, load_balancer_backends
+from ko_tui.backend.diagnosis.facts import ClusterFacts
+from ko_tui.backend.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket, translates_destination
+from ko_tui.backend.finding import Finding
+from ko_tui.ovn.output.trace_model import Verdict
+from ko_tui.ovn.packet import PORT_PROTOCOLS, Protocol, split_port
+
+STATELESS_ACTION = "reg0[16] = 1;"  # an allow-stateless ACL: the packet skips conntrack and the load balancers
+
+
+def stale_endpoint(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+    """Report that a load balancer chose an endpoint that the Service no longer has."""
+    service = trace.destination
+    if service.kind != "service" or not _is_served(trace):
+        return None
+    address = trace.last_address()
+    backends = load_balancer_backends(trace.flows.trace)
+    chosen = next((backend for backend in backends if host_of(backend) == address), trace.backend)
+    if not chosen or not facts.is_stale_endpoint(service, chosen):
+        return None
+    return packet_finding("stale_endpoint", Verdict.DROPPED, end=service.key)
+
+
+def offline_endpoints(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+    """Report that OVN's health check has taken out all endpoints of a Service."""
+    service = trace.destination
+    if service.kind != "service" or trace.reason != "no_backend":
+        return None
+    offline = facts.offline_endpoints(service)
+    return packet_finding("offline", Verdict.DROPPED, end=service.key, addresses=offline) if offline else None
+
+
+def balanced_for_outside_only(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+    """Report a pod that connects to a load balancer of its own router, and so gets the reply from the endpoint.
+
+    A router with a gateway port translates back only the replies that leave by that port (ovn-northd(8),
+    lr_out_undnat).
+    """
+    address = trace.packet.ip_dst
+    stages = (step.stage for step in trace.flows.stages if step.stage.name == "lr_in_defrag")
+    if trace.source.kind not in WORKLOAD_KINDS or not any(address in stage.match.split() for stage in stages):
+        return None
+    verdict = Verdict.UNKNOWN if _node_may_forward(trace, facts) else Verdict.DROPPED
+    vip = (address, str(trace.packet.dst_port))
+    for balancer in facts.rows("Load_Balancer", "name", "vips"):
+        if vip in map(split_port, balancer["vips"] or {}):
+            return packet_finding("balanced_outside", verdict, address=address, name=balancer["name"])
+    return None
+
+
+def _node_may_forward(trace: TracedPacket, facts: ClusterFacts) -> bool:
+    """Return whether the packet reaches a node untranslated, and that node may have a route for it."""
+    node = next(iter(trace.outputs), "").partition("node-")[2]
+    if not node or any(translates_destination(step.stage) for step in trace.flows.stages):
+        return False
+    return facts.device_to(node, trace.packet.ip_dst) != ""
+
+
+def port_not_served(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+    """Report a connection to a port that the Service does not have."""
+    packet = trace.packet
+    if not trace.needs_load_balancer or packet.protocol not in PORT_PROTOCOLS:
+        return None
+    if _is_served(trace) or load_balancer_backends(trace.flows.trace):
+        return None
+    port = f"{packet.protocol} {packet.dst_port}"
+    return packet_finding("not_served", Verdict.DROPPED, end=trace.destination.key, port=port, ports=_ports(trace))
+
+
+def no_load_balancer(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+    """Report a connection to a Service that no load balancer translates, and that no node can translate either."""
+    if not trace.misses_load_balancer or trace.backend:
+        return None
+    if STATELESS_ACTION in trace.flows.trace.actions:
+        return _untranslated("stateless", Verdict.DROPPED, trace)
+    if trace.goes_to_physical_network or trace.flows.verdict is Verdict.DROPPED:
+        return _untranslated("not_balanced", Verdict.DROPPED, trace)
+    return None
+
+
+def left_to_kube_proxy(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+    """Report a connection to a Service that OVN passes on untranslated. A node may still translate it."""
+    if not trace.misses_load_balancer or trace.backend:
+        return None
+    return _untranslated("not_balanced", _left_if_handed_over(trace), trace)
+
+
+def from_node(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+    """Note that a node translates the address of a Service before OVN gets the packet."""
+    if not trace.is_service_request or trace.source.kind != "node":
+        return None
+    return packet_finding("node_service", None, end=trace.destination.key)
+
+
+def ping(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+    """Report that a Service does not reply to ping."""
+    if not trace.is_service_request or trace.source.kind == "node" or trace.packet.protocol is not Protocol.ICMP:
+        return None
+    verdict = _left_if_handed_over(trace)
+    return packet_finding("service_ping", verdict, end=trace.destination.key, port=_ports(trace) or "tcp 80")
+
+
+def known_connection(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+    """Note that a trace cannot show how an existing connection to a Service is translated."""
+    if not trace.is_service_request or trace.source.kind == "node" or trace.is_new_connection:
+        return None
+    if trace.packet.protocol is Protocol.ICMP:
+        return None
+    return packet_finding("known_connection", None, end=trace.destination.key)
+
+
+def requested_backend(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+    """Note that the packet went to the requested endpoint without passing the load balancer."""
+    if not trace.backend or not trace.misses_load_balancer:
+        return None
+    return packet_finding("backend", None, backend=trace.backend)
+
+
+def first_connection_lost(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
+    """Report that only later connections of a client reach a Service with session affinity.
+
+    The first packet selects an endpoint and is dropped. A userspace datapath drops its retransmissions too.
+    """
+    if trace.flows.verdict is not Verdict.DELIVERED:
+        return None
+    actions = trace.flows.trace.actions
+    has_affinity = trace.observed.is_affinity_repeat or any("commit_lb_aff(" in action for action in actions)
+    if not has_affinity or not facts.in_userspace(trace.source.node):
+        return None
+    return packet_finding("first_connection", Verdict.PARTLY)
+
+
+def _is_served(trace: TracedPacket) -> bool:
+    wanted = (trace.packet.protocol, trace.packet.dst_port)
+    return any((port.protocol, port.number) == wanted for port in service_ports(trace.destination))
+
+
+def _ports(trace: TracedPacket) -> str:
+    return ", ".join(f"{port.protocol} {port.number}" for port in service_ports(trace.destination))
+
+
+def _left_if_handed_over(trace: TracedPacket) -> Verdict | None:
+    return Verdict.LEFT if trace.goes_to_nodes or trace.goes_to_physical_network else None
+
+
+def _untranslated(key: str, verdict: Verdict | None, trace: TracedPacket) -> Finding:
+    source = trace.source
+    address = trace.packet.ip_dst
+    return packet_finding(
+        key, verdict, end=trace.destination.key, address=address, vpc=source.vpc, switch=source.switch
+    )
