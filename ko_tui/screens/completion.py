@@ -15,7 +15,7 @@ from ko_tui.backend.cluster.tool_calls import TOOLS
 from ko_tui.catalog import read_texts
 from ko_tui.i18n import N_, current_language, tr
 from ko_tui.ovn.packet import TRANSPORTS
-from ko_tui.render.highlight import Language
+from ko_tui.render.highlight import Syntax
 from ko_tui.render.lines import Line
 from ko_tui.screens.command_words import option_names, split_words
 from ko_tui.screens.registry import commands_here
@@ -67,7 +67,7 @@ def learn(screen: WorkerScreen, kind: str) -> None:
     screen.run_task(f"names-{name}", partial(names_of, name), arrived)
 
 
-MOST = 200
+MAX_CHOICES = 200
 PROTOCOLS = ("tcp", "udp", "icmp", "sctp", "arp request", "nd")
 
 
@@ -164,10 +164,10 @@ def stage_names() -> list[str]:
 def fitting(names: Sequence[str], typed: str) -> list[str]:
     """Return names that begin with what was typed, then those that contain it."""
     typed = typed.lower()
-    first = [n for n in names if n.lower().startswith(typed)][:MOST]
-    if len(first) < MOST and typed:
+    first = [n for n in names if n.lower().startswith(typed)][:MAX_CHOICES]
+    if len(first) < MAX_CHOICES and typed:
         chosen = set(first)
-        first += [n for n in names if typed in n.lower() and n not in chosen][: MOST - len(first)]
+        first += [n for n in names if typed in n.lower() and n not in chosen][: MAX_CHOICES - len(first)]
     return first
 
 
@@ -299,7 +299,7 @@ def _columns_option(words: list[str], last: str) -> list[Candidate]:
     return [(f"{option}={kept}{comma}{c}", "column") for c in columns if _fits(c, begun)]
 
 
-def language_of(words: Sequence[str]) -> Language:
+def language_of(words: Sequence[str]) -> Syntax:
     """Return the language in which the output of a call is highlighted."""
     text = " ".join(words)
     if "lflow-list" in text or (words[1:2] == ["dump-flows"] and words[0] == "sbctl"):
