@@ -35,8 +35,6 @@ def trace_to_follow(session: Session, request: TraceRequest, cancel: Cancel) -> 
     from ko_tui.backend.follow.model import ANY_MAC
     from ko_tui.backend.trace.model import TraceResult
     from ko_tui.backend.trace.next_hop import NoDestinationMac
-    from ko_tui.ovn.explain.model import ExplainedTrace
-    from ko_tui.ovn.output.trace_model import Trace, Verdict
 
     try:
         plan = session.plan(request)
@@ -45,7 +43,7 @@ def trace_to_follow(session: Session, request: TraceRequest, cancel: Cancel) -> 
     try:
         return session.trace(plan, cancel=cancel)
     except ClusterError as error:
-        return TraceResult(plan, ExplainedTrace(Trace(""), Verdict.UNKNOWN, error.what), (), 0.0)
+        return TraceResult.untraced(session, plan, error.what)
 
 
 def run(args: argparse.Namespace) -> int:

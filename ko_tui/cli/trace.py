@@ -153,21 +153,22 @@ def run(args: argparse.Namespace) -> int:
                         stage.objects = [objects[stage.stage.uuid]]
         if args.ovs:
             where, part = session.places(result)[0]
-            result = replace(result, datapath=_by_nodes(where.datapath(part), part))
+            result = _by_nodes(result, where.datapath(part))
         return show(args, session, result)
 
 
-def _by_nodes(datapath: DatapathTrace, result: TraceResult) -> DatapathTrace:
-    """Return the trace of the nodes' OpenFlow. Where it differs from the logical trace, it decides the verdict."""
-    from ko_tui.backend.diagnosis.endpoints import conclude
-    from ko_tui.ovn.explain.model import Diagnosis
+def _by_nodes(result: TraceResult, datapath: DatapathTrace) -> TraceResult:
+    from ko_tui.backend.cluster.packet_findings import packet_finding
     from ko_tui.ovn.output.trace_model import Verdict
 
     last = datapath.passes[-1]
+    diagnosis = result.packet_diagnosis
     if datapath.findings:
         verdict = Verdict.DROPPED if last.end == "dropped" else Verdict.UNKNOWN
-        conclude(result.explained, Diagnosis("node_differs", {"node": last.node, "ends": last.ends}, verdict))
-    return datapath
+        diagnosis = diagnosis.preceded_by(
+            packet_finding("node_differs", verdict, node=last.node, ends=last.ends)
+        )
+    return replace(result, datapath=datapath, packet_diagnosis=diagnosis)
 
 
 def _decided(session: Session, result: TraceResult) -> tuple[Cluster, TraceResult]:

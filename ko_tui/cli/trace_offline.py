@@ -11,6 +11,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TextIO
 
+from ko_tui.backend.diagnosis.model import note_text
 from ko_tui.cli.options import opened, warn_of_file
 from ko_tui.errors import KoError, UsageError, reason_of
 from ko_tui.i18n import tr
@@ -80,7 +81,7 @@ def _one(simulator: Simulator, args: argparse.Namespace, options: Options, north
     if made.failed:
         raise UsageError(made.text.strip(), tr("Write the packet as ovn-trace(8) takes it."))
 
-    from ko_tui.backend.trace.local import correction_notes, equal_priority_notes
+    from ko_tui.backend.trace.local import simulation_notes
     from ko_tui.backend.trace.replay import Replay, why_not_json
     from ko_tui.cli.output import layout_width, print_result
     from ko_tui.ovn.explain.model import to_json
@@ -94,7 +95,7 @@ def _one(simulator: Simulator, args: argparse.Namespace, options: Options, north
     made = in_network(simulator, made) or made
     trace = made.trace()
     explained = explain_trace(trace)
-    explained.notes[:0] = [*correction_notes(made), *equal_priority_notes(simulator, made)]
+    explained.notes[:0] = map(note_text, simulation_notes(simulator, made))
     replay = Replay(simulator, made, FlowNames(northbound)) if args.why_not else None
 
     def lines() -> Iterator[Line]:

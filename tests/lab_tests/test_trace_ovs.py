@@ -11,7 +11,6 @@ import pytest
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.switch_ports import switch_ports
-from ko_tui.backend.diagnosis.endpoints import reason_key
 from ko_tui.backend.guard.expressions import SEPARATOR, read_only_patterns
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.trace.model import TraceResult
@@ -311,7 +310,7 @@ def test_what_the_pod_itself_does_not_send_is_told(
     cluster.run_in_pod(source, "ip", *change.split())
     try:
         assert cluster.unanswered(source, "10.17.0.5")
-        explained = traced(session, f"{source} default/dhcp-pod icmp").explained
-        assert (reason_key(explained), explained.verdict) == (key, Verdict.DROPPED)
+        diagnosis = traced(session, f"{source} default/dhcp-pod icmp").diagnosis
+        assert (diagnosis.reason_key, diagnosis.verdict) == (key, Verdict.DROPPED)
     finally:
         cluster.run_in_pod(source, "ip", *back.format(mac=mac).split())

@@ -9,7 +9,6 @@ from dataclasses import dataclass
 
 import pytest
 
-from ko_tui.backend.diagnosis.endpoints import reason_key
 from ko_tui.backend.follow.packets import follow
 from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.session import SessionOptions, open_session
@@ -185,7 +184,7 @@ def test_the_same_is_told(running_lab: RunningLab, name: str) -> None:
             else:
                 seconds = 2.0 if state.arrives else 0.5
                 assert bool(cluster.ask(source, address, port, seconds=seconds)) is state.arrives
-    verdict, key = result.whole.verdict, reason_key(result.explained)
+    verdict, key = result.whole.verdict, result.diagnosis.reason_key
     traced = verdict in (Verdict.DELIVERED, Verdict.REPLIED) and not (back and back.why)
     told = None if verdict is Verdict.LEFT or key == "nic_answers" else traced
     assert (told, one.reached) == (state.arrives, state.arrives)

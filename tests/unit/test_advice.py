@@ -1,20 +1,24 @@
 """What a trace says to do next, on the snapshot that comes with ko-tui and on short recorded endings."""
 
 from __future__ import annotations
+from ko_tui.backend.diagnosis.model import ENDPOINT_NOTES
 
 from collections.abc import Iterator
 
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.diagnosis.next_steps import next_steps
+from ko_tui.backend.diagnosis.facts import ClusterFacts
+from ko_tui.backend.diagnosis.next_steps import steps_by_flows
 from ko_tui.backend.session import Session, SessionOptions, open_session
-from ko_tui.backend.trace.model import TraceResult
+from ko_tui.backend.trace.model import TracePlan, TraceResult
 from ko_tui.backend.trace.request import parse_line
+from ko_tui.ovn.explain.model import ExplainedTrace
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.ovn.output.trace_model import Verdict
+from tests.plain_facts import PlainFacts
 
 
 @pytest.fixture(scope="module")
@@ -23,6 +27,10 @@ def demo() -> Iterator[Session]:
     session.inventory()
     yield session
     session.close()
+
+
+def next_steps(plan: TracePlan, flows: ExplainedTrace, facts: ClusterFacts | None = None) -> list[str]:
+    return [step.text for step in steps_by_flows(plan.traced(flows), ObjectNames(), facts or PlainFacts())]
 
 
 def traced(session: Session, line: str) -> TraceResult:
@@ -86,8 +94,7 @@ def test_the_node_is_asked_by_what_the_subnet_does(
     demo: Session, masquerades: bool | None, words: str
 ) -> None:
     result = traced(demo, "default/client 8.8.8.8 icmp")
-    known = ObjectNames()
-    steps = next_steps(result.plan, result.explained, known, lambda subnet: masquerades)
+    steps = next_steps(result.plan, result.flows, PlainFacts(has_nat_outgoing=masquerades))
     assert words in steps[0]
 
 
@@ -100,7 +107,7 @@ def test_a_capture_names_the_nic(demo: Session) -> None:
 def test_a_policy_whose_name_is_not_told_is_not_guessed(demo: Session) -> None:
     plan = demo.plan(parse_line("default/client prod/api-6b9f7 tcp 8080"))
     text = ending("egress", "net", "ls_out_acl", "outport == @a.b.prod && ip", 3000)
-    steps = next_steps(plan, explain_trace(parse(text)), ObjectNames())
+    steps = next_steps(plan, explain_trace(parse(text)))
     assert "kubectl get networkpolicy -n prod" in steps[0]
 
 
@@ -227,7 +234,8 @@ def test_what_is_odd_about_the_packet_is_told_first_and_once(demo: Session, line
 )
 def test_of_a_usual_packet_nothing_odd_is_told(demo: Session, line: str) -> None:
     result = traced(demo, line)
-    assert result.explained.end is None
+    assert result.diagnosis.is_by_flows
+    assert {note.key for note in result.diagnosis.notes} <= ENDPOINT_NOTES
     assert not any("ip route get" in note for note in result.explained.notes)
 
 
@@ -277,7 +285,7 @@ def test_every_ending_has_its_place(demo: Session, case: str, lang: str) -> None
     text, wanted = ENDINGS[case]
     plan = demo.plan(parse_line("default/client default/web-0 tcp 80"))
     explained = explain_trace(parse(text))  # type: ignore[arg-type]
-    steps = next_steps(plan, explained, ObjectNames())  # type: ignore[arg-type]
+    steps = next_steps(plan, explained)  # type: ignore[arg-type]
     assert steps and wanted in steps[0], steps
     assert lang == "en" or any("\u4e00" <= c <= "\u9fff" for c in steps[0])
 
@@ -293,7 +301,7 @@ def test_without_endpoints_there_is_none(demo: Session) -> None:
     plan = demo.plan(parse_line("default/client default/web-0 tcp 80"))
     bare = replace(plan, source=replace(plan.source, ips=()))
     text = ENDINGS["receiver"][0].replace("egress", "ingress").replace("ls_out", "ls_in")
-    assert next_steps(bare, explain_trace(parse(text)), ObjectNames()) == []
+    assert next_steps(bare, explain_trace(parse(text))) == []
 
 
 def test_a_ping_of_a_service_names_its_own_ports(demo: Session) -> None:

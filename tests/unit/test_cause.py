@@ -5,25 +5,19 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
+import msgspec
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.diagnosis.cause import _with_endpoint
-from ko_tui.backend.diagnosis.policy_rules import (
-    NAMESPACE_NAME,
-    Peer,
-    denying_rule,
-    failed_rule,
-    group_rules,
-    policy_route,
-    private_subnet,
-    subnet_acl,
-)
+from ko_tui.backend.diagnosis.cause import with_first_backend
+from ko_tui.backend.diagnosis.kube_ovn_policies import group_rules, policy_route, private_subnet, subnet_acl
+from ko_tui.backend.diagnosis.network_policies import NAMESPACE_NAME, Peer, denying_rule, failed_rule
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.source import NETWORK_POLICIES, NotFoundError
 from ko_tui.backend.trace.request import parse_line, parse_words
+from ko_tui.backend.views import Subnet, Vpc
 from ko_tui.errors import UsageError
 from ko_tui.ovn.explain.objects import ObjectNames
 from ko_tui.ovn.output.trace_model import Stage
@@ -74,7 +68,7 @@ def test_the_next_step_after_a_route_is_the_route(session: Session) -> None:
 def test_a_packet_to_a_service_counts_as_one_to_its_endpoint(session: Session) -> None:
     """ovn-trace may leave open to which."""
     plan = session.plan(parse_line("default/client svc/kube-system/kube-dns udp 53"))
-    packet = _with_endpoint({"ip4.dst": "?", "udp.dst": "?"}, plan, session.trace(plan).explained)
+    packet = with_first_backend({"ip4.dst": "?", "udp.dst": "?"}, session.trace(plan).traced)
     assert packet == {"ip4.dst": "10.16.0.4", "udp.dst": "53"}
 
 
@@ -125,7 +119,7 @@ def test_a_policy_that_ovn_has_otherwise(
     if spec is None:
         monkeypatch.setattr(session.source, "get", without_policies)
     else:
-        session.cache.get(("spec", "NetworkPolicy", "prod/np1"), lambda: spec)
+        session.cache.get(("object", "NetworkPolicy", "prod/np1"), lambda: named("np1", spec))
     explained = session.trace(session.plan(parse_line("default/server prod/api tcp 80"))).explained
     assert explained.cause == f"{cause} Check the log of kube-ovn-controller."
 
@@ -187,6 +181,10 @@ def test_the_nearest_rule_and_what_fails_in_it(rules: list[dict[str, Any]], said
     assert failed_rule(rules, SERVER, "default", "ingress") == said
 
 
+def named(name: str, spec: dict[str, Any]) -> KubeObject:
+    return msgspec.convert({"metadata": {"name": name}, "spec": spec}, KubeObject)
+
+
 def test_a_pod_of_another_namespace_and_an_end_that_is_no_pod() -> None:
     rules = [{"to": [CLIENTS]}]
     assert failed_rule(rules, SERVER, "prod", "egress").endswith("default/server is in namespace default.")
@@ -230,20 +228,20 @@ def test_a_security_group_that_allows_the_packet_is_not_applied() -> None:
         "portRangeMin": 80,
         "portRangeMax": 90,
     }
-    said = group_rules({"sg1": {"ingressRules": [rule]}}, SERVER, "ingress", with_end=True)
+    said = group_rules({"sg1": {"ingressRules": [rule]}}, SERVER, "ingress")
     assert said.startswith("SecurityGroup sg1 allows this ingress, but OVN does not apply the rule")
     for other in ({"portRangeMin": 81}, {"remoteAddress": "10.17.0.0/16"}, {"protocol": "udp"}):
-        said = group_rules({"sg1": {"ingressRules": [{**rule, **other}]}}, SERVER, "ingress", with_end=True)
+        said = group_rules({"sg1": {"ingressRules": [{**rule, **other}]}}, SERVER, "ingress")
         assert said.startswith("SecurityGroup sg1 allows ingress only for")
 
 
 def test_subnets_and_routers_name_their_entry() -> None:
     spec = {"cidrBlock": "10.18.0.0/16", "allowSubnets": ["10.19.0.0/16"]}
-    assert private_subnet(spec, "safe", SERVER) == (
+    assert private_subnet(Subnet(named("safe", spec)), SERVER) == (
         "Subnet safe is private: only 10.18.0.0/16, 10.19.0.0/16 may connect. 10.16.0.11 is not among them."
     )
     own = replace(SERVER, address="10.18.0.5")
-    assert private_subnet(spec, "safe", own, "10.17.0.5") == (
+    assert private_subnet(Subnet(named("safe", spec)), own, "10.17.0.5") == (
         "Subnet safe is private: its pods can connect only to 10.18.0.0/16, 10.19.0.0/16."
     )
     acls = {
@@ -252,14 +250,18 @@ def test_subnets_and_routers_name_their_entry() -> None:
             {"priority": 2500, "match": "ip4.src == 10.16.0.0/16 && tcp"},
         ]
     }
-    assert subnet_acl(acls, STAGE, "safe").startswith("ACL 2 of Subnet safe drops it: ip4.src == 10.16")
+    assert subnet_acl(Subnet(named("safe", acls)), STAGE).startswith(
+        "ACL 2 of Subnet safe drops it: ip4.src == 10.16"
+    )
     for match in ("ip4", "reg0[9] == 1 && (ip4)", "(reg0[9] == 1) && ip4"):  # as ovn-northd writes it
-        assert subnet_acl({}, replace(STAGE, match=match), "safe") == (
+        assert subnet_acl(Subnet(named("safe", {})), replace(STAGE, match=match)) == (
             "An ACL of subnet safe with priority 2500 denies it: ip4."
         )
     routes = {"policyRoutes": [{"match": STAGE.match, "action": "drop"}]}
-    assert policy_route(routes, STAGE, "vpc1").startswith("Policy route 1 of Vpc vpc1 drops it: ")
-    assert policy_route({}, STAGE, "vpc1").startswith("A policy of router vpc1 with priority 3500 drops it")
+    assert policy_route(Vpc(named("vpc1", routes)), STAGE).startswith("Policy route 1 of Vpc vpc1 drops it: ")
+    assert policy_route(Vpc(named("vpc1", {})), STAGE).startswith(
+        "A policy of router vpc1 with priority 3500 drops it"
+    )
 
 
 def test_reach_names_the_rule_once_for_all_who_fail_by_it(session: Session) -> None:

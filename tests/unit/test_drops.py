@@ -10,7 +10,6 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.cluster.tool_errors import ToolFailedError
-from ko_tui.backend.diagnosis.endpoints import reason_key
 from ko_tui.backend.drops.counters import (
     NO_FLOW,
     OWN,
@@ -161,7 +160,8 @@ def test_a_default_route_whose_bfd_session_is_down_is_named_as_a_trace_does(pref
         ("Logical_Router", str(router["_uuid"]), {"name": "vpc2", "static_routes": ["uuid", route]}),
     ]
     session.source._databases["nb"] = database.changed(changes)
-    traced = session.trace(session.plan(parse_words(["vpc2/tenant-a", "8.8.4.4", "icmp"]))).explained
+    result = session.trace(session.plan(parse_words(["vpc2/tenant-a", "8.8.4.4", "icmp"])))
+    traced = result.explained
     outcome = main_outcome(traced.trace)
     assert outcome is not None and outcome.decided is not None
     (here,) = (one for one in datapaths(session).value if one.name == "vpc2")
@@ -173,7 +173,7 @@ def test_a_default_route_whose_bfd_session_is_down_is_named_as_a_trace_does(pref
     assert traced.cause == (told if status == "down" else "")
     assert rule.text == (told if status == "down" and prefix == "0.0.0.0/0" else "no route")
     assert rule.owner == traced.cause_object or not traced.cause
-    assert rule.reason == reason_key(traced) == "no_route"
+    assert rule.reason == result.diagnosis.reason_key == "no_route"
 
 
 def test_a_shared_flow_has_no_object_of_one_subnet() -> None:

@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.diagnosis.bindings import read_bindings
+from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.snapshot.source import SnapshotSource
-from ko_tui.backend.trace.local import simulated_alike
+from ko_tui.backend.trace.local import simulate_like_ovn_trace
 from ko_tui.backend.trace.request import parse_line
 from tests.changed_demo import changed_demo
 
@@ -47,7 +47,7 @@ def notes(*flows: tuple[str, str]) -> list[str]:
     result = session.trace(session.plan(parse_line("vpc2/tenant-a 198.51.100.7 icmp")))
     found = [note for note in result.explained.notes if "several flows of priority" in note]
     printed = result.explained.trace.text
-    live = simulated_alike(session, result.plan, lambda: printed, read_bindings(session), None)
+    live = simulate_like_ovn_trace(session, result.plan, lambda: printed, ClusterFacts(session), None)
     assert live is not None
     assert [note for note in live.explained.notes if "several flows of priority" in note] == found
     return found

@@ -8,7 +8,6 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.diagnosis.endpoints import reason_key
 from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.snapshot.source import demo_path
@@ -52,12 +51,12 @@ def test_a_virtual_address_that_no_port_has_claimed_names_those_that_may() -> No
 )
 def test_facts_of_the_ends_need_no_mac_address(line: str, key: str) -> None:
     session = changed_demo()
-    explained = session.trace(session.plan(parse_line(line))).explained
+    diagnosis = session.trace(session.plan(parse_line(line))).diagnosis
     (found,) = reach(
         session, parse_words(["all", *line.split()[1:]]), is_source=lambda end: end.key == line.split()[0]
     )
-    assert (reason_key(explained), found.key) == (key, key)
-    assert (found.reached, found.why) == (False, explained.headline)
+    assert (diagnosis.reason_key, found.key) == (key, key)
+    assert (found.reached, found.why) == (False, diagnosis.headline)
 
 
 def test_a_look_at_what_is_learned_leaves_the_packet_as_it_is() -> None:

@@ -14,12 +14,10 @@ from ko_tui.backend.cluster.cache import TtlCache
 from ko_tui.backend.cluster.node_state import unresponsive_controllers
 from ko_tui.backend.cluster.port_bindings import PortBinding, PortBindings, port_bindings
 from ko_tui.backend.cluster.routes import KernelRoute
-from ko_tui.backend.diagnosis import bindings
 from ko_tui.backend.diagnosis.bindings import (
     stop_at_unbound_ports,
     stop_where_misrouted,
 )
-from ko_tui.backend.diagnosis.endpoints import reason_key
 from ko_tui.backend.finding import Severity
 from ko_tui.backend.flows.logical import datapaths
 from ko_tui.backend.reach import reachability
@@ -193,7 +191,7 @@ def test_whether_a_packet_reaches_an_address_of_two_ports_is_unknown(
 
 def test_what_leaves_for_the_internet_by_a_shared_address_may_not_be_answered() -> None:
     session = changed_demo(("nb", "Logical_Switch_Port", "web-0.default", SHARED))
-    assert traced(session, "default/server 8.8.8.8 icmp").explained.end.key == "shared_address"
+    assert traced(session, "default/server 8.8.8.8 icmp").diagnosis.reason_key == "shared_address"
 
 
 def changed_chassis(node: str, columns: dict[str, Any], *ports: str) -> Session:
@@ -248,7 +246,8 @@ def test_nothing_leaves_by_a_bridge_whose_nics_are_down(
 
     live: Any = SimpleNamespace(live=True)
     monkeypatch.setattr(node_state, "_ask", ask)
-    monkeypatch.setattr(bindings, "uplinks_down", lambda _, *rest: node_state.uplinks_down(live, *rest))
+    uplinks_down = node_state.uplinks_down
+    monkeypatch.setattr(node_state, "uplinks_down", lambda _, *rest: uplinks_down(live, *rest))
     mappings = {"other_config": ["map", [["ovn-bridge-mappings", "external:br-provider"]]]}
     explained = traced(
         changed_chassis("kube-ovn-worker2", mappings), "default/dhcp-pod 203.0.113.1 icmp"
@@ -378,7 +377,7 @@ def test_what_leaves_for_the_physical_network_is_lost_when_a_pod_has_the_address
     plan = session.plan(parse_line(f"default/web-0 {address} tcp 80"))
     port = "localnet.ovn-external"
     trace = Trace("", outcomes=[Outcome(Verdict.DELIVERED, "ovn-external", port=port, port_type="localnet")])
-    stop_where_misrouted(trace, plan, port_bindings(session))
+    stop_where_misrouted(trace, plan.source, address, "", port_bindings(session))
     assert (trace.outcomes[0].reason == MISROUTED) == lost
 
 
@@ -508,8 +507,9 @@ def test_a_port_whose_interface_is_down_gets_no_packets(monkeypatch: pytest.Monk
         )
 
     live: Any = SimpleNamespace(cache=TtlCache(), live=True, ovs=str, run=run)
-    for module in (bindings, reachability):
-        monkeypatch.setattr(module, "interfaces_down", lambda _, node: node_state.interfaces_down(live, node))
+    interfaces_down = node_state.interfaces_down
+    for module in (node_state, reachability):
+        monkeypatch.setattr(module, "interfaces_down", lambda _, node: interfaces_down(live, node))
     session = changed_demo()
     explained = traced(session, "default/server default/web-1 tcp 8080").explained
     assert explained.headline == "Interface a1_h of port web-1.default is down on kube-ovn-control-plane."
@@ -590,7 +590,7 @@ def test_a_migrated_vm_gets_packets_once_it_has_announced_itself(activated: dict
         "chassis": ["set", []],
     }
     session = changed_demo(("sb", "Port_Binding", "vm1.default", columns))
-    assert reason_key(traced(session, "default/web-1 default/vm1 tcp 8080").explained) == key
+    assert traced(session, "default/web-1 default/vm1 tcp 8080").diagnosis.reason_key == key
 
 
 def test_a_vm_that_is_migrated_gets_copies_on_both_nodes() -> None:
@@ -651,13 +651,13 @@ def test_a_pod_without_its_port_has_one_cause_for_all_senders(
     source: str, change: dict[str, str], key: str
 ) -> None:
     session = changed_demo(("sb", "Port_Binding", "web-1.default", change))
-    assert reason_key(traced(session, f"{source} default/web-1 tcp 8080").explained) == key
+    assert traced(session, f"{source} default/web-1 tcp 8080").diagnosis.reason_key == key
 
 
 def test_an_address_that_no_port_has_is_nobodys() -> None:
     """All ports of the subnet have fixed addresses. With one that takes any, somebody may reply."""
     line = "default/dhcp-pod 10.16.0.99 tcp 80"
-    assert reason_key(traced(changed_demo(), line).explained) == "nobody"
+    assert traced(changed_demo(), line).diagnosis.reason_key == "nobody"
     any_address = ("sb", "Port_Binding", "server.default", {"mac": "unknown"})
     assert traced(changed_demo(any_address), line).explained.verdict is Verdict.CONTROLLER
 
@@ -677,7 +677,7 @@ def test_nodes_with_different_tunnel_types_have_no_tunnel() -> None:
     (there,) = (row["name"] for row in chassis if row["hostname"] == "kube-ovn-worker2")
     (encap,) = (str(row["_uuid"]) for row in rows if row["chassis_name"] == there)
     session = changed_demo(("sb", "Encap", encap, {"type": "vxlan"}))
-    assert reason_key(traced(session, "default/client prod/api tcp 80").explained) == "tunnel_types"
+    assert traced(session, "default/client prod/api tcp 80").diagnosis.reason_key == "tunnel_types"
 
 
 def test_a_disabled_port_of_a_router_is_named() -> None:

@@ -8,12 +8,13 @@ from collections.abc import Iterator
 import pytest
 
 from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.diagnosis import nat_gateway
 from ko_tui.backend.reach import reachability as tracing
 from ko_tui.backend.reach.reachability import Reach, Reachability, reach
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.snapshot.source import demo_path
 from ko_tui.backend.source import PODS, Cancel
-from ko_tui.backend.trace import nat_gateway
+from ko_tui.backend.trace import gateway
 from ko_tui.backend.trace.request import parse_words
 from ko_tui.cli import main
 from ko_tui.errors import UsageError
@@ -161,7 +162,7 @@ def test_sources_that_are_alike_are_told_as_if_traced(
 def test_a_gateway_may_translate_only_some(demo: Session, monkeypatch: pytest.MonkeyPatch) -> None:
     pod = demo.source.get(PODS, "default", "client")
     rules = [NatRule("POSTROUTING", {"-s": "10.16.0.0/28"}, "SNAT", ("203.0.113.9",))]
-    monkeypatch.setattr(nat_gateway, "gateway_behind", lambda *_: ("VpcNatGateway", pod))
+    monkeypatch.setattr(gateway, "gateway_behind", lambda *_: ("VpcNatGateway", pod))
     monkeypatch.setattr(nat_gateway, "read_nat_rules", lambda *_: rules)
     each = reached(demo, "8.8.8.8 icmp")
     assert (

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.backend.diagnosis.endpoints import reason_key
 from ko_tui.backend.flows.owners import NorthboundRows
 from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.session import SessionOptions, open_session
@@ -102,7 +101,7 @@ def test_a_pair_of_the_demo_has_the_same_reason_in_reach_and_trace(destination: 
             assert one.why in error.what
             continue
         explained = result.explained
-        assert reason_key(explained) == one.key, one.source.key
+        assert result.diagnosis.reason_key == one.key, one.source.key
         told = " ".join([explained.headline, explained.cause, *explained.notes]).lower()
         assert one.why.lower() in told or one.thing, one.source.key
     session.close()

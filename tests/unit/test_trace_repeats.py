@@ -7,8 +7,7 @@ from collections.abc import Iterator
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.diagnosis import bindings
-from ko_tui.backend.diagnosis.endpoints import reason_key
+from ko_tui.backend.cluster import node_state
 from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.session import Session
 from ko_tui.backend.trace.model import TraceResult
@@ -42,13 +41,13 @@ def test_a_service_with_session_affinity_is_reached(demo: Session) -> None:
 def test_a_switch_in_userspace_loses_the_first_connection() -> None:
     """The next one arrives, so that a rule to block it is not kept either."""
     session, line = changed_demo(), "default/client svc/default/sticky tcp 80"
-    explained = traced(session, line).explained
-    assert explained.verdict is Verdict.PARTLY
-    assert "the first connection of each client times out" in explained.headline
+    diagnosis = traced(session, line).diagnosis
+    assert diagnosis.verdict is Verdict.PARTLY
+    assert "the first connection of each client times out" in diagnosis.headline
     found = {one.source.key: one for one in reach(session, parse_words(["all", *line.split()[1:]]))}
     one = found["default/client"]
-    assert (one.reached, one.partly, one.why) == (False, True, explained.headline)
-    assert one.key == reason_key(explained) == "first_connection"
+    assert (one.reached, one.partly, one.why) == (False, True, diagnosis.headline)
+    assert one.key == diagnosis.reason_key == "first_connection"
     assert main(["--demo", "trace", *line.split(), "--one-way"]) == 1
 
 
@@ -64,10 +63,10 @@ def test_a_switch_in_userspace_recirculates_a_packet_a_few_times(
     monkeypatch: pytest.MonkeyPatch, allowed: tuple[int, int], verdict: Verdict, key: str
 ) -> None:
     """On the client's node: conntrack, the choice of an endpoint, its translation."""
-    monkeypatch.setattr(bindings, "MAX_RECIRCULATIONS", allowed)
+    monkeypatch.setattr(node_state, "MAX_RECIRCULATIONS", allowed)
     session, line = changed_demo(), "default/client svc/default/web tcp 80"
-    explained = traced(session, line).explained
-    assert (explained.verdict, reason_key(explained)) == (verdict, key)
+    diagnosis = traced(session, line).diagnosis
+    assert (diagnosis.verdict, diagnosis.reason_key) == (verdict, key)
     found = {one.source.key: one for one in reach(session, parse_words(["all", *line.split()[1:]]))}
     assert (found["default/client"].reached is True) == (not key)
 

@@ -8,6 +8,9 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
+from ko_tui.backend.diagnosis.facts import ClusterFacts
+from ko_tui.backend.diagnosis.model import Diagnosis
+from ko_tui.backend.diagnosis.rules import logical_flows
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.replay import replay_trace, why_not_json
@@ -39,10 +42,10 @@ def session() -> Iterator[Session]:
 def traced(session: Session, choice: int) -> TraceResult:
     """The result of an ``ovn-trace`` that chose this endpoint of the Service."""
     plan = session.plan(parse_line("default/server svc/default/web tcp 80"))
-    result, packet = session.trace(plan), plan.packet
+    packet = plan.packet
     with lock_simulator(session) as simulator:
         made = simulator.run(packet.datapath, packet.microflow(), Options(packet.ct, picks=(choice,)))
-    return replace(result, plan=plan, explained=explain_trace(made.trace()))
+    return TraceResult.diagnosed(plan, explain_trace(made.trace()), ClusterFacts(session))
 
 
 def test_the_endpoint_that_was_traced_is_explained(session: Session) -> None:
@@ -60,7 +63,9 @@ def test_the_endpoint_that_was_traced_is_explained(session: Session) -> None:
 
 def test_a_drop_that_has_gone_since_is_told(session: Session) -> None:
     allowed = traced(session, 0)
-    allowed.explained.verdict = Verdict.DROPPED
+    allowed = replace(
+        allowed, packet_diagnosis=Diagnosis((logical_flows(traced(session, 1).traced, allowed.facts),))
+    )
     with replay_trace(session, allowed) as replay:
         (line,) = why_not_lines(replay)
     assert plain(line).startswith("The cluster has changed since the trace")

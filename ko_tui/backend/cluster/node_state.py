@@ -15,9 +15,10 @@ from ipaddress import ip_address, ip_network
 
 from ko_tui.backend.cluster.chassis import in_userspace, tunnel_addresses
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.packet_findings import packet_finding
 from ko_tui.backend.cluster.routes import route_to
+from ko_tui.backend.finding import Finding
 from ko_tui.errors import KoError
-from ko_tui.ovn.explain.model import Diagnosis
 from ko_tui.ovn.output.cluster_status import NOT_RUNNING, why_silent
 from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.ovn.ovsdb.rows import parse_table
@@ -59,7 +60,7 @@ def vswitchd_problem(cluster: Cluster, node: str) -> str:
     return _ask_switch(cluster, node)[1]
 
 
-def node_fault(cluster: Cluster, node: str, *, by_tunnel: bool = True) -> Diagnosis | None:
+def node_fault(cluster: Cluster, node: str, *, by_tunnel: bool = True) -> Finding | None:
     """Return why a node does not forward packets, or not ``by_tunnel``; None when it does, or when that is unknown.
 
     Without ovs-vswitchd the kernel goes on with the connections that it knows.
@@ -67,17 +68,17 @@ def node_fault(cluster: Cluster, node: str, *, by_tunnel: bool = True) -> Diagno
     routes, silent = _ask_switch(cluster, node)
     with suppress(KoError):
         if silent.startswith(NOT_RUNNING) and in_userspace(cluster, node):
-            return Diagnosis("no_switch", {"node": node}, Verdict.DROPPED)
+            return packet_finding("no_switch", Verdict.DROPPED, node=node)
         if silent.startswith(NOT_RUNNING):
-            return Diagnosis("no_new_connections", {"node": node}, Verdict.UNKNOWN)
+            return packet_finding("no_new_connections", Verdict.UNKNOWN, node=node)
         if silent and in_userspace(cluster, node) and _ask(cluster, node, *_PATIENT)[1]:
-            return Diagnosis("silent_switch", {"node": node}, Verdict.UNKNOWN)
+            return packet_finding("silent_switch", Verdict.UNKNOWN, node=node)
         local = (route for route in _ROUTE.findall(routes) if route[2].endswith("local"))
         own = {prefix.partition("/")[0]: device for prefix, device, _ in local}
         ends = tunnel_addresses(cluster, node) if own and by_tunnel else []
         if ends and misplaced_tunnel_addresses(ends, own) == ends:
             facts = {"node": node, "address": ", ".join(ends)}
-            return Diagnosis("tunnel_address", facts, Verdict.DROPPED)
+            return packet_finding("tunnel_address", Verdict.DROPPED, **facts)
     return None
 
 

@@ -25,7 +25,9 @@ def packet_finding(key: str, verdict: Verdict | None, /, **facts: object) -> Fin
     return Finding(severity, key, title, next_step=next_step, facts=facts, verdict=verdict)
 
 
-def verdict_finding(key: str, verdict: Verdict, title: str, next_step: str = "", /, **facts: object) -> Finding:
+def verdict_finding(
+    key: str, verdict: Verdict, title: str, next_step: str = "", /, **facts: object
+) -> Finding:
     """Return a finding that decides a verdict, with texts that the caller has made."""
     return Finding(SEVERITY_OF[verdict], key, title, next_step=next_step, facts=facts, verdict=verdict)
 

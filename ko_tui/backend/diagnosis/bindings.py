@@ -52,7 +52,9 @@ def stop_at_unbound_ports(trace: Trace, inport: str, bindings: PortBindings) -> 
         trace.outcomes = [gateway_drop]
     else:
         for outcome in trace.outcomes:
-            if outcome.verdict is Verdict.DELIVERED and (reason := _why_undeliverable(trace, outcome.port, bindings)):
+            if outcome.verdict is Verdict.DELIVERED and (
+                reason := _why_undeliverable(trace, outcome.port, bindings)
+            ):
                 outcome.verdict = Verdict.DROPPED
                 outcome.reason = reason
     trace.verdict = whole(trace)
@@ -63,7 +65,7 @@ def _why_undeliverable(trace: Trace, port: str, bindings: PortBindings) -> str:
     if bindings.is_unbound(port):
         return UNBOUND
     # An unbound external port is reached by the localnet port, and a packet never leaves by the port it came from.
-    localnet = bindings.outward(port)
+    localnet = bindings.localnet_of_external(port)
     blocks = (node for node in trace.walk() if isinstance(node, Block))
     came_from_there = localnet and any((block.inport, block.outport) == (localnet, port) for block in blocks)
     return "loopback" if came_from_there else ""
@@ -90,7 +92,9 @@ def _is_unconnected(trace: Trace, port: PortBinding, peer: PortBinding | None) -
     return version is not None and KNOWN.index(version) < KNOWN.index("25.03")
 
 
-def stop_where_misrouted(trace: Trace, source: Endpoint, target: str, backend: str, bindings: PortBindings) -> None:
+def stop_where_misrouted(
+    trace: Trace, source: Endpoint, target: str, backend: str, bindings: PortBindings
+) -> None:
     """Correct the outcomes of a trace that a route takes out of OVN, although its receiver is behind the same router.
 
     A node would send the packet back to that router, and the physical network has no route to the pods. ``target`` is
@@ -121,7 +125,9 @@ def _exits(trace: Trace, bindings: PortBindings) -> list[tuple[Outcome, str]]:
         if outcome.verdict is Verdict.DELIVERED:
             exits.append((outcome, outcome.port))
         elif outcome.reason == "resolve":
-            exits.append((outcome, next((port for _, port, _ in trace.passed if port in bindings.networks), "")))
+            exits.append(
+                (outcome, next((port for _, port, _ in trace.passed if port in bindings.networks), ""))
+            )
     all_leave = all(port.startswith("node-") or port in bindings.networks for _, port in exits)
     return exits if all_leave else []
 

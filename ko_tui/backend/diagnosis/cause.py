@@ -29,7 +29,6 @@ from ko_tui.backend.flows.owners import flow_objects
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import PODS, NotFoundError
 from ko_tui.backend.views import Subnet, Vpc
-from ko_tui.catalog import text_for
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.explain.symbolic_packet import UNKNOWN
@@ -71,10 +70,14 @@ class Blocker(Struct, frozen=True):
         if cause is None:
             return cls()
         facts = cause.facts
-        return cls(cause.cause, Peer(**facts.get("peer", {})), facts.get("direction", ""), facts.get("target", ""))
+        return cls(
+            cause.cause, Peer(**facts.get("peer", {})), facts.get("direction", ""), facts.get("target", "")
+        )
 
 
-def find_cause(trace: TracedPacket, facts: ClusterFacts, detail: CauseDetail = CauseDetail.PEER) -> Finding | None:
+def find_cause(
+    trace: TracedPacket, facts: ClusterFacts, detail: CauseDetail = CauseDetail.PEER
+) -> Finding | None:
     """Return the rule or route that stops a packet; None if there is none, or if it cannot be read.
 
     ``cause`` of the finding is the object that a person would change. The title is "" if only that object is known.
@@ -93,8 +96,12 @@ def allowing_rule(cluster: Cluster, trace: TracedPacket) -> str:
         group = port_group(stage.match) if stage.name.startswith("ls_out_acl") else None
         policy = names.port_group(group[1]) if group else None
         if policy is not None and policy.kind == "NetworkPolicy" and acl_use(stage) == "acl_np_allow":
-            return text_for("cause.allowed", name=policy.path, rule=_ingress_rule(cluster, policy, stage)).strip()
-    return text_for("cause.not_blocked")
+            return tr(
+                "NetworkPolicy {name} allows it. {rule}",
+                name=policy.path,
+                rule=_ingress_rule(cluster, policy, stage),
+            ).strip()
+    return tr("No policy blocks it.")
 
 
 def _ingress_rule(cluster: Cluster, policy: ObjectRef, stage: Stage) -> str:
@@ -124,14 +131,22 @@ class _CauseSearch(Struct, frozen=True):
             return self._route_to("")
         if outcome.reason == "no_route" and (unused := self._unused_route()):
             return unused
-        if outcome.verdict is not Verdict.DROPPED or outcome.decided is None or outcome.reason == "acl_default":
+        if (
+            outcome.verdict is not Verdict.DROPPED
+            or outcome.decided is None
+            or outcome.reason == "acl_default"
+        ):
             return None
         return self._refusing_rule(outcome.decided)
 
     def _is_dropped_at_other_port(self) -> bool:
         """Return whether port security drops the packet because a route took it to the wrong port."""
         port = self.trace.egress_port
-        return self.outcome.reason == "port_security" and bool(port) and self.trace.destination.lsp not in ("", port)
+        return (
+            self.outcome.reason == "port_security"
+            and bool(port)
+            and self.trace.destination.lsp not in ("", port)
+        )
 
     def _unused_route(self) -> Finding | None:
         router = self.outcome.datapath
@@ -184,7 +199,9 @@ class _CauseSearch(Struct, frozen=True):
     def _private_subnet(self, refused: Blocker) -> Finding:
         subnet = ObjectRef("Subnet", self.outcome.datapath)
         target = refused.target if refused.direction == "ingress" else ""
-        text = private_subnet(Subnet(_get(self.cluster, subnet)), refused.peer, target, names_peer=self._names_peer)
+        text = private_subnet(
+            Subnet(_get(self.cluster, subnet)), refused.peer, target, names_peer=self._names_peer
+        )
         return _cause("private_subnet", text, subnet)
 
     def _network_policy(self, policy: ObjectRef, refused: Blocker) -> Finding:
@@ -192,10 +209,18 @@ class _CauseSearch(Struct, frozen=True):
         try:
             rules = _get(self.cluster, policy).spec.get(direction) or []
         except NotFoundError:
-            return _cause("deleted_policy", text_for("cause.left_over", name=policy.path), None)
+            return _cause(
+                "deleted_policy",
+                tr(
+                    "NetworkPolicy {name} no longer exists, but OVN still has its ACLs. Check the log of "
+                    "kube-ovn-controller.",
+                    name=policy.path,
+                ),
+                None,
+            )
         text = failed_rule(rules, refused.peer, policy.namespace, direction, names_peer=self._names_peer)
         if text and direction == "egress" and refused.peer.port == "53":
-            text = join(" ", (text, text_for("cause.dns")))
+            text = join(" ", (text, tr("DNS needs an egress rule for UDP and TCP 53.")))
         return _cause("network_policy", text, policy)
 
     def _other_acl(self, stage: Stage, refused: Blocker, *, is_of_switch: bool) -> Finding | None:
@@ -203,7 +228,14 @@ class _CauseSearch(Struct, frozen=True):
         reference = ObjectRef("Subnet", self.outcome.datapath)
         row = flow_objects(self.cluster, [stage.uuid], required="ACL").get(stage.uuid) if stage.uuid else None
         if row is None and stage.uuid:
-            return _cause("acl_removed", text_for("cause.acl_gone"), reference)
+            return _cause(
+                "acl_removed",
+                tr(
+                    "The northbound database no longer has this ACL: ovn-northd has not removed it from the "
+                    "flows. See ko-tui status."
+                ),
+                reference,
+            )
         if not is_of_switch:
             return self._cluster_policy(row, refused) if row is not None else None
         subnet = Subnet(_get(self.cluster, reference))
@@ -261,7 +293,9 @@ class _CauseSearch(Struct, frozen=True):
         if self.detail is CauseDetail.OBJECT:
             return {}
         if self.detail is CauseDetail.PEER:
-            return self.cluster.cache.get(("pod-labels", pod.namespace, pod.name), read_one, max_age=MAX_AGE).value
+            return self.cluster.cache.get(
+                ("pod-labels", pod.namespace, pod.name), read_one, max_age=MAX_AGE
+            ).value
         # Many peers are traced for the same rule, so one list is cheaper.
         return self.cluster.cache.get("pod-labels", read_all, max_age=MAX_AGE).value.get(pod.uid, {})
 
@@ -285,12 +319,30 @@ class _CauseSearch(Struct, frozen=True):
             return ""
         side, prefix = route.groups()
         if side == "dst" and is_misrouted:
-            return text_for("cause.dst_route_inside", prefix=prefix, hop=hop, router=router)
+            return tr(
+                "Static route {prefix} → {hop} on {router} takes precedence over the receiver's subnet.",
+                prefix=prefix,
+                hop=hop,
+                router=router,
+            )
         if side == "dst":
-            return text_for("cause.route_dst", prefix=prefix, hop=hop, router=router)
+            return tr(
+                "Route {prefix} on {router} leads to next hop {hop}.", prefix=prefix, hop=hop, router=router
+            )
         if is_misrouted or self.trace.destination.kind not in ("address", "node"):
-            return text_for("cause.src_route_inside", prefix=prefix, hop=hop, router=router)
-        return text_for("cause.route_src", prefix=prefix, hop=hop, router=router)
+            return tr(
+                "Static route src-ip {prefix} → {hop} on {router} applies, although the destination is "
+                "inside the cluster.",
+                prefix=prefix,
+                hop=hop,
+                router=router,
+            )
+        return tr(
+            "Static route src-ip {prefix} on {router} leads to next hop {hop}.",
+            prefix=prefix,
+            hop=hop,
+            router=router,
+        )
 
     def _route_object(self, stage: Stage, router: str) -> ObjectRef | None:
         """Return the Vpc if its spec has the route or policy of a flow, and otherwise the northbound row."""
@@ -312,8 +364,16 @@ def _chosen_hop(stage: Stage) -> str:
 
 def _describe_policy_route(stage: Stage, router: str, hop: str, *, is_misrouted: bool) -> str:
     if is_misrouted:
-        return text_for("cause.policy_route_inside", router=router, match=stage.match, hop=hop)
-    return text_for("cause.policy_route", router=router, match=stage.match, hop=hop)
+        return tr(
+            "Policy route {match} → {hop} on {router} applies, although the destination is inside the "
+            "cluster.",
+            router=router,
+            match=stage.match,
+            hop=hop,
+        )
+    return tr(
+        "Policy route {match} on {router} leads to next hop {hop}.", router=router, match=stage.match, hop=hop
+    )
 
 
 def with_first_backend(packet: Mapping[str, str], trace: TracedPacket) -> Mapping[str, str]:

@@ -8,9 +8,9 @@ from ko_tui.backend.cluster.packet_findings import info_note, packet_finding
 from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
 from ko_tui.backend.finding import Finding
-from ko_tui.catalog import text_for
+from ko_tui.i18n import tr
 from ko_tui.ovn.output.trace_model import Verdict
-from ko_tui.ovn.packet import Protocol
+from ko_tui.ovn.packet import Protocol, is_address
 
 NEIGHBOUR_REQUESTS = (Protocol.ARP_REQUEST, Protocol.ND_NS)
 _DHCP_PORTS = ((68, 67), (546, 547))  # client and server, for IPv4 and IPv6
@@ -38,9 +38,18 @@ def other_vpc(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
         return None
     if not trace.datapaths.isdisjoint((destination.vpc, destination.switch)):
         return None
-    advice = text_for("next.overlapping_vpcs") if _overlap(source, destination) else text_for("next.peering")
+    advice = (
+        tr("These overlap and cannot be peered: use a NAT gateway.")
+        if _overlap(source, destination)
+        else tr("Connect them by VPC peering, or use a NAT gateway.")
+    )
     return packet_finding(
-        "other_vpc", Verdict.DROPPED, end=destination.key, vpc=destination.vpc, here=source.vpc, connect=advice
+        "other_vpc",
+        Verdict.DROPPED,
+        end=destination.key,
+        vpc=destination.vpc,
+        here=source.vpc,
+        connect=advice,
     )
 
 
@@ -92,7 +101,9 @@ def reply(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
     packet = trace.packet
     is_forwarded = trace.source.kind == "node" and packet.ip_src not in trace.source.ips
     sender = packet.ip_src if is_forwarded else trace.source.key
-    return info_note("answer", text_for("end.answer", end=sender, address=packet.ip_dst))
+    return info_note(
+        "answer", tr("This is the reply of {end} to {address}.", end=sender, address=packet.ip_dst)
+    )
 
 
 def no_dhcp(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
@@ -103,7 +114,9 @@ def no_dhcp(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
     if trace.destination.lsp or trace.flows.verdict is Verdict.REPLIED:
         return None
     source = trace.source
-    return packet_finding("no_dhcp", Verdict.UNKNOWN, port=source.lsp, family=packet.family, subnet=source.switch)
+    return packet_finding(
+        "no_dhcp", Verdict.UNKNOWN, port=source.lsp, family=packet.family, subnet=source.switch
+    )
 
 
 def flooded_request(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import Future
+from functools import partial
 from typing import TypeVar
 
 from ko_tui.backend.cluster import chassis, lookup, node_state, services
@@ -96,7 +97,9 @@ class ClusterFacts:
 
     def node_fault(self, node: str, *, by_tunnel: bool) -> Finding | None:
         """Return why a node forwards no packets, or none ``by_tunnel``."""
-        return self.read("Open vSwitch", lambda: node_state.node_fault(self.cluster, node, by_tunnel=by_tunnel))
+        return self.read(
+            "Open vSwitch", lambda: node_state.node_fault(self.cluster, node, by_tunnel=by_tunnel)
+        )
 
     def lacks_ovn0(self, node: str) -> bool | None:
         return self.read("Open vSwitch", lambda: node_state.lacks_ovn0(self.cluster, node))
@@ -123,7 +126,9 @@ class ClusterFacts:
     def is_disabled(self, table: str, port: str) -> bool:
         """Return whether a row of Logical_Switch_Port or Logical_Router_Port has ``enabled=false``."""
         where = (f'name="{port}"',)
-        rows = self.read(table, lambda: self.cluster.rows("nb", table, ("name", "enabled"), where=where).value)
+        rows = self.read(
+            table, lambda: self.cluster.rows("nb", table, ("name", "enabled"), where=where).value
+        )
         return any(False in many(row["enabled"]) for row in rows or ())
 
     def address_set(self, name: str) -> Sequence[str] | None:
@@ -144,7 +149,8 @@ class ClusterFacts:
     def offline_endpoints(self, service: Endpoint) -> Sequence[str] | None:
         """Return the addresses of a Service's endpoints that OVN's health check has taken out."""
         return self.read(
-            "Service_Monitor", lambda: services.offline_endpoints(self.cluster, service.namespace, service.name)
+            "Service_Monitor",
+            lambda: services.offline_endpoints(self.cluster, service.namespace, service.name),
         )
 
     def receiver(self, destination: Endpoint, address: str) -> Endpoint:
@@ -164,7 +170,9 @@ class ClusterFacts:
         def list_subnets() -> list[Subnet]:
             return [Subnet(item) for item in self.cluster.source.list(SUBNETS).items]
 
-        cached = self.read("Subnet", lambda: self.cluster.cache.get("subnet views", list_subnets, max_age=10.0))
+        cached = self.read(
+            "Subnet", lambda: self.cluster.cache.get("subnet views", list_subnets, max_age=10.0)
+        )
         return cached.value if cached is not None else ()
 
     def has_nat_outgoing(self, subnet: str) -> bool | None:

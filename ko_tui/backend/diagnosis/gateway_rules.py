@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from ko_tui.backend.cluster.packet_findings import verdict_finding
+from ko_tui.backend.cluster.packet_findings import verdict_finding, warning_note
 from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.nat_gateway import NAT_GATEWAY, GatewayPass
 from ko_tui.backend.diagnosis.traced_packet import TracedPacket
-from ko_tui.backend.finding import Finding
+from ko_tui.backend.finding import Finding, Severity
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.output.nat_rules import NatRule
 from ko_tui.ovn.output.trace_model import Verdict
@@ -48,9 +48,9 @@ def _forwarding_off(gateway: GatewayPass) -> Finding:
         family="IPv6" if is_ipv6 else "IPv4",
     )
     if is_ipv6 and gateway.kind == NAT_GATEWAY:
-        advice = text_for("gateway.only_ipv4")
+        advice = tr("A VpcNatGateway translates IPv4 only. Use a VpcEgressGateway for IPv6.")
     else:
-        advice = text_for("gateway.recreate", gateway=gateway.name)
+        advice = tr("Recreate the pod {gateway}: its start turns forwarding on.", gateway=gateway.name)
     return _dropped("gateway_not_forwarding", gateway, title, advice)
 
 
@@ -116,7 +116,9 @@ def _dropped(key: str, gateway: GatewayPass, title: str, advice: str) -> Finding
 
 
 def _recreate(kind: str, name: str) -> str:
-    return tr("{kind} {name} covers it, but the gateway lacks its rule: recreate {name}.", kind=kind, name=name)
+    return tr(
+        "{kind} {name} covers it, but the gateway lacks its rule: recreate {name}.", kind=kind, name=name
+    )
 
 
 def passes_gateway(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
@@ -138,12 +140,20 @@ def _describe(gateway: GatewayPass) -> str:
             target=flow.destination,
         )
     if gateway.snat is None:
-        return tr("Sent out by gateway {gateway} without NAT, from {source}.", gateway=gateway.name, source=flow.source)
+        return tr(
+            "Sent out by gateway {gateway} without NAT, from {source}.",
+            gateway=gateway.name,
+            source=flow.source,
+        )
     address = gateway.snat.to[0] if gateway.snat.to else tr("of the gateway")
-    sent = tr("Sent out by NAT gateway {gateway} from the address {address}.", gateway=gateway.name, address=address)
+    sent = tr(
+        "Sent out by NAT gateway {gateway} from the address {address}.", gateway=gateway.name, address=address
+    )
     if not gateway.is_live:
         return sent
-    return join(" ", (sent, tr("Its rule has counted {count} connections.", count=f"{gateway.snat.packets:,}")))
+    return join(
+        " ", (sent, tr("Its rule has counted {count} connections.", count=f"{gateway.snat.packets:,}"))
+    )
 
 
 def describe_dnat(gateway: GatewayPass, rule: NatRule) -> str:
@@ -166,7 +176,9 @@ def gateway_note(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
         return None
     if not gateway.is_known:
         text = tr(
-            "The NAT rules of gateway {gateway} could not be read: {why}", gateway=gateway.name, why=gateway.error
+            "The NAT rules of gateway {gateway} could not be read: {why}",
+            gateway=gateway.name,
+            why=gateway.error,
         )
         return Finding(Severity.UNKNOWN, "unread", text, facts={"name": gateway.name})
     if gateway.dnat or gateway.snat or gateway.interface == "lo" or lost_at_gateway(trace, facts):

@@ -7,7 +7,6 @@ from collections.abc import Mapping, Sequence
 from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.diagnosis.network_policies import SIDES, Peer, Spec
 from ko_tui.backend.views import Subnet, Vpc
-from ko_tui.catalog import text_for
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.priorities import ACL_OFFSET
 from ko_tui.ovn.output.trace_model import Stage
@@ -31,19 +30,30 @@ def group_rules(specs: Mapping[str, Spec], peer: Peer, direction: str, *, names_
             names=names,
             direction=direction,
         )
-    allowed = [describe_group_rule(rule, direction) for rules in groups for rule in rules if _is_allowing(rule)]
+    allowed = [
+        describe_group_rule(rule, direction) for rules in groups for rule in rules if _is_allowing(rule)
+    ]
     if allowed:
-        text = text_for("cause.groups", names=names, direction=direction, rules="; ".join(allowed))
+        text = tr(
+            "SecurityGroup {names} allows {direction} only for {rules}.",
+            names=names,
+            direction=direction,
+            rules="; ".join(allowed),
+        )
     else:
-        text = text_for("cause.groups_nothing", names=names, direction=direction)
+        text = tr(
+            "SecurityGroup {names} has no {direction} rule that allows traffic.",
+            names=names,
+            direction=direction,
+        )
     return text + _describe_packet(peer, direction) if names_peer else text
 
 
 def _describe_packet(peer: Peer, direction: str) -> str:
     packet = f"{peer.protocol} {peer.port}".strip()
     if direction == "ingress":
-        return text_for("cause.packet_from", packet=packet, address=peer.address)
-    return text_for("cause.packet_to", packet=packet, address=peer.address)
+        return tr(" This packet is {packet} from {address}.", packet=packet, address=peer.address)
+    return tr(" This packet is {packet} to {address}.", packet=packet, address=peer.address)
 
 
 def _is_allowing(rule: Spec) -> bool:
@@ -90,18 +100,32 @@ def private_subnet(subnet: Subnet, peer: Peer, target: str = "", *, names_peer: 
     cidr = subnet.cidr_block
     allowed = ", ".join([cidr, *subnet.allowed_subnets])
     if target and in_networks(peer.address, cidr) and not in_networks(target, cidr):
-        return text_for("cause.private_subnet_out", name=subnet.name, allowed=allowed)
-    text = text_for("cause.private_subnet", name=subnet.name, allowed=allowed)
-    return text + text_for("cause.not_among", address=peer.address) if names_peer else text
+        return tr(
+            "Subnet {name} is private: its pods can connect only to {allowed}.",
+            name=subnet.name,
+            allowed=allowed,
+        )
+    text = tr("Subnet {name} is private: only {allowed} may connect.", name=subnet.name, allowed=allowed)
+    return text + tr(" {address} is not among them.", address=peer.address) if names_peer else text
 
 
 def subnet_acl(subnet: Subnet, stage: Stage) -> str:
     """Return which ACL refused the packet: an entry of the Subnet's ``acls``, or one that only OVN has."""
     for number, acl in enumerate(subnet.acls, 1):
         if stage.priority == acl.priority + ACL_OFFSET and acl.match and acl.match in stage.match:
-            return text_for("cause.subnet_acl", number=number, name=subnet.name, match=acl.match)
+            return tr(
+                "ACL {number} of Subnet {name} drops it: {match}.",
+                number=number,
+                name=subnet.name,
+                match=acl.match,
+            )
     priority = (stage.priority or ACL_OFFSET) - ACL_OFFSET
-    return text_for("cause.switch_acl", name=subnet.name, priority=priority, match=acl_match(stage.match))
+    return tr(
+        "An ACL of subnet {name} with priority {priority} denies it: {match}.",
+        name=subnet.name,
+        priority=priority,
+        match=acl_match(stage.match),
+    )
 
 
 def acl_match(match: str) -> str:
@@ -114,5 +138,15 @@ def policy_route(vpc: Vpc, stage: Stage) -> str:
     """Return which router policy drops the packet: an entry of the Vpc's ``policyRoutes``, or one that only OVN has."""
     for number, route in enumerate(vpc.policy_routes, 1):
         if route.match == stage.match:
-            return text_for("cause.vpc_policy", number=number, name=vpc.name, match=stage.match)
-    return text_for("cause.router_policy", name=vpc.name, match=stage.match, priority=stage.priority)
+            return tr(
+                "Policy route {number} of Vpc {name} drops it: {match}.",
+                number=number,
+                name=vpc.name,
+                match=stage.match,
+            )
+    return tr(
+        "A policy of router {name} with priority {priority} drops it: {match}.",
+        name=vpc.name,
+        match=stage.match,
+        priority=stage.priority,
+    )

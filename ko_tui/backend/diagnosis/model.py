@@ -122,11 +122,12 @@ class Diagnosis(Struct, frozen=True):
             flows,
             verdict=deciding.verdict,
             headline=deciding.title,
+            rule_verdict=None if is_by_flows else self.of_packet.verdict,
             reason=flows.reason if is_by_flows else self.of_packet.title,
             decided=flows.decided if is_by_flows else "",
             cause=_lines([cause.title for cause in self.causes]),
             cause_object=self.cause_object,
-            notes=[_note_text(note) for note in self.notes],
+            notes=[note_text(note) for note in self.notes],
             next_steps=[step.text for step in self.next_steps],
         )
 
@@ -143,7 +144,7 @@ def _flow_note(text: str) -> Finding:
     return warning_note(key or "flows", text)
 
 
-def _note_text(note: Finding) -> str:
+def note_text(note: Finding) -> str:
     """Return the text of a note in the class by which renderers select its style."""
     if note.key in ENDPOINT_NOTES:
         return EndpointRemark(note.title)

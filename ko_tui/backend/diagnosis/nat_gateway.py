@@ -67,7 +67,9 @@ def gateway_behind(cluster: Cluster, port: str) -> tuple[str, KubeObject] | None
         # Most ports are not those of a gateway, and some are not those of a pod at all.
         with suppress(KoError):
             pod = cluster.source.get(PODS, namespace, name)
-            return next(((_KIND_BY_LABEL[label], pod) for label in pod.labels if label in _KIND_BY_LABEL), None)
+            return next(
+                ((_KIND_BY_LABEL[label], pod) for label in pod.labels if label in _KIND_BY_LABEL), None
+            )
         return None
 
     return cluster.cache.get(("gateway", port), find, max_age=MAX_AGE).value
@@ -88,7 +90,14 @@ def read_gateway_pass(
     interface = interface_to(cluster, pod, translated.destination, cancel)
     snat = translating_rule(rules, "POSTROUTING", replace(translated, interface=interface or ""))
     return GatewayPass(
-        kind, pod, flow, dnat=dnat, snat=snat, interface=interface, forwards=forwards.result(), is_live=cluster.live
+        kind,
+        pod,
+        flow,
+        dnat=dnat,
+        snat=snat,
+        interface=interface,
+        forwards=forwards.result(),
+        is_live=cluster.live,
     )
 
 
@@ -156,7 +165,9 @@ def _requested_rules(cluster: Cluster, pod: KubeObject) -> list[NatRule]:
     for address, internal, _ in _ready_objects(cluster, pod, "iptables-snat-rules"):
         rules.append(NatRule("POSTROUTING", {"-s": internal}, "SNAT", (address,)))
     for (address, protocol, port), targets in backends.items():
-        rules.append(NatRule("PREROUTING", {"-d": address, "-p": protocol, "--dport": port}, "DNAT", tuple(targets)))
+        rules.append(
+            NatRule("PREROUTING", {"-d": address, "-p": protocol, "--dport": port}, "DNAT", tuple(targets))
+        )
     if _EGRESS_LABEL in pod.labels:
         rules.append(NatRule("POSTROUTING", {}, "MASQUERADE"))
     return rules
@@ -227,5 +238,9 @@ def find_dnat_object(cluster: Cluster, flow: Flow) -> tuple[str, str] | None:
 def find_snat_object(cluster: Cluster, source: str) -> str | None:
     """Return the name of the IptablesSnatRule that covers a source address."""
     resource = kube_ovn("iptables-snat-rules")
-    rules = cluster.cache.get("snat objects", lambda: cluster.source.list(resource).items, max_age=MAX_AGE).value
-    return next((rule.name for rule in rules if in_networks(source, str(rule.spec.get("internalCIDR") or ""))), None)
+    rules = cluster.cache.get(
+        "snat objects", lambda: cluster.source.list(resource).items, max_age=MAX_AGE
+    ).value
+    return next(
+        (rule.name for rule in rules if in_networks(source, str(rule.spec.get("internalCIDR") or ""))), None
+    )

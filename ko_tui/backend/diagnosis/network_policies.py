@@ -21,18 +21,33 @@ SIDES = {"ingress": "from", "egress": "to"}  # the key of a rule's peers, by dir
 NAMESPACE_NAME = "kubernetes.io/metadata.name"  # every namespace has its name in this label
 
 _MISMATCHES = {
-    ("ingress", "port"): N_(@cause.ingress_port),
-    ("egress", "port"): N_(@cause.egress_port),
-    ("ingress", "peer"): N_(@cause.ingress_peer),
-    ("egress", "peer"): N_(@cause.egress_peer),
-    ("ingress", "both"): N_(@cause.ingress_neither),
-    ("egress", "both"): N_(@cause.egress_neither),
-    ("ingress", "unnamed peer"): N_(@cause.ingress_only),
-    ("egress", "unnamed peer"): N_(@cause.egress_only),
+    ("ingress", "port"): N_("Ingress rule {number} allows {end} only to {ports}."),
+    ("egress", "port"): N_("Egress rule {number} allows {end} only on {ports}."),
+    ("ingress", "peer"): N_("Ingress rule {number} allows {ports} only from {peers}; {end} {has}."),
+    ("egress", "peer"): N_("Egress rule {number} allows {ports} only to {peers}; {end} {has}."),
+    ("ingress", "both"): N_(
+        "Ingress rule {number} allows only {ports}, and only from {peers}. Both the port and the "
+        "sender differ."
+    ),
+    ("egress", "both"): N_(
+        "Egress rule {number} allows only {ports}, and only to {peers}. Both the port and the "
+        "receiver differ."
+    ),
+    ("ingress", "unnamed peer"): N_("Ingress rule {number} allows {ports} only from {peers}."),
+    ("egress", "unnamed peer"): N_("Egress rule {number} allows {ports} only to {peers}."),
 }
-_ALLOWS = {"ingress": N_(@cause.ingress_allows), "egress": N_(@cause.egress_allows)}
-_DENIES = {"ingress": N_(@cause.ingress_denies), "egress": N_(@cause.egress_denies)}
-_NO_RULES = {"ingress": N_(@cause.no_ingress_rules), "egress": N_(@cause.no_egress_rules)}
+_ALLOWS = {
+    "ingress": N_("Ingress rule {number} allows {ports} from {peers}."),
+    "egress": N_("Egress rule {number} allows {ports} to {peers}."),
+}
+_DENIES = {
+    "ingress": N_("Ingress rule {number} denies {ports} from {peers}."),
+    "egress": N_("Egress rule {number} denies {ports} to {peers}."),
+}
+_NO_RULES = {
+    "ingress": N_("It has no ingress rules, so no traffic can reach its pods."),
+    "egress": N_("It has no egress rules, so its pods cannot send any traffic."),
+}
 
 
 class Peer(Struct, frozen=True):
@@ -84,8 +99,8 @@ class PolicyRule(Struct, frozen=True):
         return tr(
             template,
             number=self.number,
-            ports=ports or text_for("cause.all_ports"),
-            peers=peers or text_for("cause.anywhere"),
+            ports=ports or tr("traffic"),
+            peers=peers or tr("anywhere"),
             **values,
         )
 
@@ -126,8 +141,13 @@ def _describe_other_peer(
 
 
 def _describe_not_applied(rule: PolicyRule, direction: str) -> str:
-    name = text_for("cause.ingress") if direction == "ingress" else text_for("cause.egress")
-    return text_for("cause.not_applied", direction=name, number=rule.number)
+    name = tr("Ingress") if direction == "ingress" else tr("Egress")
+    return tr(
+        "{direction} rule {number} allows it, but OVN does not have that rule yet. Check the log of "
+        "kube-ovn-controller.",
+        direction=name,
+        number=rule.number,
+    )
 
 
 def describe_rules(rules: Sequence[Spec], namespace: str, direction: str) -> list[str]:
@@ -163,7 +183,9 @@ def matches_peer(entry: Spec, peer: Peer, namespace: str) -> bool:
 
 def _matches_namespace(entry: Spec, peer: Peer, namespace: str) -> bool:
     selector = entry.get("namespaceSelector")
-    return peer.namespace == namespace if selector is None else selector_matches(selector, peer.namespace_labels)
+    return (
+        peer.namespace == namespace if selector is None else selector_matches(selector, peer.namespace_labels)
+    )
 
 
 def matches_port(entry: Spec, peer: Peer) -> bool | None:
@@ -193,24 +215,24 @@ def describe_peer(entry: Spec, namespace: str) -> str:
         return describe_pods(entry.get("podSelector"), _describe_namespaces(entry, namespace))
     cidr = str(block["cidr"])
     excepted = ", ".join(map(str, block.get("except") or []))
-    return text_for("cause.except", cidr=cidr, excepted=excepted) if excepted else cidr
+    return tr("{cidr} except {excepted}", cidr=cidr, excepted=excepted) if excepted else cidr
 
 
 def describe_pods(selector: Spec | None, where: str = "") -> str:
     """Return which pods a selector selects. ``where`` follows, and begins with a space."""
     if labels := format_selector(selector):
-        return text_for("cause.pods", labels=labels, where=where)
-    return text_for("cause.all_pods", where=where)
+        return tr("pods with {labels}{where}", labels=labels, where=where)
+    return tr("pods{where}", where=where)
 
 
 def _describe_namespaces(entry: Spec, namespace: str) -> str:
     selector = entry.get("namespaceSelector")
     if selector is None:
-        return text_for("cause.in_namespace", namespace=namespace)
+        return tr(" in namespace {namespace}", namespace=namespace)
     if _selects_by_name(selector) and not selector.get("matchExpressions"):
-        return text_for("cause.in_namespace", namespace=selector["matchLabels"][NAMESPACE_NAME])
+        return tr(" in namespace {namespace}", namespace=selector["matchLabels"][NAMESPACE_NAME])
     if labels := format_selector(selector):
-        return text_for("cause.in_namespaces", labels=labels)
+        return tr(" in namespaces with {labels}", labels=labels)
     return tr(" in any namespace")
 
 
@@ -227,7 +249,7 @@ def _peer_differences(rule: PolicyRule, peer: Peer) -> Iterator[str]:
         if entry.get("ipBlock") is None:
             yield _pod_difference(entry, peer, rule.namespace)
         elif len(rule.peers) == 1:
-            yield text_for("cause.has_address", address=peer.address)
+            yield tr("has the address {address}", address=peer.address)
 
 
 def _pod_difference(entry: Spec, peer: Peer, namespace: str) -> str:
@@ -235,9 +257,9 @@ def _pod_difference(entry: Spec, peer: Peer, namespace: str) -> str:
         return _describe_labels(entry.get("podSelector") or {}, peer.labels or {})
     selector = entry.get("namespaceSelector")
     if selector is None or _selects_by_name(selector):
-        return text_for("cause.has_namespace", namespace=peer.namespace)
+        return tr("is in namespace {namespace}", namespace=peer.namespace)
     labels = _describe_labels(selector, peer.namespace_labels)
-    return text_for("cause.namespace_has", namespace=peer.namespace, labels=labels)
+    return tr("is in namespace {namespace}, which {labels}", namespace=peer.namespace, labels=labels)
 
 
 def _describe_labels(selector: Spec, labels: Mapping[str, str]) -> str:
@@ -245,7 +267,7 @@ def _describe_labels(selector: Spec, labels: Mapping[str, str]) -> str:
     in_expressions = (expression.get("key") for expression in selector.get("matchExpressions") or [])
     names = list(dict.fromkeys([*(selector.get("matchLabels") or {}), *in_expressions]))
     if actual := ", ".join(f"{name}={labels[name]}" for name in names if name in labels):
-        return text_for("cause.has", labels=actual)
+        return tr("has {labels}", labels=actual)
     return tr("has no label {names}", names=", ".join(names))
 
 

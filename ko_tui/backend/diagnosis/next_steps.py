@@ -136,7 +136,9 @@ def _for_port_security(trace: TracedPacket, outcome: Outcome, endpoint: Endpoint
     if trace.last_address(side) in endpoint.ips and trace.last_packet.get(f"eth.{side}") == endpoint.mac:
         yield next_step("port_differs", end=endpoint.key, own=addresses, port=endpoint.lsp)
         return
-    yield next_step("port_security_out" if is_at_receiver else "port_security", port=endpoint.key, own=addresses)
+    yield next_step(
+        "port_security_out" if is_at_receiver else "port_security", port=endpoint.key, own=addresses
+    )
     if endpoint.kind in WORKLOAD_KINDS:
         yield next_step("port_vips", annotation=f"{endpoint.provider}.kubernetes.io/port_vips")
 

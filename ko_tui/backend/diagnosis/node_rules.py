@@ -31,7 +31,7 @@ def check_physical_network(source: Endpoint, node: str, localnet: str, facts: Cl
     port = facts.bindings.ports.get(localnet)
     if port is None:
         return None
-    if localnet == facts.bindings.way_out(source.lsp) and source.vlan not in ("", str(port.tag)):
+    if localnet == facts.bindings.localnet_of(source.lsp) and source.vlan not in ("", str(port.tag)):
         return packet_finding(
             "other_vlan", Verdict.DROPPED, switch=source.switch, tag=port.tag, vlan=source.vlan, port=localnet
         )
@@ -73,7 +73,9 @@ def interface_down(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
     for node in _nodes_on_path(trace, facts):
         for interface, port in facts.interfaces_down(node).items():
             if port in ports:
-                return packet_finding("interface_down", Verdict.DROPPED, port=port, interface=interface, node=node)
+                return packet_finding(
+                    "interface_down", Verdict.DROPPED, port=port, interface=interface, node=node
+                )
     return None
 
 
@@ -146,7 +148,7 @@ def _nodes_on_path(trace: TracedPacket, facts: ClusterFacts) -> list[str]:
 def _tunnel_nodes(trace: TracedPacket, facts: ClusterFacts) -> tuple[str, ...]:
     """Return the nodes that a delivered packet passes if tunnels connect them. An underlay subnet needs none."""
     receiver = next(iter(trace.outputs), "")
-    if receiver not in facts.bindings.ports or facts.bindings.way_out(receiver):
+    if receiver not in facts.bindings.ports or facts.bindings.localnet_of(receiver):
         return ()
     nodes = nodes_passed(trace, facts)
     return nodes if len(nodes) > 1 else ()

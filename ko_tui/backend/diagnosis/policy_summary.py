@@ -13,11 +13,10 @@ from ko_tui.backend.diagnosis.network_policies import (
     describe_peer,
     describe_pods,
 )
-from ko_tui.catalog import text_for
 from ko_tui.i18n import N_, tr
 
-_RULES = {"ingress": N_(@cause.rule_from), "egress": N_(@cause.rule_to)}
-_BLOCKED = {"ingress": N_(@cause.nobody_from), "egress": N_(@cause.nobody_to)}
+_RULES = {"ingress": N_("{ports} from {peers}"), "egress": N_("{ports} to {peers}")}
+_BLOCKED = {"ingress": N_("no ingress"), "egress": N_("no egress")}
 
 
 def describe_policy(kind: str, spec: Spec, namespace: str) -> tuple[str, list[str]]:
@@ -25,11 +24,11 @@ def describe_policy(kind: str, spec: Spec, namespace: str) -> tuple[str, list[st
 
     A SecurityGroup selects no pods; they name it in an annotation.
     """
-    rules = [text_for("cause.priority", priority=spec["priority"])] if "priority" in spec else []
+    rules = [tr("priority {priority}", priority=spec["priority"])] if "priority" in spec else []
     for direction in SIDES:
         rules += _describe_direction(kind, spec, namespace, direction)
     if spec.get("allowSameGroupTraffic"):
-        rules.append(text_for("cause.members"))
+        rules.append(tr("members may talk to each other"))
     if kind == "SecurityGroup":
         return "", rules
     if "subject" in spec:
@@ -42,7 +41,9 @@ def _describe_direction(kind: str, spec: Spec, namespace: str, direction: str) -
         if kind == "SecurityGroup":
             yield _with_action(rule, describe_group_rule(rule, direction))
         else:
-            yield _with_action(rule, PolicyRule.of(number, rule, direction, namespace).describe(_RULES[direction]))
+            yield _with_action(
+                rule, PolicyRule.of(number, rule, direction, namespace).describe(_RULES[direction])
+            )
     if kind == "NetworkPolicy" and not spec.get(direction) and _isolates(spec, direction):
         yield tr(_BLOCKED[direction])
 

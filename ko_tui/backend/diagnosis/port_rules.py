@@ -61,7 +61,9 @@ def no_chassis(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
         return packet_finding("no_chassis", None, node=node)
     if not leaves and trace.reason != UNBOUND:
         return None
-    return packet_finding("no_chassis", Verdict.DROPPED if trace.destination.node else Verdict.UNKNOWN, node=node)
+    return packet_finding(
+        "no_chassis", Verdict.DROPPED if trace.destination.node else Verdict.UNKNOWN, node=node
+    )
 
 
 def reserved_for_other_node(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
@@ -70,7 +72,7 @@ def reserved_for_other_node(trace: TracedPacket, facts: ClusterFacts) -> Finding
         return None
     port = facts.bindings.ports.get(trace.outcome.port)
     pod = next((end for end in (trace.source, trace.destination) if end.lsp == trace.outcome.port), None)
-    if port is None or pod is None or not (requested := port.kept_for(pod.node)):
+    if port is None or pod is None or not (requested := port.other_requested_hosts(pod.node)):
         return None
     return packet_finding(
         "requested_chassis", Verdict.DROPPED, end=pod.key, port=port.name, node=pod.node, requested=requested
@@ -83,8 +85,12 @@ def shared_address(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
         owners = facts.bindings.owners(port, address)
         if len(owners) > 1:
             names = facts.names(trace.source, trace.destination)
-            named = (describe_object(owner) if (owner := names.port(name)) else name for name in sorted(owners))
-            return packet_finding("shared_address", Verdict.UNKNOWN, address=address, owners=text_for("join.list").join(named))
+            named = (
+                describe_object(owner) if (owner := names.port(name)) else name for name in sorted(owners)
+            )
+            return packet_finding(
+                "shared_address", Verdict.UNKNOWN, address=address, owners=text_for("join.list").join(named)
+            )
     return None
 
 
@@ -138,7 +144,9 @@ def unclaimed_virtual_address(trace: TracedPacket, facts: ClusterFacts) -> Findi
     virtual = facts.bindings.virtual(trace.packet.inport, hop) if hop else None
     if virtual is None or virtual.parent:
         return None
-    return packet_finding("unclaimed", Verdict.DROPPED, address=hop, name=virtual.name, parents=virtual.parents)
+    return packet_finding(
+        "unclaimed", Verdict.DROPPED, address=hop, name=virtual.name, parents=virtual.parents
+    )
 
 
 def unread_bindings(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:

@@ -13,7 +13,7 @@ from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.traced_packet import WORKLOAD_KINDS, TracedPacket
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.views import DEFAULT_VPC, Subnet
-from ko_tui.catalog import text_for
+from ko_tui.i18n import tr
 from ko_tui.ovn.explain.objects import port_object
 from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.ovn.ovsdb.rows import many
@@ -47,7 +47,7 @@ def _is_isolated(port_name: str, facts: ClusterFacts) -> bool:
     """Return whether the switch of a port has no localnet port and no port with a peer."""
     bindings = facts.bindings
     port = bindings.ports.get(port_name)
-    if port is None or bindings.way_out(port_name):
+    if port is None or bindings.localnet_of(port_name):
         return False
     return not any(other.datapath == port.datapath and other.peer for other in bindings.ports.values())
 
@@ -57,7 +57,7 @@ def next_hop_without_port(trace: TracedPacket, facts: ClusterFacts) -> Finding |
     hop = trace.unresolved_hop
     if not hop or trace.last_stage is None or trace.last_stage.block is None:
         return None
-    port = facts.bindings.closed_to(trace.last_stage.block.inport, hop)
+    port = facts.bindings.dead_end_port(trace.last_stage.block.inport, hop)
     return packet_finding("nobody", Verdict.DROPPED, target=hop, port=port) if port else None
 
 
@@ -102,7 +102,9 @@ def _router_with_own_next_hop(trace: TracedPacket, facts: ClusterFacts) -> str:
         return ""
     bindings = facts.bindings
     router_port = bindings.ports.get(stage.block.inport)
-    owners = {bindings.ports[name].datapath for name in bindings.routed(trace.source.lsp, trace.unresolved_hop)}
+    owners = {
+        bindings.ports[name].datapath for name in bindings.routed(trace.source.lsp, trace.unresolved_hop)
+    }
     return stage.datapath if router_port is not None and router_port.datapath in owners else ""
 
 
@@ -120,7 +122,9 @@ def no_gateway_node(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
     for rule in facts.rows("NAT", "_uuid", "external_ip", "logical_ip"):
         applies = packet.ip_dst == rule["external_ip"] or in_networks(packet.ip_src, str(rule["logical_ip"]))
         if applies and rule["_uuid"] in rule_ids:
-            return packet_finding("no_gateway", Verdict.DROPPED, port=port, router=router, address=packet.ip_dst)
+            return packet_finding(
+                "no_gateway", Verdict.DROPPED, port=port, router=router, address=packet.ip_dst
+            )
     return None
 
 
@@ -143,7 +147,7 @@ def _external_router_port(trace: TracedPacket, facts: ClusterFacts) -> tuple[str
     if block is None:
         return "", ""
     port = block.outport.removeprefix("cr-")
-    return (block.datapath, port) if facts.bindings.way_out(port) else ("", "")
+    return (block.datapath, port) if facts.bindings.localnet_of(port) else ("", "")
 
 
 def hidden_behind_nodes(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
@@ -258,7 +262,9 @@ def _may_leave_by_other_nic(trace: TracedPacket) -> bool:
 
 def receiver_selects_nic(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
     """Report a packet from another subnet to an attachment NIC. The pod may send its reply by its first NIC."""
-    deliveries = (end for end in trace.flows.outcomes if end.verdict is Verdict.DELIVERED and not end.port_type)
+    deliveries = (
+        end for end in trace.flows.outcomes if end.verdict is Verdict.DELIVERED and not end.port_type
+    )
     delivery = next(deliveries, None)
     if delivery is None or delivery.datapath == trace.source.switch or ".ovn" not in delivery.port:
         return None
@@ -284,5 +290,9 @@ def _is_routed_by_kernel(trace: TracedPacket) -> bool:
 
 
 def _kernel_decides(key: str, verdict: Verdict | None, **facts: str) -> Finding:
-    next_step = text_for("next.route_get", place=facts["place"], address=facts["address"])
+    next_step = tr(
+        "See which interface the kernel selects. In {place}: ip route get {address}",
+        place=facts["place"],
+        address=facts["address"],
+    )
     return replace(packet_finding(key, verdict, **facts), next_step=next_step)

@@ -11,7 +11,9 @@ from ko_tui.backend.finding import Finding
 from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.ovn.packet import PORT_PROTOCOLS, Protocol, split_port
 
-STATELESS_ACTION = "reg0[16] = 1;"  # an allow-stateless ACL: the packet skips conntrack and the load balancers
+STATELESS_ACTION = (
+    "reg0[16] = 1;"  # an allow-stateless ACL: the packet skips conntrack and the load balancers
+)
 
 
 def stale_endpoint(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
@@ -70,7 +72,9 @@ def port_not_served(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
     if _is_served(trace) or load_balancer_backends(trace.flows.trace):
         return None
     port = f"{packet.protocol} {packet.dst_port}"
-    return packet_finding("not_served", Verdict.DROPPED, end=trace.destination.key, port=port, ports=_ports(trace))
+    return packet_finding(
+        "not_served", Verdict.DROPPED, end=trace.destination.key, port=port, ports=_ports(trace)
+    )
 
 
 def no_load_balancer(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
@@ -100,7 +104,11 @@ def from_node(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
 
 def ping(trace: TracedPacket, facts: ClusterFacts) -> Finding | None:
     """Report that a Service does not reply to ping."""
-    if not trace.is_service_request or trace.source.kind == "node" or trace.packet.protocol is not Protocol.ICMP:
+    if (
+        not trace.is_service_request
+        or trace.source.kind == "node"
+        or trace.packet.protocol is not Protocol.ICMP
+    ):
         return None
     verdict = _left_if_handed_over(trace)
     return packet_finding("service_ping", verdict, end=trace.destination.key, port=_ports(trace) or "tcp 80")

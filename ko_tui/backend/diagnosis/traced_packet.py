@@ -155,7 +155,9 @@ class TracedPacket(Struct, frozen=True, dict=True):
 
     @cached_property
     def is_load_balanced(self) -> bool:
-        return any(step.stage.priority for step in self.flows.stages if step.stage.name in _LOAD_BALANCER_STAGES)
+        return any(
+            step.stage.priority for step in self.flows.stages if step.stage.name in _LOAD_BALANCER_STAGES
+        )
 
     @cached_property
     def misses_load_balancer(self) -> bool:

@@ -8,7 +8,7 @@ from itertools import chain
 from msgspec import Struct
 
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.diagnosis.policy_rules import describe_rules
+from ko_tui.backend.diagnosis.network_policies import describe_rules
 from ko_tui.backend.drops.counters import (
     ADDRESS_MATCH,
     KNOWN,

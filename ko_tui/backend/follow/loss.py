@@ -19,8 +19,8 @@ from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.node_state import unresponsive_controllers, vswitchd_problem
 from ko_tui.backend.cluster.services import host_of
 from ko_tui.backend.cluster.switch_ports import BRIDGE, switch_ports
+from ko_tui.backend.diagnosis.kube_ovn_policies import acl_match
 from ko_tui.backend.diagnosis.next_steps import gateway_node
-from ko_tui.backend.diagnosis.policy_rules import acl_match
 from ko_tui.backend.drops.counters import OWN, DropReport, RuleDrops, read_drop_counters
 from ko_tui.backend.follow.counts import addresses_of, server_ports
 from ko_tui.backend.follow.kernel import Kernel, KernelDrops, stale_mac, wrong_inside, wrong_settings
@@ -74,7 +74,7 @@ def predicted(cluster: Cluster, way: PathCapture) -> Cause | None:
         request = replace(plan.request, backend=way.endpoint)
         way.result = run_trace(cluster, make_plan(cluster, request))
     explained = way.result.explained
-    untraced = explained.verdict is Verdict.UNKNOWN and explained.end is None
+    untraced = explained.verdict is Verdict.UNKNOWN and way.result.diagnosis.is_by_flows
     if explained.arrives or explained.verdict is Verdict.REPLIED or untraced:
         return None
     why = join(" ", filter(None, (explained.headline, explained.cause)))
@@ -253,11 +253,10 @@ class _Leg(Struct, frozen=True):
 
     def _known(self) -> Cause | None:
         """Return why OVN drops all these packets, or takes all replies elsewhere; None when it does not."""
-        end = self.way.result.explained.end
-        if self.arrived and (self.answer or end is None or end.key != "next_hops"):
+        if self.arrived and (self.answer or self.way.result.diagnosis.of_packet.key != "next_hops"):
             return None
         if not self.answer and unknown_hop(self.way.result):
-            gateway = self.way.asking or gateway_node(self.way.result.plan, self.way.result.explained)
+            gateway = self.way.asking or gateway_node(self.way.result.traced)
             key = "next_hop" if self.way.asking or ":" in self._ends[0] else "no_arp"
             return from_status(self.cluster, self.way, gateway) or cause(key, node=gateway)
         return self._lost_reply() if self.answer else predicted(self.cluster, self.way)
@@ -279,7 +278,7 @@ class _Leg(Struct, frozen=True):
     def _lost_reply(self) -> Cause | None:
         """Return why OVN takes replies elsewhere, such as a route; None when it does not."""
         with suppress(KoError):
-            one = replace(self.way.result, explained=replace(self.way.result.explained, endpoints={}))
+            one = replace(self.way.result, flows=replace(self.way.result.flows, endpoints={}))
             back = trace_return_path(self.cluster, one)
             end = main_outcome(back.result.explained.trace) if back is not None and back.why else None
             if back and end and (end.verdict is not Verdict.DROPPED or end.reason in NOT_IN_TEXT):
@@ -446,8 +445,8 @@ def _no_answer(cluster: Cluster, way: PathCapture, kernels: KernelDrops, lost: i
     own = way.result.explained.last_packet.get(f"ip{packet.family}.dst") or packet.ip_dst
     if found := wrong_inside(kernels, name, host_of(way.endpoint) or own, client, interface):
         return found
-    if (end := way.result.explained.end) is not None and end.by_kernel:
-        return end.text(), end.next_step()
+    if route := way.result.diagnosis.kernel_route:
+        return route.title, route.next_step
     endpoint = next((e for e in cluster.inventory().endpoints if e.key == last.name), None)
     passes_on = endpoint is not None and not targets & {*endpoint.ips}  # to an address behind it
     return cause("gateway_answer" if passes_on else "no_answer", name=name)

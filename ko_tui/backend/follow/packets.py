@@ -26,7 +26,6 @@ from ko_tui.backend.cluster.node_state import prefetch_node_state, vswitchd_prob
 from ko_tui.backend.cluster.routes import parse_links
 from ko_tui.backend.cluster.switch_ports import BRIDGE, switch_ports
 from ko_tui.backend.cluster.tool_errors import require_success
-from ko_tui.backend.diagnosis.cause import service_endpoints
 from ko_tui.backend.drops.counters import read_drop_counters
 from ko_tui.backend.follow.counts import addresses_of, count, misses_some, server_ports
 from ko_tui.backend.follow.kernel import MOST_REPEATED, KernelDrops, explain_silence, receivers
@@ -164,14 +163,15 @@ def follow(
         used = watch.run(0, seconds, share=watch.calmer)
     if cancel.cancelled:
         return tuple(used)
-    late = {*ways[0].receivers.values()} - {way.endpoint for way in ways} - {*service_endpoints(result)}
+    late = {*ways[0].receivers.values()} - {way.endpoint for way in ways} - {*result.service_endpoints}
     if late and not (probe or seconds or result.plan.request.backend):  # of connections newer than the watch
         return follow(cluster, result, cancel=cancel, on_text=on_text, on_counts=on_counts)
     health = status_of(cluster, [*watch.interfaces])
     paused: list[str] = [join(". ", (f.title, f.effect)) for f in health.findings if f.key == "northd.paused"]
     for way in used:
-        end = way.result.explained.end
-        open_end = end.text() if end is not None and end.verdict is Verdict.UNKNOWN else ""
+        diagnosis = way.result.diagnosis
+        is_open = not diagnosis.is_by_flows and diagnosis.of_packet.verdict is Verdict.UNKNOWN
+        open_end = diagnosis.of_packet.title if is_open else ""
         way.notes = [open_end] if open_end and not (way.loss and open_end in way.loss.why) else []
         way.notes += [] if any(one.state == "active" for one in health.northd) else paused
         if watch.share is not None and way.sent:

@@ -12,13 +12,12 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.services import host_of
 from ko_tui.backend.cluster.switch_ports import switch_ports
-from ko_tui.backend.diagnosis.bindings import read_bindings
-from ko_tui.backend.diagnosis.cause import service_endpoints
+from ko_tui.backend.diagnosis.facts import ClusterFacts
+from ko_tui.backend.diagnosis.nat_gateway import gateway_behind, interface_to
 from ko_tui.backend.follow.counts import addresses_of
 from ko_tui.backend.follow.kernel import receivers
 from ko_tui.backend.follow.model import CapturePoint, PathCapture
 from ko_tui.backend.trace.model import TraceResult
-from ko_tui.backend.trace.nat_gateway import gateway_behind, interface_to
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.ovn.output.trace_model import Verdict
 
@@ -26,7 +25,7 @@ from ko_tui.ovn.output.trace_model import Verdict
 def ways_of(cluster: Cluster, result: TraceResult) -> list[PathCapture]:
     """Return the first and the last place of the way to each endpoint of a Service that OVN may choose, else of one."""
     plan = result.plan
-    offered = service_endpoints(result)
+    offered = result.service_endpoints
     used = sorted({*receivers(cluster, plan).values()})
     named = [plan.lb_dst] if plan.request.backend else [*(result.explained.endpoints or offered), *used]
     kept = {*used}.difference(offered, result.explained.endpoints) if result.explained.stages else ()
@@ -99,7 +98,7 @@ def nodes_to_watch(cluster: Cluster, result: TraceResult, ways: Sequence[PathCap
         names = node_names(cluster)
         nodes += [
             names.get(port.chassis, "")
-            for port in read_bindings(cluster).ports.values()
+            for port in ClusterFacts(cluster).bindings.ports.values()
             if port.name in ports or (leaves and port.type == "chassisredirect")
         ]
     return list(dict.fromkeys(filter(None, nodes)))

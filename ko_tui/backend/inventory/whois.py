@@ -21,7 +21,7 @@ from ko_tui.backend.cluster.endpoints import Endpoint, by_address
 from ko_tui.backend.cluster.kinds import CLUSTER_POLICY_KINDS, KINDS, list_optional
 from ko_tui.backend.cluster.policies import describe_subnet_rules, policy_applies
 from ko_tui.backend.cluster.related_objects import RelatedObject
-from ko_tui.backend.diagnosis.policy_rules import describe_policy
+from ko_tui.backend.diagnosis.policy_summary import describe_policy
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.query import Frontend, Query, Result, argument
 from ko_tui.backend.source import PODS, Cancel, NotFoundError, NotInSnapshotError

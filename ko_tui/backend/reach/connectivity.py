@@ -199,7 +199,7 @@ class _Checker:
                 cluster, request.destination, ""
             )
             plan = plan_between(cluster, check_request(request), path.reached.source, destination)
-            return allowing_rule(cluster, plan, simulate_verdict(cluster, plan).explained).text
+            return allowing_rule(cluster, simulate_verdict(cluster, plan).traced)
         return ""
 
 

@@ -6,7 +6,7 @@ is tried, since a connection may be sent to any of them.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from msgspec import Struct, field
@@ -23,27 +23,24 @@ from ko_tui.backend.cluster.node_state import (
 )
 from ko_tui.backend.cluster.pods import ComponentNotFoundError
 from ko_tui.backend.cluster.services import stale_endpoints
-from ko_tui.backend.diagnosis.cause import Cause, cause, service_endpoints
-from ko_tui.backend.diagnosis.endpoints import LOST_REPLY, ended, on_lost_node, reason_key
-from ko_tui.backend.diagnosis.policy_rules import Peer
+from ko_tui.backend.diagnosis.cause import Blocker, find_cause
+from ko_tui.backend.diagnosis.endpoint_rules import check_pod_runs
+from ko_tui.backend.diagnosis.model import LOST_REPLY
+from ko_tui.backend.diagnosis.nat_gateway import treats_alike
+from ko_tui.backend.diagnosis.network_policies import Peer
 from ko_tui.backend.source import Cancel, ExecTimeoutError, PodUnreachableError
-from ko_tui.backend.trace.deciding_packet import trace_deciding_packet, trace_worst_next_hop
-from ko_tui.backend.trace.local import simulate_verdict
+from ko_tui.backend.trace.connection_check import BackendCheck, ConnectionCheck, for_any_source, went_to
 from ko_tui.backend.trace.model import TraceFailed, TracePlan, TraceResult
-from ko_tui.backend.trace.nat_gateway import GatewayPass, pass_gateway, treats_alike
 from ko_tui.backend.trace.next_hop import NoDestinationMac, ProbeNotAllowed
 from ko_tui.backend.trace.plan import plan_between
 from ko_tui.backend.trace.request import TraceRequest, check_request
-from ko_tui.backend.trace.return_path import plan_reply, trace_return_path
 from ko_tui.backend.trace.simulator_cache import lock_simulator
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import Phrase, tr
-from ko_tui.ovn.explain.model import Diagnosis, ObjectRef
+from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.ovn.packet import split_port
 from ko_tui.ovn.simulate.equivalence import Likeness
-from ko_tui.ovn.simulate.flow_index import Step
-from ko_tui.ovn.simulate.packet_state import Tracker
 from ko_tui.ovn.simulate.simulator import Simulator
 from ko_tui.util.regex import regex
 
@@ -99,21 +96,22 @@ def reach(
     return Reachability(cluster, cancel=cancel).to(request, is_source=is_source, on_progress=on_progress)
 
 
-def judge(cluster: Cluster, request: TraceRequest, source: Endpoint) -> tuple[Reach, Cause]:
+def judge(cluster: Cluster, request: TraceRequest, source: Endpoint) -> tuple[Reach, Blocker]:
     """Return whether one source reaches a destination, and what stops its packets. Raises as ``Reachability.to``."""
     request = replace(check_request(request), engine="local")
     destination = find_destination(cluster, request.destination, request.namespace)
     endpoints = {end.key: end for end in cluster.inventory().endpoints}
     tracer = Tracer(cluster, request, destination, endpoints, None)
     found = tracer.reach_from(source)
-    why = tracer.cause
-    if why.thing is None and tracer.lost is not None:
-        why = cause(cluster, tracer.lost.plan, tracer.lost.explained)
-    if why.thing is None and destination.kind == "service":
+    cause = tracer.check.cause
+    if cause is None and (lost := tracer.check.last_lost):
+        cause = find_cause(lost.traced, lost.facts)
+    blocker = Blocker.from_cause(cause)
+    if blocker.object is None and destination.kind == "service":
         service = ObjectRef("Service", destination.name, namespace=destination.namespace)
         port = str(request.dst_port or "")
-        why = Cause(thing=service, peer=Peer(source.key, protocol=request.protocol.upper(), port=port))
-    return found, why
+        blocker = Blocker(service, Peer(source.key, protocol=request.protocol.upper(), port=port))
+    return found, blocker
 
 
 class Reachability:
@@ -334,12 +332,13 @@ class Tracer(Struct):
     owners: dict[str, list[Endpoint]] = field(default_factory=dict)  # by address
     likeness: Likeness | None = None
     planned: bool = False  # a packet of the source at hand could be planned
-    cause: Cause = Cause()  # of the first of its packets that is lost
-    lost: TraceResult | None = None  # the last of them
-    keys: dict[str, str] = field(default_factory=dict)  # why an endpoint is not reached -> its stable key
-    gateways: list[GatewayPass] = field(default_factory=list)  # of a VPC, that they reach
-    steps: list[Sequence[Step]] = field(default_factory=list)  # of each trace
-    later: Diagnosis | None = None  # why only later connections arrive
+    _check: ConnectionCheck | None = None
+
+    @property
+    def check(self) -> ConnectionCheck:
+        """The check of the source at hand."""
+        assert self._check is not None
+        return self._check
 
     def alike(self, group: Sequence[Endpoint]) -> tuple[list[Endpoint], list[Endpoint]]:
         """Divide what follows the source at hand in its group: those whose packets end in the same way, and others."""
@@ -352,7 +351,7 @@ class Tracer(Struct):
             own = dict(zip(first.ips, end.ips, strict=True))
             same = self.likeness.stance(end.lsp, met) == stance and all(
                 treats_alike(self.cluster, passed, own.get(passed.flow.source, passed.flow.source))
-                for passed in self.gateways
+                for passed in self.check.gateways
             )
             both[not same].append(end)
         return both
@@ -360,26 +359,17 @@ class Tracer(Struct):
     def _met(self, end: Endpoint, since: int = 0) -> frozenset[str]:
         """Return what the traces of the source at hand depended on, for packets from or to ``end``."""
         assert self.likeness is not None
-        return frozenset().union(*(self.likeness.depended_on(end.lsp, steps) for steps in self.steps[since:]))
-
-    def _run(self, plan: TracePlan, connections: Tracker | None = None) -> TraceResult:
-        result = simulate_verdict(self.cluster, plan, cancel=self.cancel, connections=connections)
-        self.steps += result.steps
-        result = trace_worst_next_hop(result, self._run) if connections is None else result
-        if result.explained.verdict is Verdict.PARTLY:
-            self.later = result.explained.end
-        return result
+        return frozenset().union(
+            *(self.likeness.depended_on(end.lsp, steps) for steps in self.check.steps[since:])
+        )
 
     def reach_from(self, source: Endpoint) -> Reach:
         self.planned = False
-        self.cause = Cause()
-        self.gateways = []
-        self.steps = []
-        self.later = None
+        self._check = ConnectionCheck(self.cluster, self.endpoints, self.cancel, names_rules=self.reasons)
         try:
             found = replace(self._reach_from(source.nic_to(self.destination.ips)), source=source)
-            if found.reached and self.later is not None:
-                return replace(found, reached=False, why=self.later.text(), key=self.later.key)
+            if found.reached and (partial := self.check.partial):
+                return replace(found, reached=False, why=partial.title, key=partial.key)
             return found
         except NotTraceable as error:  # a new pod, or one that is leaving
             return Reach(source, None, tr("Its port is not in the southbound database."), key=error.reason)
@@ -387,8 +377,8 @@ class Tracer(Struct):
             return Reach(source, None, error.what)
 
     def _reach_from(self, source: Endpoint) -> Reach:
-        if (end := ended(self.destination)) is not None:
-            return Reach(source, False, end.text(), key=end.key)
+        if ended := check_pod_runs(self.destination):
+            return Reach(source, False, ended.title, key=ended.key)
         place = (source.node, source.switch)
         if place in self.silent and (source.switch, source.gateway) not in self.macs:
             return Reach(source, None, self.silent[place])
@@ -402,42 +392,53 @@ class Tracer(Struct):
         except (NoDestinationMac, NotTraceable, UsageError) as error:  # no such family, or another network
             return Reach(source, False, error.what, key=error.reason)
         self.planned = True
-        result = self._run(plan)
-        end = result.explained.end
-        one = self.request.backend or (end is not None and end.by_kernel)
-        backends = [] if one else service_endpoints(result)
-        if backends:
-            reasons, unknown = self.why_not_backends(result, backends)
-            missed = tuple(backend for backend, why in reasons.items() if why and backend not in unknown)
-            if unknown and len(missed) + len(unknown) == len(backends):  # none is known to respond
-                missed = ()
-            whys = tuple(reasons[backend] for backend in missed)
-            reached = False if missed else None if unknown else True
-            why = next(iter((*whys, *unknown.values())), "")
-            key = self.keys.get(why, "")
-            thing = self.cause.thing
-            return Reach(source, reached, why, missed, len(backends), whys, tuple(unknown), thing, key)
-        why = self._why_not(result)
-        key = reason_key(result.explained)
-        # Whether a next hop replies to the ARP request is not known, unless a route is to blame.
-        is_open = result.explained.verdict is Verdict.CONTROLLER and (
-            self.cause.thing is None or self.destination.kind == "address"
-        )
-        is_open |= result.explained.verdict in (Verdict.LEFT, Verdict.UNKNOWN)
-        if end is not None and end.is_open and not why:
-            is_open = True
-            why = self._told(end)
-            key = end.key
-        elif why and result.explained.verdict is Verdict.DELIVERED and not self.gateways:
-            key = LOST_REPLY
-        return Reach(source, None if is_open else not why, why, thing=self.cause.thing, key=key)
+        result = self.check.simulate(plan)
+        if result.service_endpoints and not self.request.backend and not result.diagnosis.kernel_route:
+            return self._reach_service(source, result)
+        return self._reach_one(source, result)
 
-    def _told(self, end: Diagnosis) -> str:
-        """Return a diagnosis as a sentence that is the same for all sources."""
-        return (
-            tr("Leaves OVN: whether {address} responds is unknown.", **end.facts)
-            if end.key == "leaves"
-            else end.text()
+    @property
+    def _blocking_object(self) -> ObjectRef | None:
+        return self.check.cause.cause if self.check.cause is not None else None
+
+    def _reach_one(self, source: Endpoint, result: TraceResult) -> Reach:
+        """Return whether a source reaches a destination that is not load-balanced."""
+        problem = self.check.find_problem(result)
+        diagnosis = result.diagnosis
+        thing = self._blocking_object
+        is_open = diagnosis.verdict in (Verdict.LEFT, Verdict.UNKNOWN)
+        if problem is None:
+            doubt = diagnosis.deciding if is_open else diagnosis.kernel_route
+            if doubt is None:
+                return Reach(source, True, thing=thing)
+            return Reach(source, None, for_any_source(doubt).title, thing=thing, key=doubt.key)
+        if diagnosis.verdict is Verdict.CONTROLLER:  # the next hop may reply, unless a route is to blame
+            is_open = thing is None or self.destination.kind == "address"
+        return Reach(source, None if is_open else False, problem.title, thing=thing, key=problem.key)
+
+    def _reach_service(self, source: Endpoint, first: TraceResult) -> Reach:
+        """Return which endpoints of a Service a source reaches."""
+        checks = self._check_backends(first, first.service_endpoints)
+        problems = {backend: check.problem for backend, check in checks.items() if check.problem is not None}
+        unknown = tuple(backend for backend in problems if checks[backend].is_open)
+        missed = tuple(backend for backend in problems if backend not in unknown)
+        if unknown and len(problems) == len(checks):  # none is known to respond
+            missed = ()
+        if not problems:
+            return Reach(source, True, tried=len(checks), thing=self._blocking_object)
+        shown = problems[(missed or unknown)[0]]
+        reasons = tuple(problems[backend].title for backend in missed)
+        reached = False if missed else None
+        return Reach(
+            source,
+            reached,
+            shown.title,
+            missed,
+            len(checks),
+            reasons,
+            unknown,
+            self._blocking_object,
+            shown.key,
         )
 
     def _plan(self, source: Endpoint) -> TracePlan:
@@ -454,51 +455,43 @@ class Tracer(Struct):
         self.macs[way_out] = plan.packet.eth_dst
         return plan
 
-    def why_not_backends(
-        self, first: TraceResult, backends: Sequence[str]
-    ) -> tuple[dict[str, str], dict[str, str]]:
-        """Return why each endpoint of a Service is not reached, "" when it is; and why that is not known of some.
-
-        One is traced for those alike. The packet of ``first`` went to one of them.
-        """
-        prefetch_node_state(self.cluster, (end.node for end in map(self._behind, backends) if end))
-        reasons: dict[str, str] = {}
-        unknown: dict[str, str] = {}
-        plan = first.plan
-        last = first.explained.last_packet
-        taken = last.get(f"ip{plan.packet.family}.dst"), last.get(f"{plan.packet.protocol}.dst")
-        waiting = sorted(backends)
+    def _check_backends(self, first: TraceResult, backends: Sequence[str]) -> dict[str, BackendCheck]:
+        """Return the check of each endpoint of a Service, in sorted order. One is traced for all that are alike."""
+        prefetch_node_state(self.cluster, (pod.node for pod in map(self._behind, backends) if pod))
         service = self.destination
         named = backends if service.kind == "service" else ()
         stale = stale_endpoints(self.cluster, service.namespace, service.name, named)
-        while waiting:
-            backend = waiting.pop(0)
-            chosen = replace(plan, lb_dst=backend)
-            known = split_port(backend) == taken
-            since = 0 if known else len(self.steps)
-            result = replace(first, plan=chosen) if known else self._run(chosen)
-            why = reasons[backend] = self._why_not(result)
-            self.keys[why] = why and (reason_key(result.explained) or LOST_REPLY)
-            end = self._behind(backend)
-            found = result.explained.end
-            if end is not None and not why and (lost := on_lost_node(self.cluster, end)):
-                reasons[backend] = lost.text()
-            elif found is not None and found.verdict in (Verdict.LEFT, Verdict.UNKNOWN):
-                unknown[backend] = self._told(found)
-                self.keys[unknown[backend]] = found.key
-            elif end is not None and self.likeness is not None and end.lsp != plan.source.lsp:
-                met = self._met(end, since)
-                nodes = self.likeness.nodes_of(plan.source.ips)
-                common = self._common(end, met, nodes)
-                for other in waiting[:]:
-                    twin = self._behind(other)
-                    if twin is None or twin.lsp == plan.source.lsp or (other in stale) != (backend in stale):
-                        continue
-                    if self._common(twin, met, nodes) == common:
-                        reasons[other] = _renamer(end, twin)(why)
-                        self.keys[reasons[other]] = self.keys[why]
-                        waiting.remove(other)
-        return {backend: reasons[backend] for backend in sorted(reasons)}, unknown
+        checks: dict[str, BackendCheck] = {}
+        for backend in sorted(backends):
+            if backend in checks:
+                continue
+            since = 0 if went_to(first, backend) else len(self.check.steps)
+            checks[backend] = self.check.check_backend(first, backend, self._behind(backend))
+            others = [
+                other for other in backends if other not in checks and (other in stale) == (backend in stale)
+            ]
+            checks |= self._same_checks(first.plan.source, backend, checks[backend], others, since)
+        return dict(sorted(checks.items()))
+
+    def _same_checks(
+        self, source: Endpoint, backend: str, check: BackendCheck, others: Sequence[str], since: int
+    ) -> Iterator[tuple[str, BackendCheck]]:
+        """Yield those of the ``others`` that packets reach in the same way as ``backend``, each with its check."""
+        pod = self._behind(backend)
+        problem = check.problem
+        is_of_node = problem is not None and problem.key == "node_lost"
+        if pod is None or self.likeness is None or pod.lsp == source.lsp or check.is_open or is_of_node:
+            return
+        met = self._met(pod, since)
+        nodes = self.likeness.nodes_of(source.ips)
+        common = self._common(pod, met, nodes)
+        for other in others:
+            twin = self._behind(other)
+            if twin is not None and twin.lsp != source.lsp and self._common(twin, met, nodes) == common:
+                yield (
+                    other,
+                    BackendCheck(problem and replace(problem, title=_renamer(pod, twin)(problem.title))),
+                )
 
     def _common(self, end: Endpoint, met: frozenset[str], nodes: frozenset[int]) -> Hashable:
         """Return what the endpoints of a Service have in common that packets reach in the same way."""
@@ -511,65 +504,3 @@ class Tracer(Struct):
         self.owners = self.owners or by_address(self.endpoints.values())
         owners = self.owners.get(split_port(backend)[0], ())
         return owners[0] if len(owners) == 1 else None
-
-    def _why_not(self, result: TraceResult) -> str:
-        """Return why there is no connection; "" when the packet arrives and the reply comes back."""
-        result = trace_deciding_packet(result, self._run)
-        passed = pass_gateway(self.cluster, result, cancel=self.cancel)
-        self.gateways += [passed] if passed is not None else []
-        if why := self._why_not_delivered(result):
-            return why
-        for request in passed.back if passed is not None else ():
-            try:  # what a gateway sends back into its VPC
-                reply = plan_reply(self.cluster, request, result.plan.source, self.endpoints)
-                why = self._why_not_delivered(self._run(reply))
-            except NoDestinationMac as error:  # no pod has the address of the DNAT rule
-                why = error.what
-            if why:
-                return why
-        end = result.explained.end
-        if passed is not None or (end is not None and end.verdict is Verdict.LEFT):
-            return ""  # what replies there is unknown, or replies through the gateway
-        back = trace_return_path(self.cluster, result, known=self.endpoints, run=self._run_reply)
-        return (
-            tr("Delivered, but the reply is lost: {reason}", reason=back.why)
-            if back is not None and back.why
-            else ""
-        )
-
-    def _why_not_delivered(self, result: TraceResult) -> str:
-        """Return why a packet did not arrive at its destination; "" when it did."""
-        explained = result.explained
-        end = result.explained.end
-        if explained.verdict in (Verdict.DELIVERED, Verdict.PARTLY, Verdict.REPLIED):
-            return ""
-        self.lost = result
-        if end is not None and end.verdict is explained.verdict:
-            return "" if end.key == "leaves" else end.text()
-        found = self._cause(result)
-        if not found.text:
-            return explained.reason[:1].upper() + explained.reason[1:] or explained.headline
-        if reason_key(explained) == "resolve":  # the cause tells only where the next hop is from
-            return f"{explained.headline} {found.text}"
-        # A NetworkPolicy's rule is told without its name.
-        named = found.thing is None or "_" in found.thing.kind or found.thing.path in found.text
-        thing = "" if named or found.thing is None else f"{found.thing.kind} {found.thing.path}: "
-        return f"{thing}{found.text}"
-
-    def _cause(self, result: TraceResult) -> Cause:
-        """Return what stopped a packet, and note the object."""
-        # To itself a pod sends as the Service, and the rule alone would not tell why it does not fit.
-        to_itself = split_port(result.plan.lb_dst)[0] in result.plan.source.ips
-        found = cause(
-            self.cluster, result.plan, result.explained, with_end=to_itself if self.reasons else None
-        )
-        self.cause = self.cause if self.cause.thing else found
-        return found
-
-    def _run_reply(
-        self, _: Cluster, plan: TracePlan, *, cancel: Cancel | None, connections: Tracker | None
-    ) -> TraceResult:
-        back = self._run(plan, connections)
-        if not back.explained.arrives:
-            back.explained.cause = self._cause(back).text
-        return back

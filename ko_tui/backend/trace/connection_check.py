@@ -129,7 +129,9 @@ class ConnectionCheck:
         if not self._names_rules:
             detail = CauseDetail.OBJECT
         elif split_port(result.plan.lb_dst)[0] in result.plan.source.ips:
-            detail = CauseDetail.PEER  # a hairpin has the Service's address as its source; the rule alone misleads
+            detail = (
+                CauseDetail.PEER
+            )  # a hairpin has the Service's address as its source; the rule alone misleads
         else:
             detail = CauseDetail.RULE
         cause = find_cause(result.traced, result.facts, detail)
@@ -148,7 +150,10 @@ class ConnectionCheck:
 def went_to(result: TraceResult, backend: str) -> bool:
     """Return whether the load balancer sent a traced packet to the endpoint ``ADDRESS:PORT``."""
     trace = result.traced
-    return split_port(backend) == (trace.last_address(), trace.last_packet.get(f"{trace.packet.protocol}.dst"))
+    return split_port(backend) == (
+        trace.last_address(),
+        trace.last_packet.get(f"{trace.packet.protocol}.dst"),
+    )
 
 
 def for_any_source(finding: Finding) -> Finding:

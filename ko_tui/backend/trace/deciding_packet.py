@@ -11,7 +11,6 @@ from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.packet_findings import info_note, warning_note
 from ko_tui.backend.diagnosis.traced_packet import EcmpSplit
 from ko_tui.backend.trace.model import TracePlan, TraceResult
-from ko_tui.catalog import text_for
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.explain.verdict import packet_at
@@ -98,7 +97,14 @@ def _retransmission(result: TraceResult, trace: TraceFunction) -> TraceResult:
     packet = replace(plan.packet, ip_dst=address, dst_port=int(port))
     endpoint = Endpoint("address", address, ips=(address,))
     repeat = trace(replace(plan, packet=packet, destination=endpoint, lb_dst="", commands=result.commands))
-    note = info_note("affinity", text_for("note.affinity", endpoint=with_port(address, port)))
+    note = info_note(
+        "affinity",
+        tr(
+            "Session affinity: the first packet only selects an endpoint. The trace shows its repeat to "
+            "{endpoint}.",
+            endpoint=with_port(address, port),
+        ),
+    )
     repeat = repeat.with_observations(notes=(note, *repeat.observed.notes), is_affinity_repeat=True)
     return replace(repeat, balanced=result.service_endpoints)
 
@@ -133,4 +139,6 @@ def _second_packet_if_lost(result: TraceResult, trace: TraceFunction) -> TraceRe
         "The first packet arrives and the connection opens. The trace shows the second packet, "
         "which has the endpoint's address before the ACLs."
     )
-    return replace(second.with_notes(first=[warning_note(SECOND_PACKET, text)]), balanced=result.service_endpoints)
+    return replace(
+        second.with_notes(first=[warning_note(SECOND_PACKET, text)]), balanced=result.service_endpoints
+    )

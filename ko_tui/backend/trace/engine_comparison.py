@@ -21,7 +21,9 @@ def compare_with_local(cluster: Cluster, result: TraceResult, *, cancel: Cancel 
     plan = result.plan
     real = result.flows.trace
     with lock_simulator(cluster, cancel=cancel, max_age=0.0) as simulator:
-        local = closest(simulator, None, plan.packet.microflow(), simulator_options(plan), real.text, flow_line=False)
+        local = closest(
+            simulator, None, plan.packet.microflow(), simulator_options(plan), real.text, flow_line=False
+        )
     return replace(result, engine="both", differences=differences(real, local.trace()))
 
 
@@ -35,14 +37,21 @@ def differences(real: Trace, local: Trace) -> tuple[str, ...]:
 def _describe_differences(real: Trace, local: Trace) -> Iterator[str]:
     if real.verdict is not local.verdict:
         yield tr(
-            "ovn-trace reports {verdict}, the simulator {simulated}.", verdict=real.verdict, simulated=local.verdict
+            "ovn-trace reports {verdict}, the simulator {simulated}.",
+            verdict=real.verdict,
+            simulated=local.verdict,
         )
     real_stages = [stage for _, stage in real.stages()]
     local_stages = [stage for _, stage in local.stages()]
     for number, (real_stage, local_stage) in enumerate(zip(real_stages, local_stages, strict=False), 1):
         if difference := _stage_difference(real_stage, local_stage):
             random = tr("A load balancer's choice is random in ovn-trace.")
-            yield tr("They diverge at stage {parted}: {what}. {random}", parted=number, what=difference, random=random)
+            yield tr(
+                "They diverge at stage {parted}: {what}. {random}",
+                parted=number,
+                what=difference,
+                random=random,
+            )
             return
     if len(real_stages) != len(local_stages):
         yield tr(

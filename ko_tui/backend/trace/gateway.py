@@ -11,6 +11,7 @@ from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.errors import KoError
 from ko_tui.ovn.output.nat_rules import Flow
+from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.ovn.packet import IP_PROTOCOLS, PORT_PROTOCOLS, split_port
 
 
@@ -52,7 +53,12 @@ def requests_sent_back(result: TraceResult) -> list[TraceRequest]:
     sender = gateway.snat.to[0] if gateway.snat is not None and gateway.snat.to else gateway.flow.destination
     return [
         TraceRequest(
-            gateway.name, address, packet.protocol, int(port or gateway.flow.port), family=packet.family, src_ip=sender
+            gateway.name,
+            address,
+            packet.protocol,
+            int(port or gateway.flow.port),
+            family=packet.family,
+            src_ip=sender,
         )
         for address, port in map(split_port, gateway.dnat.to)
     ]

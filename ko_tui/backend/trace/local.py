@@ -58,10 +58,14 @@ def run_local(
     real_text = real() if real is not None and has_choices else ""  # waits, so outside of the lock
     with SIMULATOR_LOCK:
         if real_text:
-            as_printed = closest(simulator, None, microflow, options, real_text, first=as_printed, flow_line=False)
+            as_printed = closest(
+                simulator, None, microflow, options, real_text, first=as_printed, flow_line=False
+            )
         corrected = None
         if connections is None:
-            corrected = in_network(simulator, as_printed, begins=not plan.request.ct, any_path=plan.through_balancer)
+            corrected = in_network(
+                simulator, as_printed, begins=not plan.request.ct, any_path=plan.through_balancer
+            )
         simulation = corrected or as_printed
         notes = simulation_notes(simulator, simulation)
     check_simulation(simulation)
@@ -96,7 +100,9 @@ def simulate_verdict(
         raise missing_port(packet.inport)
     # For an existing connection, conntrack has only the states of the plan.
     tracker = connections or (Tracker() if set(packet.ct) <= {"new"} else None)
-    options = Options(packet.ct if tracker is None else (), plan.lb_dst, plan.request.select_id, tracker=tracker)
+    options = Options(
+        packet.ct if tracker is None else (), plan.lb_dst, plan.request.select_id, tracker=tracker
+    )
     with SIMULATOR_LOCK:
         simulation = simulator.send(port.datapath, state_of(packet) | {"inport": port.tunnel_key}, options)
     trace = simulation.tree()
@@ -173,11 +179,15 @@ def check_simulation(simulation: Simulation) -> None:
 
 def simulation_notes(simulator: Simulator, simulation: Simulation) -> list[Finding]:
     """Return notes on where ovn-trace differs, on rules without effect, and on flows of equal priority."""
-    notes = [info_note("corrected", text_for(f"note.network.{key}"), by=key) for key in simulation.corrections[:1]]
+    notes = [
+        info_note("corrected", text_for(f"note.network.{key}"), by=key) for key in simulation.corrections[:1]
+    ]
     for match in simulation.without_set:
         text = tr("A rule has no effect, because its address set does not exist: {match}", match=match)
         notes.append(warning_note("missing_address_set", text, match=match))
-    return notes + [warning_note("equal_priority", text) for text in equal_priority_notes(simulator, simulation)]
+    return notes + [
+        warning_note("equal_priority", text) for text in equal_priority_notes(simulator, simulation)
+    ]
 
 
 def equal_priority_notes(simulator: Simulator, simulation: Simulation) -> list[str]:

@@ -17,7 +17,7 @@ from ko_tui.backend.cluster.services import load_balancer_backends
 from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.model import Diagnosis, NextStep, flow_notes
 from ko_tui.backend.diagnosis.rules import diagnose, logical_flows
-from ko_tui.backend.diagnosis.traced_packet import Observations, TracedPacket
+from ko_tui.backend.diagnosis.traced_packet import NO_OBSERVATIONS, Observations, TracedPacket
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.trace.ofproto_model import DatapathTrace
 from ko_tui.backend.trace.request import OUTPUT_FORMS, Engine, TraceRequest
@@ -138,7 +138,9 @@ class TraceResult(Struct, frozen=True, dict=True):
         """Return a result with an unknown verdict, for a plan that could not be traced."""
         flows = ExplainedTrace(Trace(""), Verdict.UNKNOWN, why)
         facts = ClusterFacts(cluster)
-        return cls(plan, flows, NO_OBSERVATIONS, facts, Diagnosis((logical_flows(plan.traced(flows), facts),)))
+        return cls(
+            plan, flows, NO_OBSERVATIONS, facts, Diagnosis((logical_flows(plan.traced(flows), facts),))
+        )
 
     def with_observations(self, **changes: Any) -> TraceResult:
         """Return the result with other fields of ``observed``, and with the verdict of the rules on them."""
@@ -218,7 +220,9 @@ class TraceResult(Struct, frozen=True, dict=True):
         other_cluster = self.continued.result.cluster
         changes_cluster = other_cluster != self.cluster
         # The second part begins on the gateway node of the first.
-        first_nodes = first.nodes if first.nodes[-1:] == second.nodes[:1] else (*first.nodes, *second.nodes[:1])
+        first_nodes = (
+            first.nodes if first.nodes[-1:] == second.nodes[:1] else (*first.nodes, *second.nodes[:1])
+        )
         # Both parts have the port where the packet goes on, and between clusters also the transit switch.
         shared_hops = 2 if changes_cluster else 1
         return replace(
@@ -229,7 +233,10 @@ class TraceResult(Struct, frozen=True, dict=True):
             stages=[*first.stages, *second.stages],
             hops=[*first.hops, *second.hops[shared_hops:]],
             notes=[*first.notes, *second.notes],
-            nodes=(*_with_cluster(first_nodes, self.cluster), *_with_cluster(second.nodes[1:], other_cluster)),
+            nodes=(
+                *_with_cluster(first_nodes, self.cluster),
+                *_with_cluster(second.nodes[1:], other_cluster),
+            ),
             version=first.version,
         )
 

@@ -24,7 +24,9 @@ from ko_tui.ovn.output.trace_model import Outcome, Verdict
 from ko_tui.ovn.simulate.options import ASSUMED_MAC
 
 
-def with_path_after_reply(cluster: Cluster, result: TraceResult, *, cancel: Cancel | None = None) -> TraceResult:
+def with_path_after_reply(
+    cluster: Cluster, result: TraceResult, *, cancel: Cancel | None = None
+) -> TraceResult:
     """Return a trace that waits for a next hop outside of OVN with the rest of its path, in ``resumed``.
 
     The verdict stays unknown, since the next hop may not reply. Other traces are returned as they are, and so are all

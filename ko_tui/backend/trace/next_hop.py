@@ -21,7 +21,8 @@ from ko_tui.backend.cluster.lookup import owner_of_address
 from ko_tui.backend.cluster.port_bindings import current_bindings, port_bindings
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.cluster.switch_ports import switch_ports
-from ko_tui.backend.diagnosis.bindings import cut_off, read_bindings
+from ko_tui.backend.diagnosis.facts import ClusterFacts
+from ko_tui.backend.diagnosis.node_rules import check_physical_network
 from ko_tui.backend.source import SUBNETS, NotInSnapshotError
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.catalog import text_for
@@ -96,7 +97,7 @@ def _chosen(mac: str, why: str, /, *commands: CommandRun, **values: object) -> C
 
 def _neighbour(cluster: Cluster, source: Endpoint, address: str) -> ChosenMac:
     """Return the MAC of an address in the sender's subnet."""
-    bindings = read_bindings(cluster)
+    bindings = port_bindings(cluster)
     owner = owner_of_address(cluster, address)
     where: dict[str, Any] = {"address": address, "switch": source.switch, "cidr": source.cidr}
     if owner and owner.switch == source.switch and owner.mac:
@@ -137,7 +138,7 @@ def _gateway(cluster: Cluster, source: Endpoint, address: str) -> ChosenMac:
     # A VLAN with a physical gateway (Subnet spec of kubeovn.io/v1).
     if not is_routed(spec):
         gateway = _own_gateway(source, address) or source.gateway
-        bindings = read_bindings(cluster)
+        bindings = port_bindings(cluster)
         port = next(iter(bindings.owners(source.lsp, gateway)), "")
         if port and (mac := bindings.ports[port].mac):
             return _chosen(mac, "tracing.underlay_gateway_port", gateway=gateway, port=port)
@@ -172,7 +173,7 @@ def check_gateway(cluster: Cluster, source: Endpoint, address: str) -> None:
     """
     gateway = _own_gateway(source, address)
     name = f"{source.vpc}-{source.switch}"
-    bindings = read_bindings(cluster)
+    bindings = port_bindings(cluster)
     if source.kind == "node" or not gateway or name not in bindings.ports:
         return
     if bindings.owners(source.lsp, gateway):
@@ -212,9 +213,9 @@ def _learned_mac(cluster: Cluster, address: str) -> str:
 
 def _probe(cluster: Cluster, source: Endpoint, address: str) -> ChosenMac:
     """Find a MAC by ARP or neighbour discovery from the sender's own network namespace, as it would itself."""
-    bindings = read_bindings(cluster)
-    if fault := cut_off(cluster, source, source.node, bindings.localnet_of(source.lsp), bindings):
-        raise NoDestinationMac(fault.text(), fault.next_step())
+    facts = ClusterFacts(cluster)
+    if fault := check_physical_network(source, source.node, facts.bindings.localnet_of(source.lsp), facts):
+        raise NoDestinationMac(fault.title, fault.next_step)
     if not cluster.live or cluster.options.mode == "strict":
         raise ProbeNotAllowed(
             tr(

@@ -14,11 +14,12 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.chassis import node_of_tunnel, tunnel_address
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.packet_findings import packet_finding
 from ko_tui.backend.cluster.port_bindings import port_bindings
 from ko_tui.backend.cluster.routes import in_netns, route_to
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.cluster.switch_ports import BRIDGE, SwitchPort, SwitchPorts, switch_ports
-from ko_tui.backend.diagnosis.endpoints import conclude
+from ko_tui.backend.finding import Finding
 from ko_tui.backend.flows.openflow import flows_by_cookie
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.model import TraceResult
@@ -30,7 +31,6 @@ from ko_tui.errors import ClusterError, KoError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.datapath_actions import describe_datapath_actions
-from ko_tui.ovn.explain.model import Diagnosis
 from ko_tui.ovn.explain.openflow_release import release_of_stages
 from ko_tui.ovn.explain.openflow_tables import openflow_table
 from ko_tui.ovn.output.cluster_status import STUCK, gave_up
@@ -105,14 +105,10 @@ class _Tracer:
         verdict = Verdict.DELIVERED if to_node or explained.arrives else explained.verdict
         unbound = not reasons.isdisjoint((UNBOUND, UNCONNECTED))
         compare(self.trace, explained.stages, verdict, unbound=unbound)
-        advice = tr("check the OpenFlow path (--ovs), ")  # that has been done now
-        explained.next_steps = [step.replace(advice, "") for step in explained.next_steps]
-        if (fault := self._in_pod(ports.of(source))) is not None:
-            conclude(explained, fault)
-            explained.next_steps = [fault.next_step()]
+        self.trace.sender_fault = self._in_pod(ports.of(source))
         return self.trace
 
-    def _in_pod(self, port: SwitchPort) -> Diagnosis | None:
+    def _in_pod(self, port: SwitchPort) -> Finding | None:
         """Return why the kernel of the sending pod does not send the packet: no route, or another MAC address."""
         plan = self.result.plan
         links = ("ip", "link", "show")
@@ -123,9 +119,9 @@ class _Tracer:
             cni = self.cluster.cni(plan.source.node)
             found = self.cluster.run(cni, in_netns(port.netns, *links), timeout=15).stdout
             if found and plan.source.mac not in found:
-                return Diagnosis("pod_mac", facts, Verdict.DROPPED)
+                return packet_finding("pod_mac", Verdict.DROPPED, **facts)
             if not route_to(self.cluster, cni, plan.packet.ip_dst, netns=port.netns).hop:
-                return Diagnosis("pod_route", facts, Verdict.DROPPED)
+                return packet_finding("pod_route", Verdict.DROPPED, **facts)
         return None
 
     # -- one pass -----------------------------------------------------------------------------------------------

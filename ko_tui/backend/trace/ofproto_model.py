@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Literal
 from msgspec import Struct, field
 
 from ko_tui.backend.cluster.runner import CommandRun
+from ko_tui.backend.finding import Finding
 from ko_tui.errors import ClusterError
 
 if TYPE_CHECKING:
@@ -81,6 +82,7 @@ class DatapathTrace(Struct):
     notes: list[str] = field(default_factory=list)
     commands: list[CommandRun] = field(default_factory=list)
     unread: dict[str, ClusterError] = field(default_factory=dict)  # node -> why its OpenFlow is unknown
+    sender_fault: Finding | None = None  # why the kernel of the sending pod does not send the packet
 
     @property
     def text(self) -> str:

@@ -48,14 +48,19 @@ def continue_trace(
     name = other.info.label
     try:
         _check_transit_port(other, trace.outcome)
-        rest = run_trace(other, _plan_from_transit_switch(other, result.plan, trace.last_stage), cancel=cancel)
+        rest = run_trace(
+            other, _plan_from_transit_switch(other, result.plan, trace.last_stage), cancel=cancel
+        )
     except KoError as error:
         text = tr("Not traced in cluster {cluster}. {why}", cluster=name, why=error.what)
         steps = (NextStep("not_continued", error.next_step),) if error.next_step else ()
         diagnosis = diagnosis.preceded_by(warning_note("not_continued", text, cluster=name))
         return replace(result, packet_diagnosis=replace(diagnosis, next_steps=steps))
     headline = tr(
-        "{way} In cluster {cluster}: {headline}", way=diagnosis.headline, cluster=name, headline=rest.diagnosis.headline
+        "{way} In cluster {cluster}: {headline}",
+        way=diagnosis.headline,
+        cluster=name,
+        headline=rest.diagnosis.headline,
     )
     return replace(
         result,
@@ -100,7 +105,9 @@ def _in_cluster(result: TraceResult, name: str) -> TraceResult:
     """Return a trace with the name of the cluster where it ran; "" is the cluster that is open."""
     for stage in result.flows.stages:
         stage.cluster = name
-    return replace(result, cluster=name, commands=tuple(replace(run, context=name) for run in result.commands))
+    return replace(
+        result, cluster=name, commands=tuple(replace(run, context=name) for run in result.commands)
+    )
 
 
 def _check_transit_port(other: Cluster, outcome: Outcome) -> None:
@@ -125,9 +132,16 @@ def _plan_from_transit_switch(other: Cluster, plan: TracePlan, last_stage: Expla
     """Return the plan for the packet as it left, from the port where it enters the ``other`` cluster."""
     packet = _packet_after(last_stage, plan.packet)
     source = Endpoint(
-        "address", packet.ip_src, ips=(packet.ip_src,), mac=packet.eth_src, switch=packet.datapath, lsp=packet.inport
+        "address",
+        packet.ip_src,
+        ips=(packet.ip_src,),
+        mac=packet.eth_src,
+        switch=packet.datapath,
+        lsp=packet.inport,
     )
-    destination = owner_of_address(other, packet.ip_dst) or Endpoint("address", packet.ip_dst, ips=(packet.ip_dst,))
+    destination = owner_of_address(other, packet.ip_dst) or Endpoint(
+        "address", packet.ip_dst, ips=(packet.ip_dst,)
+    )
     request = replace(
         plan.request,
         source=packet.ip_src,

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 
 from msgspec import Struct
@@ -20,7 +21,9 @@ from ko_tui.i18n import tr
 from ko_tui.ovn.output.trace_model import Trace, Verdict
 from ko_tui.util.regex import regex
 
-TRACE_SECONDS = 120  # ovn-trace reads the whole southbound database each time, and has no time limit of its own
+TRACE_SECONDS = (
+    120  # ovn-trace reads the whole southbound database each time, and has no time limit of its own
+)
 MARGIN = 10  # further seconds for the exec itself
 _TIMED_OUT = 124  # the exit status of timeout(1)
 _KILLED = 137  # SIGKILL: from the kernel's OOM killer, or from timeout(1) after the time limit
@@ -109,7 +112,11 @@ def _killed(run: CommandRun) -> TraceFailed:
             ),
         )
     return TraceFailed(
-        tr("ovn-trace did not finish within {trace_seconds} s in {pod}.", trace_seconds=TRACE_SECONDS, pod=run.pod),
+        tr(
+            "ovn-trace did not finish within {trace_seconds} s in {pod}.",
+            trace_seconds=TRACE_SECONDS,
+            pod=run.pod,
+        ),
         tr("It loads the whole southbound database each time: on a large cluster use --engine local."),
     )
 
@@ -122,5 +129,7 @@ def may_be_wrong(trace: Trace, source_address: str) -> bool:
     may_hairpin = any(action.startswith("ct_lb") and source_address in action for action in actions)
     stops_at_snat = trace.verdict is not Verdict.DELIVERED and "ct_snat;" in actions
     # The conntrack state alone does not give the reply of a packet that is untracked, or that a router translates.
-    needs_conntrack = STATELESS_ACTION in actions or any(translates_destination(stage) for _, stage in trace.stages())
+    needs_conntrack = STATELESS_ACTION in actions or any(
+        translates_destination(stage) for _, stage in trace.stages()
+    )
     return any((checks_port_security, skipped_template, may_hairpin, stops_at_snat, needs_conntrack))

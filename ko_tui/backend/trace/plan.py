@@ -25,17 +25,20 @@ from ko_tui.backend.cluster.node_state import prefetch_node_state, unresponsive_
 from ko_tui.backend.cluster.pods import node_is_ready
 from ko_tui.backend.cluster.port_bindings import PortBindings, port_bindings
 from ko_tui.backend.cluster.services import backend_nodes
-from ko_tui.backend.diagnosis.endpoints import decided_by_ends
+from ko_tui.backend.diagnosis.facts import NoFacts
+from ko_tui.backend.diagnosis.nat_gateway import find_dnat_object, read_nat_rules
+from ko_tui.backend.diagnosis.rules import endpoints_decide
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import ENDPOINT_SLICES, NODES, PODS, SERVICES, kube_ovn
 from ko_tui.backend.trace.model import FieldReason, TracePlan
-from ko_tui.backend.trace.nat_gateway import object_of_dnat, read_nat_rules
 from ko_tui.backend.trace.next_hop import ChosenMac, NoDestinationMac, choose_mac
 from ko_tui.backend.trace.request import TraceRequest, check_request
 from ko_tui.catalog import text_for
 from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, tr
+from ko_tui.ovn.explain.model import ExplainedTrace
 from ko_tui.ovn.output.nat_rules import Flow, translating_rule
+from ko_tui.ovn.output.trace_model import Trace, Verdict
 from ko_tui.ovn.ovsdb.rows import Row, many
 from ko_tui.ovn.packet import (
     DEFAULT_SOURCE_PORT,
@@ -81,11 +84,11 @@ def make_plan(cluster: Cluster, request: TraceRequest) -> TracePlan:
     destination = cluster.pool.submit(find_destination, cluster, request.destination, request.namespace)
     source = find_source(cluster, request.source, request.namespace)
     if cluster.read_ahead:  # a trace follows
-        cluster.pool.submit(ask_nodes, cluster, source, destination.result())
+        cluster.pool.submit(prefetch_nodes, cluster, source, destination.result())
     return plan_between(cluster, request, source, destination.result())
 
 
-def ask_nodes(cluster: Cluster, source: Endpoint, destination: Endpoint) -> None:
+def prefetch_nodes(cluster: Cluster, source: Endpoint, destination: Endpoint) -> None:
     """Ask the nodes of both ends at once, and those of all endpoints of a Service where these will be traced."""
     nodes = {source.node, destination.node} - {""}
     for node in nodes:
@@ -188,7 +191,7 @@ class _Planner:
             commands=chosen.commands,
             lb_dst=backend,
         )
-        if unknown is not None and not decided_by_ends(plan):
+        if unknown is not None and not _endpoints_decide(self.cluster, plan):
             raise unknown
         return plan
 
@@ -319,6 +322,11 @@ class _Planner:
             protocol=request.protocol,
             ports=listed or tr("none"),
         )
+
+
+def _endpoints_decide(cluster: Cluster, plan: TracePlan) -> bool:
+    no_flows = ExplainedTrace(Trace(""), Verdict.UNKNOWN, "")
+    return endpoints_decide(plan.traced(no_flows), NoFacts(cluster))
 
 
 def _about_port(source: Endpoint, request: TraceRequest) -> str:
@@ -461,7 +469,7 @@ class _Outside(Struct, frozen=True):
                 rule = translating_rule(read_nat_rules(cluster, pod), "PREROUTING", flow)
                 if rule is None:
                     step = tr("Add an IptablesFIPRule or IptablesDnatRule.")
-                    if asking := object_of_dnat(cluster, flow):
+                    if asking := find_dnat_object(cluster, flow):
                         step = tr(
                             "{kind} {name} covers it, but the gateway lacks its rule: recreate {name}.",
                             kind=asking[0],

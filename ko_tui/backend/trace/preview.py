@@ -35,7 +35,9 @@ def _looked_up(request: TraceRequest) -> tuple[object, ...]:
 
 def adapt_plan(cluster: Cluster, plan: TracePlan, request: TraceRequest) -> TracePlan:
     """Return the plan for a request that :func:`can_adapt` accepts. Raises UsageError."""
-    adapted = plan_between(cluster, replace(request, dst_mac=plan.packet.eth_dst), plan.source, plan.destination)
+    adapted = plan_between(
+        cluster, replace(request, dst_mac=plan.packet.eth_dst), plan.source, plan.destination
+    )
     kept = {reason.field: reason for reason in plan.reasons if reason.field == "dst MAC"}
     reasons = tuple(kept.get(reason.field, reason) for reason in adapted.reasons)
     return replace(adapted, request=request, reasons=reasons, commands=plan.commands)

@@ -11,29 +11,23 @@ from msgspec import Struct
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.flows.owners import NorthboundRows
 from ko_tui.backend.source import Cancel
-from ko_tui.backend.trace.local import _packet
-from ko_tui.backend.trace.model import TracePlan, TraceResult
+from ko_tui.backend.trace.local import simulator_options
+from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.simulator_cache import lock_simulator
 from ko_tui.ovn.explain.model import fields_of
-from ko_tui.ovn.explain.verdict import main_outcome
 from ko_tui.ovn.output.trace_model import NOT_IN_TEXT, Verdict
 from ko_tui.ovn.simulate.clauses import clause_json
 from ko_tui.ovn.simulate.drop_reason import Drop, FlowNames, Lost, explain_drop, lost
 from ko_tui.ovn.simulate.simulator import Simulation, Simulator, closest, in_network
 
-
-def _again(simulator: Simulator, plan: TracePlan, text: str) -> tuple[Simulation, Simulation | None]:
-    """Simulate a plan with the random choices of its trace, and as the network treats it, None if that is the same."""
-    plain = closest(simulator, *_packet(plan), text, flow_line=False)
-    return plain, in_network(simulator, plain, begins=not plan.request.ct)
-
-
-FRESH = 30.0  # seconds: an explanation after a change must use the contents of now
+FRESH = 30.0  # seconds: an explanation after a change must use a current copy
 
 
 class Replay(Struct, frozen=True):
-    """A traced packet in the simulator. ``dropped`` is whether the trace itself ended in a drop, ``by_flow`` whether a
-    flow did that, and ``cause`` what it named as the cause, in Kubernetes terms."""
+    """A traced packet in the simulator.
+
+    ``dropped``, ``headline`` and ``cause`` are those of the trace. ``by_flow`` is whether a logical flow decided it.
+    """
 
     simulator: Simulator
     simulation: Simulation
@@ -56,19 +50,22 @@ class Replay(Struct, frozen=True):
 def replay_trace(
     cluster: Cluster, result: TraceResult, *, cancel: Cancel | None = None, max_age: float = FRESH
 ) -> Iterator[Replay]:
-    """Simulate the packet of a trace on the cluster's flows, with the random choices that ``ovn-trace`` made."""
-    explained = result.explained
+    """Simulate the packet of a trace with the same random choices. The simulator is locked inside of the context."""
+    plan = result.plan
+    diagnosis = result.diagnosis
     with lock_simulator(cluster, cancel=cancel, max_age=max_age) as simulator:
-        plain, corrected = _again(simulator, result.plan, explained.trace.text)
-        names = FlowNames(NorthboundRows(cluster))
-        dropped = explained.verdict is Verdict.DROPPED
-        outcome = main_outcome(explained.trace)
-        end = explained.end
-        by_flow = (outcome is None or outcome.reason not in NOT_IN_TEXT) and (
-            end is None or end.verdict is None
+        microflow = plan.packet.microflow()
+        options = simulator_options(plan)
+        as_printed = closest(simulator, None, microflow, options, result.flows.trace.text, flow_line=False)
+        yield Replay(
+            simulator,
+            in_network(simulator, as_printed, begins=not plan.request.ct) or as_printed,
+            FlowNames(NorthboundRows(cluster)),
+            dropped=diagnosis.verdict is Verdict.DROPPED,
+            by_flow=diagnosis.is_by_flows and result.traced.reason not in NOT_IN_TEXT,
+            headline=diagnosis.headline,
+            cause=result.explained.cause,
         )
-        simulation = corrected or plain
-        yield Replay(simulator, simulation, names, dropped, by_flow, explained.headline, explained.cause)
 
 
 def why_not_json(replay: Replay) -> dict[str, Any]:

@@ -63,7 +63,9 @@ def trace_return_path(
     return ReturnPath(reply, why, () if why else _steps_after_reply(result, plan.source))
 
 
-def _plan_traceable_reply(cluster: Cluster, result: TraceResult, known: Mapping[str, Endpoint]) -> TracePlan | None:
+def _plan_traceable_reply(
+    cluster: Cluster, result: TraceResult, known: Mapping[str, Endpoint]
+) -> TracePlan | None:
     """Return the plan of the reply; None if something outside of OVN decides where it enters."""
     try:
         request = reply_request(cluster, result, known)
@@ -74,7 +76,9 @@ def _plan_traceable_reply(cluster: Cluster, result: TraceResult, known: Mapping[
     plan = plan_reply(cluster, request, sender, known or {destination.key: destination})
     if request.src_ip and request.src_ip not in plan.source.ips:  # the request left the cluster
         return None
-    if plan.source.kind == "attachment" and plan.source.switch != sender.switch:  # the pod's routes select the NIC
+    if (
+        plan.source.kind == "attachment" and plan.source.switch != sender.switch
+    ):  # the pod's routes select the NIC
         return None
     return plan
 
@@ -200,12 +204,16 @@ def _responder_port(plan: TracePlan, delivered_to: str) -> int:
     packet = plan.packet
     translated = delivered_to if delivered_to != str(packet.dst_port) else ""
     ports = service_ports(plan.destination)
-    targets = (port.target for port in ports if (port.number, port.protocol) == (packet.dst_port, packet.protocol))
+    targets = (
+        port.target for port in ports if (port.number, port.protocol) == (packet.dst_port, packet.protocol)
+    )
     candidates = (translated, split_port(plan.lb_dst)[1], next(targets, ""))
     return next((int(port) for port in candidates if port.isdigit()), packet.dst_port)
 
 
-def plan_reply(cluster: Cluster, request: TraceRequest, sender: Endpoint, known: Mapping[str, Endpoint]) -> TracePlan:
+def plan_reply(
+    cluster: Cluster, request: TraceRequest, sender: Endpoint, known: Mapping[str, Endpoint]
+) -> TracePlan:
     """Return the plan of a reply to ``sender``. The responder is looked up unless it is ``known``."""
     responder = known.get(request.source) or find_source(cluster, request.source, request.namespace)
     if request.destination not in sender.ips:  # its address was translated

@@ -91,7 +91,9 @@ def _trace_to(cluster: Cluster, request: TraceRequest, endpoint: str, cancel: Ca
     """Trace a request to one endpoint. The plan of the result keeps the request as it was."""
     plan = make_plan(cluster, replace(request, backend=endpoint))
     result = run_trace(cluster, replace(plan, through_balancer=True), cancel=cancel)
-    note = info_note("shown_endpoint", text_for("endpoints.shown", endpoint=endpoint), endpoint=endpoint)
+    note = info_note(
+        "shown_endpoint", tr("The trace shows endpoint {endpoint}.", endpoint=endpoint), endpoint=endpoint
+    )
     diagnosis = result.packet_diagnosis.without_notes({"backend", *ENDPOINT_NOTES}).preceded_by(note)
     return replace(result, plan=replace(result.plan, request=request), packet_diagnosis=diagnosis)
 
@@ -107,7 +109,11 @@ def _simulate_endpoints(cluster: Cluster, result: TraceResult, cancel: Cancel | 
     endpoints = sorted(result.service_endpoints)
     known = _known_pods(cluster, result.plan.destination, endpoints, cancel)
     owners = by_address(known)
-    pods = {backend: owners[host_of(backend)][0] for backend in endpoints if len(owners.get(host_of(backend), ())) == 1}
+    pods = {
+        backend: owners[host_of(backend)][0]
+        for backend in endpoints
+        if len(owners.get(host_of(backend), ())) == 1
+    }
     check = ConnectionCheck(cluster, {pod.key: pod for pod in known}, cancel)
     try:
         if result.balanced:  # its packet went to the endpoint itself
@@ -123,7 +129,9 @@ def _title(problem: Finding | None) -> str:
     return problem.title if problem is not None else ""
 
 
-def _known_pods(cluster: Cluster, service: Endpoint, backends: Sequence[str], cancel: Cancel | None) -> list[Endpoint]:
+def _known_pods(
+    cluster: Cluster, service: Endpoint, backends: Sequence[str], cancel: Cancel | None
+) -> list[Endpoint]:
     """Return endpoints that include the pods behind a Service. A single command reads only its namespace."""
     if cluster.read_ahead is not None:
         pods = pods_of(cluster, service.namespace)
@@ -145,7 +153,9 @@ def _trace_endpoints(cluster: Cluster, result: TraceResult, cancel: Cancel | Non
         return {endpoint: problem for endpoint, problem in problems if problem is not None}
 
 
-def _trace_endpoint(cluster: Cluster, request: TraceRequest, endpoint: str, cancel: Cancel | None) -> str | None:
+def _trace_endpoint(
+    cluster: Cluster, request: TraceRequest, endpoint: str, cancel: Cancel | None
+) -> str | None:
     """Return why an endpoint does not respond; "" if it does, and None if that is not known."""
     result = _trace_to(cluster, request, endpoint, cancel)
     if not result.diagnosis.arrives:
@@ -194,10 +204,18 @@ def _better_endpoint(result: TraceResult, choices: Sequence[ServiceEndpoint], *,
 def _headline(service: str, problems: Problems, count: int) -> str:
     responding = sum(not problem for problem in problems.values())
     if len(problems) < count:
-        return text_for("endpoints.traced", end=service, traced=len(problems), count=count, respond=responding)
+        return tr(
+            "{respond} of {traced} traced endpoints of {end} respond; it has {count}.",
+            end=service,
+            traced=len(problems),
+            count=count,
+            respond=responding,
+        )
     if responding < count:
-        return text_for("endpoints.some", end=service, count=count, respond=responding)
-    return text_for("endpoints.all", end=service, count=count)
+        return tr(
+            "{respond} of {count} endpoints of {end} respond.", end=service, count=count, respond=responding
+        )
+    return tr("Delivered: {count} of {count} endpoints of {end} respond.", end=service, count=count)
 
 
 def _with_summary(cluster: Cluster, result: TraceResult, problems: Problems, headline: str) -> Diagnosis:
@@ -210,13 +228,17 @@ def _with_summary(cluster: Cluster, result: TraceResult, problems: Problems, hea
         verdict = Verdict.PARTLY
         diagnosis = _with_failures(cluster, service, diagnosis, problems)
     if responding:
-        text = text_for("endpoints.well", endpoints=_name_endpoints(cluster, service, responding))
+        text = tr("These respond: {endpoints}.", endpoints=_name_endpoints(cluster, service, responding))
         diagnosis = diagnosis.followed_by(info_note("responding_endpoints", text, endpoints=responding))
-    summary = verdict_finding(SERVICE_SUMMARY, verdict, headline, traced=len(problems), responding=len(responding))
+    summary = verdict_finding(
+        SERVICE_SUMMARY, verdict, headline, traced=len(problems), responding=len(responding)
+    )
     return diagnosis.preceded_by(summary)
 
 
-def _with_failures(cluster: Cluster, service: Endpoint, diagnosis: Diagnosis, problems: Problems) -> Diagnosis:
+def _with_failures(
+    cluster: Cluster, service: Endpoint, diagnosis: Diagnosis, problems: Problems
+) -> Diagnosis:
     """Return a diagnosis whose causes are the endpoints that do not respond, without the notes on the one packet."""
     by_problem: dict[str, list[str]] = {}
     for endpoint, problem in problems.items():
@@ -226,7 +248,7 @@ def _with_failures(cluster: Cluster, service: Endpoint, diagnosis: Diagnosis, pr
         Finding(
             Severity.CRITICAL,
             "failing_endpoints",
-            text_for("endpoints.lost", endpoint=_name_endpoints(cluster, service, endpoints), why=problem),
+            tr("{endpoint}: {why}", endpoint=_name_endpoints(cluster, service, endpoints), why=problem),
             facts={"endpoints": endpoints},
             cause=diagnosis.cause_object,
         )

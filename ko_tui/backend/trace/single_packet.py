@@ -73,7 +73,9 @@ def _simulate_without_quorum(cluster: Cluster, plan: TracePlan, cancel: Cancel |
     return result.with_notes(last=[*copy_notes(cluster), warning_note(NO_QUORUM, text)])
 
 
-def _explain_output(cluster: Cluster, real: OvnTraceRun, facts: ClusterFacts, cancel: Cancel | None) -> TraceResult:
+def _explain_output(
+    cluster: Cluster, real: OvnTraceRun, facts: ClusterFacts, cancel: Cancel | None
+) -> TraceResult:
     """Explain the output of ovn-trace. If it may be wrong, fetch the database and check it with the simulator."""
     plan = real.plan
     trace = parse(real.detailed)

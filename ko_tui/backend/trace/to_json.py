@@ -7,7 +7,7 @@ from datetime import UTC, datetime
 from typing import Any
 
 from ko_tui.backend.cluster.runner import CommandRun
-from ko_tui.backend.diagnosis.endpoints import LOST_REPLY, reason_key
+from ko_tui.backend.diagnosis.model import LOST_REPLY
 from ko_tui.backend.source import SourceInfo
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.ofproto_model import DatapathTrace
@@ -26,7 +26,7 @@ def trace_json(result: TraceResult, info: SourceInfo | None, taken_at: float) ->
     document = to_json(result.whole, commands=_commands(runs))
     lost = return_path is not None and return_path.why
     of_endpoint = LOST_REPLY if any(result.explained.endpoints.values()) else ""
-    document["reason"] = LOST_REPLY if lost else reason_key(result.parts[-1].explained) or of_endpoint
+    document["reason"] = LOST_REPLY if lost else result.parts[-1].diagnosis.reason_key or of_endpoint
     document["flow"] = result.explained.trace.flow
     document["traced"] = {
         "line": result.plan.request.line(),

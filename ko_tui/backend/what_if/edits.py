@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.kinds import KINDS, LAST_APPLIED, PORT_SETTINGS
 from ko_tui.backend.cluster.manifests import as_yaml, manifest_of
-from ko_tui.backend.diagnosis.cause import Cause
+from ko_tui.backend.diagnosis.cause import Blocker
 from ko_tui.backend.objects import KubeObject
 from ko_tui.util.data_files import load_toml
 
@@ -30,7 +30,7 @@ class Edit(Struct, frozen=True):
     thing: KubeObject
     changed: KubeObject
     remove: tuple[str, ...] = ()
-    causes: tuple[Cause, ...] = ()
+    causes: tuple[Blocker, ...] = ()
 
     def __str__(self) -> str:
         return f"{self.kind} {self.thing.key}"

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 from ko_tui.backend.cluster.addresses import parse_networks
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint, by_address
-from ko_tui.backend.diagnosis.cause import Cause
+from ko_tui.backend.diagnosis.cause import Blocker
 from ko_tui.backend.reach.network_state import NetworkState
 from ko_tui.backend.what_if.edits import Edit
 from ko_tui.backend.what_if.northbound import DENY_ALL
@@ -84,7 +84,7 @@ def _outranked(acls: Sequence[_MatchingAcl], edit: Edit) -> Iterator[str]:
 
 
 def _matching_acls(
-    state: NetworkState, cause: Cause, source: Endpoint, destination: Endpoint
+    state: NetworkState, cause: Blocker, source: Endpoint, destination: Endpoint
 ) -> Iterator[_MatchingAcl]:
     """Yield the ACLs that match the packet at the port where it was dropped."""
     endpoint = _filtered_endpoint(state, cause, source, destination)
@@ -107,7 +107,7 @@ def _matching_acls(
 
 
 def _filtered_endpoint(
-    state: NetworkState, cause: Cause, source: Endpoint, destination: Endpoint
+    state: NetworkState, cause: Blocker, source: Endpoint, destination: Endpoint
 ) -> Endpoint:
     """Return the endpoint whose port has the ACLs: for egress the sender of the request or reply, else its receiver."""
     if cause.direction == "egress":
@@ -117,7 +117,7 @@ def _filtered_endpoint(
     return next((each for each in candidates if each.lsp and cause.target in each.ips), destination)
 
 
-def _packet(cause: Cause, endpoint: Endpoint) -> Packet:
+def _packet(cause: Blocker, endpoint: Endpoint) -> Packet:
     peer = cause.peer
     own_address = endpoint.ip(6 if ":" in cause.target else 4)
     sender = peer.address if cause.direction == "ingress" else own_address

@@ -19,8 +19,8 @@ from ko_tui.backend.cluster.label_selectors import selector_matches
 from ko_tui.backend.cluster.lookup import find_destination, find_source, list_or_empty, owner_of_address
 from ko_tui.backend.cluster.manifests import manifest_of
 from ko_tui.backend.cluster.services import slice_addresses
-from ko_tui.backend.diagnosis.cause import Cause
-from ko_tui.backend.diagnosis.policy_rules import (
+from ko_tui.backend.diagnosis.cause import Blocker
+from ko_tui.backend.diagnosis.network_policies import (
     NAMESPACE_NAME,
     SIDES,
     Peer,
@@ -195,7 +195,7 @@ def _tried(
     return found, [made | step for step in steps if step]
 
 
-def _combined(earlier: Edit, edit: Edit, cause: Cause) -> Edit:
+def _combined(earlier: Edit, edit: Edit, cause: Blocker) -> Edit:
     """Return two edits of one object as one."""
     return replace(edit, thing=earlier.thing, causes=(*earlier.causes, cause))
 
@@ -259,7 +259,7 @@ class Case(Struct, frozen=True):
     source: Endpoint
     destination: Endpoint
     found: Reach
-    cause: Cause
+    cause: Blocker
 
     def all(self, kind: str) -> dict[str, KubeObject]:
         """Return the objects of a kind by their key; none where they cannot be listed."""
@@ -270,7 +270,7 @@ def ways(case: Case) -> Iterator[Sequence[Edit]]:
     """Yield the changes that may let a packet through, the smallest first; each has one object or two."""
     cluster = case.state.cluster
     cause = case.cause
-    thing = case.cause.thing
+    thing = case.cause.object
     if case.found.reached is None and case.destination.kind == "address":
         thing = None  # it leaves the cluster already
     if thing is not None and thing.kind in _HOLDERS:
@@ -306,7 +306,7 @@ def _annotations(case: Case) -> Iterator[Edit]:
     cluster = case.state.cluster
     cause = case.cause
     end = owner_of_address(cluster, cause.target) if cause.direction == "ingress" else case.source
-    if end is not None and cause.thing is not None and cause.thing.name in (own := end.security_groups):
+    if end is not None and cause.object is not None and cause.object.name in (own := end.security_groups):
         pod = cluster.source.get(PODS, end.namespace, end.name)
         key = f"{end.provider}.kubernetes.io/"
         more = ((*own, name) for name in case.all("SecurityGroup") if name not in own)
@@ -434,7 +434,7 @@ def _removal(cluster: Cluster, thing: ObjectRef) -> Iterator[Edit]:
             yield Edit(thing.kind, row, row, ("remove", table, str(holder["name"]), column, thing.uuid))
 
 
-def _labels(cluster: Cluster, policy: KubeObject, cause: Cause) -> Iterator[Edit]:
+def _labels(cluster: Cluster, policy: KubeObject, cause: Blocker) -> Iterator[Edit]:
     """Yield the pod at the other end with the labels that a rule for its packet asks for."""
     peer = cause.peer
     side = SIDES[cause.direction]
@@ -451,7 +451,7 @@ def _labels(cluster: Cluster, policy: KubeObject, cause: Cause) -> Iterator[Edit
 # -- Fields of the spec of the object that refuses the packet, with other values --
 
 
-def _network_policy(cluster: Cluster, policy: KubeObject, cause: Cause) -> Iterator[Spec]:
+def _network_policy(cluster: Cluster, policy: KubeObject, cause: Blocker) -> Iterator[Spec]:
     """Yield the spec with the peer, or with the port, in a rule that has the other; then with a rule of its own."""
     peer = cause.peer
     way = cause.direction
@@ -509,7 +509,7 @@ def _workload_labels(labels: Mapping[str, str], pods: Sequence[Mapping[str, str]
     return names if names and same else shared
 
 
-def _admin_policy(cluster: Cluster, policy: KubeObject, cause: Cause) -> Iterator[Spec]:
+def _admin_policy(cluster: Cluster, policy: KubeObject, cause: Blocker) -> Iterator[Spec]:
     """Yield the spec with a first rule that leaves the packet to NetworkPolicies, or that allows it."""
     peer = cause.peer
     way = cause.direction
@@ -522,7 +522,7 @@ def _admin_policy(cluster: Cluster, policy: KubeObject, cause: Cause) -> Iterato
         yield {way: [{"action": action, **rule}, *(policy.spec.get(way) or [])]}
 
 
-def _security_group(_: Cluster, group: KubeObject, cause: Cause) -> Iterator[Spec]:
+def _security_group(_: Cluster, group: KubeObject, cause: Blocker) -> Iterator[Spec]:
     """Yield the spec with a rule for the address, after those that there are, then before them."""
     peer = cause.peer
     side = f"{cause.direction}Rules"
@@ -542,7 +542,7 @@ def _security_group(_: Cluster, group: KubeObject, cause: Cause) -> Iterator[Spe
         yield {side: [*rules, rule | ports]}
 
 
-def _subnet(_: Cluster, subnet: KubeObject, cause: Cause) -> Iterator[Spec]:
+def _subnet(_: Cluster, subnet: KubeObject, cause: Blocker) -> Iterator[Spec]:
     """Yield the spec of a private subnet that lets the other end in, or that of one whose ACLs allow the packet."""
     spec = subnet.spec
     peer = cause.peer
@@ -558,7 +558,7 @@ def _subnet(_: Cluster, subnet: KubeObject, cause: Cause) -> Iterator[Spec]:
         yield {"acls": [*acls, own]}
 
 
-def _vpc(_: Cluster, vpc: KubeObject, cause: Cause) -> Iterator[Spec]:
+def _vpc(_: Cluster, vpc: KubeObject, cause: Blocker) -> Iterator[Spec]:
     """Yield the spec with a policy route for the packet alone; then without each of the routes."""
     policies = vpc.spec.get("policyRoutes") or []
     if cause.peer.address and policies:
@@ -572,7 +572,7 @@ def _vpc(_: Cluster, vpc: KubeObject, cause: Cause) -> Iterator[Spec]:
                 yield {field: [*routes[:number], *routes[number + 1 :]]}
 
 
-def _service(cluster: Cluster, service: KubeObject, cause: Cause) -> Iterator[Spec]:
+def _service(cluster: Cluster, service: KubeObject, cause: Blocker) -> Iterator[Spec]:
     """Yield the spec with a selector or a name of a port that pods have, where they have not; and with the port."""
     spec = service.spec
     pods = cluster.source.list(PODS, namespace=service.namespace).items
@@ -610,7 +610,7 @@ _HOLDERS = {
     "Logical_Router_Static_Route": ("Logical_Router", "static_routes"),
 }
 """Table of a row -> the table and the column that have it."""
-_EDITS: dict[str, Callable[[Cluster, KubeObject, Cause], Iterator[Spec]]] = {
+_EDITS: dict[str, Callable[[Cluster, KubeObject, Blocker], Iterator[Spec]]] = {
     "NetworkPolicy": _network_policy,
     **dict.fromkeys(dict(CLUSTER_POLICY_KINDS), _admin_policy),
     "SecurityGroup": _security_group,

@@ -7,7 +7,8 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from ko_tui.backend.cluster.addresses import parse_networks
 from ko_tui.backend.cluster.kinds import CLUSTER_POLICY_KINDS
 from ko_tui.backend.cluster.label_selectors import format_selector
-from ko_tui.backend.diagnosis.policy_rules import SIDES, Spec, describe_policy
+from ko_tui.backend.diagnosis.network_policies import SIDES, Spec
+from ko_tui.backend.diagnosis.policy_summary import describe_policy
 from ko_tui.backend.what_if.edits import Edit
 from ko_tui.i18n import tr
 

@@ -11,7 +11,6 @@ from typing import Any, Literal
 
 from msgspec import Struct, field
 
-from ko_tui.catalog import find_text, text_for
 from ko_tui.i18n import current_language
 from ko_tui.ovn.object_ref import ObjectRef as ObjectRef
 from ko_tui.ovn.output.trace_model import Block, Outcome, Stage, Trace, Verdict
@@ -107,52 +106,24 @@ class Hop(Struct):
     label: str = ""  # the Kubernetes name of a port
 
 
-class Diagnosis(Struct, frozen=True):
-    """Why a packet arrives or does not: a stable key, and the values that its sentence names.
+class ExplainedTrace(Struct):
+    """A trace as it is shown.
 
-    ``verdict`` is what became of the packet; None of a note, which leaves that to the flows.
+    ``explain_trace`` gives the verdict and the texts of the flows alone, and no cause or next steps. For a trace in a
+    cluster, ``TraceResult.explained`` has those of its diagnosis instead.
     """
 
-    key: str
-    facts: Mapping[str, object] = field(default_factory=dict)
-    verdict: Verdict | None = None
-
-    def text(self) -> str:
-        """Return the diagnosis as a sentence."""
-        return text_for(f"end.{self.key}", **self.facts)
-
-    def note(self) -> str:
-        """Return the diagnosis as a note on a trace. That a packet is a reply casts no doubt."""
-        return Remark(self.text()) if self.key == "answer" else self.text()
-
-    def next_step(self) -> str:
-        """Return what to do about it, "" where only the rest of the trace tells."""
-        key = "next.route_get" if self.by_kernel else f"next.{self.key}"
-        return text_for(key, **self.facts) if find_text(key) else ""
-
-    @property
-    def by_kernel(self) -> bool:
-        """Return whether the routes of ``facts["place"]`` to ``facts["address"]`` decide."""
-        return self.key in ("node_sends", "nic_sends", "nic_answers")
-
-    @property
-    def is_open(self) -> bool:
-        """Return whether what is outside of OVN decides if there is a connection."""
-        return self.by_kernel or self.verdict is Verdict.LEFT
-
-
-class ExplainedTrace(Struct):
     trace: Trace
     verdict: Verdict
-    headline: str  # one sentence: what became of the packet, and why
-    end: Diagnosis | None = None  # what the ends of the packet and the databases tell
-    reason: str = ""  # the same without where: "blocked by NetworkPolicy prod/np1"; "" for what is delivered
-    why: str = ""  # a drop told by the flows that nearly matched, where somebody has compared them
+    headline: str  # one sentence: what happens to the packet, and why
+    rule_verdict: Verdict | None = None  # on this one packet, if something other than its flows decides
+    reason: str = ""  # the same without the place: "blocked by NetworkPolicy prod/np1"
+    why: str = ""  # the flows that came closest to passing a dropped packet, once they have been compared
     cause: str = ""  # the policy rule or route that decided, in Kubernetes terms
-    cause_object: ObjectRef | None = None  # the object that holds this rule or route
-    decided: str = ""  # the flow that dropped it, and what Kube-OVN uses its priority for
-    decided_since: float = 0.0  # when that flow was made, where the history tells it
-    decided_earlier: bool = False  # it is older: that is when the history begins
+    cause_object: ObjectRef | None = None  # the object that has this rule or route
+    decided: str = ""  # the flow that dropped the packet, and what Kube-OVN uses its priority for
+    decided_since: float = 0.0  # when that flow was created, in time.time() seconds; 0 if unknown
+    decided_earlier: bool = False  # the flow is older: that time is the start of the database's log
     stages: list[ExplainedStage] = field(default_factory=list)
     hops: list[Hop] = field(default_factory=list)
     outcomes: list[Outcome] = field(default_factory=list)

@@ -44,9 +44,9 @@ class Rail(Struct, frozen=True):
     @property
     def verdict(self) -> Verdict:
         """What becomes of this packet. A Service as a whole may have another verdict."""
-        diagnosis = self.ending.end
-        if diagnosis is not None and diagnosis.verdict not in (None, Verdict.PARTLY):
-            return diagnosis.verdict or Verdict.UNKNOWN
+        verdict = self.ending.rule_verdict
+        if verdict is not None and verdict is not Verdict.PARTLY:
+            return verdict
         return self.outcome.verdict if self.outcome is not None else Verdict.UNKNOWN
 
     def rows(self, least: Weight, revealed: Collection[int] = ()) -> list[RailRow]:

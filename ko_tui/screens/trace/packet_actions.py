@@ -75,7 +75,8 @@ class TracedPacketScreen(CountingScreen):
                 return replay.explain(end).sentence if end else ""
 
         def arrived(sentence: str) -> None:
-            self.result.explained.why = sentence or self.result.explained.why
+            if sentence:
+                self.result = self.result.with_closest_miss(sentence)
             self.show_head()
 
         self.run_task("why-dropped", question, arrived)
