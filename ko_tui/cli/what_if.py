@@ -51,9 +51,9 @@ OPTIONS = {
 def run(args: argparse.Namespace) -> int:
     from ko_tui.backend.reach.comparison import NetworkComparison, comparison_json
     from ko_tui.backend.reach.connectivity import check_connectivity, read_tests
-    from ko_tui.backend.what_if.limits import ObjectRefusedError
     from ko_tui.backend.what_if.manifests import read_manifests, read_text
     from ko_tui.backend.what_if.trial import prepare_change, try_change
+    from ko_tui.backend.what_if.validation import ObjectRefusedError
     from ko_tui.cli.output import exit_status, print_json, print_lines
     from ko_tui.render.connectivity import connectivity_json, connectivity_lines
     from ko_tui.render.lines import BLANK

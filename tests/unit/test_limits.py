@@ -12,9 +12,9 @@ import pytest
 
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.what_if import trial
-from ko_tui.backend.what_if.limits import ObjectRefusedError, check_limits
 from ko_tui.backend.what_if.manifests import ObjectManifest, UnsupportedChangeError, read_manifests
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
+from ko_tui.backend.what_if.validation import ObjectRefusedError, validate_manifests
 
 SG = "{{kind: SecurityGroup, metadata: {{name: a}}, spec: {{ingressRules: [{{ipVersion: ipv4, {}, policy: allow}}]}}}}"
 ANYWHERE = "remoteType: address, remoteAddress: 0.0.0.0/0"
@@ -34,7 +34,7 @@ def demo() -> Iterator[Session]:
 def refused(demo: Session, text: str, release: tuple[int, int] = (1, 16)) -> str:
     """Return why an object is refused, "" when it is not."""
     try:
-        check_limits(demo, read_manifests(text, "a.yaml", "default"), release)
+        validate_manifests(demo, read_manifests(text, "a.yaml", "default"), release)
     except ObjectRefusedError as error:
         return error.what.partition(": ")[2]
     return ""

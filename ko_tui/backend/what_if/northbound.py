@@ -1,28 +1,29 @@
-"""Rows of the northbound database as kube-ovn-controller writes them: ACLs, port groups and address sets."""
+"""Build transactions for the northbound database, with rows as kube-ovn-controller writes them."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import cached_property
 from typing import Any, Literal
 
 from msgspec import Struct
 
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.i18n import tr
-from ko_tui.ovn.language.match import ExpressionError, parse
+from ko_tui.backend.finding import Finding
 from ko_tui.ovn.ovsdb.file import Database
 from ko_tui.ovn.ovsdb.rows import Row
 
 AclDirection = Literal["to-lport", "from-lport"]
-Reference = tuple[str, str]  # ("uuid", U), or ("named-uuid", NAME) within a transaction
-TIERED = (1, 13)  # the first release that puts ACLs into tiers
-VENDOR = {"vendor": "kube-ovn"}
-DENY_ALL = "ovn.sg.kubeovn_deny_all"  # the port group of all pods that have a security group
-LONGEST_NAME = 63
+RowReference = tuple[str, str]  # ("uuid", UUID), or ("named-uuid", NAME) within a transaction
+
+FIRST_TIERED_RELEASE = (1, 13)  # of Kube-OVN
+VENDOR_IDS = {"vendor": "kube-ovn"}
+DENY_ALL_GROUP = "ovn.sg.kubeovn_deny_all"  # the port group of all pods that have a security group
+_MAX_ACL_NAME_LENGTH = 63
 
 
 class AclSpec(Struct, frozen=True):
-    """An ACL as Kube-OVN describes it; ``tier`` counts from the release that has tiers on."""
+    """An ACL to insert. ``tier`` is ignored before Kube-OVN 1.13. ``after_lb`` applies it after load balancing."""
 
     direction: AclDirection
     priority: int
@@ -33,158 +34,191 @@ class AclSpec(Struct, frozen=True):
     after_lb: bool = False
 
 
-class NorthboundTransaction:
-    """Operations on a northbound database (RFC 7047, section 5.2) that are carried out together.
+class TrafficDirection(Struct, frozen=True):
+    """Ingress or egress, with the names that policies and ACLs use for it.
 
-    ``release`` is Kube-OVN's, as (1, 15).
+    ``peers_key`` is the key of a policy rule that lists its peers. ``port_field`` is the match field for the pod's
+    own port. ``remote`` and ``local`` are "src" or "dst": the addresses of the peer and of the pod.
+    """
+
+    name: str
+    peers_key: str
+    acl_direction: AclDirection
+    port_field: str
+    remote: str
+    local: str
+
+
+INGRESS = TrafficDirection("ingress", "from", "to-lport", "outport", remote="src", local="dst")
+EGRESS = TrafficDirection("egress", "to", "from-lport", "inport", remote="dst", local="src")
+DIRECTIONS = (INGRESS, EGRESS)
+
+
+class NorthboundTransaction:
+    """Operations on a northbound database that are committed together (RFC 7047, section 5.2).
+
+    ``release`` is that of Kube-OVN, such as (1, 15). Writers add to ``notes`` which pods an object selects and which
+    of its parts have no effect, and to ``findings`` what they could not read.
     """
 
     def __init__(self, database: Database, release: tuple[int, int]) -> None:
         self.database = database
         self.release = release
         self.operations: list[dict[str, Any]] = []
-        self.notes: list[str] = []  # whom the objects select, and what has no effect
-        self._tiers = release >= TIERED and "tier" in database.table("ACL").columns
-        self._ports: dict[str, str] | None = None
+        self.notes: list[str] = []
+        self.findings: list[Finding] = []
+        self._has_tiers = release >= FIRST_TIERED_RELEASE and "tier" in database.table("ACL").columns
 
-    def insert(self, table: str, row: Mapping[str, Any]) -> Reference:
-        """Insert a row; returns what others refer to it by."""
+    def rows(self, table: str) -> Iterator[Row]:
+        """Yield the rows that a table has before the transaction."""
+        return self.database.table(table).rows()
+
+    def insert(self, table: str, row: Mapping[str, Any]) -> RowReference:
+        """Insert a row, and return the reference to it for later operations."""
         name = f"row{len(self.operations)}"
-        encoded = {column: self._encoded(table, column, value) for column, value in row.items()}
-        self.operations.append({"op": "insert", "table": table, "uuid-name": name, "row": encoded})
+        self.operations.append({"op": "insert", "table": table, "uuid-name": name, "row": self._encode(table, row)})
         return "named-uuid", name
 
-    def check_match(self, path: str, match: str) -> None:
-        """Note that OVN ignores a match which it cannot read."""
-        try:
-            parse(match)
-        except ExpressionError as error:
-            self.notes.append(
-                tr(
-                    "OVN ignores {path}, whose match it cannot read: {match}. {problem}",
-                    path=path,
-                    match=match,
-                    problem=error,
-                )
-            )
-
     def change(self, table: str, where: Mapping[str, str], row: Mapping[str, Any]) -> None:
-        """Set columns of the rows with these values."""
-        encoded = {column: self._encoded(table, column, value) for column, value in row.items()}
-        self.operations.append({"op": "update", "table": table, "where": _where(where), "row": encoded})
-
-    def delete(self, table: str, where: Mapping[str, str]) -> None:
-        """Delete the rows with these values."""
-        self.operations.append({"op": "delete", "table": table, "where": _where(where)})
-
-    def relate(self, router: str, column: str, add: Sequence[Reference], remove: Iterable[Row] = ()) -> None:
-        """Add rows to a column of a router, and remove others."""
-        gone = [["uuid", row["_uuid"]] for row in remove]
-        steps = [[column, "delete", ["set", gone]], [column, "insert", ["set", [*map(list, add)]]]]
-        where = _where({"name": router})
+        """Set columns in the rows that have the values ``where``."""
         self.operations.append(
-            {"op": "mutate", "table": "Logical_Router", "where": where, "mutations": steps}
+            {"op": "update", "table": table, "where": _conditions(where), "row": self._encode(table, row)}
         )
 
-    def put_port_group(
-        self, name: str, ports: Iterable[str], acls: Iterable[AclSpec], ids: Mapping[str, str]
+    def delete(self, table: str, where: Mapping[str, str]) -> None:
+        """Delete the rows that have the values ``where``."""
+        self.operations.append({"op": "delete", "table": table, "where": _conditions(where)})
+
+    def mutate_router(
+        self, router: str, column: str, add: Sequence[RowReference], remove: Iterable[Row] = ()
     ) -> None:
-        """Make a port group, in place of one of that name. Ports that do not exist are left out."""
+        """Add rows to a column of a logical router, and remove others from it."""
+        mutations = [
+            [column, "delete", ["set", [["uuid", row["_uuid"]] for row in remove]]],
+            [column, "insert", ["set", [list(reference) for reference in add]]],
+        ]
+        where = _conditions({"name": router})
+        self.operations.append({"op": "mutate", "table": "Logical_Router", "where": where, "mutations": mutations})
+
+    def put_port_group(
+        self, name: str, ports: Iterable[str], acls: Iterable[AclSpec], external_ids: Mapping[str, str]
+    ) -> None:
+        """Create or replace a port group. Ports that do not exist are skipped."""
         self.delete("Port_Group", {"name": name})
+        uuids = self._port_uuids
         row = {
             "name": name,
-            "ports": [("uuid", uuid) for port in dict.fromkeys(ports) if (uuid := self._port(port))],
-            "acls": self.acls(name, acls),
-            "external_ids": {**VENDOR, **ids},
+            "ports": [("uuid", uuids[port]) for port in dict.fromkeys(ports) if port in uuids],
+            "acls": self.insert_acls(name, acls),
+            "external_ids": {**VENDOR_IDS, **external_ids},
         }
         self.insert("Port_Group", row)
 
-    def acls(
-        self, parent: str, acls: Iterable[AclSpec], ids: Mapping[str, str] | None = None
-    ) -> list[Reference]:
-        """Insert ACLs for a port group or switch."""
-        made = []
-        for acl in acls:
-            row: dict[str, Any] = {
-                "direction": acl.direction,
-                "priority": acl.priority,
-                "match": acl.match,
-                "action": acl.action,
-                "external_ids": {**VENDOR, "parent": parent, **(ids or {})},
-            }
-            if acl.name:
-                long = len(acl.name) > LONGEST_NAME
-                row["name"] = f"{acl.name[: LONGEST_NAME - 3]}..." if long else acl.name
-            if acl.after_lb:
-                row["options"] = {"apply-after-lb": "true"}
-            if self._tiers:
-                row["tier"] = acl.tier
-            made.append(self.insert("ACL", row))
-        return made
+    def insert_acls(
+        self, parent: str, acls: Iterable[AclSpec], external_ids: Mapping[str, str] | None = None
+    ) -> list[RowReference]:
+        """Insert ACLs for the port group or switch ``parent``. The caller must attach them to it."""
+        all_ids = {**VENDOR_IDS, "parent": parent, **(external_ids or {})}
+        return [self.insert("ACL", self._acl_row(acl, all_ids)) for acl in acls]
 
-    def put_address_set(self, name: str, addresses: Iterable[str], ids: Mapping[str, str]) -> None:
-        """Make an address set, in place of one of that name."""
+    def _acl_row(self, acl: AclSpec, external_ids: Mapping[str, str]) -> dict[str, Any]:
+        row: dict[str, Any] = {
+            "direction": acl.direction,
+            "priority": acl.priority,
+            "match": acl.match,
+            "action": acl.action,
+            "external_ids": external_ids,
+        }
+        if len(acl.name) > _MAX_ACL_NAME_LENGTH:
+            row["name"] = f"{acl.name[: _MAX_ACL_NAME_LENGTH - 3]}..."
+        elif acl.name:
+            row["name"] = acl.name
+        if acl.after_lb:
+            row["options"] = {"apply-after-lb": "true"}
+        if self._has_tiers:
+            row["tier"] = acl.tier
+        return row
+
+    def put_address_set(self, name: str, addresses: Iterable[str], external_ids: Mapping[str, str]) -> None:
+        """Create or replace an address set."""
         self.delete("Address_Set", {"name": name})
-        row = {"name": name, "addresses": list(dict.fromkeys(addresses)), "external_ids": {**VENDOR, **ids}}
+        row = {
+            "name": name,
+            "addresses": list(dict.fromkeys(addresses)),
+            "external_ids": {**VENDOR_IDS, **external_ids},
+        }
         self.insert("Address_Set", row)
 
     def delete_address_sets(self, key: str, value: str) -> None:
         """Delete the address sets with this external ID."""
-        for row in self.database.table("Address_Set").rows():
+        for row in self.rows("Address_Set"):
             if row["external_ids"].get(key) == value:
                 self.delete("Address_Set", {"name": row["name"]})
 
     def restore(self, old: Database) -> None:
-        """Give every row the contents that it has in another copy of the database, except the counters of waits."""
-        for name, table in old.tables.items():
-            new = self.database.table(name)
-            was = dict(table.without(new).structs(dict))
-            now = dict(new.without(table).structs(dict))
-            for uuid in was.keys() | now.keys() if name != "NB_Global" else ():
-                row = was.get(uuid)
-                current = now.get(uuid)
-                where = {"table": name, "where": _where({"_uuid": uuid})}
-                if row is None:
-                    self.operations.append({"op": "delete", **where})
-                elif current is None:
-                    self.operations.append({"op": "insert", "table": name, "uuid": uuid, "row": row})
-                elif row != current:
-                    absent = {
-                        column: self._encoded(name, column, table.columns[column].default())
-                        for column in current.keys() - row.keys()
-                    }
-                    self.operations.append({"op": "update", **where, "row": {**row, **absent}})
+        """Give every row the content that it has in an older copy of the database."""
+        for table in old.tables:
+            if table != "NB_Global":  # its counters must not go back: ovn-nbctl --wait uses them
+                self._restore_table(table, old)
 
-    def members(self, group: str, ends: Iterable[Endpoint]) -> list[Endpoint]:
-        """Return the endpoints whose ports are in a port group."""
-        groups = (row for row in self.database.table("Port_Group").rows() if row["name"] == group)
-        ports = {uuid for row in groups for uuid in row["ports"]}
-        return [end for end in ends if self._port(end.lsp) in ports]
+    def _restore_table(self, name: str, old: Database) -> None:
+        old_table = old.table(name)
+        new_table = self.database.table(name)
+        old_rows = dict(old_table.without(new_table).structs(dict))
+        new_rows = dict(new_table.without(old_table).structs(dict))
+        for uuid in old_rows.keys() | new_rows.keys():
+            if uuid not in old_rows:
+                self.delete(name, {"_uuid": uuid})
+            elif uuid not in new_rows:
+                self.operations.append({"op": "insert", "table": name, "uuid": uuid, "row": old_rows[uuid]})
+            elif old_rows[uuid] != new_rows[uuid]:
+                added_columns = new_rows[uuid].keys() - old_rows[uuid].keys()
+                defaults = {column: old_table.columns[column].default() for column in added_columns}
+                row = {**old_rows[uuid], **self._encode(name, defaults)}
+                where = _conditions({"_uuid": uuid})
+                self.operations.append({"op": "update", "table": name, "where": where, "row": row})
 
-    def _port(self, name: str) -> str | None:
-        if self._ports is None:
-            rows = self.database.table("Logical_Switch_Port").rows(("name",))
-            self._ports = {row["name"]: row["_uuid"] for row in rows}
-        return self._ports.get(name)
+    def group_members(self, group: str, endpoints: Iterable[Endpoint]) -> list[Endpoint]:
+        """Return those of the endpoints whose ports are in a port group."""
+        ports = {uuid for row in self.rows("Port_Group") if row["name"] == group for uuid in row["ports"]}
+        return [endpoint for endpoint in endpoints if self._port_uuids.get(endpoint.lsp) in ports]
 
-    def _encoded(self, table: str, column: str, value: Any) -> Any:
-        """Return a value in the JSON of OVSDB (RFC 7047, section 5.1)."""
-        kind = self.database.table(table).columns[column]
-        if kind.shape == "map":
-            return ["map", [[key, item] for key, item in value.items()]]
-        if kind.shape == "set":
-            return ["set", [list(each) if isinstance(each, tuple) else each for each in value]]
-        return list(value) if isinstance(value, tuple) else value
+    @cached_property
+    def _port_uuids(self) -> dict[str, str]:
+        rows = self.database.table("Logical_Switch_Port").rows(("name",))
+        return {row["name"]: row["_uuid"] for row in rows}
+
+    def _encode(self, table: str, row: Mapping[str, Any]) -> dict[str, Any]:
+        """Return a row in the JSON notation of OVSDB (RFC 7047, section 5.1)."""
+        columns = self.database.table(table).columns
+        return {name: _encode_value(columns[name].shape, value) for name, value in row.items()}
 
 
-def dhcp_matches(direction: AclDirection) -> Iterator[str]:
-    """Yield the matches of DHCP for IPv4 and IPv6: to a pod come the replies."""
+def _encode_value(shape: str, value: Any) -> Any:
+    if shape == "map":
+        return ["map", [[key, item] for key, item in value.items()]]
+    if shape == "set":
+        return ["set", [_encode_atom(item) for item in value]]
+    return _encode_atom(value)
+
+
+def _encode_atom(value: Any) -> Any:
+    return list(value) if isinstance(value, tuple) else value
+
+
+def _conditions(values: Mapping[str, str]) -> list[list[Any]]:
+    return [[column, "==", ["uuid", value] if column == "_uuid" else value] for column, value in values.items()]
+
+
+def ip_field(address: str) -> str:
+    """Return the prefix of the match fields for an address or CIDR: "ip4" or "ip6"."""
+    return "ip6" if ":" in address else "ip4"
+
+
+def dhcp_matches(direction: TrafficDirection) -> Iterator[str]:
+    """Yield the matches for DHCP and DHCPv6: replies for ingress, and requests for egress."""
     for ip, server, client in (("ip4", 67, 68), ("ip6", 547, 546)):
-        source, target = (server, client) if direction == "to-lport" else (client, server)
-        yield f"udp.src == {source} && udp.dst == {target} && {ip}"
-
-
-def _where(values: Mapping[str, str]) -> list[list[Any]]:
-    return [
-        [column, "==", ["uuid", value] if column == "_uuid" else value] for column, value in values.items()
-    ]
+        if direction is INGRESS:
+            yield f"udp.src == {server} && udp.dst == {client} && {ip}"
+        else:
+            yield f"udp.src == {client} && udp.dst == {server} && {ip}"

@@ -47,7 +47,6 @@ from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.backend.trace.whole import trace_whole_path
 from ko_tui.backend.views import DEFAULT_VPC
 from ko_tui.backend.what_if.edits import LABELS, Edit, owner_of
-from ko_tui.backend.what_if.limits import ObjectRefusedError
 from ko_tui.backend.what_if.manifests import ObjectManifest, UnsupportedChangeError
 from ko_tui.backend.what_if.networks import GATEWAY_RULES, NAT_RULES, gateway_nodes
 from ko_tui.backend.what_if.overrides import overridden_objects
@@ -55,6 +54,7 @@ from ko_tui.backend.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.what_if.policies import Workloads
 from ko_tui.backend.what_if.selections import wide_selections
 from ko_tui.backend.what_if.trial import prepare_change
+from ko_tui.backend.what_if.validation import ObjectRefusedError
 from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr

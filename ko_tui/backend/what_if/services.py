@@ -1,95 +1,69 @@
-"""Services as virtual addresses of load balancers, and what the labels and annotations of a pod change.
+"""Write a Service as virtual addresses of load balancers.
 
 Source: kube-ovn pkg/controller/endpoint.go, endpoint_slice.go and vpc.go.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Sequence
 
-from ko_tui.backend.cluster.addresses import split_addresses
-from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.endpoints import pod_endpoints
-from ko_tui.backend.cluster.kinds import KINDS, PORT_SETTINGS
-from ko_tui.backend.cluster.lookup import list_or_empty
-from ko_tui.backend.cluster.services import host_of
-from ko_tui.backend.views import DEFAULT_VPC
+from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.endpoints import DEFAULT_VPC, Endpoint
+from ko_tui.backend.cluster.label_selectors import selector_words
+from ko_tui.backend.cluster.policies import host_of
+from ko_tui.backend.views import Service
 from ko_tui.backend.what_if.manifests import ObjectManifest, cannot_apply
-from ko_tui.backend.what_if.networks import missing
-from ko_tui.backend.what_if.northbound import NorthboundTransaction
-from ko_tui.backend.what_if.policies import KINDS as POLICIES
-from ko_tui.backend.what_if.policies import Workloads, note_selected
+from ko_tui.backend.what_if.northbound import NorthboundTransaction, ip_field
+from ko_tui.backend.what_if.notes import selection_note
+from ko_tui.backend.what_if.workloads import Workloads
 from ko_tui.ovn.packet import with_port
 
 
-def put_service(cluster: Cluster, service: ObjectManifest, to: NorthboundTransaction) -> None:
-    """Write the ports and endpoints of a Service with a selector. Raises Unsupported."""
-    spec = service.spec
-    workloads = Workloads(cluster, to.notes)
-    if not spec.get("selector") or not spec.get("clusterIPs"):
+def put_service(cluster: Connection, manifest: ObjectManifest, transaction: NorthboundTransaction) -> None:
+    """Write the ports and endpoints of a Service with a selector. Raises UnsupportedChangeError for any other."""
+    service = Service(manifest.as_object())
+    if not service.selector or not manifest.spec.get("clusterIPs"):
         raise cannot_apply(f"Service {service.key} without selector or cluster IP")
-    selector = {"matchLabels": spec["selector"]}
-    ends = [end for end in workloads.pods(selector, None, service.namespace) if end.ready]
-    note_selected(service, ends, selector, to)
-    vpc = ends[0].vpc if ends else DEFAULT_VPC
-    lasting = spec.get("sessionAffinity") == "ClientIP"
-    name = f"cluster-{{}}-{'session-' * lasting}loadbalancer"
-    name = name if vpc == DEFAULT_VPC else f"vpc-{vpc}-{{}}-{'sess-' * lasting}load"
-    for balancer in to.database.table("Load_Balancer").rows():
-        vips = {
-            vip: behind for vip, behind in balancer["vips"].items() if host_of(vip) not in spec["clusterIPs"]
-        }
-        for port in spec.get("ports") or []:
-            protocol = str(port.get("protocol") or "TCP").lower()
-            target = port.get("targetPort") or port["port"]
-            number = workloads.port(service.namespace, target) if isinstance(target, str) else target
-            if balancer["name"] != name.format(protocol) or number is None:
-                continue
-            for address in spec["clusterIPs"]:
-                own = [
-                    with_port(ip, number) for end in ends for ip in end.ips if (":" in ip) == (":" in address)
-                ]
-                if own:
-                    vips[with_port(address, port["port"])] = ",".join(own)
+    workloads = Workloads(cluster, transaction.notes)
+    selector = {"matchLabels": service.selector}
+    pods = [pod for pod in workloads.pods(selector, None, service.namespace) if pod.ready]
+    transaction.notes.append(selection_note(manifest, pods, selector_words(selector)))
+    _replace_vips(transaction, service, _vips_by_load_balancer(service, pods, workloads))
+
+
+def _replace_vips(transaction: NorthboundTransaction, service: Service, new_vips: dict[str, dict[str, str]]) -> None:
+    """Remove the addresses of a Service from all load balancers, and add ``new_vips``."""
+    cluster_ips = service.cluster_ips
+    for balancer in transaction.rows("Load_Balancer"):
+        vips = {vip: backends for vip, backends in balancer["vips"].items() if host_of(vip) not in cluster_ips}
+        vips |= new_vips.get(balancer["name"], {})
         if vips != balancer["vips"]:
-            to.change("Load_Balancer", {"_uuid": balancer["_uuid"]}, {"vips": vips})
+            transaction.change("Load_Balancer", {"_uuid": balancer["_uuid"]}, {"vips": vips})
 
 
-def put_pod(cluster: Cluster, pod: ObjectManifest, to: NorthboundTransaction) -> None:
-    """Write what the annotations of a pod set in its ports. Raises Unsupported for another annotation of Kube-OVN."""
-    changed = {name for name, _ in pod.old.annotations.items() ^ pod.annotations.items()}
-    for end in pod_endpoints(pod.as_object()):
-        to.notes += missing(cluster, "SecurityGroup", *end.security_groups)
-        prefix = f"{end.provider}.kubernetes.io/"
-        own = {name for name in changed if name.startswith(prefix)}
-        if unknown := sorted(name for name in own if not name.endswith(PORT_SETTINGS)):
-            raise cannot_apply(f"Pod {pod.key}: metadata.annotations.{unknown[0]}")
-        for row in to.database.find("Logical_Switch_Port", ("external_ids",), record=end.lsp) if own else ():
-            ids = {key: value for key, value in row["external_ids"].items() if "associated_sg_" not in key}
-            ids |= {f"associated_sg_{name}": "true" for name in end.security_groups}
-            ids["security_groups"] = "/".join(end.security_groups)
-            allowed = [
-                " ".join((end.mac, *end.ips, *split_addresses(pod.annotations.get(f"{prefix}port_vips", ""))))
-            ]
-            secured = allowed if pod.annotations.get(f"{prefix}port_security") == "true" else []
-            to.change(
-                "Logical_Switch_Port", {"name": end.lsp}, {"port_security": secured, "external_ids": ids}
-            )
+def _vips_by_load_balancer(
+    service: Service, pods: Sequence[Endpoint], workloads: Workloads
+) -> dict[str, dict[str, str]]:
+    """Return the ``vips`` column that a Service needs in each load balancer, by the load balancer's name."""
+    vpc = pods[0].vpc if pods else DEFAULT_VPC
+    vips: dict[str, dict[str, str]] = {}
+    for port in service.ports:
+        target = port.target_port or port.port
+        number = workloads.port_number(service.namespace, target) if isinstance(target, str) else target
+        if number is None:
+            continue
+        name = _load_balancer_name(vpc, port.protocol.lower(), service.has_session_affinity)
+        for cluster_ip in service.cluster_ips:
+            if backends := _backends(pods, cluster_ip, number):
+                vips.setdefault(name, {})[with_port(cluster_ip, port.port)] = backends
+    return vips
 
 
-def affected_by(cluster: Cluster, pod: ObjectManifest) -> Iterator[ObjectManifest]:
-    """Yield the policies and Services that name a changed label of a pod, and the groups that it joins or leaves."""
-    names = {name for name, _ in pod.old.labels.items() ^ pod.labels.items()}
-    old, new = (
-        {g for end in pod_endpoints(one) for g in end.security_groups} for one in (pod.old, pod.as_object())
-    )
-    for kind in (*POLICIES, "Service", "SecurityGroup"):
-        for each in list_or_empty(
-            cluster, KINDS[kind], namespace=pod.namespace if kind == "Service" else None
-        ):
-            named = any(
-                repr(name) in str(each.spec.get("selector", "") if kind == "Service" else each.spec)
-                for name in names
-            )
-            if each.name in old ^ new if kind == "SecurityGroup" else named:
-                yield ObjectManifest.of(kind, each)
+def _backends(pods: Sequence[Endpoint], cluster_ip: str, port: int) -> str:
+    return ",".join(with_port(ip, port) for pod in pods for ip in pod.ips if ip_field(ip) == ip_field(cluster_ip))
+
+
+def _load_balancer_name(vpc: str, protocol: str, has_affinity: bool) -> str:
+    if vpc == DEFAULT_VPC:
+        return f"cluster-{protocol}-session-loadbalancer" if has_affinity else f"cluster-{protocol}-loadbalancer"
+    return f"vpc-{vpc}-{protocol}-sess-load" if has_affinity else f"vpc-{vpc}-{protocol}-load"

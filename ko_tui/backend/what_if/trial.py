@@ -11,7 +11,6 @@ from ko_tui.backend.cluster.copied_source import ChangedObjects, CopiedSource
 from ko_tui.backend.cluster.kinds import CLUSTER_POLICY_KINDS, KINDS
 from ko_tui.backend.reach.comparison import NetworkComparison, OnProgress, comparable_endpoints, compare
 from ko_tui.backend.reach.network_state import NetworkState
-from ko_tui.backend.what_if.limits import ObjectRefusedError, check_by_server, check_fields, check_limits
 from ko_tui.backend.what_if.manifests import ObjectManifest, UnsupportedChangeError, cannot_apply
 from ko_tui.backend.what_if.networks import (
     GATEWAY_RULES,
@@ -29,6 +28,7 @@ from ko_tui.backend.what_if.northbound import NorthboundTransaction
 from ko_tui.backend.what_if.ovn_copy import DATABASES, OvnCopy
 from ko_tui.backend.what_if.policies import delete_policy, put_admin_policy, put_network_policy
 from ko_tui.backend.what_if.services import affected_by, put_pod, put_service
+from ko_tui.backend.what_if.validation import ObjectRefusedError, check_by_server, check_fields, validate_manifests
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.file import UNREADABLE
 from ko_tui.ovn.simulate.southbound import release_key, release_of
@@ -95,7 +95,7 @@ def prepare_change(
     while whole and not delete:
         try:
             with _readable(whole):
-                check_limits(cluster, whole, release)
+                validate_manifests(cluster, whole, release)
             notes += check_by_server(cluster, whole) if cluster.live else []
             break
         except ObjectRefusedError as error:

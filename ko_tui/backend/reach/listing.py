@@ -1,0 +1,31 @@
+"""List objects that a result can do without, and record the kinds that could not be read."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.policies import KINDS
+from ko_tui.backend.finding import Finding, unread
+from ko_tui.backend.objects import KubeObject
+from ko_tui.backend.source import NotFound, NotInSnapshot
+from ko_tui.errors import KoError
+
+
+def list_objects(
+    cluster: Connection, kind: str, findings: list[Finding], *, namespace: str | None = None
+) -> Sequence[KubeObject] | None:
+    """Return the objects of a kind, or None if they cannot be listed.
+
+    A failure adds a finding of severity UNKNOWN to ``findings``, once for each kind. A kind that is not installed, or
+    not part of a snapshot, is not a failure.
+    """
+    selectors = {"namespace": namespace} if namespace else {}
+    try:
+        return cluster.source.list(KINDS[kind], **selectors).items
+    except (NotFound, NotInSnapshot):
+        return None
+    except KoError as error:
+        if all(finding.object != kind for finding in findings):
+            findings.append(unread(kind, error.what, error.next_step, about=kind))
+        return None
