@@ -47,7 +47,8 @@ QUERIES: dict[str, CommandEntry] = {
     ),
     "reach": CommandEntry(
         N_("show which pods can connect to a destination, and why others cannot"),
-        "ko_tui.cli.reach",
+        "ko_tui.backend.reach.reach_query:ReachQuery",
+        "ko_tui.render.grid:render_reach",
     ),
     "why": CommandEntry(
         N_("show why a pod has no network, and what to do"),
@@ -68,15 +69,18 @@ QUERIES: dict[str, CommandEntry] = {
     ),
     "check": CommandEntry(
         N_("check who can connect to what against a file of tests"),
-        "ko_tui.cli.check",
+        "ko_tui.backend.reach.check_query:Check",
+        "ko_tui.render.connectivity:render_check",
     ),
     "what-if": CommandEntry(
         N_("show which connections a change would break or allow"),
-        "ko_tui.cli.what_if",
+        "ko_tui.backend.what_if.what_if_query:WhatIf",
+        "ko_tui.render.what_if:render_what_if",
     ),
     "fix": CommandEntry(
         N_("show which objects to change so that a connection works"),
-        "ko_tui.cli.fix",
+        "ko_tui.backend.what_if.fix_query:Fix",
+        "ko_tui.render.repairs:render_fix",
     ),
     "follow": CommandEntry(
         N_("count real packets at each point of the path, and show where they are lost"),

@@ -1,41 +1,59 @@
-"""The reachability grid as lines, CSV and HTML."""
+"""Render the reachability grid as lines, CSV or HTML."""
 
 from __future__ import annotations
 
 import csv
 import html
 import io
-from collections.abc import Iterable, Sequence
+from collections import Counter
+from collections.abc import Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
 
-from ko_tui.i18n import tr
+from ko_tui.backend.reach.grid import GridCell, GridColumn, Grouping, failure_reasons, group_names
+from ko_tui.i18n import N_, tr
 from ko_tui.render.lines import BLANK, Line, Piece, Tone, cut, named, padded, plain, warnings
-from ko_tui.render.reach import reach_groups, reach_reason, reach_state
+from ko_tui.render.page import Block, Page, Unfolded, Verbatim
+from ko_tui.render.reach import reach_groups, reach_lines, reach_reason, reach_state
 from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.reach.grid import GridCell, GridColumn, Grouping
+    from ko_tui.backend.reach.reach_query import ReachQuery, ReachResult
 
-NAME_WIDTH = (9, 24)  # of the first column, at least and at most
-CELL_WIDTH = (4, 18)
-NAMED = 3  # Services that are named with a reason
-RESULT_WIDTH = 9
-HEADINGS: dict[str, str] = {
-    "namespace": tr("NAMESPACE"),
-    "subnet": tr("SUBNET"),
-    "node": tr("NODE"),
-    "pod": tr("POD"),
-}
+HEADINGS: dict[str, str] = {"namespace": N_("NAMESPACE"), "subnet": N_("SUBNET"), "node": N_("NODE"), "pod": N_("POD")}
+
+_MIN_NAME_WIDTH = 9
+_MAX_NAME_WIDTH = 24
+_MIN_CELL_WIDTH = 4
+_MAX_TITLE_WIDTH = 18
+_RESULT_WIDTH = 9
+_GAP = "  "
+_MAX_NAMED_SOURCES = 12
+_MAX_NAMED_SERVICES = 3
+_MAX_REASONS = 8
+_MAX_TOOLTIP_REASONS = 5
 _STYLE = """body{background:#14171d;color:#d6dae2;font:14px/1.45 system-ui,sans-serif;margin:2em}
 table{border-collapse:collapse}td,th{padding:.3em .8em;border:1px solid #3a4352;text-align:left}
 th{color:#7aa2d6;position:sticky;top:0;background:#14171d}
 .good{color:#8fbf7f}.bad{color:#ec7a7a}.warn{color:#e0b46c}.dim{color:#8b93a1}"""
 
+_SizedColumn = tuple[GridColumn, int]
+
+
+def render_reach(result: ReachResult, query: ReachQuery, page: Page) -> Iterable[Block]:
+    """Render the result of ``reach``: the sources of one destination, or the grid."""
+    if query.words:
+        return reach_lines(result.sources, len(result.sources) if query.all else _MAX_NAMED_SOURCES)
+    if query.csv:
+        return [Verbatim(grid_csv(result.columns, result.grouping))]
+    if query.html:
+        return [Verbatim(grid_html(result.columns, result.grouping, result.cluster_label))]
+    return [Unfolded(grid_lines(result.columns, result.grouping, page.width)), BLANK, *reason_lines(result.columns)]
+
 
 def cell_line(cell: GridCell | None) -> Line:
-    """Return ``yes``, ``no``, ``partly`` or ``unknown``; where the sources differ, ``8 yes, 1 no, 3 unknown``."""
+    """Return ``yes``, ``no``, ``partly`` or ``unknown``; if the sources differ, ``8 yes, 1 no, 3 unknown``."""
     if cell is None or not cell.count:
         return [("-", "dim")]
     refused = cell.count - cell.reached - cell.partly - cell.unknown
@@ -55,128 +73,133 @@ def cell_line(cell: GridCell | None) -> Line:
 
 
 def cell_piece(cell: GridCell | None) -> Piece:
-    """Return the words of a cell in one tone."""
+    """Return the text of a cell in a single tone."""
     line = cell_line(cell)
     return plain(line), line[0][1] if len(line) == 1 else "warn"
 
 
 def cell_reason_lines(column: GridColumn, by: Grouping, name: str) -> list[Line]:
-    """Return each result and reason among the sources of a cell, and below it these sources."""
+    """Return each result and reason among the sources of a cell, followed by these sources."""
     if column.problem:
         return warnings([column.problem], "")
     lines: list[Line] = []
     for group in reach_groups(column.of(by, name)):
         sources = named([reach.source.short_key for reach in group], 2)
-        words, tone = reach_state(group[0])
+        state, tone = reach_state(group[0])
         reason = visible(reach_reason(group[0]))
-        result: Piece = (f"{padded(words, RESULT_WIDTH)}  ", tone)
-        lines.append([result, (reason or sources, "")])
+        lines.append([(f"{padded(state, _RESULT_WIDTH)}{_GAP}", tone), (reason or sources, "")])
         if reason:
-            lines.append([(f"{padded('', RESULT_WIDTH)}  {sources}", "dim")])
+            lines.append([(f"{padded('', _RESULT_WIDTH)}{_GAP}{sources}", "dim")])
     return lines
 
 
 def name_width(names: Sequence[str], by: str) -> int:
     """Return the width of the first column."""
-    widest = max(map(cell_len, [*names, tr(HEADINGS[by])]), default=0)
-    return max(NAME_WIDTH[0], min(NAME_WIDTH[1], widest))
+    widest = max(map(cell_len, [*names, tr(HEADINGS[by])]))
+    return max(_MIN_NAME_WIDTH, min(_MAX_NAME_WIDTH, widest))
 
 
 def column_width(title: str, cells: Iterable[str]) -> int:
-    """Return the width of a Service's column. A long title is cut, a cell never."""
-    return max(CELL_WIDTH[0], min(CELL_WIDTH[1], cell_len(title)), *map(cell_len, cells))
+    """Return the width of a Service's column. A long title is truncated, but never a cell."""
+    return max(_MIN_CELL_WIDTH, min(_MAX_TITLE_WIDTH, cell_len(title)), *map(cell_len, cells))
 
 
 def grid_lines(columns: Sequence[GridColumn], by: Grouping, width: int) -> list[Line]:
-    """Return the grid for ``width`` cells; columns without room follow below, under the same names."""
-    from ko_tui.backend.reach.grid import group_names
-
+    """Return the grid for a terminal of this width. Columns that do not fit follow in further tables."""
     names = group_names(columns, by)
-    first = name_width(names, by)
+    first_width = name_width(names, by)
     lines: list[Line] = []
-    waiting = [(column, _width(column, by)) for column in columns]
-    while waiting:
-        room = width - first
-        shown: list[tuple[GridColumn, int]] = []
-        while waiting and (not shown or waiting[0][1] + 2 <= room):
-            room -= waiting[0][1] + 2
-            shown.append(waiting.pop(0))
-        lines += [BLANK] if lines else []
-        titles = "".join(
-            f"  {padded(cut(visible(column.target.title), size, middle=True), size)}"
-            for column, size in shown
-        )
-        lines.append([(f"{padded(tr(HEADINGS[by]), first)}{titles}".rstrip(), "head")])
+    for table in _split_columns(columns, by, width - first_width):
+        if lines:
+            lines.append(BLANK)
+        titles = "".join(f"{_GAP}{_fit(column.target.title, size)}" for column, size in table)
+        lines.append([(f"{padded(tr(HEADINGS[by]), first_width)}{titles}".rstrip(), "head")])
         for name in names:
-            pieces: list[Piece] = [(padded(cut(visible(name), first, middle=True), first), "name")]
-            for column, size in shown:
+            row: list[Piece] = [(_fit(name, first_width), "name")]
+            for column, size in table:
                 text, tone = cell_piece(column.cells(by).get(name))
-                pieces.append((f"  {padded(text, size)}", tone))
-            lines.append(pieces)
+                row.append((f"{_GAP}{padded(text, size)}", tone))
+            lines.append(row)
     return lines
 
 
-def reason_lines(columns: Sequence[GridColumn], most: int = 8) -> list[Line]:
-    """Return the reasons why sources cannot connect, the most frequent first, with the Services that they are about."""
-    from ko_tui.backend.reach.grid import failure_reasons
-
-    found: dict[str, tuple[int, list[str]]] = {}
+def _split_columns(columns: Sequence[GridColumn], by: Grouping, width: int) -> Iterator[list[_SizedColumn]]:
+    """Yield runs of columns that fit in ``width``, each with at least one column."""
+    table: list[_SizedColumn] = []
+    used = 0
     for column in columns:
-        problem = [(column.problem, [""])] if column.problem else []
-        for why, sources in problem or failure_reasons(column.results):
-            count, titles = found.get(why, (0, []))
-            found[why] = (count + len(sources), [*titles, column.target.title])
-    ordered = sorted(found.items(), key=lambda pair: -pair[1][0])
-    lines: list[Line] = []
-    for why, (_, titles) in ordered[:most]:
-        lines.append([(f"  {named(titles, NAMED)}: ", "name"), (visible(tr(why)), "")])
-    if len(ordered) > most:
-        lines.append([("  " + tr("{count} more reasons", count=len(ordered) - most), "dim")])
-    return [[(tr("Why others cannot connect"), "head")], *lines] if lines else []
+        size = column_width(column.target.title, (cell_piece(cell)[0] for cell in column.cells(by).values()))
+        if table and used + len(_GAP) + size > width:
+            yield table
+            table = []
+            used = 0
+        table.append((column, size))
+        used += len(_GAP) + size
+    if table:
+        yield table
 
 
-def _width(column: GridColumn, by: Grouping) -> int:
-    return column_width(column.target.title, (cell_piece(cell)[0] for cell in column.cells(by).values()))
+def _fit(name: str, width: int) -> str:
+    return padded(cut(visible(name), width, middle=True), width)
 
 
-def why_words(column: GridColumn, by: Grouping, name: str, most: int = 1) -> str:
-    """Return the most frequent reasons of one cell, with their number of sources."""
-    from ko_tui.backend.reach.grid import failure_reasons
+def reason_lines(columns: Sequence[GridColumn]) -> list[Line]:
+    """Return the reasons why sources cannot connect, the most frequent first, each with its Services."""
+    counts: Counter[str] = Counter()
+    titles: dict[str, list[str]] = {}
+    for column in columns:
+        for why, count in _reason_counts(column):
+            counts[why] += count
+            titles.setdefault(why, []).append(column.target.title)
+    if not counts:
+        return []
+    lines: list[Line] = [[(tr("Why others cannot connect"), "head")]]
+    for why, _ in counts.most_common(_MAX_REASONS):
+        lines.append([(f"  {named(titles[why], _MAX_NAMED_SERVICES)}: ", "name"), (visible(why), "")])
+    if len(counts) > _MAX_REASONS:
+        lines.append([(f"  {tr('{count} more reasons', count=len(counts) - _MAX_REASONS)}", "dim")])
+    return lines
 
-    found = failure_reasons(column.of(by, name))
-    if len(found) == 1:
-        return tr(found[0][0])
-    return "; ".join(f"{tr(why)} ({len(sources)})" for why, sources in found[:most])
+
+def _reason_counts(column: GridColumn) -> list[tuple[str, int]]:
+    if column.problem:
+        return [(column.problem, 1)]
+    return [(why, len(sources)) for why, sources in failure_reasons(column.results)]
 
 
 def grid_csv(columns: Sequence[GridColumn], by: Grouping) -> str:
-    """Return the grid as CSV, with a heading."""
-    from ko_tui.backend.reach.grid import group_names
-
-    target = io.StringIO()
-    writer = csv.writer(target, lineterminator="\n")
+    """Return the grid as CSV, with a header row."""
+    output = io.StringIO()
+    writer = csv.writer(output, lineterminator="\n")
     writer.writerow([by, *(column.target.title for column in columns)])
     for name in group_names(columns, by):
         writer.writerow([name, *(cell_piece(column.cells(by).get(name))[0] for column in columns)])
-    return target.getvalue()
+    return output.getvalue()
 
 
 def grid_html(columns: Sequence[GridColumn], by: Grouping, cluster: str = "") -> str:
-    """Return the grid as a page; the reasons are shown when the mouse is on a cell."""
-    from ko_tui.backend.reach.grid import group_names
-
-    title = html.escape(visible(tr("Reachability of Services {cluster}", cluster=cluster)).strip())
-    heads = "".join(f"<th>{html.escape(visible(column.target.title))}</th>" for column in columns)
-    rows = []
+    """Return the grid as an HTML page. The reasons are the tooltips of the cells."""
+    title = _escape(tr("Reachability of Services {cluster}", cluster=cluster)).strip()
+    headings = "".join(f"<th>{_escape(column.target.title)}</th>" for column in columns)
+    rows = [f"<tr><th>{_escape(tr(HEADINGS[by]))}</th>{headings}</tr>"]
     for name in group_names(columns, by):
-        cells = []
-        for column in columns:
-            text, tone = cell_piece(column.cells(by).get(name))
-            why = html.escape(visible(why_words(column, by, name, 5)), quote=True)
-            cells.append(f'<td class="{tone}" title="{why}">{html.escape(text)}</td>')
-        rows.append(f"<tr><th>{html.escape(visible(name))}</th>{''.join(cells)}</tr>")
+        cells = "".join(_html_cell(column, by, name) for column in columns)
+        rows.append(f"<tr><th>{_escape(name)}</th>{cells}</tr>")
     return (
         f'<!doctype html><html><head><meta charset="utf-8"><title>{title}</title><style>{_STYLE}</style></head>'
-        f"<body><h1>{title}</h1><table><tr><th>{html.escape(tr(HEADINGS[by]))}</th>{heads}</tr>"
-        f"{''.join(rows)}</table></body></html>\n"
+        f"<body><h1>{title}</h1><table>{''.join(rows)}</table></body></html>\n"
     )
+
+
+def _html_cell(column: GridColumn, by: Grouping, name: str) -> str:
+    text, tone = cell_piece(column.cells(by).get(name))
+    reasons = failure_reasons(column.of(by, name))
+    if len(reasons) == 1:
+        tooltip = reasons[0][0]
+    else:
+        tooltip = "; ".join(f"{why} ({len(sources)})" for why, sources in reasons[:_MAX_TOOLTIP_REASONS])
+    return f'<td class="{tone}" title="{_escape(tooltip)}">{_escape(text)}</td>'
+
+
+def _escape(text: str) -> str:
+    return html.escape(visible(text))

@@ -23,12 +23,12 @@ from random import Random
 from typing import Any
 
 import yaml
+from ko_tui.backend.what_if.networks import NAT_RULES
 
 from ko_tui.backend.reach.network_state import LOST
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.backend.what_if.manifests import ObjectManifest, read_manifests
-from ko_tui.backend.what_if.networks import NAT_RULES
 from ko_tui.backend.what_if.ovn_copy import OvnCopy, copy_database
 from ko_tui.backend.what_if.repairs import Repair, find_repairs
 from ko_tui.backend.what_if.trial import prepare_change

@@ -8,6 +8,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 import pytest
+from ko_tui.backend.what_if.networks import missing
 
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.reach.comparison import (
@@ -22,7 +23,6 @@ from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.snapshot.source import demo_path
 from ko_tui.backend.source import NETWORK_POLICIES, SECURITY_GROUPS, SERVICES, ForbiddenError, Resource
 from ko_tui.backend.what_if.manifests import ObjectManifest, UnsupportedChangeError, read_manifests
-from ko_tui.backend.what_if.networks import missing
 from ko_tui.backend.what_if.northbound import NorthboundTransaction
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.what_if.trial import WRITERS, as_applied, kube_ovn_release, prepare_change

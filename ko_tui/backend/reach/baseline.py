@@ -1,224 +1,278 @@
-"""Connectivity tests that describe the current state: the first file for a person to keep and change."""
+"""Generate connectivity tests that describe the current state, as a first file to keep and edit."""
 
 from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from itertools import chain
+from typing import NamedTuple
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.kinds import KINDS
-from ko_tui.backend.cluster.lookup import list_or_empty, service_ports
-from ko_tui.backend.reach.connectivity import ConnectivityTest, destination_text, endpoint_addresses
-from ko_tui.backend.reach.reachability import Reach, Reachability
-from ko_tui.backend.reach.selection import ALL, Selection, grouped
-from ko_tui.backend.source import NETWORK_POLICIES, Cancel
+from ko_tui.backend.cluster.lookup import service_ports
+from ko_tui.backend.finding import Finding
+from ko_tui.backend.objects import KubeObject
+from ko_tui.backend.reach.connectivity import backend_addresses
+from ko_tui.backend.reach.connectivity_file import ConnectivityTest, format_destination
+from ko_tui.backend.reach.listing import list_objects
+from ko_tui.backend.reach.reachability import OnProgress, Reach, Reachability, ignore_progress
+from ko_tui.backend.reach.selection import ALL, EndpointSelector, group_by, workload_key
+from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.packet import Protocol
 
-States = Mapping[str, bool | None]
-"""A source's key -> whether it connects; None: unknown, or only to some endpoints."""
-Lists = dict[str, tuple[str, ...]]  # allow, deny, skip -> what selects these sources
-_KEYS: Mapping[bool | None, str] = {True: "allow", False: "deny", None: "skip"}
-"""The shortest summary is taken, else the first."""
-NAMED = 3  # texts in the name of a test
-OUTSIDE = "8.8.8.8"  # stands for every address outside of the cluster; no packet is sent there
+_States = Mapping[str, bool | None]
+"""Whether each source connects, by its key. None means unknown, or only to some backends."""
+_Reasons = Mapping[str, Sequence[str]]
+"""For each reason why sources cannot connect, the selectors of these sources."""
+_Port = tuple[Protocol, int]
+
+_MAX_NAMED = 3  # selectors in the name of a test
+_OUTSIDE = "8.8.8.8"  # stands for every address outside the cluster; no packet is sent to it
 
 
 class Baseline(Struct, frozen=True):
-    """Tests that pass now, and the destinations that have none, each with the reason."""
+    """Tests that pass now. ``reasons`` has one entry for each test.
+
+    ``endpoints`` has the workloads behind each Service. ``left_out`` has the destinations without a test, each with
+    the reason. ``findings`` lists what could not be read.
+    """
 
     tests: tuple[ConnectivityTest, ...]
-    # Of each test: why sources do not connect -> what selects them.
-    reasons: tuple[Mapping[str, Sequence[str]], ...]
-    endpoints: Mapping[str, Sequence[str]]  # Service -> the workloads behind it
+    reasons: tuple[_Reasons, ...]
+    endpoints: Mapping[str, Sequence[str]]
     left_out: Mapping[str, str]
+    findings: Sequence[Finding] = ()
 
 
-def baseline(
-    cluster: Cluster,
-    *,
-    cancel: Cancel | None = None,
-    on_progress: Callable[[int, int], None] = lambda _done, _all: None,
+class SourceSelectors(NamedTuple):
+    """The selectors of the sources that connect, of those that do not, and of the rest."""
+
+    allow: tuple[str, ...]
+    deny: tuple[str, ...]
+    skip: tuple[str, ...]
+
+
+class _Destination(NamedTuple):
+    """A destination as it is written in a test, and a request for each pod or Service that it selects."""
+
+    text: str
+    requests: Sequence[TraceRequest]
+
+
+def make_baseline(
+    cluster: Cluster, *, cancel: Cancel | None = None, on_progress: OnProgress = ignore_progress
 ) -> Baseline:
-    """Return tests for every Service, every workload that a NetworkPolicy protects, and the way out of the cluster."""
-    selection = Selection(cluster, cancel=cancel)
+    """Return tests for every Service, every workload with a NetworkPolicy or SecurityGroup, and the outside."""
+    selector = EndpointSelector(cluster, cancel=cancel)
     reachability = Reachability(cluster, cancel=cancel)
-    services = (end for end in selection.endpoints if end.kind == "service" and end.ips)
-    destinations = [each for end in services for each in _ports_of(end)]
-    destinations += [*_protected(cluster, selection), (OUTSIDE, [TraceRequest("", OUTSIDE)])]
-    # Who connects -> the destinations for which that is so, and why others do not connect.
-    groups: dict[tuple[tuple[str, tuple[str, ...]], ...], tuple[list[str], Mapping[str, Sequence[str]]]] = {}
+    findings: list[Finding] = []
+    destinations = list(_destinations(cluster, selector, findings))
+    texts: dict[SourceSelectors, list[str]] = {}  # destinations with the same sources share a test
+    reasons: dict[SourceSelectors, _Reasons] = {}
     left_out: dict[str, str] = {}
     for done, (text, requests) in enumerate(destinations):
         if cancel is not None and cancel.cancelled:
             break
         on_progress(done, len(destinations))
         try:
-            found = [reachability.to(request) for request in requests]
+            results = [reachability.to(request) for request in requests]
         except KoError as error:
             left_out[text] = error.what
             continue
-        states = _states(found, requests[0].protocol)
-        if not any(states.values()) and text.startswith(("svc/", OUTSIDE)):
-            left_out[text] = Counter(one.why for one in found[0]).most_common(1)[0][0]
+        states = _states(results, requests[0].protocol)
+        if not any(states.values()) and text.startswith(("svc/", _OUTSIDE)):
+            left_out[text] = _most_common_reason(results[0])
             continue
-        lists = summarize(states, selection.pods, selection.workload_of)
-        reasons = _reasons(selection, lists, states, found[0])
-        groups.setdefault(tuple(lists.items()), ([], reasons))[0].append(text)
-    tests = []
-    for group, (to, _) in groups.items():
-        allow, deny, skip = (dict(group).get(key, ()) for key in _KEYS.values())
-        shortened = _shortened(selection, to)
-        tests.append(ConnectivityTest(_name(shortened, allow, deny), shortened, allow, deny, skip))
-    reasons_of_tests = tuple(reasons for _, reasons in groups.values())
-    return Baseline(tuple(tests), reasons_of_tests, _endpoints(cluster, selection, cancel), left_out)
+        sources = summarize(states, selector.pods)
+        texts.setdefault(sources, []).append(text)
+        reasons.setdefault(sources, _reasons(selector, sources, states, results[0]))
+    tests = tuple(_test(selector, to, sources) for sources, to in texts.items())
+    return Baseline(tests, tuple(reasons.values()), _backend_workloads(cluster, selector, cancel), left_out, findings)
 
 
-def _endpoints(cluster: Cluster, selection: Selection, cancel: Cancel | None) -> dict[str, Sequence[str]]:
-    """Return the workloads behind each Service; without those that run on the network of their nodes."""
-    behind = endpoint_addresses(cluster, cancel=cancel)
-    found: dict[str, Sequence[str]] = {}
-    for service in (end for end in selection.endpoints if end.kind == "service"):
-        addresses = {ip for vip in service.ips for ip in behind.get(vip, ())}
-        pods = selection.pods_at(addresses)
-        if addresses and len(pods) == len(addresses):
-            ends = sorted(pods.values(), key=lambda end: end.key)
-            found[service.key] = list(dict.fromkeys(map(selection.workload_key, ends)))
-    return found
+def _destinations(cluster: Cluster, selector: EndpointSelector, findings: list[Finding]) -> Iterator[_Destination]:
+    for service in _services(selector):
+        yield from _port_destinations(service)
+    yield from _protected_destinations(cluster, selector, findings)
+    yield _Destination(_OUTSIDE, [TraceRequest("", _OUTSIDE)])
 
 
-def _ports_of(service: Endpoint) -> Iterator[tuple[str, list[TraceRequest]]]:
-    """Yield each port of a Service."""
+def _services(selector: EndpointSelector) -> list[Endpoint]:
+    return [endpoint for endpoint in selector.endpoints if endpoint.kind == "service" and endpoint.ips]
+
+
+def _port_destinations(service: Endpoint) -> Iterator[_Destination]:
     for port in service_ports(service):
         request = TraceRequest("", service.key, port.protocol, port.number)
-        yield destination_text(request), [request]
+        yield _Destination(format_destination(request), [request])
 
 
-def _protected(cluster: Cluster, selection: Selection) -> Iterator[tuple[str, list[TraceRequest]]]:
-    """Yield the workloads that a NetworkPolicy or SecurityGroup protects, with each port of its rules, and a ping."""
-    # with protocol and port of each rule
-    protected: list[tuple[list[Endpoint], Iterable[tuple[object, object]]]] = []
-    for policy in list_or_empty(cluster, NETWORK_POLICIES):
+def _protected_destinations(
+    cluster: Cluster, selector: EndpointSelector, findings: list[Finding]
+) -> Iterator[_Destination]:
+    """Yield each workload with ingress rules, for each port of these rules.
+
+    A ping is included too, because what the rules do not name must stay blocked.
+    """
+    members: dict[str, list[Endpoint]] = {}
+    ports: dict[str, set[_Port]] = {}
+    for pods, rule_ports in _ingress_rules(cluster, selector, findings):
+        for workload, workload_pods in group_by(pods, workload_key).items():
+            members.setdefault(workload, workload_pods)
+            ports.setdefault(workload, {(Protocol.ICMP, 0)}).update(rule_ports)
+    for workload, pods in members.items():
+        for protocol, port in sorted(ports[workload]):
+            requests = [TraceRequest("", pod.key, protocol, port) for pod in pods]
+            yield _Destination(format_destination(replace(requests[0], destination=workload)), requests)
+
+
+def _ingress_rules(
+    cluster: Cluster, selector: EndpointSelector, findings: list[Finding]
+) -> Iterator[tuple[list[Endpoint], set[_Port]]]:
+    """Yield the pods of each NetworkPolicy for ingress and of each SecurityGroup, with the ports of its rules."""
+    for policy in list_objects(cluster, "NetworkPolicy", findings) or ():
         if "Ingress" in (policy.spec.get("policyTypes") or ["Ingress"]):
-            pods = selection.matching(policy.namespace, policy.spec.get("podSelector") or {})
-            named = [each for rule in policy.spec.get("ingress") or [] for each in rule.get("ports") or []]
-            protected.append((pods, [(each.get("protocol") or "TCP", each.get("port")) for each in named]))
-    for group in list_or_empty(cluster, KINDS["SecurityGroup"]):
-        pods = [end for end in selection.pods if group.name in end.security_groups]
-        rules = group.spec.get("ingressRules") or []
-        protected.append((pods, [(rule.get("protocol"), rule.get("portRangeMin")) for rule in rules]))
-    groups: dict[str, tuple[list[Endpoint], set[tuple[Protocol, int]]]] = {}
-    for pods, ports in protected:
-        numbers = {
-            (Protocol(str(name).lower()), int(str(port))) for name, port in ports if str(port).isdigit()
-        }
-        for workload, members in grouped(pods, selection.workload_key):
-            # A ping too: what the rules do not name must stay blocked.
-            groups.setdefault(workload, (members, set()))[1].update({*numbers, (Protocol.ICMP, 0)})
-    for workload, (members, served) in groups.items():
-        for protocol, port in sorted(served):
-            requests = [TraceRequest("", end.key, protocol, port) for end in members]
-            yield destination_text(replace(requests[0], destination=workload)), requests
+            yield selector.matching(policy.namespace, policy.spec.get("podSelector") or {}), _policy_ports(policy)
+    for group in list_objects(cluster, "SecurityGroup", findings) or ():
+        yield [pod for pod in selector.pods if group.name in pod.security_groups], _group_ports(group)
 
 
-def _states(found: Iterable[Sequence[Reach]], protocol: str) -> States:
-    """Return the state of each source; None where it is not the same to all of these destinations."""
+def _policy_ports(policy: KubeObject) -> set[_Port]:
+    ports = [port for rule in policy.spec.get("ingress") or [] for port in rule.get("ports") or []]
+    return _numbered((port.get("protocol") or "TCP", port.get("port")) for port in ports)
+
+
+def _group_ports(group: KubeObject) -> set[_Port]:
+    rules = group.spec.get("ingressRules") or []
+    return _numbered((rule.get("protocol"), rule.get("portRangeMin")) for rule in rules)
+
+
+def _numbered(ports: Iterable[tuple[object, object]]) -> set[_Port]:
+    """Return those of the (protocol, port) pairs whose port is a number."""
+    return {(Protocol(str(protocol).lower()), int(str(port))) for protocol, port in ports if str(port).isdigit()}
+
+
+def _backend_workloads(cluster: Cluster, selector: EndpointSelector, cancel: Cancel | None) -> dict[str, list[str]]:
+    """Return the workloads behind each Service. Services with backends on the host network are left out."""
+    backends = backend_addresses(cluster, cancel=cancel)
+    workloads = {}
+    for service in _services(selector):
+        addresses = {ip for vip in service.ips for ip in backends.get(vip, ())}
+        pods = selector.pods_at(addresses)
+        if addresses and len(pods) == len(addresses):
+            ordered = sorted(pods.values(), key=lambda pod: pod.key)
+            workloads[service.key] = list(dict.fromkeys(map(workload_key, ordered)))
+    return workloads
+
+
+def _states(results: Iterable[Sequence[Reach]], protocol: str) -> _States:
+    """Return the state of each source. It is None if it differs between the destinations of the ``results``."""
     states: dict[str, bool | None] = {}
-    for results in found:
-        for one in results:
-            state = None if one.leaks(protocol) else one.reached
-            states[one.source.key] = state if states.get(one.source.key, state) is state else None
+    for reach in chain.from_iterable(results):
+        state = None if reach.leaks(protocol) else reach.reached
+        agrees = states.get(reach.source.key, state) is state
+        states[reach.source.key] = state if agrees else None
     return states
 
 
+def _most_common_reason(results: Sequence[Reach]) -> str:
+    return Counter(reach.why for reach in results).most_common(1)[0][0]
+
+
 def _reasons(
-    selection: Selection, lists: Lists, states: States, found: Sequence[Reach]
-) -> Mapping[str, Sequence[str]]:
-    """Return why the sources of each text do not connect, as their first one has it."""
-    whys = {one.source.key: one.why for one in found}
+    selector: EndpointSelector, sources: SourceSelectors, states: _States, results: Sequence[Reach]
+) -> _Reasons:
+    """Return why sources do not connect. The reason of a selector is that of its first source."""
+    why_by_source = {reach.source.key: reach.why for reach in results}
     reasons: dict[str, list[str]] = {}
-    for state in (False, None):
-        for text in lists.get(_KEYS[state], ()):
-            ends = selection.select(text).endpoints if text != ALL else ()
-            why = next((whys[end.key] for end in ends if states.get(end.key, True) is state), "")
-            reasons.setdefault(why, []).append(text)
-    return {why: texts for why, texts in reasons.items() if why}
+    for state, texts in ((False, sources.deny), (None, sources.skip)):
+        for text in texts:
+            pods = () if text == ALL else selector.select(text).endpoints
+            if why := next((why_by_source[pod.key] for pod in pods if states.get(pod.key, True) is state), ""):
+                reasons.setdefault(why, []).append(text)
+    return reasons
 
 
-def summarize(states: States, pods: Sequence[Endpoint], workload: Callable[[Endpoint], str]) -> Lists:
-    """Return few texts that select the sources of each state, by namespace and workload where all of it agrees.
+def summarize(states: _States, pods: Sequence[Endpoint]) -> SourceSelectors:
+    """Return few selectors for the sources of each state, by namespace or workload where possible.
 
-    The most exact text counts, so ``*`` stands for most pods, and the others are named.
+    The most specific selector decides, so ``*`` can stand for one state, and only the exceptions are named.
     """
-    known = [end for end in pods if end.key in states]
-    options = [_summary_with(usual, states, known, workload) for usual in _KEYS]
-    shortest = min(options, key=lambda lists: sum(map(len, lists.values())))
-    return {_KEYS[state]: tuple(texts) for state, texts in shortest.items() if texts}
+    traced = [pod for pod in pods if pod.key in states]
+    options = [_selectors_with_default(default, states, traced) for default in (True, False, None)]
+    return min(options, key=lambda selectors: sum(map(len, selectors)))
 
 
-def _summary_with(
-    usual: bool | None, states: States, known: Sequence[Endpoint], workload: Callable[[Endpoint], str]
-) -> dict[bool | None, list[str]]:
-    """Return the texts when ``*`` stands for the state ``usual``."""
-    lists: dict[bool | None, list[str]] = {True: [], False: [], None: []}
-    lists[usual].append(ALL)
-
-    def narrow(
-        ends: Sequence[Endpoint], around: bool | None, names: Sequence[Callable[[Endpoint], str]]
-    ) -> None:
-        """Name each part whose state is another than the one ``around`` it, and so on within the parts."""
-        for text, members in grouped(ends, names[0]):
-            counts = Counter(states[end.key] for end in members)
-            state = max(counts, key=lambda each: (counts[each], each is around))
-            if state is not around:
-                lists[state].append(text)
-            if names[1:]:
-                narrow(members, state, names[1:])
-
-    of_namespace = lambda end: f"{end.namespace}/{ALL}"  # noqa: E731
-    of_workload = lambda end: f"{end.namespace}/{workload(end)}"  # noqa: E731
-    narrow(known, usual, (of_namespace, of_workload, lambda end: end.short_key))
-    return lists
+def _selectors_with_default(default: bool | None, states: _States, pods: Sequence[Endpoint]) -> SourceSelectors:
+    texts: dict[bool | None, list[str]] = {True: [], False: [], None: []}
+    texts[default].append(ALL)
+    for text, state in _exceptions(states, pods, default, _SELECTOR_LEVELS):
+        texts[state].append(text)
+    return SourceSelectors(allow=tuple(texts[True]), deny=tuple(texts[False]), skip=tuple(texts[None]))
 
 
-def _shortened(selection: Selection, texts: Sequence[str]) -> tuple[str, ...]:
-    """Return destinations with a Service instead of all its ports, and a namespace instead of all its Services."""
-    left = list(texts)
-    services = [end for end in selection.endpoints if end.kind == "service" and end.ips and end.ports]
-    ports = {end.key: [text for text, _ in _ports_of(end)] for end in services}
-    _replace_all(left, ports)
-    of_namespace = grouped(services, lambda end: end.namespace)
-    _replace_all(
-        left, {f"svc/{name}/{ALL}": [end.key for end in ends] for name, ends in of_namespace if ends[1:]}
-    )
-    return tuple(left)
+_SELECTOR_LEVELS: Sequence[Callable[[Endpoint], str]] = (
+    lambda pod: f"{pod.namespace}/{ALL}",
+    workload_key,
+    lambda pod: pod.short_key,
+)
 
 
-def _replace_all(texts: list[str], parts: Mapping[str, Sequence[str]]) -> None:
-    """Put the name of a whole in the place of its parts, where all of them are there."""
-    for whole, members in parts.items():
-        if set(members) <= set(texts):
-            texts[texts.index(members[0])] = whole
-            texts[:] = [text for text in texts if text not in members]
+def _exceptions(
+    states: _States, pods: Sequence[Endpoint], inherited: bool | None, levels: Sequence[Callable[[Endpoint], str]]
+) -> Iterator[tuple[str, bool | None]]:
+    """Yield each selector whose most common state is not the one that it inherits from the level above."""
+    if not levels:
+        return
+    for text, members in group_by(pods, levels[0]).items():
+        counts = Counter(states[pod.key] for pod in members)
+        state = max(counts, key=lambda state: (counts[state], state is inherited))
+        if state is not inherited:
+            yield text, state
+        yield from _exceptions(states, members, state, levels[1:])
 
 
-def _name(to: Sequence[str], allow: Sequence[str], deny: Sequence[str]) -> str:
-    """Return a name that says who can connect to what."""
-    named = deny if ALL in allow else allow
-    where = tr("{first} and {count} more", first=to[0], count=len(to) - 1) if len(to) > 1 else to[0]
-    names: str = ", ".join(named)
-    if len(named) > NAMED:
-        names = tr("{first} and {count} more", first=", ".join(named[:NAMED]), count=len(named) - NAMED)
-    if ALL in allow and deny:
-        return tr("All pods except {names} can connect to {where}", names=names, where=where)
-    if ALL in allow:
+def _test(selector: EndpointSelector, destinations: Sequence[str], sources: SourceSelectors) -> ConnectivityTest:
+    to = _shorten(selector, destinations)
+    return ConnectivityTest(_test_name(to, sources), to, sources.allow, sources.deny, sources.skip)
+
+
+def _shorten(selector: EndpointSelector, destinations: Sequence[str]) -> tuple[str, ...]:
+    """Replace all ports of a Service by the Service, and all Services of a namespace by ``svc/NAMESPACE/*``."""
+    texts = list(destinations)
+    services = [service for service in _services(selector) if service.ports]
+    for service in services:
+        texts = _collapse(texts, [port.text for port in _port_destinations(service)], service.key)
+    for namespace, members in group_by(services, lambda service: service.namespace).items():
+        if len(members) > 1:
+            texts = _collapse(texts, [service.key for service in members], f"svc/{namespace}/{ALL}")
+    return tuple(texts)
+
+
+def _collapse(texts: list[str], parts: Sequence[str], whole: str) -> list[str]:
+    """If all ``parts`` are among the texts, put ``whole`` in place of the first, and remove the others."""
+    if not set(parts) <= set(texts):
+        return texts
+    return [whole if text == parts[0] else text for text in texts if text == parts[0] or text not in parts]
+
+
+def _test_name(to: Sequence[str], sources: SourceSelectors) -> str:
+    where = _abbreviate(to, 1)
+    if ALL in sources.allow and sources.deny:
+        return tr("All pods except {names} can connect to {where}", names=_abbreviate(sources.deny), where=where)
+    if ALL in sources.allow:
         return tr("All pods can connect to {where}", where=where)
-    if allow:
-        return tr("Only {names} can connect to {where}", names=names, where=where)
+    if sources.allow:
+        return tr("Only {names} can connect to {where}", names=_abbreviate(sources.allow), where=where)
     return tr("No pod can connect to {where}", where=where)
+
+
+def _abbreviate(names: Sequence[str], limit: int = _MAX_NAMED) -> str:
+    first = ", ".join(names[:limit])
+    return tr("{first} and {count} more", first=first, count=len(names) - limit) if len(names) > limit else first

@@ -1,58 +1,40 @@
-"""Which connections a change breaks and which it makes possible: two states of the network, compared."""
+"""Compare two states of the network: which connections are lost, gained or rerouted."""
 
 from __future__ import annotations
 
-import ipaddress
-from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
-from itertools import pairwise
-from typing import Any, Literal
+from collections.abc import Callable, Hashable, Iterator, Sequence
+from typing import Literal, NamedTuple
 
-from msgspec import Struct, field
+from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.addresses import parse_networks
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.reach.changed_flows import (
-    EndpointMasks,
-    PortPartition,
-    bits_of,
-    changed_prefixes,
-    changes_between,
-    touched_pairs,
-)
+from ko_tui.backend.cluster.lookup import service_ports
+from ko_tui.backend.finding import Finding
+from ko_tui.backend.reach.changed_flows import FlowChanges, changes_between
+from ko_tui.backend.reach.endpoint_masks import AffectedPairs, EndpointMasks, set_bits
 from ko_tui.backend.reach.network_state import CONNECTED, LOST, NetworkState, Traffic
-from ko_tui.backend.reach.reachability import judge
+from ko_tui.backend.reach.outside_addresses import outside_client, outside_destinations
+from ko_tui.backend.reach.port_partition import (
+    COMPARED_PROTOCOLS,
+    PortPartition,
+    PortRange,
+    merge_ranges,
+    split_ports,
+)
+from ko_tui.backend.reach.reachability import OnProgress, ignore_progress, judge
 from ko_tui.backend.trace.request import TraceRequest
-from ko_tui.ovn.packet import PORT_PROTOCOLS, Protocol
-
-LAST_PORT = 65535
-OnProgress = Callable[[int, int], None]  # pairs compared, of how many
-PROTOCOLS = (Protocol.TCP, Protocol.UDP, Protocol.ICMP)
-_Network = ipaddress.IPv4Network | ipaddress.IPv6Network
-_Address = ipaddress.IPv4Address | ipaddress.IPv6Address
-WORLD = ("0.0.0.0/0", "::/0")
-SERVICE_BITS = 12  # the prefix length of the largest network that Kubernetes gives to Services
-START = {
-    4: ipaddress.ip_address("198.51.100.1"),
-    6: ipaddress.ip_address("2001:db8::1"),
-}  # RFC 5737, RFC 3849
-PAIRS = tuple((family, protocol) for protocol in PROTOCOLS for family in (4, 6))
-
-
-class PortRange(Struct, frozen=True, order=True):
-    """A range of ports, as ``tcp 80-90``; 0 to 0 for ICMP."""
-
-    family: int
-    protocol: Protocol
-    low: int = 0
-    high: int = 0
+from ko_tui.ovn.packet import Protocol
 
 
 class Effect(Struct, frozen=True):
-    """What changes between each of ``sources`` and each of ``destinations``.
+    """A change of the ``traffic`` from each of the ``sources`` to each of the ``destinations``.
 
-    ``before`` and ``after`` are outcomes (see NetworkState.outcome): one is "" where a connection is lost or gained.
+    ``before`` and ``after`` are the texts of a ConnectionOutcome.
     """
+
+    not_in_json = ("sources", "destinations")
+    also_in_json = {"source_keys": "sources", "destination_keys": "destinations", "kind": "effect"}
 
     sources: tuple[Endpoint, ...]
     destinations: tuple[Endpoint, ...]
@@ -62,248 +44,260 @@ class Effect(Struct, frozen=True):
 
     @property
     def kind(self) -> Literal["lost", "gained", "moved"]:
-        """Return whether the connections are lost, gained, or take another way; of a Service also where some are."""
-        fails = [not text or LOST in text for text in (self.before, self.after)]
-        if all((self.before, self.after)) and fails[0] is fails[1]:
+        """Whether connections are lost, gained or rerouted. For a Service, one failing backend counts as lost."""
+        if not self.after:
+            return "lost"
+        if not self.before:
+            return "gained"
+        if (LOST in self.before) == (LOST in self.after):
             return "moved"
-        return "lost" if not self.after or (self.before and fails[1]) else "gained"
+        return "lost" if LOST in self.after else "gained"
+
+    @property
+    def loses_snat(self) -> bool:
+        """Whether the packets take the same next hop as before, but are no longer translated."""
+        return self.before.startswith(f"{self.after} (SNAT")
+
+    @property
+    def source_keys(self) -> list[str]:
+        return [endpoint.key for endpoint in self.sources]
+
+    @property
+    def destination_keys(self) -> list[str]:
+        return [endpoint.key for endpoint in self.destinations]
 
 
-class NetworkComparison(Struct):
-    """The effects of a change. ``compared`` is how many connections were simulated, ``flows`` how many flows differ."""
+class NetworkComparison(Struct, frozen=True):
+    """The effects of a change on the connections between ``endpoints``.
 
-    effects: list[Effect] = field(default_factory=list)
+    ``compared`` is the number of simulated connections, and ``flows`` that of the flows that differ. ``findings``
+    lists what could not be read. ``selected`` describes which pods the changed objects select, and ``refused`` why
+    some objects would not take effect.
+    """
+
+    not_in_json = ("compared", "flows", "endpoints")
+    also_in_json = ("changes",)
+
+    effects: Sequence[Effect] = ()
     compared: int = 0
     flows: int = 0
-    ends: tuple[Endpoint, ...] = ()
-    notes: list[str] = field(default_factory=list)
-    selected: Sequence[str] = ()  # whom the changed objects select, and why some have no effect
-    refused: Sequence[str] = ()  # why other objects of the file would not take effect
+    endpoints: tuple[Endpoint, ...] = ()
+    notes: Sequence[str] = ()
+    selected: Sequence[str] = ()
+    refused: Sequence[str] = ()
+    findings: Sequence[Finding] = ()
+
+    @property
+    def changes(self) -> bool:
+        """Whether any connection changes."""
+        return bool(self.effects)
 
 
-def comparable_endpoints(ends: Sequence[Endpoint]) -> tuple[Endpoint, ...]:
-    """Return the endpoints that have a port and addresses of their own."""
+def comparable_endpoints(endpoints: Sequence[Endpoint]) -> tuple[Endpoint, ...]:
+    """Return the endpoints that have their own logical port and addresses."""
     return tuple(
-        end for end in ends if end.lsp and end.ips and end.mac and not (end.traceable or end.host_network)
+        endpoint
+        for endpoint in endpoints
+        if endpoint.lsp and endpoint.ips and endpoint.mac and not endpoint.traceable and not endpoint.host_network
     )
 
 
 def compare(
     before: NetworkState,
     after: NetworkState,
-    ends: Sequence[Endpoint],
-    on_progress: OnProgress = lambda _done, _all: None,
+    endpoints: Sequence[Endpoint],
+    on_progress: OnProgress = ignore_progress,
 ) -> NetworkComparison:
-    """Compare all connections between ``ends`` that the difference of the two states can affect.
+    """Compare the connections from ``endpoints`` to each other, to Services and to the outside.
 
-    Endpoints that the flows of both states treat alike are simulated once.
+    Only pairs that the difference between the states can affect are simulated, and only one pair for all that the
+    flows treat alike. ``on_progress`` gets the number of compared pairs and their total.
     """
-    databases = [state.simulator.southbound.database for state in (before, after)]
-    changes = changes_between(*databases)
-    result = NetworkComparison(flows=len(changes.flows), ends=tuple(ends))
-    translated = {address for address, *_ in before.translations ^ after.translations}
-    if not changes and not translated:
-        return result
-    moved = {end.lsp for end in ends if translated and before.external(end, 4) != after.external(end, 4)}
-    changes = changes or replace(changes, ports=frozenset(moved))  # only the rules of a NAT gateway differ
-    old, new = ({e.key: e for e in state.cluster.inventory().endpoints} for state in (before, after))
-    served = (e for e in old.values() if e.kind == "service" and e.ips)
-    services = [replace(e, ports=tuple(dict.fromkeys((*e.ports, *new.get(e.key, e).ports)))) for e in served]
-    everybody = [*ends, *services, *_outside(changed_prefixes(changes) - translated, [*ends, *services])]
-    kinds = _kinds(before, after, everybody, moved)
-    affected = EndpointMasks([before.simulator.southbound, after.simulator.southbound], kinds)
-    own = {end.lsp: 1 << number for number, kind in enumerate(kinds) for end in kind if end.lsp}
-    balanced = sum(1 << number for number, kind in enumerate(kinds) if kind[0].kind == "service")
-    touched = touched_pairs(changes, affected, PAIRS, own, balanced)
-    distinctions = PortPartition(databases, affected, PROTOCOLS)
-    tables: dict[tuple[str, str], set[int]] = {}
-    for flow in changes.flows:
-        tables.setdefault((flow.datapath, flow.pipeline), set()).add(flow.table)
-    count = sum(bits.bit_count() for rows in touched.values() for bits in rows.values())
-    found: dict[tuple[int, int, str, str], list[PortRange]] = {}
-    alike: dict[tuple[int, int, int], tuple[str, str]] = {}  # outcomes of all protocols
-    done = 0
-    only_flows = changes.only_flows and not translated
-    for (family, protocol), rows in touched.items():
-        for source, bits in rows.items():
-            for destination in bits_of(bits):
-                done += 1
-                on_progress(done, count)
-                pair = _two(kinds[source], kinds[destination], family)
-                if pair is None:
-                    continue
-                place = (source, destination, family)
-                if place in alike:
-                    found.setdefault((source, destination, *alike[place]), []).append(
-                        _whole(family, protocol)
-                    )
-                    continue
-                ranges = list(_ranges(family, protocol, distinctions, source, destination, pair[1]))
-                for ports in ranges:
-                    service = Traffic(family, protocol, ports.low)
-                    result.compared += 1
-                    was = before.outcome(*pair, service)
-                    same = only_flows and was.steps and before.treats_alike(after, was.steps, tables)
-                    outcomes = was.text, was.text if same else after.outcome(*pair, service).text
-                    found.setdefault((source, destination, *outcomes), []).append(ports)
-                if (
-                    pair[1].kind != "service"
-                    and len(ranges) == 1
-                    and not distinctions.by_protocol(family, source, destination)
-                ):
-                    alike[place] = outcomes
-    result.effects = [
-        Effect(tuple(kinds[one]), tuple(kinds[other]), _joined(traffic), first, second)
-        for (one, other, first, second), traffic in found.items()
-        if first != second
-    ]
-    changed = {ip for effect in result.effects for end in effect.destinations for ip in end.ips}
-    for address in sorted(translated | {rule[0] for rule in after.translations if rule[1] in changed}):
-        result.effects += _from_outside((before, after), address, distinctions)
-    return result
-
-
-def _from_outside(states: Sequence[NetworkState], address: str, edges: PortPartition) -> list[Effect]:
-    """Return what changes for a client outside at an external address of a router."""
-    family = 6 if ":" in address else 4
-    found = dict[tuple[str, ...], list[PortRange]]()
-    words = (word for state in states for rule in state.translations for word in rule[3].split())
-    edges.outside = {int(word) + more for word in words if word.isdecimal() for more in (0, 1)}
-    client = Endpoint("address", WORLD[family == 6], ips=(str(START[family]),))
-    target = Endpoint("address", address, ips=(address,))
-    for ports in (
-        each for protocol in PROTOCOLS for each in _ranges(family, protocol, edges, -1, -1, target)
-    ):
-        request = TraceRequest(client.ips[0], address, ports.protocol, dst_port=ports.low)
-        outcomes = (CONNECTED if judge(state.cluster, request, client)[0].reached else "" for state in states)
-        found.setdefault(tuple(outcomes), []).append(ports)
-    return [Effect((client,), (target,), _joined(found[two]), *two) for two in found if two[0] != two[1]]
-
-
-def _outside(prefixes: Iterable[str], ends: Sequence[Endpoint]) -> Iterator[Endpoint]:
-    """Yield an address outside of all subnets for each prefix, and one for the rest of the world.
-
-    An address stands for what no longer prefix contains. The network of Services is not outside.
-    """
-    inside = {network for end in ends for network in parse_networks(end.cidr)}
-    served = [ipaddress.ip_address(ip) for end in ends if end.kind == "service" for ip in end.ips]
-    wanted = {ipaddress.ip_network(text, strict=False) for text in (*prefixes, *WORLD)}
-    for prefix in sorted(wanted - inside, key=str):
-        if prefix.prefixlen >= SERVICE_BITS and any(address in prefix for address in served):
-            continue
-        longer = {other for other in wanted if other != prefix and _contains(prefix, other)}
-        if address := _free_address(prefix, inside | longer):
-            yield Endpoint("address", str(prefix), ips=(str(address),))
-
-
-def _free_address(prefix: _Network, taken: Iterable[_Network]) -> _Address | None:
-    """Return an address of ``prefix`` that is in none of the others; None when they fill it."""
-    address: _Address = (
-        START[prefix.version] if START[prefix.version] in prefix else prefix[min(1, prefix.num_addresses - 1)]
+    changes = changes_between(before.simulator.southbound.database, after.simulator.southbound.database)
+    nat_addresses = {rule.external for rule in before.translations ^ after.translations}
+    comparison = NetworkComparison(
+        effects=[], flows=len(changes.flows), endpoints=tuple(endpoints), findings=after.findings
     )
-    others = list(taken)
-    while address in prefix:
-        holder = next((other for other in others if address in other), None)
-        if holder is None:
-            return address
-        address = holder[-1] + 1
-    return None
+    if not changes and not nat_addresses:
+        return comparison
+    comparer = _Comparer(before, after, endpoints, changes, nat_addresses)
+    effects = comparer.effects_from_inside(on_progress)
+    changed_receivers = {ip for effect in effects for endpoint in effect.destinations for ip in endpoint.ips}
+    forwarded = {rule.external for rule in after.translations if rule.internal in changed_receivers}
+    for address in sorted(nat_addresses | forwarded):
+        effects += comparer.effects_from_outside(address)
+    return replace(comparison, effects=effects, compared=comparer.simulated)
 
 
-def _contains(prefix: _Network, other: _Network) -> bool:
-    return other.version == prefix.version and other.subnet_of(prefix)  # type: ignore[arg-type]
+class _Outcomes(NamedTuple):
+    before: str
+    after: str
 
 
-def _kinds(
-    before: NetworkState, after: NetworkState, ends: Sequence[Endpoint], moved: set[str]
+class _GroupPair(NamedTuple):
+    """The numbers of a source group and a destination group, and the IP family of their connections."""
+
+    source: int
+    destination: int
+    family: int
+
+
+class _Comparer:
+    """Simulates connections in two states. ``nat_addresses`` are the external addresses whose NAT rules differ."""
+
+    def __init__(
+        self,
+        before: NetworkState,
+        after: NetworkState,
+        endpoints: Sequence[Endpoint],
+        changes: FlowChanges,
+        nat_addresses: set[str],
+    ) -> None:
+        self.simulated = 0
+        self._before = before
+        self._after = after
+        retranslated = _ports_with_new_snat(before, after, endpoints) if nat_addresses else frozenset()
+        if not changes:  # only the rules of a NAT gateway differ
+            changes = replace(changes, ports=retranslated)
+        inside = [*endpoints, *_services(before, after)]
+        outside = outside_destinations(changes.destination_prefixes() - nat_addresses, inside)
+        self._groups = _equivalent_groups(before, after, [*inside, *outside], retranslated)
+        masks = EndpointMasks(before.simulator.southbound, after.simulator.southbound, self._groups)
+        self._affected = AffectedPairs(changes, masks)
+        self._partition = PortPartition(
+            before.simulator.southbound.database, after.simulator.southbound.database, masks
+        )
+        self._only_flows = changes.only_flows and not nat_addresses
+        self._changed_tables: dict[tuple[str, str], set[int]] = {}
+        for flow in changes.flows:
+            self._changed_tables.setdefault((flow.datapath, flow.pipeline), set()).add(flow.table)
+        self._for_any_protocol: dict[_GroupPair, _Outcomes] = {}
+
+    def effects_from_inside(self, on_progress: OnProgress) -> list[Effect]:
+        """Return the effects on connections that start in the cluster."""
+        traffic: dict[tuple[int, int, _Outcomes], list[PortRange]] = {}
+        for pair, protocol in self._affected_pairs(on_progress):
+            for ports, outcomes in self._compare_pair(pair, protocol):
+                traffic.setdefault((pair.source, pair.destination, outcomes), []).append(ports)
+        return [
+            Effect(tuple(self._groups[source]), tuple(self._groups[destination]), merge_ranges(ranges), *outcomes)
+            for (source, destination, outcomes), ranges in traffic.items()
+            if outcomes.before != outcomes.after
+        ]
+
+    def _affected_pairs(self, on_progress: OnProgress) -> Iterator[tuple[_GroupPair, Protocol]]:
+        affected = {
+            (family, protocol): self._affected.destinations_by_source(family, protocol)
+            for protocol in COMPARED_PROTOCOLS
+            for family in (4, 6)
+        }
+        total = sum(mask.bit_count() for by_source in affected.values() for mask in by_source.values())
+        done = 0
+        for (family, protocol), by_source in affected.items():
+            for source, destinations in by_source.items():
+                for destination in set_bits(destinations):
+                    done += 1
+                    on_progress(done, total)
+                    yield _GroupPair(source, destination, family), protocol
+
+    def _compare_pair(self, pair: _GroupPair, protocol: Protocol) -> list[tuple[PortRange, _Outcomes]]:
+        """Return the outcomes between two groups for each range of ports."""
+        # The first and the last member, so that a group is also compared with itself.
+        source = self._groups[pair.source][0]
+        destination = self._groups[pair.destination][-1]
+        if not _can_simulate(source, destination, pair.family):
+            return []
+        if pair in self._for_any_protocol:
+            return [(ports, self._for_any_protocol[pair]) for ports in split_ports(pair.family, protocol)]
+        if destination.kind == "service":
+            served = _served_ports(destination, pair.family, protocol)
+            return [(ports, self._simulate(source, destination, ports)) for ports in served]
+        ranges = self._partition.ranges(pair.family, protocol, pair.source, pair.destination)
+        outcomes = [self._simulate(source, destination, ports) for ports in ranges]
+        if len(ranges) == 1 and not self._partition.depends_on_protocol(pair.family, pair.source, pair.destination):
+            self._for_any_protocol[pair] = outcomes[0]
+        return list(zip(ranges, outcomes, strict=True))
+
+    def _simulate(self, source: Endpoint, destination: Endpoint, ports: PortRange) -> _Outcomes:
+        self.simulated += 1
+        traffic = Traffic(ports.family, ports.protocol, ports.low)
+        old = self._before.outcome(source, destination, traffic)
+        if self._only_flows and old.steps and self._before.matches_same_flows(self._after, old.steps, self._changed_tables):
+            return _Outcomes(old.text, old.text)
+        return _Outcomes(old.text, self._after.outcome(source, destination, traffic).text)
+
+    def effects_from_outside(self, address: str) -> list[Effect]:
+        """Return the effects on a client outside that connects to an external address of a router."""
+        family = 6 if ":" in address else 4
+        client = outside_client(family)
+        nat_boundaries = self._nat_port_boundaries()
+        traffic: dict[_Outcomes, list[PortRange]] = {}
+        for protocol in COMPARED_PROTOCOLS:
+            for ports in self._partition.finest_ranges(family, protocol, nat_boundaries):
+                request = TraceRequest(client.ips[0], address, protocol, dst_port=ports.low)
+                outcomes = _Outcomes(_trace(self._before, request, client), _trace(self._after, request, client))
+                traffic.setdefault(outcomes, []).append(ports)
+        destination = Endpoint("address", address, ips=(address,))
+        return [
+            Effect((client,), (destination,), merge_ranges(ranges), *outcomes)
+            for outcomes, ranges in traffic.items()
+            if outcomes.before != outcomes.after
+        ]
+
+    def _nat_port_boundaries(self) -> set[int]:
+        """Return the boundaries around the ports that NAT gateways translate. No flow has these ports."""
+        rules = self._before.translations | self._after.translations
+        ports = {int(word) for rule in rules for word in rule.ports.split() if word.isdecimal()}
+        return ports | {port + 1 for port in ports}
+
+
+def _trace(state: NetworkState, request: TraceRequest, client: Endpoint) -> str:
+    reach, _ = judge(state.cluster, request, client)
+    return CONNECTED if reach.reached else ""
+
+
+def _ports_with_new_snat(before: NetworkState, after: NetworkState, endpoints: Sequence[Endpoint]) -> frozenset[str]:
+    return frozenset(
+        endpoint.lsp for endpoint in endpoints if before.snat_address(endpoint, 4) != after.snat_address(endpoint, 4)
+    )
+
+
+def _services(before: NetworkState, after: NetworkState) -> Iterator[Endpoint]:
+    """Yield the Services that have an address, each with its ports of both states."""
+    changed = {endpoint.key: endpoint for endpoint in after.cluster.inventory().endpoints}
+    for service in before.cluster.inventory().endpoints:
+        if service.kind == "service" and service.ips:
+            new_ports = changed.get(service.key, service).ports
+            yield replace(service, ports=tuple(dict.fromkeys((*service.ports, *new_ports))))
+
+
+def _served_ports(service: Endpoint, family: int, protocol: Protocol) -> list[PortRange]:
+    numbers = [port.number for port in service_ports(service) if port.protocol is protocol]
+    return [PortRange(family, protocol, number, number) for number in numbers]
+
+
+def _equivalent_groups(
+    before: NetworkState, after: NetworkState, endpoints: Sequence[Endpoint], retranslated: frozenset[str]
 ) -> list[list[Endpoint]]:
-    """Return the endpoints in groups that both states treat alike. The ports of ``moved`` get another SNAT address."""
+    """Group the endpoints that both states treat alike. The ports in ``retranslated`` get another SNAT address."""
     groups: dict[Hashable, list[Endpoint]] = {}
-    for end in ends:
-        if not end.lsp:
-            groups[end.key] = [end]
+    for endpoint in endpoints:
+        if not endpoint.lsp:
+            groups[endpoint.key] = [endpoint]
             continue
-        place = (end.kind, end.vpc, end.switch, end.gateway, tuple(":" in ip for ip in end.ips))
-        nat = end.lsp in moved and (before.external(end, 4), after.external(end, 4))
-        groups.setdefault((before.kind(end), after.kind(end), place, nat), []).append(end)
+        classes = (before.equivalence_class(endpoint), after.equivalence_class(endpoint))
+        families = tuple(":" in ip for ip in endpoint.ips)
+        location = (endpoint.kind, endpoint.vpc, endpoint.switch, endpoint.gateway)
+        snat = None
+        if endpoint.lsp in retranslated:
+            snat = (before.snat_address(endpoint, 4), after.snat_address(endpoint, 4))
+        groups.setdefault((classes, families, location, snat), []).append(endpoint)
     return list(groups.values())
 
 
-def _two(
-    sources: Sequence[Endpoint], destinations: Sequence[Endpoint], family: int
-) -> tuple[Endpoint, Endpoint] | None:
-    """Return one endpoint of each group, not the same; None when there are no two, or one has no such address."""
-    source = sources[0]
-    destination = destinations[-1]
-    if not source.lsp or source is destination or not source.ip(family) or not destination.ip(family):
-        return None
+def _can_simulate(source: Endpoint, destination: Endpoint, family: int) -> bool:
+    if not source.lsp or source is destination:
+        return False
     if source.kind == "node" and not destination.lsp:
-        return None  # OVN does not see what nodes send to Services and to the outside
-    return source, destination
-
-
-def _ranges(
-    family: int,
-    protocol: Protocol,
-    distinctions: PortPartition,
-    source: int,
-    destination: int,
-    receiver: Endpoint,
-) -> Iterator[PortRange]:
-    """Yield ranges of ports within which no flow treats a connection otherwise; of a Service its own ports."""
-    if receiver.kind == "service":
-        served = (text.split(" ")[0].split("/") for text in receiver.ports)
-        for port in (int(number) for number, name in served if name == protocol.upper()):
-            yield PortRange(family, protocol, port, port)
-        return
-    if protocol not in PORT_PROTOCOLS:
-        yield _whole(family, protocol)
-        return
-    edges = distinctions.edges(protocol, source, destination) | {1, LAST_PORT + 1}
-    for low, end in pairwise(sorted(edge for edge in edges if 1 <= edge <= LAST_PORT + 1)):
-        yield PortRange(family, protocol, low, end - 1)
-
-
-def _whole(family: int, protocol: Protocol) -> PortRange:
-    """Return all ports of a protocol."""
-    return PortRange(family, protocol, *((1, LAST_PORT) if protocol in PORT_PROTOCOLS else ()))
-
-
-def _joined(ranges: Sequence[PortRange]) -> tuple[PortRange, ...]:
-    """Join ranges that follow each other."""
-    joined: list[PortRange] = []
-    for each in sorted(ranges):
-        last = joined[-1] if joined else None
-        same = last is not None and (last.family, last.protocol) == (each.family, each.protocol)
-        if last is not None and same and last.high + 1 == each.low:
-            joined[-1] = PortRange(each.family, each.protocol, last.low, each.high)
-        else:
-            joined.append(each)
-    return tuple(joined)
-
-
-def comparison_json(result: NetworkComparison) -> dict[str, Any]:
-    """Return the effects as JSON: each is about all pairs of its sources and destinations."""
-
-    def ports(ranges: Sequence[PortRange]) -> list[dict[str, object]]:
-        return [
-            {"family": r.family, "protocol": str(r.protocol), "from": r.low, "to": r.high} for r in ranges
-        ]
-
-    return {
-        "changes": bool(result.effects),
-        "refused": list(result.refused),
-        "notes": result.notes,
-        "selected": list(result.selected),
-        "effects": [
-            {
-                "sources": [end.key for end in effect.sources],
-                "destinations": [end.key for end in effect.destinations],
-                "effect": effect.kind,
-                "traffic": ports(effect.traffic),
-                "before": effect.before,
-                "after": effect.after,
-            }
-            for effect in result.effects
-        ],
-    }
+        return False  # OVN does not see what a node sends to a Service or to the outside
+    return bool(source.ip(family) and destination.ip(family))

@@ -1,28 +1,27 @@
-"""The reachability grid: from each pod, or those of each namespace, subnet or node, to every Service."""
+"""The reachability grid: from the pods of each namespace, subnet or node to every Service."""
 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Sequence
-from itertools import groupby
-from typing import Literal
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Literal, get_args
 
-from msgspec import Struct
+from msgspec import Struct, field
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.lookup import service_ports
-from ko_tui.backend.reach.reachability import Reach, Reachability
+from ko_tui.backend.reach.reachability import EndpointFilter, Reach, Reachability, any_endpoint
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.errors import ClusterError, UsageError
 
 Grouping = Literal["namespace", "subnet", "node", "pod"]
-GROUPINGS: tuple[Grouping, ...] = ("namespace", "subnet", "node", "pod")
+GROUPINGS: tuple[Grouping, ...] = get_args(Grouping)
 
 
 class GridTarget(Struct, frozen=True):
-    """A Service's first port. ``title`` is its name and port, with the namespace where several have the name."""
+    """The first port of a Service. ``title`` is its name and port, with the namespace if the name is ambiguous."""
 
     service: Endpoint
     request: TraceRequest
@@ -30,122 +29,142 @@ class GridTarget(Struct, frozen=True):
 
 
 class GridCell(Struct, frozen=True):
-    """How many of ``count`` sources can connect; ``partly`` only some connections; ``unknown`` could not be traced."""
+    """How many of ``count`` sources can connect, could not be traced, or can connect only ``partly``."""
 
     count: int = 0
     reached: int = 0
     unknown: int = 0
     partly: int = 0
 
+    @classmethod
+    def of(cls, results: Sequence[Reach]) -> GridCell:
+        states = Counter("partly" if reach.partly else reach.reached for reach in results)
+        return cls(len(results), reached=states[True], unknown=states[None], partly=states["partly"])
+
 
 class GridColumn(Struct, frozen=True):
-    """Who reaches one Service. ``problem`` says why nothing could be traced."""
+    """The results of all sources for one Service. ``problem`` is why none could be traced."""
 
     target: GridTarget
     results: Sequence[Reach] = ()
     problem: str = ""
-    _cells: dict[Grouping, dict[str, GridCell]] = {}
+    _cells: dict[Grouping, dict[str, GridCell]] = field(default_factory=dict)  # a cache
 
     def cells(self, by: Grouping) -> dict[str, GridCell]:
-        """Return a cell for each group with sources."""
+        """Return the cell of each group that has sources, by the group's name."""
         if by not in self._cells:
-            found: dict[str, list[bool | str | None]] = {}
-            for one in self.results:
-                state = "partly" if one.partly else one.reached
-                found.setdefault(group_of(one.source, by), []).append(state)
-            self._cells[by] = {
-                name: GridCell(len(each), *map(each.count, (True, None, "partly")))
-                for name, each in found.items()
-            }
+            self._cells[by] = {name: GridCell.of(results) for name, results in self.groups(by).items()}
         return self._cells[by]
+
+    def groups(self, by: Grouping) -> dict[str, list[Reach]]:
+        """Return the results by the names of their sources' groups."""
+        groups: dict[str, list[Reach]] = {}
+        for reach in self.results:
+            groups.setdefault(group_of(reach.source, by), []).append(reach)
+        return groups
 
     def of(self, by: Grouping, name: str) -> list[Reach]:
         """Return the results of one cell."""
-        return [one for one in self.results if group_of(one.source, by) == name]
+        return [reach for reach in self.results if group_of(reach.source, by) == name]
+
+
+class GroupSummary(Struct, frozen=True):
+    """A cell in JSON. ``reasons`` has the sources that cannot connect, by reason."""
+
+    sources: int
+    reached: int
+    unknown: int
+    reasons: dict[str, list[str]]
+
+
+class ServiceSummary(Struct, frozen=True):
+    """A column in JSON."""
+
+    service: str
+    protocol: str
+    port: int
+    problem: str
+    groups: dict[str, GroupSummary] = field(name="from")
 
 
 def group_of(source: Endpoint, by: Grouping) -> str:
     """Return the name of the group that a source belongs to."""
-    own = {
-        "namespace": source.namespace,
-        "subnet": source.switch,
-        "node": source.node,
-        "pod": source.short_key,
-    }
-    return own[by]
+    match by:
+        case "namespace":
+            return source.namespace
+        case "subnet":
+            return source.switch
+        case "node":
+            return source.node
+        case "pod":
+            return source.short_key
 
 
 def group_names(columns: Iterable[GridColumn], by: Grouping) -> list[str]:
-    """Return the names of all groups with sources, in order."""
+    """Return the sorted names of all groups that have sources."""
     return sorted({name for column in columns for name in column.cells(by)})
 
 
 def grid_targets(
-    cluster: Cluster,
-    *,
-    is_target: Callable[[Endpoint], bool] = lambda _end: True,
-    cancel: Cancel | None = None,
+    cluster: Cluster, *, is_target: EndpointFilter = any_endpoint, cancel: Cancel | None = None
 ) -> list[GridTarget]:
-    """Return the Services that have an address and a port, by namespace and name."""
-    ends = cluster.inventory(cancel=cancel).endpoints
-    services = [end for end in ends if end.kind == "service" and end.ips and end.ports and is_target(end)]
-    names = Counter(end.name for end in services)
-    found = []
-    for end in sorted(services, key=lambda end: (end.namespace, end.name)):
-        port = service_ports(end)[0]
-        name = end.name if names[end.name] == 1 else f"{end.namespace}/{end.name}"
-        request = TraceRequest("everybody", end.key, port.protocol, dst_port=port.number)
-        found.append(GridTarget(end, request, f"{name}:{port.number}"))
-    return found
+    """Return the Services that have an address and a port, sorted by namespace and name."""
+    services = [
+        endpoint
+        for endpoint in cluster.inventory(cancel=cancel).endpoints
+        if endpoint.kind == "service" and endpoint.ips and endpoint.ports and is_target(endpoint)
+    ]
+    name_counts = Counter(service.name for service in services)
+    targets = []
+    for service in sorted(services, key=lambda service: (service.namespace, service.name)):
+        port = service_ports(service)[0]
+        name = service.name if name_counts[service.name] == 1 else f"{service.namespace}/{service.name}"
+        request = TraceRequest("everybody", service.key, port.protocol, dst_port=port.number)
+        targets.append(GridTarget(service, request, f"{name}:{port.number}"))
+    return targets
 
 
 def reach_grid(
     cluster: Cluster,
-    wanted: Sequence[GridTarget],
+    targets: Sequence[GridTarget],
     *,
-    is_source: Callable[[Endpoint], bool] = lambda _end: True,
+    is_source: EndpointFilter = any_endpoint,
     cancel: Cancel | None = None,
 ) -> Iterator[GridColumn]:
-    """Yield a column for each target as it is ready; ends early when cancelled. Raises ClusterError kinds."""
+    """Yield the column of each target as soon as it is traced, until cancelled. Raises ClusterError kinds."""
+    cancel = cancel or Cancel()
     reachability = Reachability(cluster, cancel=cancel)
-    for target in wanted:
-        if cancel is not None and cancel.cancelled:
+    for target in targets:
+        if cancel.cancelled:
             return
         try:
             column = GridColumn(target, reachability.to(target.request, is_source=is_source))
         except (ClusterError, UsageError) as error:
             column = GridColumn(target, problem=error.what)
-        if cancel is not None and cancel.cancelled:  # it holds a part of the sources only
-            return
-        yield column
+        if not cancel.cancelled:  # otherwise it has only some of the sources
+            yield column
 
 
-def grid_json(columns: Sequence[GridColumn], by: Grouping) -> list[dict[str, object]]:
-    """Return one object for each Service: its cells, each with the reasons of those that cannot connect."""
-    return [
-        {
-            "service": column.target.service.key,
-            "protocol": str(column.target.request.protocol),
-            "port": column.target.request.dst_port,
-            "problem": column.problem,
-            "from": {
-                name: {
-                    "sources": cell.count,
-                    "reached": cell.reached,
-                    "unknown": cell.unknown,
-                    "reasons": {str(why): keys for why, keys in failure_reasons(column.of(by, name))},
-                }
-                for name, cell in sorted(column.cells(by).items())
-            },
+def summarize_grid(columns: Sequence[GridColumn], by: Grouping) -> list[ServiceSummary]:
+    """Return the grid in the form that JSON has."""
+    summaries = []
+    for column in columns:
+        cells = column.cells(by)
+        groups = {
+            name: GroupSummary(cells[name].count, cells[name].reached, cells[name].unknown, dict(failure_reasons(results)))
+            for name, results in sorted(column.groups(by).items())
         }
-        for column in columns
-    ]
+        request = column.target.request
+        summaries.append(
+            ServiceSummary(column.target.service.key, str(request.protocol), request.dst_port, column.problem, groups)
+        )
+    return summaries
 
 
 def failure_reasons(results: Iterable[Reach]) -> list[tuple[str, list[str]]]:
-    """Return each reason why sources cannot connect, with their names, the most frequent first."""
-    failed = sorted((one for one in results if not one.reached), key=lambda one: one.why)
-    found = [
-        (why, [one.source.short_key for one in alike]) for why, alike in groupby(failed, lambda one: one.why)
-    ]
-    return sorted(found, key=lambda pair: -len(pair[1]))
+    """Return each reason why sources cannot connect, with the names of these sources, the most frequent first."""
+    sources: dict[str, list[str]] = {}
+    for reach in results:
+        if not reach.reached:
+            sources.setdefault(reach.why, []).append(reach.source.short_key)
+    return sorted(sources.items(), key=lambda reason: (-len(reason[1]), reason[0]))

@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.policies import KINDS
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.finding import Finding, unread
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.source import NotFound, NotInSnapshot
+from ko_tui.backend.source import NotFoundError, NotInSnapshotError
 from ko_tui.errors import KoError
 
 
 def list_objects(
-    cluster: Connection, kind: str, findings: list[Finding], *, namespace: str | None = None
+    cluster: Cluster, kind: str, findings: list[Finding], *, namespace: str | None = None
 ) -> Sequence[KubeObject] | None:
     """Return the objects of a kind, or None if they cannot be listed.
 
@@ -23,7 +23,7 @@ def list_objects(
     selectors = {"namespace": namespace} if namespace else {}
     try:
         return cluster.source.list(KINDS[kind], **selectors).items
-    except (NotFound, NotInSnapshot):
+    except (NotFoundError, NotInSnapshotError):
         return None
     except KoError as error:
         if all(finding.object != kind for finding in findings):

@@ -1,4 +1,4 @@
-"""One state of the network."""
+"""One state of the network: the current one, an earlier one, or the one after a change."""
 
 from __future__ import annotations
 
@@ -11,8 +11,10 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.copied_source import ChangedObjects, CopiedSource
 from ko_tui.backend.cluster.endpoints import Endpoint, by_address
 from ko_tui.backend.cluster.inventory import Inventory
-from ko_tui.backend.cluster.kinds import KINDS
-from ko_tui.backend.cluster.lookup import list_or_empty
+from ko_tui.backend.finding import Finding
+from ko_tui.backend.reach.endpoint_masks import ICMPV6_ECHO_REPLY, NEXT_HOP_ACTION
+from ko_tui.backend.reach.listing import list_objects
+from ko_tui.backend.reach.reachability import port_addresses
 from ko_tui.backend.trace.next_hop import choose_mac
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.backend.trace.simulator_cache import use_simulator
@@ -27,21 +29,21 @@ from ko_tui.ovn.simulate.flow_index import Step
 from ko_tui.ovn.simulate.packet_state import Tracker, laid_out
 from ko_tui.util.regex import regex
 
-GATEWAY_RULES = ("IptablesFIPRule", "IptablesSnatRule", "IptablesDnatRule")
+GATEWAY_NAT_KINDS = ("IptablesFIPRule", "IptablesSnatRule", "IptablesDnatRule")  # the rules of a VpcNatGateway
+CONNECTED = "connected"
+LOST = "✖"
 
-
-TCP_SYN_ACK = 18
+_TCP_SYN_ACK = 18
 _OUTPUT = regex(r'/\* output to "(.*)", type "(.*)" \*/')
 _BACKENDS = regex(r"\bbackends=([^;)]+)")
-_NEXT_HOP = regex(r"\b(?:xx)?reg0 = ([0-9a-fA-F.:]+);")
-_RESOLVES = regex(r"\b(?:arp|nd_ns) \{")
-CONNECTED = "connected"
-LOST = "✖"  # behind an endpoint of a Service that does not respond, where others do
-Tables = Mapping[tuple[str, str], Collection[int]]  # (datapath, pipeline) -> tables
+_NEIGHBOR_REQUEST = regex(r"\b(?:arp|nd_ns) \{")
+
+ChangedTables = Mapping[tuple[str, str], Collection[int]]
+"""The numbers of the tables with changed flows, by datapath UUID and pipeline."""
 
 
 class Traffic(NamedTuple):
-    """What a connection is for: ``port`` is 0 for ICMP."""
+    """The IP family, protocol and destination port of a connection. ``port`` is 0 for ICMP."""
 
     family: int
     protocol: Protocol
@@ -49,15 +51,35 @@ class Traffic(NamedTuple):
 
 
 class ConnectionOutcome(NamedTuple):
-    """What becomes of a connection, "" for none; the tables visited; whether it leaves by a NIC or NAT gateway."""
+    """What happens to a connection. ``text`` is never translated, and is "" if the connection fails. Otherwise it is:
+
+    - for a pod, VM or node: CONNECTED;
+    - for a Service: its backends, with LOST after those that do not respond;
+    - for an address outside: the next hop, followed by ``(SNAT ADDRESS)`` if the source is translated.
+
+    ``steps`` are the tables that its packets pass. ``physical`` is whether it leaves through a NIC or NAT gateway.
+    """
 
     text: str
     steps: Sequence[Step] = ()
     physical: bool = False
 
 
+class NatTranslation(NamedTuple):
+    """A NAT rule of a router or NAT gateway. ``ports`` is "" if it applies to all ports."""
+
+    external: str
+    internal: str
+    router: str
+    ports: str
+
+
 class NetworkState:
-    """Tells for both databases of one state whether a connection works. The flows of ``base`` are not read again."""
+    """Simulates connections in a northbound (``nb``) and a southbound (``sb``) database.
+
+    ``changed`` are the Kubernetes objects that differ from those of ``cluster``. Flows that the state ``base`` also has
+    are not analysed again. ``findings`` lists what could not be read. Close the state after use.
+    """
 
     def __init__(
         self,
@@ -69,189 +91,212 @@ class NetworkState:
     ) -> None:
         source: Any = CopiedSource(cluster.source, databases, changed)
         self.cluster = Cluster(source, cluster.options)
-        if not any(kind.plural in ("pods", "services") for kind, _ in changed):
+        if not any(resource.plural in ("pods", "services") for resource, _ in changed):
             self.cluster.cache.get("inventory", lambda: inventory)
-        self.translations = set(_translations(self.cluster, databases["nb"]))
+        self.findings: list[Finding] = []
+        self.translations = {
+            *_gateway_translations(self.cluster, self.findings),
+            *_router_translations(databases["nb"]),
+        }
         self.simulator = Simulator(databases["sb"])
         use_simulator(self.cluster, self.simulator, databases["sb"])
-        self._macs: dict[Hashable, str | None] = {}
-        self._owners = by_address(inventory.endpoints)
-        ports = {e.lsp: (*e.ips, e.mac) if e.mac else e.ips for e in inventory.endpoints if e.lsp}
         self._base = base
+        self._macs: dict[Hashable, str] = {}
+        self._owners = by_address(inventory.endpoints)
         index = self.simulator.index
-        self._likeness = Likeness(
-            index, ports, index.rows.without(base.simulator.index.rows) if base else None
-        )
+        new_flows = index.rows.without(base.simulator.index.rows) if base else None
+        self._classes = Likeness(index, port_addresses(inventory.endpoints), new_flows)
 
     def close(self) -> None:
-        """End the threads of this state."""
+        """Stop the threads of this state."""
         self.cluster.close()
 
-    def kind(self, end: Endpoint) -> Hashable:
-        """Return what endpoints have in common that the flows treat alike; their own key when none is like them."""
-        common = self._likeness.signature(end.lsp, strict=True)
-        return end.key if common is None else (common, self._base and self._base.kind(end))
+    def equivalence_class(self, endpoint: Endpoint) -> Hashable:
+        """Return a value that is equal for endpoints that the flows treat alike."""
+        signature = self._classes.signature(endpoint.lsp, strict=True)
+        if signature is None:
+            return endpoint.key
+        return signature, self._base and self._base.equivalence_class(endpoint)
 
-    def outcome(self, source: Endpoint, destination: Endpoint, service: Traffic) -> ConnectionOutcome:
-        """Return what becomes of a connection.
+    def snat_address(self, endpoint: Endpoint, family: int) -> str:
+        """Return the source address that an endpoint's packets have on a physical network; "" without SNAT."""
+        rules = [
+            rule
+            for rule in self.translations
+            if rule.router == endpoint.vpc and not rule.ports and in_networks(endpoint.ip(family), rule.internal)
+        ]
+        if not rules:
+            return ""
+        return max(rules, key=lambda rule: parse_networks(rule.internal)[0].prefixlen).external
 
-        To a pod, VM or node CONNECTED; to a Service the endpoints that it is balanced to, with LOST behind some that do
-        not respond; to an address outside the next hop by which it leaves; "" when there is none.
-        """
-        request = self._send(source, destination, service, None)
+    def outcome(self, source: Endpoint, destination: Endpoint, traffic: Traffic) -> ConnectionOutcome:
+        """Simulate a connection."""
+        request = self._send(source, destination, traffic)
         if request is None:
             return ConnectionOutcome("")
-        steps = request.steps
         if destination.kind == "service":
-            backends = _BACKENDS.findall(_actions(request))
-            return (
-                self._balanced(source, destination, service, sorted(backends[-1].split(",")))
-                if backends
-                else ConnectionOutcome("", steps)
-            )
-        outputs = _outputs(request) - {source.lsp}  # what returns is the reply of a router
+            return self._service_outcome(source, destination, traffic, request)
         if destination.kind == "address":
-            hops = _NEXT_HOP.findall(_actions(request))
-            way = hops[-1] if hops else ", ".join(sorted(outputs))
-            physical = any(port.startswith(("localnet.", "vpc-nat-gw-")) for port in outputs)
-            if not physical and _RESOLVES.search(_actions(request)):
-                return ConnectionOutcome("", steps)  # no port has the next hop
-            own = self.external(source, service.family) if physical else ""
-            return ConnectionOutcome(
-                (f"{way} (SNAT {own})" if own else way) if outputs else "", steps, physical
-            )
-        return self._answered(source, destination, service, request)
+            return self._outside_outcome(source, traffic.family, request)
+        return self._round_trip(source, destination, traffic, request)
 
-    def external(self, end: Endpoint, family: int) -> str:
-        """Return the address that its router gives an endpoint on a physical network, "" for none."""
-        rules = (r for r in self.translations if r[2:] == (end.vpc, "") and in_networks(end.ip(family), r[1]))
-        return max(rules, key=lambda rule: parse_networks(rule[1])[0].prefixlen, default=("",))[0]
+    def _outside_outcome(self, source: Endpoint, family: int, request: Simulation) -> ConnectionOutcome:
+        outputs = _outputs(request) - {source.lsp}  # a packet that returns is a router's reply
+        actions = _actions(request)
+        physical = any(port.startswith(("localnet.", "vpc-nat-gw-")) for port in outputs)
+        has_unknown_next_hop = not physical and _NEIGHBOR_REQUEST.search(actions)
+        if has_unknown_next_hop or not outputs:
+            return ConnectionOutcome("", request.steps)
+        hops = NEXT_HOP_ACTION.findall(actions)
+        text = hops[-1] if hops else ", ".join(sorted(outputs))
+        if physical and (address := self.snat_address(source, family)):
+            text = f"{text} (SNAT {address})"
+        return ConnectionOutcome(text, request.steps, physical)
 
-    def _answered(
-        self, source: Endpoint, destination: Endpoint, service: Traffic, request: Simulation
+    def _round_trip(
+        self, source: Endpoint, destination: Endpoint, traffic: Traffic, request: Simulation
     ) -> ConnectionOutcome:
-        """Return whether a packet arrives, and its reply."""
+        """Return CONNECTED if the request arrives, and so does its reply."""
         if destination.lsp not in _outputs(request):
             return ConnectionOutcome("", request.steps)
-        reply = self._send(destination, source, service, request.tracker)
+        reply = self._send(destination, source, traffic, reply_to=request)
         if reply is None:
             return ConnectionOutcome("")
-        return ConnectionOutcome(
-            CONNECTED if source.lsp in _outputs(reply) else "", [*request.steps, *reply.steps]
-        )
+        return ConnectionOutcome(CONNECTED if source.lsp in _outputs(reply) else "", [*request.steps, *reply.steps])
 
-    def _balanced(
-        self, source: Endpoint, destination: Endpoint, service: Traffic, backends: Sequence[str]
+    def _service_outcome(
+        self, source: Endpoint, service: Endpoint, traffic: Traffic, request: Simulation
     ) -> ConnectionOutcome:
-        """Return which endpoints of a Service respond. Of those that the flows treat alike, one is tried for all."""
-        responds: dict[Hashable, bool] = {}
-        texts = list[str]()
-        steps = list[Step]()
-        for backend in backends:
+        """Return which backends of a Service respond. One is simulated for all that the flows treat alike."""
+        backend_lists = _BACKENDS.findall(_actions(request))
+        if not backend_lists:
+            return ConnectionOutcome("", request.steps)
+        outcomes: dict[Hashable, ConnectionOutcome] = {}
+        texts = []
+        for backend in sorted(backend_lists[-1].split(",")):
             host, port = split_port(backend)
-            end = next(iter(self._owners.get(host, ())), Endpoint("address", host))
-            kind = end.key if end.lsp == source.lsp else (self.kind(end), port)
-            if kind not in responds:
-                tried = ConnectionOutcome("")
-                if request := self._send(source, destination, service, None, backend):
-                    tried = ConnectionOutcome(" ".join(_outputs(request)), request.steps)
-                    if end.lsp and end.lsp != source.lsp:
-                        tried = self._answered(source, end, service._replace(port=int(port)), request)
-                responds[kind] = bool(tried.text)
-                steps += tried.steps
-            texts.append(backend if responds[kind] else f"{backend} {LOST}")
-        return ConnectionOutcome(", ".join(texts) if any(responds.values()) else "", steps)
+            pod = next(iter(self._owners.get(host, ())), Endpoint("address", host))
+            key = pod.key if pod.lsp == source.lsp else (self.equivalence_class(pod), port)
+            if key not in outcomes:
+                outcomes[key] = self._backend_outcome(source, service, traffic, backend, pod)
+            texts.append(backend if outcomes[key].text else f"{backend} {LOST}")
+        any_responds = any(outcome.text for outcome in outcomes.values())
+        steps = [step for outcome in outcomes.values() for step in outcome.steps]
+        return ConnectionOutcome(", ".join(texts) if any_responds else "", steps)
 
-    def treats_alike(self, other: NetworkState, steps: Sequence[Step], changed: Tables) -> bool:
-        """Return whether both states have the same flow for a packet in all ``changed`` tables on its way here.
+    def _backend_outcome(
+        self, source: Endpoint, service: Endpoint, traffic: Traffic, backend: str, pod: Endpoint
+    ) -> ConnectionOutcome:
+        request = self._send(source, service, traffic, backend=backend)
+        if request is None:
+            return ConnectionOutcome("")
+        if not pod.lsp or pod.lsp == source.lsp:  # outside OVN, or a hairpin: no reply can be simulated
+            return ConnectionOutcome(" ".join(_outputs(request)), request.steps)
+        return self._round_trip(source, pod, traffic._replace(port=int(split_port(backend)[1])), request)
 
-        Tables with nothing to do are no steps: the packet passed them as it came to the next one.
+    def matches_same_flows(self, other: NetworkState, steps: Sequence[Step], changed: ChangedTables) -> bool:
+        """Return whether a packet with these steps matches the same flows in the other state.
+
+        An empty table is not a step, so each step also covers the tables since the previous one.
         """
-        last: dict[tuple[str, str], int] = {}
+        last_tables: dict[tuple[str, str], int] = {}
         for step in steps:
-            place = (step.datapath.uuid, step.pipeline)
-            since = last.get(place, -1)
-            last[place] = step.table
-            for table in changed.get(place, ()):
-                if (since if since < step.table else -1) < table <= step.table:
-                    theirs = other.simulator.southbound.datapaths.get(step.datapath.uuid)
-                    if theirs is None:
-                        return False
-                    one = self.simulator.index.stage(step.datapath, step.pipeline, table).lookup(step.state)
-                    two = other.simulator.index.stage(theirs, step.pipeline, table).lookup(step.state)
-                    if (one and (one.match, one.actions_text)) != (two and (two.match, two.actions_text)):
-                        return False
+            pipeline = (step.datapath.uuid, step.pipeline)
+            previous = last_tables.get(pipeline, -1)
+            if previous >= step.table:  # the packet has entered the pipeline again
+                previous = -1
+            last_tables[pipeline] = step.table
+            for table in changed.get(pipeline, ()):
+                if previous < table <= step.table and not self._matches_same_flow(other, step, table):
+                    return False
         return True
+
+    def _matches_same_flow(self, other: NetworkState, step: Step, table: int) -> bool:
+        other_datapath = other.simulator.southbound.datapaths.get(step.datapath.uuid)
+        if other_datapath is None:
+            return False
+        flow = self.simulator.index.stage(step.datapath, step.pipeline, table).lookup(step.state)
+        other_flow = other.simulator.index.stage(other_datapath, step.pipeline, table).lookup(step.state)
+        if flow is None or other_flow is None:
+            return flow is other_flow
+        return (flow.match, flow.actions_text) == (other_flow.match, other_flow.actions_text)
 
     def _send(
         self,
         sender: Endpoint,
         receiver: Endpoint,
-        service: Traffic,
-        connections: Tracker | None,
+        traffic: Traffic,
+        *,
+        reply_to: Simulation | None = None,
         backend: str = "",
     ) -> Simulation | None:
-        """Send the first packet of a connection, or with ``connections`` its reply; None when it cannot be sent."""
-        family, protocol, port = service
-        mac = self._next_mac(sender, receiver, family)
+        """Simulate the first packet of a connection, or the reply to one. Return None if it cannot be sent."""
+        mac = self._destination_mac(sender, receiver, traffic.family)
         inport = self.simulator.southbound.ports.get(sender.lsp)
-        if not mac or not sender.ip(family) or not receiver.ip(family) or inport is None:
+        if not mac or not sender.ip(traffic.family) or not receiver.ip(traffic.family) or inport is None:
             return None
-        ports = (DEFAULT_SOURCE_PORT, port)
-        is_reply = connections is not None
-        packet = Packet(
-            inport=sender.lsp,
-            datapath=sender.switch,
-            eth_src=sender.mac,
-            eth_dst=mac,
-            protocol=protocol,
-            ip_src=sender.ip(family),
-            ip_dst=receiver.ip(family),
-            src_port=ports[is_reply],
-            dst_port=ports[not is_reply],
-            tcp_flags=TCP_SYN_ACK if is_reply else TCP_SYN,
-            icmp_type=(0 if family == 4 else 129) if is_reply else None,
-        )
-        state = state_of(packet) | {"inport": inport.tunnel_key}
-        return self.simulator.send(
-            inport.datapath, state, Options(lb_dst=backend, tracker=connections or Tracker())
-        )
+        packet = _packet(sender, receiver, mac, traffic, is_reply=reply_to is not None)
+        options = Options(lb_dst=backend, tracker=Tracker() if reply_to is None else reply_to.tracker)
+        return self.simulator.send(inport.datapath, state_of(packet) | {"inport": inport.tunnel_key}, options)
 
-    def _next_mac(self, sender: Endpoint, receiver: Endpoint, family: int) -> str:
-        """Return the MAC address that the sender puts on the packet; "" when it finds none."""
+    def _destination_mac(self, sender: Endpoint, receiver: Endpoint, family: int) -> str:
+        """Return the MAC address that the sender puts on the packet; "" if it cannot resolve one."""
         key = (sender.switch, receiver.key, family)
         if key not in self._macs:
             request = TraceRequest(sender.key, receiver.key, family=family)
             try:
-                mac = choose_mac(self.cluster, request, sender, receiver, receiver.ip(family)).mac
+                self._macs[key] = choose_mac(self.cluster, request, sender, receiver, receiver.ip(family)).mac
             except (KoError, ValueError):
-                mac = ""
-            self._macs[key] = mac
-        return self._macs[key] or ""
+                self._macs[key] = ""
+        return self._macs[key]
 
 
-def _outputs(sent: Simulation) -> set[str]:
-    """Return the ports by which a packet leaves its switch, not those between switches and routers."""
-    found = (_OUTPUT.fullmatch(node) for _, node in laid_out(sent.root) if isinstance(node, str))
-    return {output[1] for output in found if output is not None and output[2] != "patch"}
+def _packet(sender: Endpoint, receiver: Endpoint, mac: str, traffic: Traffic, *, is_reply: bool) -> Packet:
+    echo_reply = 0 if traffic.family == 4 else ICMPV6_ECHO_REPLY
+    return Packet(
+        inport=sender.lsp,
+        datapath=sender.switch,
+        eth_src=sender.mac,
+        eth_dst=mac,
+        protocol=traffic.protocol,
+        ip_src=sender.ip(traffic.family),
+        ip_dst=receiver.ip(traffic.family),
+        src_port=traffic.port if is_reply else DEFAULT_SOURCE_PORT,
+        dst_port=DEFAULT_SOURCE_PORT if is_reply else traffic.port,
+        tcp_flags=_TCP_SYN_ACK if is_reply else TCP_SYN,
+        icmp_type=echo_reply if is_reply else None,
+    )
 
 
-def _actions(sent: Simulation) -> str:
-    return " ".join(step.flow.actions_text for step in sent.steps if step.flow is not None)
+def _outputs(simulation: Simulation) -> set[str]:
+    """Return the ports through which a packet leaves, except the patch ports between switches and routers."""
+    outputs = (_OUTPUT.fullmatch(node) for _, node in laid_out(simulation.root) if isinstance(node, str))
+    return {output[1] for output in outputs if output is not None and output[2] != "patch"}
 
 
-def _translations(cluster: Cluster, northbound: Database) -> Iterator[tuple[str, str, str, str]]:
-    """Yield what routers and NAT gateways translate: external and internal address, router, and ports if any."""
-    vpcs = {one.name: str(one.spec.get("vpc")) for one in list_or_empty(cluster, KINDS["VpcNatGateway"])}
-    for rule in (one for kind in GATEWAY_RULES if vpcs for one in list_or_empty(cluster, KINDS[kind])):
-        if rule.status.get("ready") and (vpc := vpcs.get(rule.status.get("natGwDp", ""))):
-            inside = rule.values("internalIp internalCIDR")
-            ports = rule.values("protocol externalPort internalPort")
-            yield str(rule.status.get("v4ip")), "".join(inside[:1]), vpc, " ".join(ports)
+def _actions(simulation: Simulation) -> str:
+    return " ".join(step.flow.actions_text for step in simulation.steps if step.flow is not None)
+
+
+def _gateway_translations(cluster: Cluster, findings: list[Finding]) -> Iterator[NatTranslation]:
+    gateways = list_objects(cluster, "VpcNatGateway", findings)
+    if not gateways:
+        return
+    vpcs = {gateway.name: str(gateway.spec.get("vpc")) for gateway in gateways}
+    for kind in GATEWAY_NAT_KINDS:
+        for rule in list_objects(cluster, kind, findings) or ():
+            vpc = vpcs.get(rule.status.get("natGwDp", ""))
+            if vpc and rule.status.get("ready"):
+                internal = next(iter(rule.values("internalIp internalCIDR")), "")
+                ports = " ".join(rule.values("protocol externalPort internalPort"))
+                yield NatTranslation(str(rule.status.get("v4ip")), internal, vpc, ports)
+
+
+def _router_translations(northbound: Database) -> Iterator[NatTranslation]:
     for router in northbound.table("Logical_Router").rows():
-        for row in filter(None, map(northbound.table("NAT").get, many(router["nat"]))):
-            yield row["external_ip"], row["logical_ip"], router["name"], ""
-        for row in filter(None, map(northbound.table("Load_Balancer").get, many(router["load_balancer"]))):
-            for vip, behind in row["vips"].items():
-                outer, inner = (split_port(text.split(",")[0])[0] for text in (vip, behind))
-                yield outer, inner, router["name"], f"{vip} {behind}"
+        for rule in filter(None, map(northbound.table("NAT").get, many(router["nat"]))):
+            yield NatTranslation(rule["external_ip"], rule["logical_ip"], router["name"], "")
+        for balancer in filter(None, map(northbound.table("Load_Balancer").get, many(router["load_balancer"]))):
+            for vip, backends in balancer["vips"].items():
+                first_backend = split_port(backends.split(",")[0])[0]
+                yield NatTranslation(split_port(vip)[0], first_backend, router["name"], f"{vip} {backends}")

@@ -56,6 +56,18 @@ SAMPLES_LATER = 2  # for each destination
 SAMPLES_EACH = 3  # at most, of those that are alike
 
 
+OnProgress = Callable[[int, int], None]
+EndpointFilter = Callable[[Endpoint], bool]
+
+
+def any_endpoint(_endpoint: Endpoint) -> bool:
+    return True
+
+
+def ignore_progress(_done: int, _total: int) -> None:
+    """Do nothing."""
+
+
 class Reach(Struct, frozen=True):
     """Whether one source reaches the destination.
 
@@ -63,6 +75,9 @@ class Reach(Struct, frozen=True):
     ``missed`` are the endpoints of a Service that it does not reach, of ``tried``, and ``reasons`` say why, for each
     of them. ``unknown`` are those that it may reach.
     """
+
+    not_in_json = ("source", "reasons", "unknown", "thing", "key")
+    also_in_json = {"source_key": "source", "node": "node", "key": "reason"}
 
     source: Endpoint
     reached: bool | None
@@ -73,7 +88,14 @@ class Reach(Struct, frozen=True):
     unknown: tuple[str, ...] = ()
     thing: ObjectRef | None = None  # that stops the packets: a policy, a subnet, a route
     key: str = ""  # of the reason, as a trace has it; of a Service only where no endpoint was chosen
-    next_steps: Sequence[str] = ()  # only where ``fix`` has found no repair
+
+    @property
+    def source_key(self) -> str:
+        return self.source.key
+
+    @property
+    def node(self) -> str:
+        return self.source.node
 
     @property
     def partly(self) -> bool:
@@ -302,22 +324,6 @@ def senders(endpoints: Iterable[Endpoint], destination: Endpoint) -> list[Endpoi
         for end in endpoints
         if end.kind in kinds and end.lsp and not (end.traceable or end.host_network) and end.lsp != destination.lsp
     ]  # fmt: skip
-
-
-def reach_json(results: Sequence[Reach]) -> list[dict[str, object]]:
-    """Return one object for each source (docs/trace-json.md)."""
-    return [
-        {
-            "source": result.source.key,
-            "node": result.source.node,
-            "reached": result.reached,
-            "reason": result.key,
-            "why": result.why,
-            "missed": list(result.missed),
-            "tried": result.tried,
-        }
-        for result in results
-    ]
 
 
 class Tracer(Struct):
@@ -573,3 +579,12 @@ class Tracer(Struct):
         if not back.explained.arrives:
             back.explained.cause = self._cause(back).text
         return back
+
+
+def port_addresses(endpoints: Iterable[Endpoint]) -> dict[str, tuple[str, ...]]:
+    """Return the IP and MAC addresses of the endpoints by the names of their logical ports."""
+    return {
+        endpoint.lsp: (*endpoint.ips, endpoint.mac) if endpoint.mac else endpoint.ips
+        for endpoint in endpoints
+        if endpoint.lsp
+    }

@@ -1,14 +1,14 @@
-"""Pods and nodes that a text selects: one pod, a workload, labels, a namespace, all pods.
+"""Select pods and nodes by the texts of a file of tests.
 
-``prod/api-0``, ``prod/api`` (every pod of that Deployment, StatefulSet or DaemonSet), ``prod/role=client``, ``prod/*``,
-``*/role=client``, ``*``, ``node//worker``, ``node//*``.
+The forms are ``prod/api-0``, ``prod/api`` (every pod of that Deployment, StatefulSet or DaemonSet),
+``prod/role=client``, ``prod/*``, ``*/role=client``, ``*``, ``node//worker`` and ``node//*``.
 """
 
 from __future__ import annotations
 
-import difflib
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from enum import IntEnum
+from difflib import get_close_matches
+from enum import IntEnum, auto
 from typing import Any, NamedTuple
 
 from ko_tui.backend.cluster.connection import Cluster
@@ -22,209 +22,218 @@ from ko_tui.i18n import tr
 from ko_tui.util.regex import regex
 
 ALL = "*"
-NODES = "node//"
-FORMS = tr("Write NAMESPACE/POD, NAMESPACE/WORKLOAD, NAMESPACE/LABEL=VALUE, NAMESPACE/* or node//NAME.")
-_LABELS = regex(r"[=!()]")
+_NODE_PREFIX = "node//"
+_LABEL_OPERATOR = regex(r"[=!()]")
+_LABEL_CACHE_SECONDS = 60.0
+_SIMILARITY = 0.65  # of a name that is suggested in place of a misspelled one
 
 
-Exactness = IntEnum("Exactness", ["ALL", "NAMESPACE", "LABELS", "WORKLOAD", "NAME"])
-"""How exactly a text selects: where two select the same pod, the more exact one counts."""
+class Specificity(IntEnum):
+    """How specific a selector is. If two select the same pod, the more specific one decides."""
+
+    ALL = auto()
+    NAMESPACE = auto()
+    LABELS = auto()
+    WORKLOAD = auto()
+    NAME = auto()
 
 
-class Selected(NamedTuple):
-    exactness: Exactness
+class SelectedEndpoints(NamedTuple):
+    specificity: Specificity
     endpoints: Sequence[Endpoint]
 
 
-class Selection:
-    """Selects among the endpoints of one inventory."""
+class EndpointSelector:
+    """Selects among the ``endpoints`` of one inventory. ``pods`` are the pods and VMs with their own logical port."""
 
     def __init__(self, cluster: Cluster, *, cancel: Cancel | None = None) -> None:
         self._cluster = cluster
         self._cancel = cancel
         self.endpoints = cluster.inventory(cancel=cancel).endpoints
-        self.pods = [end for end in self.endpoints if end.kind in ("pod", "vm") and _has_port(end)]
-        self._nodes = [end for end in self.endpoints if end.kind == "node" and not end.traceable]
-        self._by_namespace = dict(grouped(self.pods, lambda end: end.namespace))
-        self._known: dict[str, Selected] = {}
+        self.pods = [pod for pod in self.endpoints if pod.kind in ("pod", "vm") and _has_port(pod)]
+        self._nodes = [node for node in self.endpoints if node.kind == "node" and not node.traceable]
+        self._by_namespace = group_by(self.pods, lambda pod: pod.namespace)
         self._by_address = by_address(self.pods)
+        self._cache: dict[str, SelectedEndpoints] = {}
 
-    def select(self, text: str) -> Selected:
-        """Return what the text selects, at least one endpoint. Raises UsageError and ClusterError kinds."""
-        if text not in self._known:
-            self._known[text] = self._select(text.strip())
-        return self._known[text]
-
-    def workload_of(self, end: Endpoint) -> str:
-        """Return the name of the workload that a pod belongs to, or its own."""
-        return end.short_name if end.kind == "vm" else end.workload or end.short_name
-
-    def workload_key(self, end: Endpoint) -> str:
-        """Return ``NAMESPACE/WORKLOAD``, which selects the pods of that workload."""
-        return f"{end.namespace}/{self.workload_of(end)}"
+    def select(self, text: str) -> SelectedEndpoints:
+        """Return what a text selects: at least one endpoint. Raises UsageError and ClusterError kinds."""
+        if text not in self._cache:
+            self._cache[text] = self._select(text.strip())
+        return self._cache[text]
 
     def services(self, text: str) -> list[Endpoint]:
-        """Return the Service ``NAMESPACE/NAME``, or with ``NAMESPACE/*`` each that has an address.
-
-        Raises NotFoundError.
-        """
+        """Return the Service ``NAMESPACE/NAME``, or for ``NAMESPACE/*`` all with an address. Raises NotFoundError."""
         namespace, _, name = text.rpartition("/")
         namespace = namespace or "default"
-        services = {e.name: e for e in self.endpoints if e.kind == "service" and e.namespace == namespace}
-        chosen = [end for end in services.values() if name == end.name or (name == ALL and end.ips)]
-        if not chosen:
-            near = "".join(difflib.get_close_matches(name, services, 1, 0.65))
-            step = (
-                tr("Did you mean {near}?")
-                if near
-                else tr("Write svc/NAMESPACE/NAME; see kubectl get services -A.")
+        services = self._services_in(namespace)
+        if name == ALL and (with_address := [service for service in services.values() if service.ips]):
+            return with_address
+        if name not in services:
+            raise _service_not_found(namespace, name, services)
+        if not services[name].ips:
+            raise NotFoundError(
+                tr("{key} has no cluster IP: it is headless, or of type ExternalName.", key=services[name].key),
+                tr("Name its pods instead."),
             )
-            what = tr("Service {name!r} not found in namespace {namespace!r}.")
-            raise NotFoundError(what, step, name=name, namespace=namespace, near=f"svc/{namespace}/{near}")
-        if not chosen[0].ips:
-            what = tr("{key} has no cluster IP: it is headless, or of type ExternalName.")
-            raise NotFoundError(what, tr("Name its pods instead."), key=chosen[0].key)
-        return chosen
+        return [services[name]]
+
+    def _services_in(self, namespace: str) -> dict[str, Endpoint]:
+        services = (endpoint for endpoint in self.endpoints if endpoint.kind == "service")
+        return {service.name: service for service in services if service.namespace == namespace}
 
     def pods_at(self, addresses: Iterable[str]) -> dict[str, Endpoint]:
-        """Return address -> its pod. All are of one VPC, since several may have the same addresses."""
-        found: dict[str, dict[str, Endpoint]] = {DEFAULT_VPC: {}}
+        """Return the pods by their addresses. VPCs can overlap, so only the VPC with the most of them counts."""
+        by_vpc: dict[str, dict[str, Endpoint]] = {DEFAULT_VPC: {}}
         for ip in addresses:
-            for end in self._by_address.get(ip, ()):
-                found.setdefault(end.vpc, {})[ip] = end
-        return max(found.values(), key=len)
+            for pod in self._by_address.get(ip, ()):
+                by_vpc.setdefault(pod.vpc, {})[ip] = pod
+        return max(by_vpc.values(), key=len)
 
     def matching(self, namespace: str, selector: Mapping[str, Any]) -> list[Endpoint]:
-        """Return the pods of a namespace that a LabelSelector of Kubernetes selects."""
-        among = self._by_namespace.get(namespace, ())
-        pods = self._objects
-        return [
-            end
-            for end in among
-            if (pod := pods.get((namespace, end.name))) and selector_matches(selector, pod.labels)
-        ]
+        """Return the pods of a namespace that a Kubernetes LabelSelector selects."""
+        pods = self._by_namespace.get(namespace, ())
+        return self._filter(pods, lambda pod: selector_matches(selector, pod.labels))
 
-    @property
-    def _objects(self) -> Mapping[tuple[str, str], KubeObject]:
-        """Return the labels of every pod, at most a minute old; none where only OVN's databases are known."""
+    def _filter(self, pods: Iterable[Endpoint], test: Callable[[KubeObject], bool]) -> list[Endpoint]:
+        objects = self._pod_metadata()
+        return [pod for pod in pods if (item := objects.get((pod.namespace, pod.name))) and test(item)]
 
-        def ask() -> dict[tuple[str, str], KubeObject]:
-            try:
-                listed = self._cluster.source.list(PODS, cancel=self._cancel).items
-            except NotInSnapshotError:
-                return {}
-            found = {}
-            for pod in listed:  # without status and spec: a thousand whole ones take megabytes
-                own = pod.metadata
-                found[own.namespace, own.name] = KubeObject(
-                    Metadata(own.name, own.namespace, labels=own.labels)
-                )
-            return found
+    def _pod_metadata(self) -> Mapping[tuple[str, str], KubeObject]:
+        """Return the labels of all pods by namespace and name; none if the source has only OVN's databases."""
+        return self._cluster.cache.get("labels of pods", self._read_pod_metadata, max_age=_LABEL_CACHE_SECONDS).value
 
-        return self._cluster.cache.get("labels of pods", ask, max_age=60.0).value
+    def _read_pod_metadata(self) -> dict[tuple[str, str], KubeObject]:
+        try:
+            pods = self._cluster.source.list(PODS, cancel=self._cancel).items
+        except NotInSnapshotError:
+            return {}
+        # Without spec and status, because a thousand whole pods take megabytes.
+        return {(pod.namespace, pod.name): KubeObject(Metadata(pod.name, pod.namespace, labels=pod.labels)) for pod in pods}
 
-    def _select(self, text: str) -> Selected:
+    def _select(self, text: str) -> SelectedEndpoints:
         if text == ALL:
-            found = Selected(Exactness.ALL, self.pods)
-            return _some(found, tr("This cluster has no pod with a logical port."), "")
-        if text.startswith(NODES):
-            name = text.removeprefix(NODES)
-            exactness = Exactness.NAMESPACE if name == ALL else Exactness.NAME
-            return _some(
-                Selected(exactness, [end for end in self._nodes if name in (ALL, end.name)]),
-                tr("Node {name!r} not found.", name=name),
-                tr("Nodes: {known}.", known=", ".join(sorted(end.name for end in self._nodes)[:5])),
-            )
+            if not self.pods:
+                raise NotFoundError(tr("This cluster has no pod with a logical port."))
+            return SelectedEndpoints(Specificity.ALL, self.pods)
+        if text.startswith(_NODE_PREFIX):
+            return self._select_nodes(text.removeprefix(_NODE_PREFIX))
         if text.startswith(("svc/", "service/")):
             raise UsageError(tr("A Service cannot send a packet."), tr("Name one of its pods as the source."))
-        namespace, slash, name = text.partition("/")
-        if not slash:
-            namespace = "default"
-            name = text
+        return self._select_pods(text)
+
+    def _select_nodes(self, name: str) -> SelectedEndpoints:
+        nodes = [node for node in self._nodes if name in (ALL, node.name)]
+        if not nodes:
+            names = sorted(node.name for node in self._nodes)[:5]
+            raise NotFoundError(tr("Node {name!r} not found.", name=name), tr("Nodes: {names}.", names=names))
+        return SelectedEndpoints(Specificity.NAMESPACE if name == ALL else Specificity.NAME, nodes)
+
+    def _select_pods(self, text: str) -> SelectedEndpoints:
+        namespace, name = text.split("/", 1) if "/" in text else ("default", text)
         if namespace != ALL and namespace not in self._by_namespace:
-            self._check_traceable(text)
-            what = tr("Namespace {name!r} has no running pod.")
-            raise NotFoundError(what, _near(namespace, self._by_namespace), name=namespace)
-        among = self.pods if namespace == ALL else self._by_namespace[namespace]
+            self._check_has_port(text)
+            raise NotFoundError(
+                tr("Namespace {name!r} has no running pod.", name=namespace), _suggestion(namespace, self._by_namespace)
+            )
+        pods = self.pods if namespace == ALL else self._by_namespace[namespace]
         if name == ALL:
-            return Selected(Exactness.ALL if namespace == ALL else Exactness.NAMESPACE, among)
-        if _LABELS.search(name):
-            return self._by_labels(name, among, text)
-        return self._by_name(namespace, name, among, text)
+            return SelectedEndpoints(Specificity.ALL if namespace == ALL else Specificity.NAMESPACE, pods)
+        if _LABEL_OPERATOR.search(name):
+            return self._select_by_labels(text, name, pods)
+        return self._select_by_name(text, namespace, name, pods)
 
-    def _by_labels(self, selector: str, among: Sequence[Endpoint], text: str) -> Selected:
-        objects = self._objects
-        if not objects:
+    def _select_by_labels(self, text: str, selector: str, pods: Sequence[Endpoint]) -> SelectedEndpoints:
+        if not self._pod_metadata():
             raise NotInSnapshotError(
-                tr("{text}: this file has no labels of pods.", text=text),
-                tr("Name the pods, or their namespace."),
+                tr("{text}: this file has no labels of pods.", text=text), tr("Name the pods, or their namespace.")
             )
-        test = parse_label_selector(selector)
-        chosen = [end for end in among if (pod := objects.get((end.namespace, end.name))) and test(pod)]
-        what = tr("No running pod matches {text}.", text=text)
-        return _some(Selected(Exactness.LABELS, chosen), what, tr("See kubectl get pods --show-labels."))
+        selected = self._filter(pods, parse_label_selector(selector))
+        if not selected:
+            raise NotFoundError(tr("No running pod matches {text}.", text=text), tr("See kubectl get pods --show-labels."))
+        return SelectedEndpoints(Specificity.LABELS, selected)
 
-    def _by_name(self, namespace: str, name: str, among: Sequence[Endpoint], text: str) -> Selected:
-        """Select one pod or NIC, or the pods of a workload, ``among`` those of a namespace."""
-        pod, at, provider = name.partition("@")
-        nics = self.endpoints if at else among
-        named = [end for end in nics if end.namespace == namespace and pod in (end.name, end.vm)]
-        if at:
-            named = [
-                end for end in named if end.lsp and provider in (end.provider, end.provider.split(".")[0])
-            ]
+    def _select_by_name(self, text: str, namespace: str, name: str, pods: Sequence[Endpoint]) -> SelectedEndpoints:
+        """Select one pod or NIC, or the pods of a workload."""
+        named = _nics_named(self.endpoints, namespace, name) if "@" in name else _pods_named(pods, namespace, name)
         if named:
-            return Selected(Exactness.NAME, named[:1])
-        owned = [end for end in among if not at and self.workload_of(end) == name] or [
-            # As for a trace: a pod without an owner is found without the last part of its name.
-            end
-            for end in among
-            if not at and end.name.startswith(f"{name}-") and self.workload_of(end) == end.name
-        ]
-        if owned:
-            return Selected(Exactness.WORKLOAD, owned)
-        self._check_traceable(text)
+            return SelectedEndpoints(Specificity.NAME, named[:1])
+        if members := _workload_members(pods, name):
+            return SelectedEndpoints(Specificity.WORKLOAD, members)
+        self._check_has_port(text)
         if text in self._by_namespace:
-            raise UsageError(
-                tr("{text} is a namespace.", text=text), tr("Write {text}/* for all of its pods.", text=text)
-            )
-        names = {each for end in among for each in (end.short_name, self.workload_of(end))}
-        step = _near(name, names, f"{namespace}/")
-        raise NotFoundError(tr("No running pod or workload is called {text}."), step, text=text)
+            raise UsageError(tr("{text} is a namespace.", text=text), tr("Write {text}/* for all of its pods.", text=text))
+        names = {pod.short_name for pod in pods} | {workload_name(pod) for pod in pods}
+        raise NotFoundError(
+            tr("No running pod or workload is called {text}.", text=text), _suggestion(name, names, f"{namespace}/")
+        )
 
-    def _check_traceable(self, text: str) -> None:
-        """Raise the reason when the pod of this name has no logical port of its own."""
-        pods = (end for end in self.endpoints if end.kind == "pod" and not _has_port(end))
-        end = next((end for end in pods if text in (end.key, self.workload_key(end))), None)
-        if end is not None and end.host_network:
+    def _check_has_port(self, text: str) -> None:
+        """Raise an error with the reason if a text names a pod or workload that has no logical port."""
+        portless = (pod for pod in self.endpoints if pod.kind == "pod" and not _has_port(pod))
+        pod = next((pod for pod in portless if text in (pod.key, workload_key(pod))), None)
+        if pod is None:
+            return
+        if pod.host_network:
             raise UsageError(
                 tr("{text} uses the network of its node.", text=text),
-                tr("Write {node}.", node=f"{NODES}{end.node}"),
+                tr("Write {node}.", node=f"{_NODE_PREFIX}{pod.node}"),
             )
-        if end is not None and end.traceable:
-            raise NotFoundError(tr("{text}: {why}", text=text, why=end.traceable), tr("Name a running pod."))
+        if pod.traceable:
+            raise NotFoundError(tr("{text}: {why}", text=text, why=pod.traceable), tr("Name a running pod."))
 
 
-def grouped(ends: Iterable[Endpoint], key: Callable[[Endpoint], str]) -> list[tuple[str, list[Endpoint]]]:
-    """Return the endpoints by what ``key`` returns, in the order of their first."""
+def workload_name(pod: Endpoint) -> str:
+    """Return the name of a pod's workload, or its own name if it has none."""
+    if pod.kind == "vm":
+        return pod.short_name
+    return pod.workload or pod.short_name
+
+
+def workload_key(pod: Endpoint) -> str:
+    """Return ``NAMESPACE/WORKLOAD``, which selects all pods of a pod's workload."""
+    return f"{pod.namespace}/{workload_name(pod)}"
+
+
+def group_by(endpoints: Iterable[Endpoint], key: Callable[[Endpoint], str]) -> dict[str, list[Endpoint]]:
+    """Return the endpoints by their ``key``, in order of first appearance."""
     groups: dict[str, list[Endpoint]] = {}
-    for end in ends:
-        groups.setdefault(key(end), []).append(end)
-    return list(groups.items())
+    for endpoint in endpoints:
+        groups.setdefault(key(endpoint), []).append(endpoint)
+    return groups
 
 
-def _has_port(end: Endpoint) -> bool:
-    return bool(end.lsp) and not (end.traceable or end.host_network)
+def _has_port(pod: Endpoint) -> bool:
+    return bool(pod.lsp) and not pod.traceable and not pod.host_network
 
 
-def _near(name: str, known: Iterable[str], before: str = "") -> str:
-    """Return what a person may have meant, else what can be written."""
-    near = difflib.get_close_matches(name, sorted(known), 1, 0.65)
-    return tr("Did you mean {near}?", near=f"{before}{near[0]}") if near else FORMS
+def _pods_named(pods: Iterable[Endpoint], namespace: str, name: str) -> list[Endpoint]:
+    return [pod for pod in pods if pod.namespace == namespace and name in (pod.name, pod.vm)]
 
 
-def _some(found: Selected, what: str, step: str) -> Selected:
-    """Return what was selected. Raises NotFoundError when there is none."""
-    if not found.endpoints:
-        raise NotFoundError(what, step)
-    return found
+def _nics_named(endpoints: Iterable[Endpoint], namespace: str, name: str) -> list[Endpoint]:
+    """Return the NICs that ``POD@PROVIDER`` names. The provider may be only its first part."""
+    pod, _, provider = name.partition("@")
+    nics = _pods_named(endpoints, namespace, pod)
+    return [nic for nic in nics if nic.lsp and provider in (nic.provider, nic.provider.split(".")[0])]
+
+
+def _workload_members(pods: Sequence[Endpoint], name: str) -> list[Endpoint]:
+    """Return the pods of a workload. As for a trace, pods without an owner match without their name's last part."""
+    if members := [pod for pod in pods if workload_name(pod) == name]:
+        return members
+    return [pod for pod in pods if pod.name.startswith(f"{name}-") and workload_name(pod) == pod.name]
+
+
+def _suggestion(name: str, names: Iterable[str], prefix: str = "") -> str:
+    """Return the most similar name as advice, or else the valid forms."""
+    if similar := get_close_matches(name, sorted(names), n=1, cutoff=_SIMILARITY):
+        return tr("Did you mean {near}?", near=f"{prefix}{similar[0]}")
+    return tr("Write NAMESPACE/POD, NAMESPACE/WORKLOAD, NAMESPACE/LABEL=VALUE, NAMESPACE/* or node//NAME.")
+
+
+def _service_not_found(namespace: str, name: str, names: Iterable[str]) -> NotFoundError:
+    what = tr("Service {name!r} not found in namespace {namespace!r}.", name=name, namespace=namespace)
+    if similar := get_close_matches(name, names, n=1, cutoff=_SIMILARITY):
+        return NotFoundError(what, tr("Did you mean {near}?", near=f"svc/{namespace}/{similar[0]}"))
+    return NotFoundError(what, tr("Write svc/NAMESPACE/NAME; see kubectl get services -A."))

@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.label_selectors import selector_words
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.label_selectors import format_selector
 from ko_tui.backend.what_if.manifests import ObjectManifest, UnsupportedChangeError
 from ko_tui.backend.what_if.northbound import (
     DIRECTIONS,
@@ -33,7 +33,7 @@ _ACL_ACTIONS = {"Deny": "drop", "Pass": "pass"}
 _Fields = Mapping[str, Any]
 
 
-def put_admin_policy(cluster: Connection, policy: ObjectManifest, transaction: NorthboundTransaction) -> None:
+def put_admin_policy(cluster: Cluster, policy: ObjectManifest, transaction: NorthboundTransaction) -> None:
     """Create or replace a cluster-wide policy. Raises UnsupportedChangeError."""
     _check_supported(cluster, policy.kind, transaction.release)
     workloads = Workloads(cluster, transaction.notes)
@@ -49,7 +49,7 @@ def put_admin_policy(cluster: Connection, policy: ObjectManifest, transaction: N
     transaction.notes.append(selection_note(policy, pods, _subject_text(subject)))
 
 
-def _check_supported(cluster: Connection, kind: str, release: tuple[int, int]) -> None:
+def _check_supported(cluster: Cluster, kind: str, release: tuple[int, int]) -> None:
     if release < FIRST_TIERED_RELEASE:
         raise UnsupportedChangeError(tr("{kind} needs Kube-OVN 1.13 or later.", kind=kind))
     arguments = _controller_arguments(cluster)
@@ -59,7 +59,7 @@ def _check_supported(cluster: Connection, kind: str, release: tuple[int, int]) -
         )
 
 
-def _controller_arguments(cluster: Connection) -> set[str]:
+def _controller_arguments(cluster: Cluster) -> set[str]:
     """Return the command-line arguments of kube-ovn-controller. A snapshot has none."""
     arguments: set[str] = set()
     for pod in cluster.app_pods("kube-ovn-controller"):
@@ -122,7 +122,9 @@ def _selectors(selection: _Fields) -> tuple[_Fields | None, _Fields]:
 
 def _subject_text(subject: _Fields) -> str:
     pods = subject.get("pods") or {}
-    return selector_words(subject.get("namespaces") or pods.get("podSelector") or pods.get("namespaceSelector"))
+    return format_selector(
+        subject.get("namespaces") or pods.get("podSelector") or pods.get("namespaceSelector")
+    )
 
 
 def _peer_addresses(peer: _Fields, workloads: Workloads) -> list[str]:

@@ -1,11 +1,10 @@
-"""The change of one object in a repair, as a diff, a patch and a manifest."""
+"""The change to one object in a repair, as a diff, a patch or a manifest."""
 
 from __future__ import annotations
 
 import json
 import shlex
 from collections.abc import Mapping
-from pathlib import Path
 from typing import Any
 
 from msgspec import Struct
@@ -14,105 +13,141 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.kinds import KINDS, LAST_APPLIED, PORT_SETTINGS
 from ko_tui.backend.cluster.manifests import as_yaml, manifest_of
 from ko_tui.backend.diagnosis.cause import Cause
-from ko_tui.backend.objects import KubeObject
-from ko_tui.util.data_files import load_toml
+from ko_tui.backend.objects import KubeObject, Metadata
 
-LABELS = load_toml(Path(__file__).with_name("labels.toml"))
+_OWNER_KEYS = {
+    "helm.toolkit.fluxcd.io/name": "Flux HelmRelease",
+    "kustomize.toolkit.fluxcd.io/name": "Flux Kustomization",
+    "argocd.argoproj.io/tracking-id": "Argo CD application",
+    "argocd.argoproj.io/instance": "Argo CD application",
+    "meta.helm.sh/release-name": "Helm release",
+    "app.kubernetes.io/instance": "application",
+}
+"""Labels and annotations that name the owner of an object, in order of precedence."""
+_FIELD_MANAGERS = {
+    "helm-controller": "Flux",
+    "kustomize-controller": "Flux",
+    "argocd-controller": "Argo CD",
+    "argocd-application-controller": "Argo CD",
+    "helm": "Helm",
+}
+
+
+class ObjectPatch(Struct, frozen=True):
+    """A patch for ``kubectl patch --type merge``, and the object that it applies to."""
+
+    kind: str
+    resource: str
+    namespace: str
+    name: str
+    patch: dict[str, Any]
 
 
 class Edit(Struct, frozen=True):
-    """An object as it is, and as it would be; or a northbound row that ``remove``, words for ovn-nbctl(8), removes.
+    """An object before and after a change. ``causes`` are the drops that the change repairs.
 
-    ``causes`` are the drops that it repairs.
+    If there are ``nbctl_args``, the change is that command of ovn-nbctl(8), which removes a northbound row.
     """
 
     kind: str
-    thing: KubeObject
+    original: KubeObject
     changed: KubeObject
-    remove: tuple[str, ...] = ()
+    nbctl_args: tuple[str, ...] = ()
     causes: tuple[Cause, ...] = ()
 
     def __str__(self) -> str:
-        return f"{self.kind} {self.thing.key}"
+        return f"{self.kind} {self.original.key}"
 
     @property
     def creates(self) -> bool:
         """Whether the object is new."""
-        return not (self.remove or self.thing.spec)
+        return not (self.nbctl_args or self.original.spec)
 
     @property
     def command(self) -> str:
-        """Return the command that makes the change where ``kubectl apply`` cannot; else "".
+        """The command that makes the change if ``kubectl apply`` cannot; otherwise "".
 
-        If a pod was created by ``kubectl apply``, its next manifest needs the whole spec, with the environment.
+        If a pod was created by ``kubectl apply``, its next manifest needs the whole spec, including the environment.
         """
-        if self.remove:
-            return f"kubectl ko nbctl {shlex.join(self.remove)}"
-        if self.kind != "Pod" or LAST_APPLIED not in self.thing.annotations:
+        if self.nbctl_args:
+            return f"kubectl ko nbctl {shlex.join(self.nbctl_args)}"
+        pod = self.original
+        if self.kind != "Pod" or LAST_APPLIED not in pod.annotations:
             return ""
-        target = f"pod/{self.thing.name}"
-        options = (f"--namespace={self.thing.namespace}", "--type=merge", "-p", json.dumps(self.patch()))
-        return shlex.join(("kubectl", "patch", target, *options))
+        options = (f"--namespace={pod.namespace}", "--type=merge", "-p", json.dumps(self.patch()))
+        return shlex.join(("kubectl", "patch", f"pod/{pod.name}", *options))
+
+    @property
+    def owner(self) -> str:
+        """What manages the object and would undo the change, such as ``Helm release web``; "" if unknown."""
+        metadata = self.original.metadata
+        keys = {**metadata.annotations, **metadata.labels}
+        for key, kind in _OWNER_KEYS.items():
+            if key in keys:
+                return f"{kind} {keys[key].split(':')[0]}"
+        for fields in metadata.managed_fields:
+            if fields.manager in _FIELD_MANAGERS:
+                return _FIELD_MANAGERS[fields.manager]
+        return next((f"{owner.kind} {owner.name}" for owner in metadata.owner_references), "")
 
     def texts(self) -> tuple[str, str]:
-        """Return the object before and after as YAML, for a diff; of a row the command as a comment."""
-        if self.remove:
+        """Return the YAML before and after the change. For a northbound row, return the command as a comment."""
+        if self.nbctl_args:
             return "", self.manifest()
-        before = "" if self.creates else as_yaml(self._content(self.thing))
+        before = "" if self.creates else as_yaml(self._content(self.original))
         return before, as_yaml(self._content(self.changed))
 
     def patch(self) -> dict[str, Any]:
         """Return the fields that change, as a JSON merge patch (RFC 7386)."""
-        return merge_patch(self._content(self.thing), self._content(self.changed))
+        return merge_patch(self._content(self.original), self._content(self.changed))
 
-    def patch_json(self) -> dict[str, Any]:
-        """Return the patch with the object that it is for."""
-        return {
-            "kind": self.kind,
-            "resource": f"{KINDS[self.kind].plural}.{KINDS[self.kind].group}".rstrip("."),
-            "namespace": self.thing.namespace,
-            "name": self.thing.name,
-            "patch": self.patch(),
-        }
+    def object_patch(self) -> ObjectPatch:
+        resource = KINDS[self.kind]
+        name = f"{resource.plural}.{resource.group}".rstrip(".")
+        return ObjectPatch(self.kind, name, self.original.namespace, self.original.name, self.patch())
 
     def manifest(self) -> str:
         """Return a document for ``kubectl apply``, or the command as a comment.
 
-        That of a pod has only the fields that change. Other objects are whole: kubectl removes what a manifest lacks.
+        A pod has only the fields that change. Other objects are complete, because kubectl removes omitted fields.
         """
         if self.command:
             return f"# {self.command}\n"
         content = self._content(self.changed)
         if self.kind == "Pod":
-            identity = {"name": self.thing.name, "namespace": self.thing.namespace}
+            identity = {"name": self.original.name, "namespace": self.original.namespace}
             content["metadata"] = identity | self.patch().get("metadata", {})
         return as_yaml(content)
 
-    def _content(self, thing: KubeObject) -> dict[str, Any]:
-        """Return an object without what the server writes; of a pod only its labels and the settings of its ports."""
+    def _content(self, item: KubeObject) -> dict[str, Any]:
+        """Return an object without the fields that the server sets. A pod keeps only its labels and port settings."""
         if self.kind == "Pod":
-            settings = {key: value for key, value in thing.annotations.items() if key.endswith(PORT_SETTINGS)}
-            thing = KubeObject(replace(thing.metadata, annotations=settings))
-        return manifest_of(self.kind, thing, to_apply=True)
+            settings = {key: value for key, value in item.annotations.items() if key.endswith(PORT_SETTINGS)}
+            item = KubeObject(replace(item.metadata, annotations=settings))
+        return manifest_of(self.kind, item, to_apply=True)
+
+
+def edit_spec(kind: str, item: KubeObject, fields: Mapping[str, Any]) -> Edit:
+    """Return an edit that sets fields of an object's spec."""
+    return Edit(kind, item, replace(item, spec={**item.spec, **fields}))
+
+
+def create_object(kind: str, name: str, spec: Mapping[str, Any]) -> Edit:
+    """Return an edit that creates a cluster-scoped object."""
+    return edit_spec(kind, KubeObject(Metadata(name)), spec)
+
+
+def edit_pod_metadata(pod: KubeObject, **fields: Mapping[str, str]) -> Edit:
+    """Return an edit that replaces the ``labels`` or ``annotations`` of a pod."""
+    return Edit("Pod", pod, replace(pod, metadata=replace(pod.metadata, **fields)))
 
 
 def merge_patch(old: Mapping[str, Any], new: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the JSON merge patch from ``old`` to ``new``: null removes a key, and a list is replaced whole."""
+    """Return the JSON merge patch from ``old`` to ``new``. Null removes a key, and a list is replaced as a whole."""
     patch: dict[str, Any] = {key: None for key in old if key not in new}
     for key, value in new.items():
         if value == old.get(key):
             continue
-        nested = isinstance(value, Mapping) and isinstance(old.get(key), Mapping)
-        patch[key] = merge_patch(old[key], value) if nested else value
+        is_nested = isinstance(value, Mapping) and isinstance(old.get(key), Mapping)
+        patch[key] = merge_patch(old[key], value) if is_nested else value
     return patch
-
-
-def owner_of(thing: KubeObject) -> str:
-    """Return what manages an object, as ``Helm release web``; "" when nothing is known to."""
-    notes = {**thing.annotations, **thing.labels}
-    named = (
-        f"{kind} {notes[name].split(':')[0]}" for name, kind in LABELS["owners"].items() if name in notes
-    )
-    writers = (LABELS["managers"].get(each.manager) for each in thing.metadata.managed_fields)
-    makers = (f"{each.kind} {each.name}" for each in thing.metadata.owner_references)
-    return next(filter(None, (*named, *writers, *makers)), "")

@@ -8,15 +8,15 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.policies import KINDS, LAST_APPLIED
-from ko_tui.backend.source import NotFound
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.kinds import KINDS, LAST_APPLIED
+from ko_tui.backend.source import NotFoundError
 from ko_tui.backend.what_if.manifests import ObjectManifest, UnsupportedChangeError, cannot_apply
 from ko_tui.i18n import tr
 
 
 def merge_with_existing(
-    cluster: Connection, manifest: ObjectManifest, mutable_fields: Sequence[str]
+    cluster: Cluster, manifest: ObjectManifest, mutable_fields: Sequence[str]
 ) -> ObjectManifest:
     """Return an object as ``kubectl apply`` would leave it.
 
@@ -25,7 +25,7 @@ def merge_with_existing(
     """
     try:
         old = cluster.source.get(KINDS[manifest.kind], manifest.namespace, manifest.name)
-    except NotFound:
+    except NotFoundError:
         if mutable_fields:
             raise UnsupportedChangeError(
                 tr("{kind} {name} does not exist yet.", kind=manifest.kind, name=manifest.key),
@@ -53,7 +53,9 @@ def merge_with_existing(
     return merged
 
 
-def _merge(old: Mapping[str, Any], new: Mapping[str, Any], last_applied: Iterable[str] | None) -> dict[str, Any]:
+def _merge(
+    old: Mapping[str, Any], new: Mapping[str, Any], last_applied: Iterable[str] | None
+) -> dict[str, Any]:
     """Return ``old`` updated from ``new``, without null values and without keys that only the last manifest had."""
     merged = {**old, **dict.fromkeys(last_applied or ()), **new}
     return {name: value for name, value in merged.items() if value is not None}

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import ipaddress
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from typing import Any, Self
 
 from msgspec import Struct
 
 from ko_tui.i18n import tr
-from ko_tui.ovn.packet import LAST_PORT
+from ko_tui.backend.reach.port_partition import MAX_PORT
 
 _PORT_NAME = r"(?=.{1,15}$)(?=.*[a-z])[a-z0-9]+(-[a-z0-9]+)*"  # RFC 6335
 
@@ -111,11 +111,16 @@ class ManifestField(Struct, frozen=True):
         """Check that the end of a range is not lower than its start, which must be a number."""
         if self.is_set and not (isinstance(start.value, int) and self.value >= start.value):
             raise InvalidFieldError(
-                tr("{path} is {value}, lower than {start}", path=self.path, value=self.shown, start=start.value)
+                tr(
+                    "{path} is {value}, lower than {start}",
+                    path=self.path,
+                    value=self.shown,
+                    start=start.value,
+                )
             )
 
     def check_port_number(self) -> None:
-        self.check_range(1, LAST_PORT)
+        self.check_range(1, MAX_PORT)
 
     def check_port_number_or_name(self) -> None:
         if self.is_set and not _is_port(self.value):
@@ -132,9 +137,13 @@ class ManifestField(Struct, frozen=True):
         if not self.is_set:
             return
         if not isinstance(self.value, str):
-            raise InvalidFieldError(tr("{path} is {value}, which needs quotes", path=self.path, value=self.value))
+            raise InvalidFieldError(
+                tr("{path} is {value}, which needs quotes", path=self.path, value=self.value)
+            )
         if not re.fullmatch(pattern, self.value):
-            raise InvalidFieldError(tr("{path} has the invalid value {value}", path=self.path, value=self.shown))
+            raise InvalidFieldError(
+                tr("{path} has the invalid value {value}", path=self.path, value=self.shown)
+            )
 
     def check_lower_case(self) -> None:
         if self.is_set and self.value != self.value.lower():
@@ -175,12 +184,14 @@ class ManifestField(Struct, frozen=True):
 
     def _check_form(self, is_valid: bool, form: str) -> None:
         if self.is_set and not is_valid:
-            raise InvalidFieldError(tr("{path} is {value}, not {form}", path=self.path, value=self.shown, form=form))
+            raise InvalidFieldError(
+                tr("{path} is {value}, not {form}", path=self.path, value=self.shown, form=form)
+            )
 
 
 def _is_port(value: object) -> bool:
     if isinstance(value, int):
-        return 1 <= value <= LAST_PORT
+        return 1 <= value <= MAX_PORT
     return bool(re.fullmatch(_PORT_NAME, str(value)))
 
 

@@ -25,7 +25,9 @@ class UnsupportedChangeError(KoError):
 
 def cannot_apply(part: str) -> UnsupportedChangeError:
     """Return the error for an object or field, such as ``Subnet join: spec.gateway``."""
-    return UnsupportedChangeError(tr("what-if cannot apply {part}.", part=part), tr("No comparison was made."))
+    return UnsupportedChangeError(
+        tr("what-if cannot apply {part}.", part=part), tr("No comparison was made.")
+    )
 
 
 class ObjectManifest(Struct, frozen=True):
@@ -82,7 +84,9 @@ def read_manifests(text: str, file_name: str, namespace: str) -> list[ObjectMani
         for content in _objects_in(document)
     ]
     if not manifests:
-        raise UsageError(tr("{name} holds no object.", name=file_name), tr("Give a file that kubectl apply takes."))
+        raise UsageError(
+            tr("{name} holds no object.", name=file_name), tr("Give a file that kubectl apply takes.")
+        )
     return manifests
 
 
@@ -115,7 +119,9 @@ def _manifest(content: Any, file_name: str, default_namespace: str) -> ObjectMan
     metadata = content["metadata"]
     spec = content.get("spec") or {}
     if not isinstance(spec, dict):
-        raise UsageError(tr("{file}: the spec of {name} is not a mapping.", file=file_name, name=metadata["name"]))
+        raise UsageError(
+            tr("{file}: the spec of {name} is not a mapping.", file=file_name, name=metadata["name"])
+        )
     namespace = metadata.get("namespace") or default_namespace
     return ObjectManifest(
         kind=kind,

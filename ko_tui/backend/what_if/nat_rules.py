@@ -7,13 +7,13 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.endpoints import within
-from ko_tui.backend.cluster.policies import KINDS
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.addresses import in_networks
+from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.source import SUBNETS, NotFound, NotInSnapshot
-from ko_tui.backend.what_if.manifests import ObjectManifest, UnsupportedChangeError, cannot_apply
 from ko_tui.backend.reach.listing import list_objects
+from ko_tui.backend.source import SUBNETS, NotFoundError, NotInSnapshotError
+from ko_tui.backend.what_if.manifests import ObjectManifest, UnsupportedChangeError, cannot_apply
 from ko_tui.backend.what_if.northbound import NorthboundTransaction, ip_field
 from ko_tui.backend.what_if.notes import selection_note
 from ko_tui.i18n import tr
@@ -22,12 +22,12 @@ from ko_tui.ovn.packet import with_port
 OVN_NAT_KINDS = ("OvnFip", "OvnSnatRule", "OvnDnatRule")
 
 
-def put_ovn_eip(_: Connection, eip: ObjectManifest, __: NorthboundTransaction) -> None:
+def put_ovn_eip(_: Cluster, eip: ObjectManifest, __: NorthboundTransaction) -> None:
     """Check that an OvnEip may change. It has no rows until a rule uses it. Raises UnsupportedChangeError."""
     _check_mutable(eip)
 
 
-def put_ovn_nat_rule(cluster: Connection, rule: ObjectManifest, transaction: NorthboundTransaction) -> None:
+def put_ovn_nat_rule(cluster: Cluster, rule: ObjectManifest, transaction: NorthboundTransaction) -> None:
     """Write an OvnFip, OvnSnatRule or OvnDnatRule. Raises UnsupportedChangeError."""
     _check_mutable(rule)
     if rule.old.status.get("ready"):
@@ -55,7 +55,7 @@ def _check_mutable(manifest: ObjectManifest) -> None:
         )
 
 
-def _internal_side(cluster: Connection, rule: ObjectManifest) -> tuple[str, list[str]]:
+def _internal_side(cluster: Cluster, rule: ObjectManifest) -> tuple[str, list[str]]:
     """Return the VPC of a rule, and the addresses or CIDRs in it that the rule translates."""
     spec = rule.spec
     if spec.get("v4IpCidr") or not (spec.get("vpcSubnet") or spec.get("ipName")):
@@ -74,7 +74,9 @@ def _put_translation(
     spec = rule.spec
     if rule.kind == "OvnDnatRule":
         vips = {with_port(external, spec["externalPort"]): with_port(internal, spec["internalPort"])}
-        row = transaction.insert("Load_Balancer", {"name": rule.name, "protocol": spec["protocol"], "vips": vips})
+        row = transaction.insert(
+            "Load_Balancer", {"name": rule.name, "protocol": spec["protocol"], "vips": vips}
+        )
         transaction.mutate_router(vpc, "load_balancer", [row])
     else:
         nat_type = "snat" if rule.kind == "OvnSnatRule" else "dnat_and_snat"
@@ -82,28 +84,40 @@ def _put_translation(
         transaction.mutate_router(vpc, "nat", [row])
 
 
-def with_eip_status(cluster: Connection, rule: ObjectManifest) -> ObjectManifest:
+def with_eip_status(cluster: Cluster, rule: ObjectManifest) -> ObjectManifest:
     """Return a rule of a VpcNatGateway with the status that it gets from its IptablesEIP. Raises ClusterError kinds."""
     try:
         eips = cluster.source.list(KINDS["IptablesEIP"]).items
-    except (NotFound, NotInSnapshot):
+    except (NotFoundError, NotInSnapshotError):
         eips = []
     eip = next((eip for eip in eips if eip.name == rule.spec.get("eip")), KubeObject())
-    status = {"ready": eip.status.get("ready"), "v4ip": eip.status.get("ip"), "natGwDp": eip.spec.get("natGwDp")}
+    status = {
+        "ready": eip.status.get("ready"),
+        "v4ip": eip.status.get("ip"),
+        "natGwDp": eip.spec.get("natGwDp"),
+    }
     return replace(rule, status=status)
 
 
-def put_gateway_rule(cluster: Connection, rule: ObjectManifest, transaction: NorthboundTransaction) -> None:
+def put_gateway_rule(cluster: Cluster, rule: ObjectManifest, transaction: NorthboundTransaction) -> None:
     """Note which pods a rule of a VpcNatGateway applies to. Raises UnsupportedChangeError."""
     _check_mutable(rule)
     gateways = list_objects(cluster, "VpcNatGateway", transaction.findings) or ()
     vpc = {gateway.name: gateway.spec.get("vpc") for gateway in gateways}.get(rule.status["natGwDp"])
     internal = rule.spec.get("internalIp") or rule.spec["internalCIDR"]
-    pods = [pod for pod in cluster.inventory().endpoints if pod.vpc == vpc and pod.lsp and within(pod.ip(4), internal)]
+    pods = [
+        pod
+        for pod in cluster.inventory().endpoints
+        if pod.vpc == vpc and pod.lsp and in_networks(pod.ip(4), internal)
+    ]
     transaction.notes.append(selection_note(rule, pods, internal))
     if not rule.status["ready"]:
         transaction.notes.append(
-            tr("{kind} {name} is not ready, so its rules have no effect.", kind="IptablesEIP", name=rule.spec["eip"])
+            tr(
+                "{kind} {name} is not ready, so its rules have no effect.",
+                kind="IptablesEIP",
+                name=rule.spec["eip"],
+            )
         )
 
 

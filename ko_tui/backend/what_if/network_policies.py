@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.label_selectors import selector_words
+from ko_tui.backend.cluster.label_selectors import format_selector
 from ko_tui.backend.source import SUBNETS
 from ko_tui.backend.views import Subnet
 from ko_tui.backend.what_if.manifests import ObjectManifest, cannot_apply
@@ -25,7 +25,14 @@ from ko_tui.backend.what_if.northbound import (
     ip_field,
 )
 from ko_tui.backend.what_if.notes import MAX_NAMED_PODS, selection_note
-from ko_tui.backend.what_if.policies import FAMILIES, IPV6, PolicyFamily, PolicyNames, delete_policy, port_matches
+from ko_tui.backend.what_if.policies import (
+    FAMILIES,
+    IPV6,
+    PolicyFamily,
+    PolicyNames,
+    delete_policy,
+    port_matches,
+)
 from ko_tui.backend.what_if.workloads import Workloads
 from ko_tui.i18n import tr
 
@@ -40,7 +47,9 @@ _FIRST_LAX_RELEASE = (1, 15)
 _IpBlock = Mapping[str, Any]
 
 
-def put_network_policy(cluster: Connection, policy: ObjectManifest, transaction: NorthboundTransaction) -> None:
+def put_network_policy(
+    cluster: Cluster, policy: ObjectManifest, transaction: NorthboundTransaction
+) -> None:
     """Create or replace a NetworkPolicy. Raises UnsupportedChangeError."""
     if _NETWORKS_ANNOTATION in policy.annotations and transaction.release >= (1, 16):
         raise cannot_apply(f"{policy.title}: metadata.annotations.{_NETWORKS_ANNOTATION}")
@@ -50,7 +59,9 @@ def put_network_policy(cluster: Connection, policy: ObjectManifest, transaction:
 class _PolicyWriter:
     """Writes one NetworkPolicy. The methods that yield ACLs also write the address sets that these refer to."""
 
-    def __init__(self, cluster: Connection, policy: ObjectManifest, transaction: NorthboundTransaction) -> None:
+    def __init__(
+        self, cluster: Cluster, policy: ObjectManifest, transaction: NorthboundTransaction
+    ) -> None:
         self._cluster = cluster
         self._policy = policy
         self._transaction = transaction
@@ -69,7 +80,9 @@ class _PolicyWriter:
         acls = list(self._acls()) if self._families else []
         ports = [pod.lsp for pod in self._pods]
         transaction.put_port_group(self._names.port_group, ports, acls, self._names.port_group_ids())
-        transaction.notes.append(selection_note(policy, self._pods, selector_words(policy.spec.get("podSelector"))))
+        transaction.notes.append(
+            selection_note(policy, self._pods, format_selector(policy.spec.get("podSelector")))
+        )
         if secured := transaction.group_members(DENY_ALL_GROUP, self._pods):
             names = [pod.key for pod in secured[:MAX_NAMED_PODS]]
             transaction.notes.append(
@@ -98,7 +111,9 @@ class _PolicyWriter:
             for match in dhcp_matches(direction):
                 yield self._acl(direction, match, name)
 
-    def _rule_acls(self, direction: TrafficDirection, index: int, rule: Mapping[str, Any]) -> Iterator[AclSpec]:
+    def _rule_acls(
+        self, direction: TrafficDirection, index: int, rule: Mapping[str, Any]
+    ) -> Iterator[AclSpec]:
         namespace = self._policy.namespace
         ports = port_matches(rule.get("ports") or [], self._workloads, namespace)
         for family in self._families:
@@ -143,7 +158,9 @@ class _PolicyWriter:
                 blocks.append(block)
             if "podSelector" in peer or "namespaceSelector" in peer:
                 namespace = self._policy.namespace
-                pods = self._workloads.peers(peer.get("podSelector"), peer.get("namespaceSelector"), namespace)
+                pods = self._workloads.peers(
+                    peer.get("podSelector"), peer.get("namespaceSelector"), namespace
+                )
                 addresses += family.select(ip for pod in pods for ip in pod.ips)
         return addresses, blocks
 
@@ -170,11 +187,15 @@ def _is_lax(policy: ObjectManifest, transaction: NorthboundTransaction) -> bool:
     """Return whether a policy blocks only TCP, UDP and SCTP. Without an annotation, follow the existing policies."""
     if _ENFORCEMENT_ANNOTATION in policy.annotations:
         return policy.annotations[_ENFORCEMENT_ANNOTATION] == "lax"
-    drops = [acl for acl in transaction.rows("ACL") if acl["priority"] == _DROP_PRIORITY and acl["action"] == "drop"]
+    drops = [
+        acl
+        for acl in transaction.rows("ACL")
+        if acl["priority"] == _DROP_PRIORITY and acl["action"] == "drop"
+    ]
     return bool(drops) and all(_LAX_PROTOCOLS in acl["match"] for acl in drops)
 
 
-def _gateway_acls(cluster: Connection, pods: Sequence[Endpoint]) -> Iterator[AclSpec]:
+def _gateway_acls(cluster: Cluster, pods: Sequence[Endpoint]) -> Iterator[AclSpec]:
     """Yield the ACLs that let the pods reach their gateways, up to Kube-OVN 1.14."""
     gateways = {gateway for pod in pods for gateway in pod.gateway.split(",") if gateway}
     for switch in sorted({pod.switch for pod in pods}):
@@ -182,7 +203,9 @@ def _gateway_acls(cluster: Connection, pods: Sequence[Endpoint]) -> Iterator[Acl
     for gateway in sorted(gateways):
         ip = ip_field(gateway)
         yield AclSpec("to-lport", _ALLOW_PRIORITY, f"{ip}.src == {gateway}", "allow-stateless")
-        yield AclSpec("from-lport", _ALLOW_PRIORITY, f"{ip}.dst == {gateway}", "allow-stateless", after_lb=True)
+        yield AclSpec(
+            "from-lport", _ALLOW_PRIORITY, f"{ip}.dst == {gateway}", "allow-stateless", after_lb=True
+        )
     if IPV6.select(gateways):
         yield AclSpec("from-lport", _ALLOW_PRIORITY, "nd || nd_ra || nd_rs", "allow-stateless", after_lb=True)
 

@@ -76,7 +76,9 @@ class NorthboundTransaction:
     def insert(self, table: str, row: Mapping[str, Any]) -> RowReference:
         """Insert a row, and return the reference to it for later operations."""
         name = f"row{len(self.operations)}"
-        self.operations.append({"op": "insert", "table": table, "uuid-name": name, "row": self._encode(table, row)})
+        self.operations.append(
+            {"op": "insert", "table": table, "uuid-name": name, "row": self._encode(table, row)}
+        )
         return "named-uuid", name
 
     def change(self, table: str, where: Mapping[str, str], row: Mapping[str, Any]) -> None:
@@ -98,7 +100,9 @@ class NorthboundTransaction:
             [column, "insert", ["set", [list(reference) for reference in add]]],
         ]
         where = _conditions({"name": router})
-        self.operations.append({"op": "mutate", "table": "Logical_Router", "where": where, "mutations": mutations})
+        self.operations.append(
+            {"op": "mutate", "table": "Logical_Router", "where": where, "mutations": mutations}
+        )
 
     def put_port_group(
         self, name: str, ports: Iterable[str], acls: Iterable[AclSpec], external_ids: Mapping[str, str]
@@ -207,7 +211,9 @@ def _encode_atom(value: Any) -> Any:
 
 
 def _conditions(values: Mapping[str, str]) -> list[list[Any]]:
-    return [[column, "==", ["uuid", value] if column == "_uuid" else value] for column, value in values.items()]
+    return [
+        [column, "==", ["uuid", value] if column == "_uuid" else value] for column, value in values.items()
+    ]
 
 
 def ip_field(address: str) -> str:

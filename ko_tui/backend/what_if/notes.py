@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.reach.listing import list_objects
@@ -34,7 +34,7 @@ def selection_note(manifest: ObjectManifest, pods: Sequence[Endpoint], selector:
 
 
 def missing_object_notes(
-    cluster: Connection, kind: str, keys: Sequence[str], findings: list[Finding]
+    cluster: Cluster, kind: str, keys: Sequence[str], findings: list[Finding]
 ) -> list[str]:
     """Return a note for each of these objects that does not exist. A failure to list them goes to ``findings``."""
     items = list_objects(cluster, kind, findings) if keys else None

@@ -1,4 +1,4 @@
-"""The objects whose ACLs a repair outranks: they still match the packet, and no longer decide.
+"""Find the objects whose ACLs a repair outranks. These still match the packet, but no longer decide.
 
 Source: ovn-nb(5), table ACL. Lower tiers come first, then higher priorities; ``pass`` skips the rest of a tier.
 """
@@ -14,7 +14,7 @@ from ko_tui.backend.cluster.endpoints import Endpoint, by_address
 from ko_tui.backend.diagnosis.cause import Cause
 from ko_tui.backend.reach.network_state import NetworkState
 from ko_tui.backend.what_if.edits import Edit
-from ko_tui.backend.what_if.northbound import DENY_ALL
+from ko_tui.backend.what_if.northbound import DENY_ALL_GROUP
 from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.explain.objects import port_group_object
 from ko_tui.ovn.language.match import ExpressionError, parse
@@ -29,7 +29,7 @@ _SIDES = {"ingress": ("to-lport", "outport"), "egress": ("from-lport", "inport")
 
 
 class _MatchingAcl(NamedTuple):
-    """An ACL that matches a packet. ``is_default`` marks a drop of all that its kind of object does not allow."""
+    """An ACL that matches a packet. ``is_default`` marks the drop of everything that no rule allows."""
 
     after_lb: bool
     tier: int
@@ -61,9 +61,11 @@ def overridden_objects(
     ``state`` is the network with the edits, in which the connection works.
     """
     edited = {str(edit) for edit in edits}
-    owners = set[str]()
+    owners: set[str] = set()
     for edit in edits:
-        for cause in (cause for cause in edit.causes if cause.direction):
+        for cause in edit.causes:
+            if not cause.direction:
+                continue
             acls = sorted(_matching_acls(state, cause, source, destination), key=_precedence)
             for after_lb in (False, True):
                 owners.update(_outranked([acl for acl in acls if acl.after_lb is after_lb], edit))
@@ -76,11 +78,11 @@ def _precedence(acl: _MatchingAcl) -> tuple[int, int, bool]:
 
 def _outranked(acls: Sequence[_MatchingAcl], edit: Edit) -> Iterator[str]:
     """Yield the owners of the drops that an edit's ACL hides. ``acls`` are of one stage, in order of precedence."""
-    own = next(
+    deciding = next(
         (acl for acl in acls if not acl.drops and (edit.kind == "Pod" or acl.owner == str(edit))), None
     )
-    if own is not None:
-        yield from (acl.owner for acl in acls[acls.index(own) :] if own.hides(acl))
+    if deciding is not None:
+        yield from (acl.owner for acl in acls[acls.index(deciding) :] if deciding.hides(acl))
 
 
 def _matching_acls(
@@ -109,18 +111,18 @@ def _matching_acls(
 def _filtered_endpoint(
     state: NetworkState, cause: Cause, source: Endpoint, destination: Endpoint
 ) -> Endpoint:
-    """Return the endpoint whose port has the ACLs: for egress the sender of the request or reply, else its receiver."""
+    """Return the endpoint whose port has the ACLs: the packet's sender for egress, and its receiver for ingress."""
     if cause.direction == "egress":
         return destination if cause.peer.address in source.ips else source
     owners = by_address(state.cluster.inventory().endpoints).get(cause.target, ())
     candidates = (source, destination, *sorted(owners, key=lambda endpoint: endpoint.vpc != source.vpc))
-    return next((each for each in candidates if each.lsp and cause.target in each.ips), destination)
+    return next((nic for nic in candidates if nic.lsp and cause.target in nic.ips), destination)
 
 
 def _packet(cause: Cause, endpoint: Endpoint) -> Packet:
     peer = cause.peer
-    own_address = endpoint.ip(6 if ":" in cause.target else 4)
-    sender = peer.address if cause.direction == "ingress" else own_address
+    local_address = endpoint.ip(6 if ":" in cause.target else 4)
+    sender = peer.address if cause.direction == "ingress" else local_address
     source_port, port = (int(text) if text.isdecimal() else 0 for text in (peer.source_port, peer.port))
     protocol = Protocol(peer.protocol.lower())
     return Packet("", endpoint.switch, _NO_MAC, _NO_MAC, protocol, sender, cause.target, source_port, port)
@@ -137,12 +139,12 @@ def _attached_acls(
         name = group["name"]
         if scope.port_group(name):
             owners = _group_owners(name, group["external_ids"], endpoint)
-            yield from ((owner, uuid, name == DENY_ALL) for owner in owners for uuid in many(group["acls"]))
+            yield from ((owner, uuid, name == DENY_ALL_GROUP) for owner in owners for uuid in many(group["acls"]))
 
 
 def _group_owners(name: str, external_ids: Any, endpoint: Endpoint) -> list[ObjectRef]:
-    """Return the objects that a port group stands for; for the default of security groups, those of the endpoint."""
-    if name == DENY_ALL:
+    """Return the objects behind a port group. The deny-all group stands for the endpoint's security groups."""
+    if name == DENY_ALL_GROUP:
         return [ObjectRef("SecurityGroup", group) for group in endpoint.security_groups]
     return [port_group_object(name, external_ids) or ObjectRef("Port_Group", name)]
 

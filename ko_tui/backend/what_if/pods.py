@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.endpoints import Endpoint, addresses, pod_endpoints
-from ko_tui.backend.cluster.policies import PORT_SETTINGS
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.endpoints import Endpoint, pod_endpoints
+from ko_tui.backend.cluster.addresses import split_addresses
+from ko_tui.backend.cluster.kinds import PORT_SETTINGS
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.reach.listing import list_objects
@@ -17,7 +18,7 @@ from ko_tui.backend.what_if.notes import missing_object_notes
 from ko_tui.backend.what_if.policies import POLICY_ID_KEYS
 
 
-def put_pod(cluster: Connection, manifest: ObjectManifest, transaction: NorthboundTransaction) -> None:
+def put_pod(cluster: Cluster, manifest: ObjectManifest, transaction: NorthboundTransaction) -> None:
     """Write the security groups and port security of a pod's ports.
 
     Raises UnsupportedChangeError if another annotation of Kube-OVN changes.
@@ -25,7 +26,9 @@ def put_pod(cluster: Connection, manifest: ObjectManifest, transaction: Northbou
     pod = Pod(manifest.as_object())
     changed = _changed_keys(manifest.old.annotations, manifest.annotations)
     for nic in pod_endpoints(pod.raw):
-        transaction.notes += missing_object_notes(cluster, "SecurityGroup", nic.security_groups, transaction.findings)
+        transaction.notes += missing_object_notes(
+            cluster, "SecurityGroup", nic.security_groups, transaction.findings
+        )
         annotations = sorted(name for name in changed if name.startswith(f"{nic.provider}.kubernetes.io/"))
         for name in annotations:
             if not name.endswith(PORT_SETTINGS):
@@ -37,17 +40,21 @@ def put_pod(cluster: Connection, manifest: ObjectManifest, transaction: Northbou
 def _put_port(pod: Pod, nic: Endpoint, transaction: NorthboundTransaction) -> None:
     port_security = []
     if pod.ovn_annotation("port_security", nic.provider) == "true":
-        virtual_ips = addresses(pod.ovn_annotation("port_vips", nic.provider))
+        virtual_ips = split_addresses(pod.ovn_annotation("port_vips", nic.provider))
         port_security = [" ".join((nic.mac, *nic.ips, *virtual_ips))]
     for port in transaction.database.find("Logical_Switch_Port", ("external_ids",), record=nic.lsp):
-        external_ids = {key: value for key, value in port["external_ids"].items() if "associated_sg_" not in key}
+        external_ids = {
+            key: value for key, value in port["external_ids"].items() if "associated_sg_" not in key
+        }
         external_ids |= {f"associated_sg_{group}": "true" for group in nic.security_groups}
         external_ids["security_groups"] = "/".join(nic.security_groups)
         columns = {"port_security": port_security, "external_ids": external_ids}
         transaction.change("Logical_Switch_Port", {"name": nic.lsp}, columns)
 
 
-def dependent_objects(cluster: Connection, pod: ObjectManifest, findings: list[Finding]) -> Iterator[ObjectManifest]:
+def dependent_objects(
+    cluster: Cluster, pod: ObjectManifest, findings: list[Finding]
+) -> Iterator[ObjectManifest]:
     """Yield the objects that Kube-OVN writes again after a pod changes.
 
     These are the policies and Services that mention a changed label, and the security groups that the pod joins or

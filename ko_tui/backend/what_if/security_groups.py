@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.what_if.manifests import ObjectManifest
 from ko_tui.backend.what_if.northbound import (
     DENY_ALL_GROUP,
@@ -34,12 +34,16 @@ _ACL_ACTIONS = {"allow": "allow-related", "pass": "pass"}
 _IP_FIELDS = ("ip4", "ip6")
 
 
-def put_security_group(_: Connection, group: ObjectManifest, transaction: NorthboundTransaction) -> None:
+def put_security_group(_: Cluster, group: ObjectManifest, transaction: NorthboundTransaction) -> None:
     """Create or replace a SecurityGroup."""
     port_group = _port_group(group.name)
     acls = [acl for direction in DIRECTIONS for acl in _acls(group, direction, transaction)]
     member_id = f"associated_sg_{group.name}"
-    ports = [port for port in transaction.rows("Logical_Switch_Port") if port["external_ids"].get(member_id) == "true"]
+    ports = [
+        port
+        for port in transaction.rows("Logical_Switch_Port")
+        if port["external_ids"].get(member_id) == "true"
+    ]
     addresses = [address for port in ports for address in _port_addresses(port)]
     for ip in _IP_FIELDS:
         members = [address for address in addresses if ip_field(address) == ip]
@@ -150,7 +154,9 @@ def _rule_match(rule: Mapping[str, Any], direction: TrafficDirection) -> str:
     elif protocol in ("tcp", "udp"):
         terms.append(f"{rule.get('portRangeMin')} <= {protocol}.dst <= {rule.get('portRangeMax')}")
         if local_address:
-            terms.append(f"{rule.get('sourcePortRangeMin')} <= {protocol}.src <= {rule.get('sourcePortRangeMax')}")
+            terms.append(
+                f"{rule.get('sourcePortRangeMin')} <= {protocol}.src <= {rule.get('sourcePortRangeMax')}"
+            )
     return " && ".join(terms)
 
 
@@ -166,4 +172,6 @@ def _put_deny_all(transaction: NorthboundTransaction, port_groups: set[str]) -> 
         match = f"{direction.port_field} == @{DENY_ALL_GROUP} && ip"
         for tier in _tiers(transaction.release):
             acls.append(AclSpec(direction.acl_direction, _DENY_PRIORITY, match, "drop", tier=tier))
-    transaction.put_port_group(DENY_ALL_GROUP, ports, acls, {"type": "security_group", "sg": "kubeovn_deny_all"})
+    transaction.put_port_group(
+        DENY_ALL_GROUP, ports, acls, {"type": "security_group", "sg": "kubeovn_deny_all"}
+    )

@@ -7,8 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.endpoints import DEFAULT_VPC, Endpoint, within
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.addresses import in_networks
+from ko_tui.backend.views import DEFAULT_VPC
 from ko_tui.backend.source import SUBNETS
 from ko_tui.backend.views import Subnet
 from ko_tui.backend.what_if.manifests import ObjectManifest, cannot_apply
@@ -23,7 +25,7 @@ _NODE_PRIORITY = 3000
 _GATEWAY_POLICY_PRIORITY = 29000
 
 
-def put_subnet(cluster: Connection, manifest: ObjectManifest, transaction: NorthboundTransaction) -> None:
+def put_subnet(cluster: Cluster, manifest: ObjectManifest, transaction: NorthboundTransaction) -> None:
     """Write the ACLs of a Subnet, and the policies that lead to its gateway nodes. Raises UnsupportedChangeError."""
     subnet = Subnet(manifest.as_object())
     acls = []
@@ -37,7 +39,9 @@ def put_subnet(cluster: Connection, manifest: ObjectManifest, transaction: North
             custom_acls.append(AclSpec(acl["direction"], int(acl["priority"]), acl["match"], acl["action"]))
         acls += transaction.insert_acls(subnet.name, custom_acls, {"subnet": subnet.name})
     transaction.change("Logical_Switch", {"name": subnet.name}, {"acls": acls})
-    if any(manifest.spec.get(field) != manifest.old.spec.get(field) for field in ("gatewayType", "gatewayNode")):
+    if any(
+        manifest.spec.get(field) != manifest.old.spec.get(field) for field in ("gatewayType", "gatewayNode")
+    ):
         _put_gateway(cluster, subnet, transaction)
 
 
@@ -68,13 +72,13 @@ def _between(source: str, destination: str) -> str:
     return f"{ip}.src == {source} && {ip}.dst == {destination}"
 
 
-def ready_gateway_nodes(cluster: Connection, subnet: Subnet) -> list[Endpoint]:
+def ready_gateway_nodes(cluster: Cluster, subnet: Subnet) -> list[Endpoint]:
     """Return the nodes in ``gatewayNode`` that are ready, in that order."""
     ready = {node.name: node for node in cluster.inventory().endpoints if node.kind == "node" and node.ready}
     return [ready[name] for name in subnet.gateway_nodes if name in ready]
 
 
-def _put_gateway(cluster: Connection, subnet: Subnet, transaction: NorthboundTransaction) -> None:
+def _put_gateway(cluster: Cluster, subnet: Subnet, transaction: NorthboundTransaction) -> None:
     """Write the policies of a centralized gateway in the default VPC. Raises UnsupportedChangeError for any other."""
     if subnet.gateway_type != "centralized" or subnet.vlan or subnet.vpc != DEFAULT_VPC:
         raise cannot_apply(f"Subnet {subnet.name}: spec.gatewayType")
@@ -84,16 +88,20 @@ def _put_gateway(cluster: Connection, subnet: Subnet, transaction: NorthboundTra
             tr("No gateway node of Subnet {name} is ready. Its routes stay as they are.", name=subnet.name)
         )
         return
-    added = [transaction.insert("Logical_Router_Policy", _gateway_policy(subnet, cidr, nodes)) for cidr in subnet.cidrs]
+    added = [
+        transaction.insert("Logical_Router_Policy", _gateway_policy(subnet, cidr, nodes))
+        for cidr in subnet.cidrs
+    ]
     removed = [
         policy
         for policy in transaction.rows("Logical_Router_Policy")
-        if policy["priority"] == _GATEWAY_POLICY_PRIORITY and policy["external_ids"].get("subnet") == subnet.name
+        if policy["priority"] == _GATEWAY_POLICY_PRIORITY
+        and policy["external_ids"].get("subnet") == subnet.name
     ]
     transaction.mutate_router(DEFAULT_VPC, "policies", added, removed)
 
 
-def _active_gateway_nodes(cluster: Connection, subnet: Subnet) -> list[Endpoint]:
+def _active_gateway_nodes(cluster: Cluster, subnet: Subnet) -> list[Endpoint]:
     """Return the nodes that forward: with ECMP all ready ones, otherwise the current gateway or the first."""
     nodes = ready_gateway_nodes(cluster, subnet)
     if subnet.ecmp:
@@ -103,7 +111,7 @@ def _active_gateway_nodes(cluster: Connection, subnet: Subnet) -> list[Endpoint]
 
 def _gateway_policy(subnet: Subnet, cidr: str, nodes: Sequence[Endpoint]) -> dict[str, object]:
     ip = ip_field(cidr)
-    join_addresses = [address for node in nodes for address in node.ips if within(address, node.cidr)]
+    join_addresses = [address for node in nodes for address in node.ips if in_networks(address, node.cidr)]
     return {
         "priority": _GATEWAY_POLICY_PRIORITY,
         "match": f"{ip}.src == {cidr}",

@@ -8,9 +8,10 @@ from pathlib import Path
 
 from msgspec import Struct, convert
 
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.policies import KINDS, content_of
-from ko_tui.backend.source import ApiUnavailable
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.kinds import KINDS
+from ko_tui.backend.cluster.manifests import manifest_of
+from ko_tui.backend.source import ApiUnavailableError
 from ko_tui.backend.what_if.api_rules import API_RULES
 from ko_tui.backend.what_if.controller_rules import CONTROLLER_RULES
 from ko_tui.backend.what_if.manifest_fields import InvalidFieldError, ManifestField
@@ -28,7 +29,12 @@ class ObjectRefusedError(UsageError):
 
     def __init__(self, manifest: ObjectManifest, component: str, problem: str) -> None:
         super().__init__(
-            tr("{component} refuses {name}: {problem}.", component=component, name=manifest.title, problem=problem),
+            tr(
+                "{component} refuses {name}: {problem}.",
+                component=component,
+                name=manifest.title,
+                problem=problem,
+            ),
             tr("Correct the file. What was applied before stays in effect."),
         )
         self.manifest = manifest
@@ -42,7 +48,9 @@ class _KnownFields(Struct, frozen=True, forbid_unknown_fields=True):
     fields: list[str]
 
 
-def validate_manifests(cluster: Connection, manifests: Sequence[ObjectManifest], release: tuple[int, int]) -> None:
+def validate_manifests(
+    cluster: Cluster, manifests: Sequence[ObjectManifest], release: tuple[int, int]
+) -> None:
     """Raise ObjectRefusedError if the API server or this release of Kube-OVN would refuse an object of a file."""
     for manifest in reversed(manifests):  # of two objects that conflict, the first is created
         context = ValidationContext(cluster, manifest, manifests, release)
@@ -75,8 +83,15 @@ def check_known_fields(manifest: ObjectManifest) -> None:
         for mapping in root.find(*entry.paths):
             if unknown := sorted(mapping.value.keys() - entry.fields):
                 raise UnsupportedChangeError(
-                    tr("Unknown field in {name}: {path}.", name=manifest.title, path=f"{mapping.path}.{unknown[0]}"),
-                    tr("Check its spelling. what-if can apply these fields there: {fields}.", fields=entry.fields),
+                    tr(
+                        "Unknown field in {name}: {path}.",
+                        name=manifest.title,
+                        path=f"{mapping.path}.{unknown[0]}",
+                    ),
+                    tr(
+                        "Check its spelling. what-if can apply these fields there: {fields}.",
+                        fields=entry.fields,
+                    ),
                 )
 
 
@@ -85,7 +100,7 @@ def _known_fields() -> list[_KnownFields]:
     return convert(load_toml(Path(__file__).with_name("known_fields.toml"))["objects"], list[_KnownFields])
 
 
-def dry_run(cluster: Connection, manifests: Sequence[ObjectManifest]) -> list[str]:
+def dry_run(cluster: Cluster, manifests: Sequence[ObjectManifest]) -> list[str]:
     """Have the API server validate the objects without saving them. Return a note for each that it did not validate.
 
     The API server validates only the objects that the user may write. Raises ObjectRefusedError.
@@ -97,15 +112,17 @@ def dry_run(cluster: Connection, manifests: Sequence[ObjectManifest]) -> list[st
     ]
 
 
-def _dry_run(cluster: Connection, manifest: ObjectManifest) -> bool:
+def _dry_run(cluster: Cluster, manifest: ObjectManifest) -> bool:
     """Return whether the API server validated an object. Raises ObjectRefusedError."""
     resource = KINDS[manifest.kind]
-    body = content_of(manifest.kind, manifest.as_object(), to_apply=True)
+    body = manifest_of(manifest.kind, manifest.as_object(), to_apply=True)
     try:
-        if cluster.options.mode == "strict" or not cluster.source.may("patch", resource, namespace=manifest.namespace):
+        if cluster.options.mode == "strict" or not cluster.source.may(
+            "patch", resource, namespace=manifest.namespace
+        ):
             return False
         cluster.source.check(resource, manifest.namespace, manifest.name, body)
-    except ApiUnavailable:
+    except ApiUnavailableError:
         return False
     except ClusterError as error:
         raise ObjectRefusedError(manifest, tr("The API server"), error.what) from None

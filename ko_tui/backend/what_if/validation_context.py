@@ -7,9 +7,9 @@ from typing import Any
 
 from msgspec import Struct
 
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.policies import KINDS
-from ko_tui.backend.source import NAMESPACES, NotFound, NotInSnapshot
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.kinds import KINDS
+from ko_tui.backend.source import NAMESPACES, NotFoundError, NotInSnapshotError
 from ko_tui.backend.what_if.manifest_fields import InvalidFieldError, ManifestField
 from ko_tui.backend.what_if.manifests import ObjectManifest
 from ko_tui.i18n import tr
@@ -18,7 +18,7 @@ from ko_tui.i18n import tr
 class ValidationContext(Struct, frozen=True):
     """The object ``manifest``, which is applied together with the other ``manifests`` of its file."""
 
-    cluster: Connection
+    cluster: Cluster
     manifest: ObjectManifest
     manifests: Sequence[ObjectManifest]
     release: tuple[int, int]
@@ -69,7 +69,7 @@ class ValidationContext(Struct, frozen=True):
         resource = NAMESPACES if kind == "Namespace" else KINDS[kind]
         try:
             existing = self.cluster.source.list(resource).items
-        except (NotFound, NotInSnapshot):
+        except (NotFoundError, NotInSnapshotError):
             return None
         specs: dict[str, Mapping[str, Any]] = {item.name: item.spec for item in existing}
         return specs | {manifest.name: manifest.spec for manifest in self.manifests if manifest.kind == kind}

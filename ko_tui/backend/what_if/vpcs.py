@@ -6,8 +6,8 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 from zlib import crc32
 
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.endpoints import within
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.views import Vpc
 from ko_tui.backend.what_if.manifests import ObjectManifest, cannot_apply
 from ko_tui.backend.what_if.northbound import VENDOR_IDS, NorthboundTransaction
@@ -30,7 +30,7 @@ class _RouterColumn(NamedTuple):
     rows_of: Callable[[Vpc], list[_Columns]]
 
 
-def put_vpc(cluster: Connection, manifest: ObjectManifest, transaction: NorthboundTransaction) -> None:
+def put_vpc(cluster: Cluster, manifest: ObjectManifest, transaction: NorthboundTransaction) -> None:
     """Write the changes to the routes and peerings of a Vpc. Raises UnsupportedChangeError."""
     old = Vpc(manifest.old)
     new = Vpc(manifest.as_object())
@@ -44,13 +44,15 @@ def put_vpc(cluster: Connection, manifest: ObjectManifest, transaction: Northbou
         _update_column(transaction, router, column, column.rows_of(old), column.rows_of(new))
 
 
-def _unknown_next_hop_notes(cluster: Connection, old: Vpc, new: Vpc) -> Iterator[str]:
+def _unknown_next_hop_notes(cluster: Cluster, old: Vpc, new: Vpc) -> Iterator[str]:
     """Yield a note for each new static route whose next hop is neither a port nor behind a peering."""
-    addresses = {ip for endpoint in cluster.inventory().endpoints if endpoint.vpc == new.name for ip in endpoint.ips}
+    addresses = {
+        ip for endpoint in cluster.inventory().endpoints if endpoint.vpc == new.name for ip in endpoint.ips
+    }
     for route in new.static_routes:
         if route in old.static_routes or route.next_hop in addresses:
             continue
-        if not any(within(route.next_hop, peering.local_address) for peering in new.peerings):
+        if not any(in_networks(route.next_hop, peering.local_address) for peering in new.peerings):
             yield tr(
                 "No port has the next hop {hop}. Its packets are lost unless a device replies to ARP or NDP for it.",
                 hop=route.next_hop,
@@ -77,7 +79,9 @@ def _update_column(
     transaction.mutate_router(router["name"], column.name, added, removed)
 
 
-def _changed_identities(column: _RouterColumn, old: Sequence[_Columns], new: Sequence[_Columns]) -> list[_Columns]:
+def _changed_identities(
+    column: _RouterColumn, old: Sequence[_Columns], new: Sequence[_Columns]
+) -> list[_Columns]:
     changed = [columns for columns in (*old, *new) if (columns in old) != (columns in new)]
     return [{name: columns[name] for name in column.identity} for columns in changed]
 
@@ -114,7 +118,9 @@ def _policy_route_rows(vpc: Vpc) -> list[_Columns]:
     for route in vpc.policy_routes:
         hops = route.next_hop.split(",") if route.action == "reroute" else []
         next_hops = tuple(sorted(filter(None, map(str.strip, hops))))
-        rows.append({"priority": route.priority, "match": route.match, "action": route.action, "nexthops": next_hops})
+        rows.append(
+            {"priority": route.priority, "match": route.match, "action": route.action, "nexthops": next_hops}
+        )
     return rows
 
 
@@ -135,7 +141,10 @@ def _peering_rows(vpc: Vpc) -> list[_Columns]:
 
 _ROUTER_COLUMNS = (
     _RouterColumn(
-        "static_routes", "Logical_Router_Static_Route", ("policy", "ip_prefix", "route_table"), _static_route_rows
+        "static_routes",
+        "Logical_Router_Static_Route",
+        ("policy", "ip_prefix", "route_table"),
+        _static_route_rows,
     ),
     _RouterColumn("policies", "Logical_Router_Policy", ("priority", "match"), _policy_route_rows),
     _RouterColumn("ports", "Logical_Router_Port", ("name",), _peering_rows),

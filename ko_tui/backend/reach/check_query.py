@@ -1,0 +1,86 @@
+"""The query ``check``: run the connectivity tests of a file, or write such a file."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Annotated
+
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.finding import Finding, Severity
+from ko_tui.backend.query import Frontend, Query, Result, all_ok, argument, option
+from ko_tui.backend.reach.baseline import make_baseline
+from ko_tui.backend.reach.check_files import format_baseline, junit_xml
+from ko_tui.backend.reach.connectivity import ConnectivityResult, check_connectivity
+from ko_tui.backend.reach.connectivity_file import parse_tests, read_tests
+from ko_tui.backend.reach.failures import describe_failures
+from ko_tui.backend.source import Cancel
+from ko_tui.i18n import N_, tr
+from ko_tui.util.files import check_free, writable, write_file
+
+
+class CheckResult(Result, frozen=True):
+    """The result of each test, and a finding for each that did not pass. With ``--write`` there are no tests."""
+
+    tests: Sequence[ConnectivityResult] = ()
+
+
+class Check(Query[CheckResult], frozen=True):
+    """Check who can connect to what, and who cannot, against a file of tests. Every path is simulated: no packet
+    is sent and no pod is created. Exit status 0: all paths are as expected; 1: some are not; 3: some are unknown.
+    """
+
+    file: Annotated[str, argument("the tests, in TOML (default network.toml)", metavar="FILE")] = "network.toml"
+    tests: Annotated[str, option("the tests themselves, as TOML", hidden=True)] = ""
+    write: Annotated[bool, option("write FILE from the current state")] = False
+    force: Annotated[bool, option("with --write: replace an existing file")] = False
+    all: Annotated[bool, option("list tests that pass, too")] = False
+    junit: Annotated[str, option("also write the results as JUnit XML", metavar="XML")] = ""
+
+    def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> CheckResult:
+        if self.write:
+            return self._write_baseline(cluster, cancel, frontend)
+        path = Path(self.file)
+        tests = parse_tests(self.tests, "tests") if self.tests else read_tests(path)
+        if self.junit:
+            check_free(Path(self.junit), force=True)
+        started = time.monotonic()
+        on_progress = frontend.counter(N_("{done:,} of {count:,} tests checked"))
+        with frontend.interruptible(tr("stopping")):
+            results = check_connectivity(cluster, tests, cancel=cancel, on_progress=on_progress)
+        if self.junit:
+            _save(Path(self.junit), junit_xml(results, path.stem, time.monotonic() - started))
+            frontend.note(tr("wrote {path}", path=self.junit))
+        findings = [_finding(result) for result in results if not result.passed]
+        return CheckResult(results, ok=all_ok(result.passed for result in results), findings=findings)
+
+    def _write_baseline(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> CheckResult:
+        path = Path(self.file)
+        check_free(path, force=self.force)
+        on_progress = frontend.counter(N_("{done:,} of {count:,} destinations traced"))
+        with frontend.interruptible(tr("stopping")):
+            baseline = make_baseline(cluster, cancel=cancel, on_progress=on_progress)
+        if cancel.cancelled:
+            frontend.note(tr("{path} was not written", path=path))
+            return CheckResult(ok=None)
+        _save(path, format_baseline(baseline, path.name))
+        frontend.note(tr("wrote {count} tests to {path}", count=len(baseline.tests), path=path))
+        return CheckResult(ok=None if baseline.findings else True, findings=baseline.findings)
+
+
+def _finding(result: ConnectivityResult) -> Finding:
+    is_unknown = result.passed is None
+    return Finding(
+        Severity.UNKNOWN if is_unknown else Severity.CRITICAL,
+        "test_unknown" if is_unknown else "test_failed",
+        title=result.name,
+        evidence=describe_failures(result)[0],
+        facts={"place": result.place, "failed": result.failed},
+    )
+
+
+def _save(path: Path, text: str) -> None:
+    """Write a file completely, or leave the old one. Raises UsageError."""
+    with writable(path):
+        write_file(path, text.encode())

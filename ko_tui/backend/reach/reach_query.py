@@ -1,0 +1,146 @@
+"""The query ``reach``: which pods, VMs and nodes can connect to a destination, or to each Service."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import Annotated, Literal
+
+from msgspec.structs import replace
+
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.lookup import find_destination
+from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.cluster.selection import compile_pattern, endpoint_filter
+from ko_tui.backend.finding import Finding, Severity
+from ko_tui.backend.query import Frontend, Query, Result, all_ok, argument, option
+from ko_tui.backend.reach.grid import GridColumn, Grouping, ServiceSummary, grid_targets, reach_grid, summarize_grid
+from ko_tui.backend.reach.reachability import Reach, reach
+from ko_tui.backend.source import Cancel
+from ko_tui.backend.trace.ping_note import note_ping
+from ko_tui.backend.trace.request import TraceRequest, check_request, parse_words
+from ko_tui.errors import UsageError
+from ko_tui.i18n import N_, tr
+
+_GRID = N_("table of all Services")
+
+
+class ReachResult(Result, frozen=True):
+    """The ``sources`` for one destination or, without a destination, the ``columns`` of the grid.
+
+    For one destination, ``ok`` is whether all sources can connect, and there is a finding for each reason why some
+    cannot. For the grid, ``ok`` is True if every cell is known.
+    """
+
+    not_in_json = ("columns", "grouping", "cluster_label")
+    also_in_json = ("services",)
+
+    sources: Sequence[Reach] = ()
+    columns: Sequence[GridColumn] = ()
+    grouping: Grouping = "namespace"
+    cluster_label: str = ""
+
+    @property
+    def services(self) -> list[ServiceSummary]:
+        return summarize_grid(self.columns, self.grouping)
+
+
+class ReachQuery(Query[ReachResult], frozen=True):
+    """Trace the same packet from every pod, VM and node, and show which sources cannot connect, and why. For a
+    Service every endpoint is tried. Exit status 0: all sources can connect; 1: some cannot; 3: some are unknown.
+    Without a destination: a table of all Services and how many pods of each namespace can connect.
+    """
+
+    cluster_options = ("--namespace", "--at")
+
+    words: Annotated[
+        tuple[str, ...], argument("DESTINATION [PROTOCOL] [PORT], as for trace: svc/default/web tcp 80", metavar="WORD")
+    ] = ()
+    sources: Annotated[str, option("only sources that match, such as '^prod/'", "--from", metavar="REGEX")] = ""
+    all: Annotated[bool, option("list every source")] = False
+    to: Annotated[str, option("only Services that match", metavar="REGEX", group=_GRID)] = ""
+    by: Annotated[
+        Literal["", "namespace", "subnet", "node", "pod"],
+        option("rows of the table (default: namespace; with --from: pod)", group=_GRID),
+    ] = ""
+    csv: Annotated[bool, option("print CSV", group=_GRID)] = False
+    html: Annotated[bool, option("print an HTML page", group=_GRID)] = False
+
+    def validate(self, options: SessionOptions) -> None:
+        compile_pattern("--from", self.sources)
+        if self.words:
+            self._request()
+        else:
+            compile_pattern("--to", self.to)
+
+    def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> ReachResult:
+        with frontend.interruptible(tr("stopping; results so far:")):
+            if self.words:
+                return self._to_destination(cluster, cancel, frontend)
+            return self._to_services(cluster, cancel, frontend)
+
+    def _request(self) -> TraceRequest:
+        return check_request(parse_words(["everybody", *self.words]))
+
+    def _to_destination(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> ReachResult:
+        request = replace(self._request(), namespace=cluster.default_namespace)
+        note_ping(cluster, request, find_destination(cluster, request.destination, request.namespace), frontend)
+        total = 0
+
+        def on_progress(done: int, count: int) -> None:
+            nonlocal total
+            total = count
+            frontend.progress(tr("{done:,} of {count:,} traced", done=done, count=count))
+
+        is_source = endpoint_filter(compile_pattern("--from", self.sources), "")
+        results = reach(cluster, request, is_source=is_source, cancel=cancel, on_progress=on_progress)
+        if len(results) < total:
+            frontend.note(tr("stopped after {count:,} of {total:,} sources.", count=len(results), total=total))
+        answers = [result.reached for result in results]
+        if not results or len(results) < total or (cluster.live and not cluster.inventory().complete):
+            answers.append(None)
+        return ReachResult(sources=results, ok=all_ok(answers), findings=list(_findings(results)))
+
+    def _to_services(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> ReachResult:
+        # -n limits the sources if --from is given, and otherwise the Services.
+        namespace = cluster.options.namespace
+        is_source = endpoint_filter(compile_pattern("--from", self.sources), namespace if self.sources else "")
+        is_target = endpoint_filter(compile_pattern("--to", self.to), "" if self.sources else namespace)
+        targets = grid_targets(cluster, is_target=is_target, cancel=cancel)
+        if not targets:
+            raise UsageError(tr("No Service matches."), tr("Omit --to and -n for all Services."))
+        show_progress = frontend.counter(N_("{done:,} of {count:,} Services traced"))
+        show_progress(0, len(targets))
+        columns: list[GridColumn] = []
+        for column in reach_grid(cluster, targets, is_source=is_source, cancel=cancel):
+            columns.append(column)
+            show_progress(len(columns), len(targets))
+        if len(columns) < len(targets):
+            frontend.note(tr("stopped after {count:,} of {total:,} Services.", count=len(columns), total=len(targets)))
+        is_complete = len(columns) == len(targets) and all(map(_is_known, columns))
+        return ReachResult(
+            columns=columns,
+            grouping=self._grouping,
+            cluster_label=cluster.source.info.label,
+            ok=True if is_complete else None,
+        )
+
+    @property
+    def _grouping(self) -> Grouping:
+        return self.by or ("pod" if self.sources else "namespace")
+
+
+def _is_known(column: GridColumn) -> bool:
+    return not column.problem and all(result.reached is not None for result in column.results)
+
+
+def _findings(results: Sequence[Reach]) -> Iterator[Finding]:
+    """Yield a finding for each reason why sources cannot connect, with the number of these sources."""
+    groups: dict[tuple[bool | None, str, object], list[Reach]] = {}
+    for result in results:
+        if not result.reached:
+            groups.setdefault((result.reached, result.key, result.thing), []).append(result)
+    for group in groups.values():
+        first = group[0]
+        severity = Severity.UNKNOWN if first.reached is None else Severity.CRITICAL
+        facts = {"sources": len(group)}
+        yield Finding(severity, first.key or "unreachable", first.why, object=first.source.key, facts=facts, cause=first.thing)

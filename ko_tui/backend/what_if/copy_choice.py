@@ -1,0 +1,56 @@
+"""What the queries what-if and fix share: where the copy of the databases runs, and their progress."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.operations.leftover_notes import note_left, offer_cleanup
+from ko_tui.backend.operations.temporary_objects import need_write
+from ko_tui.backend.query import Frontend, Write
+from ko_tui.backend.reach.reachability import OnProgress
+from ko_tui.backend.source import Cancel
+from ko_tui.backend.what_if.database_copy import DatabaseCopy, raise_if_cancelled
+from ko_tui.backend.what_if.ovn_copy import OvnCopy
+from ko_tui.backend.what_if.pod_copy import PodCopy, ovn_image
+from ko_tui.i18n import tr
+
+
+def pod_need() -> Write:
+    """Return what a query with ``--pod`` needs."""
+    return Write(tr("--pod makes a pod in the cluster"))
+
+
+@contextmanager
+def choose_copy(cluster: Cluster, cancel: Cancel, frontend: Frontend, *, in_pod: bool) -> Iterator[DatabaseCopy]:
+    """Provide a copy that is not yet started. Afterwards, report what could not be removed from the cluster."""
+    copy = _confirmed_pod_copy(cluster, cancel, frontend) if in_pod else OvnCopy(cluster, cancel=cancel)
+    try:
+        yield copy
+    finally:
+        frontend.progress()
+        note_left(copy.leftovers, frontend)
+
+
+def _confirmed_pod_copy(cluster: Cluster, cancel: Cancel, frontend: Frontend) -> PodCopy:
+    need_write(cluster, pod_need().reason)
+    offer_cleanup(cluster, frontend)
+    image = ovn_image(cluster)
+    effect = tr(
+        "Creates 1 pod in {namespace} from the image {image}. It is removed at the end.",
+        namespace=cluster.namespace,
+        image=image,
+    )
+    frontend.confirm(effect, target="what-if")
+    return PodCopy(cluster, image=image, on_text=frontend.note, cancel=cancel)
+
+
+def comparison_progress(cancel: Cancel, frontend: Frontend) -> OnProgress:
+    """Return a callback that shows the progress of a comparison, and raises ExecCancelledError to stop it."""
+
+    def on_progress(done: int, count: int) -> None:
+        raise_if_cancelled(cancel)
+        frontend.progress(tr("{done:,} of {count:,} pairs compared", done=done, count=count))
+
+    return on_progress

@@ -1,0 +1,40 @@
+"""A connection that fails, with what is needed to propose repairs for it."""
+
+from __future__ import annotations
+
+from msgspec import Struct
+
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.diagnosis.cause import Cause
+from ko_tui.backend.finding import Finding
+from ko_tui.backend.objects import KubeObject
+from ko_tui.backend.reach.listing import list_objects
+from ko_tui.backend.reach.network_state import NetworkState
+from ko_tui.backend.reach.reachability import Reach
+from ko_tui.backend.trace.request import TraceRequest
+
+
+class FailedConnection(Struct, frozen=True):
+    """A connection in one state of the network, its result, and the cause. ``findings`` collects read failures."""
+
+    state: NetworkState
+    request: TraceRequest
+    source: Endpoint
+    destination: Endpoint
+    reach: Reach
+    cause: Cause
+    findings: list[Finding]
+
+    @property
+    def cluster(self) -> Cluster:
+        return self.state.cluster
+
+    def objects(self, kind: str) -> dict[str, KubeObject]:
+        """Return the objects of a kind by their keys; none if they cannot be listed."""
+        return {item.key: item for item in list_objects(self.cluster, kind, self.findings) or ()}
+
+
+def host_cidr(address: str) -> str:
+    """Return the CIDR that contains only this address."""
+    return f"{address}/{128 if ':' in address else 32}"

@@ -1,0 +1,55 @@
+"""The query ``fix``: which objects to change so that a connection works."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Annotated
+
+from msgspec.structs import replace
+
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.lookup import find_destination
+from ko_tui.backend.query import Frontend, Need, Query, argument, option
+from ko_tui.backend.source import Cancel
+from ko_tui.backend.trace.ping_note import note_ping
+from ko_tui.backend.trace.request import check_request, parse_line
+from ko_tui.backend.what_if.copy_choice import choose_copy, comparison_progress, pod_need
+from ko_tui.backend.what_if.repairs import FixResult, find_repairs
+from ko_tui.errors import UsageError
+from ko_tui.i18n import N_, tr
+
+
+class Fix(Query[FixResult], frozen=True):
+    """Show which Kubernetes objects to change so that a connection works, and which other connections that
+    affects. Each repair is tried on a copy of the OVN databases, as by what-if. The cluster is not changed.
+    Exit status 0: the connection works, or a repair was found; 1: none was found; 3: it is unknown whether it works.
+    """
+
+    cluster_options = ("--namespace",)
+    json_help = N_("print JSON (docs/trace-json.md)")
+
+    words: Annotated[tuple[str, ...], argument("SOURCE DESTINATION [PROTOCOL] [PORT], as for trace", metavar="WORD")]
+    manifest: Annotated[
+        int, option("print only the changed objects of this repair, as a file for kubectl apply -f", metavar="NUMBER")
+    ] = 0
+    pod: Annotated[
+        bool, option("run ovn-northd in a pod of Kube-OVN's own image, which is removed at the end; needs --allow-write")
+    ] = False
+
+    def needs(self) -> Iterator[Need]:
+        if self.pod:
+            yield pod_need()
+
+    def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> FixResult:
+        request = check_request(parse_line(" ".join(self.words), namespace=cluster.default_namespace))
+        note_ping(cluster, request, find_destination(cluster, request.destination, request.namespace), frontend)
+        with choose_copy(cluster, cancel, frontend, in_pod=self.pod) as copy:
+            result = find_repairs(cluster, copy, request, comparison_progress(cancel, frontend))
+        if not self.manifest or self.json:
+            return result
+        if not 1 <= self.manifest <= len(result.repairs):
+            raise UsageError(
+                tr("No repair {number}: {count} were found.", number=self.manifest, count=len(result.repairs)),
+                tr("Run ko-tui fix without --manifest to see them."),
+            )
+        return replace(result, chosen=result.repairs[self.manifest - 1])

@@ -1,0 +1,109 @@
+"""Propose changes that may repair a connection. ``repairs.py`` tests them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from itertools import combinations
+
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.kinds import KINDS
+from ko_tui.backend.cluster.lookup import owner_of_address
+from ko_tui.backend.diagnosis.cause import Cause
+from ko_tui.backend.diagnosis.policy_rules import SIDES, matches_peer
+from ko_tui.backend.objects import KubeObject, Metadata
+from ko_tui.backend.source import PODS
+from ko_tui.backend.what_if.edits import Edit, edit_pod_metadata, edit_spec
+from ko_tui.backend.what_if.failed_connection import FailedConnection
+from ko_tui.backend.what_if.routing_repairs import (
+    correct_nat_references,
+    repair_egress,
+    repair_ingress,
+    repair_peering,
+)
+from ko_tui.backend.what_if.spec_repairs import SPEC_REPAIRS, allows_port
+from ko_tui.ovn.explain.model import ObjectRef
+from ko_tui.ovn.ovsdb.rows import many
+
+_PARENT_COLUMNS = {
+    "ACL": ("Logical_Switch", "acls"),
+    "Logical_Router_Policy": ("Logical_Router", "policies"),
+    "Logical_Router_Static_Route": ("Logical_Router", "static_routes"),
+}
+"""For each table whose rows can drop a packet, the table and column that refer to these rows."""
+_MAX_ADDED_GROUPS = 2
+
+
+def candidate_repairs(connection: FailedConnection) -> Iterator[Sequence[Edit]]:
+    """Yield the changes that may let the packet through, the smallest first. Each has one or two edits."""
+    from_outside = connection.source.kind == "address"
+    to_outside = connection.destination.kind == "address"
+    edits = [*_edits_of_cause(connection), *_security_group_memberships(connection)]
+    if from_outside or to_outside:
+        edits += correct_nat_references(connection)
+    if to_outside and not from_outside:
+        edits += repair_egress(connection)
+    for edit in edits:
+        yield [edit]
+    if from_outside:
+        yield from repair_ingress(connection)
+    elif not to_outside:
+        yield from repair_peering(connection)
+
+
+def _edits_of_cause(connection: FailedConnection) -> Iterator[Edit]:
+    """Yield edits for the object or row that drops the packet."""
+    cluster = connection.cluster
+    cause = connection.cause
+    culprit = cause.thing
+    already_leaves = connection.reach.reached is None and connection.destination.kind == "address"
+    if culprit is None or already_leaves:
+        return
+    if culprit.kind in _PARENT_COLUMNS:
+        yield from _row_removals(cluster, culprit)
+    elif culprit.kind in SPEC_REPAIRS:
+        item = cluster.source.get(KINDS[culprit.kind], culprit.namespace, culprit.name)
+        for fields in SPEC_REPAIRS[culprit.kind](cluster, item, cause):
+            yield edit_spec(culprit.kind, item, fields)
+        if culprit.kind == "NetworkPolicy":
+            yield from _peer_labels(cluster, item, cause)
+
+
+def _row_removals(cluster: Cluster, row: ObjectRef) -> Iterator[Edit]:
+    """Yield the removal of a northbound row that was added by hand. The rows of Kube-OVN have external IDs."""
+    rows = cluster.rows("nb", row.kind, ("external_ids",), record=row.uuid).value
+    if not rows or rows[0]["external_ids"]:
+        return
+    table, column = _PARENT_COLUMNS[row.kind]
+    placeholder = KubeObject(Metadata(row.detail))
+    for parent in cluster.rows("nb", table, ("name", column)).value:
+        if row.uuid in many(parent[column]):
+            yield Edit(row.kind, placeholder, placeholder, ("remove", table, str(parent["name"]), column, row.uuid))
+
+
+def _peer_labels(cluster: Cluster, policy: KubeObject, cause: Cause) -> Iterator[Edit]:
+    """Yield the peer pod with the labels that a rule for the packet's port requires."""
+    peer = cause.peer
+    for rule in policy.spec.get(cause.direction) or ():
+        if not allows_port(rule, peer):
+            continue
+        for entry in rule.get(SIDES[cause.direction]) or ():
+            required = (entry.get("podSelector") or {}).get("matchLabels")
+            if required and matches_peer({**entry, "podSelector": {}}, peer, policy.namespace):
+                name = peer.name.partition("/")[2].partition("@")[0]
+                pod = cluster.source.get(PODS, peer.namespace, name)
+                yield edit_pod_metadata(pod, labels={**pod.labels, **required})
+
+
+def _security_group_memberships(connection: FailedConnection) -> Iterator[Edit]:
+    """Yield the pod whose security groups drop the packet with one more group, then with one fewer."""
+    cluster = connection.cluster
+    cause = connection.cause
+    nic = owner_of_address(cluster, cause.target) if cause.direction == "ingress" else connection.source
+    if nic is None or cause.thing is None or cause.thing.name not in nic.security_groups:
+        return
+    current = nic.security_groups
+    pod = cluster.source.get(PODS, nic.namespace, nic.name)
+    extended = [(*current, name) for name in connection.objects("SecurityGroup") if name not in current]
+    for groups in (*extended[:_MAX_ADDED_GROUPS], *combinations(current, len(current) - 1)):
+        annotation = {f"{nic.provider}.kubernetes.io/security_groups": ",".join(groups)}
+        yield edit_pod_metadata(pod, annotations=pod.annotations | annotation)

@@ -1,0 +1,166 @@
+"""The query ``what-if``: which connections a change would break or allow."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Callable, Iterator, Sequence
+from functools import partial
+from pathlib import Path
+from typing import Annotated
+
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.query import Frontend, Need, Query, Result, all_ok, argument, option
+from ko_tui.backend.reach.comparison import Effect, NetworkComparison
+from ko_tui.backend.reach.connectivity import ConnectivityResult, check_connectivity
+from ko_tui.backend.reach.connectivity_file import ConnectivityTest, parse_tests, read_tests
+from ko_tui.backend.source import Cancel
+from ko_tui.backend.what_if.copy_choice import choose_copy, comparison_progress, pod_need
+from ko_tui.backend.what_if.database_copy import DatabaseCopy
+from ko_tui.backend.what_if.manifests import read_manifests
+from ko_tui.backend.what_if.trial import AppliedChange, prepare_change, try_change
+from ko_tui.backend.what_if.validation import ObjectRefusedError
+from ko_tui.errors import UsageError, reason_of
+from ko_tui.i18n import N_, tr
+
+_NBCTL_NAMES = ("nbctl", "ovn-nbctl")
+
+
+class WhatIfResult(Result, frozen=True):
+    """The effects of a change, and the results of the ``tests`` after it.
+
+    ``ok`` is whether the tests pass or, without tests, whether no connection changes.
+    """
+
+    not_in_json = ("comparison",)
+    also_in_json = ("changes", "refused", "notes", "selected", "effects")
+
+    comparison: NetworkComparison
+    tests: Sequence[ConnectivityResult] = ()
+
+    @property
+    def changes(self) -> bool:
+        return self.comparison.changes
+
+    @property
+    def refused(self) -> Sequence[str]:
+        return self.comparison.refused
+
+    @property
+    def notes(self) -> Sequence[str]:
+        return self.comparison.notes
+
+    @property
+    def selected(self) -> Sequence[str]:
+        return self.comparison.selected
+
+    @property
+    def effects(self) -> Sequence[Effect]:
+        return self.comparison.effects
+
+    @property
+    def exit_status(self) -> int:
+        """As usual, but 2 if an object is refused."""
+        return 2 if self.refused else super().exit_status
+
+
+class WhatIf(Query[WhatIfResult], frozen=True):
+    """Show which connections a change would break and which it would allow: that of a file, or of commands of
+    ovn-nbctl behind --, as in ko-tui what-if -- nbctl acl-del ovn-default. The OVN databases are copied to
+    this machine, the change is made in the copy, and a real ovn-northd computes its flows. The cluster is not changed.
+    Exit status 0: no connection changes; 1: some do; 2: an object is refused. With --check it is that of the tests.
+    """
+
+    cluster_options = ("--namespace",)
+    json_help = N_("print JSON (docs/trace-json.md)")
+
+    file: Annotated[
+        str,
+        argument(
+            "manifests, as for kubectl apply: NetworkPolicy, AdminNetworkPolicy, SecurityGroup, Service, "
+            "Pod, Subnet, Vpc, OvnEip, and Ovn or Iptables rules for FIP, SNAT and DNAT; - reads standard input",
+            metavar="FILE",
+        ),
+    ] = ""
+    manifests: Annotated[str, option("the manifests themselves, as YAML", hidden=True)] = ""
+    nbctl: Annotated[str, option("nbctl and its commands, quoted as for a shell", hidden=True)] = ""
+    delete: Annotated[bool, option("delete the objects instead of applying them")] = False
+    all: Annotated[bool, option("list every endpoint by name")] = False
+    check: Annotated[str, option("also run the tests of ko-tui check on the changed copy", metavar="TESTS")] = ""
+    tests: Annotated[str, option("the tests themselves, as TOML", hidden=True)] = ""
+    pod: Annotated[
+        bool, option("run ovn-northd in a pod of Kube-OVN's own image, which is removed at the end; needs --allow-write")
+    ] = False
+
+    @classmethod
+    def rewrite_args(cls, args: list[str], frontend: Frontend) -> list[str]:
+        """Turn everything after ``--`` into one value, so that the options of ovn-nbctl are not parsed."""
+        if "--" not in args:
+            return args
+        index = args.index("--")
+        return [*args[:index], f"--nbctl={shlex.join(args[index + 1 :])}"]
+
+    def needs(self) -> Iterator[Need]:
+        if self.pod:
+            yield pod_need()
+
+    def validate(self, options: SessionOptions) -> None:
+        changes = [change for change in (self.file, self.manifests, self.nbctl) if change]
+        if len(changes) != 1 or (self.nbctl and not self._nbctl_args()):
+            raise UsageError(
+                tr("Name one change: a file, or commands of ovn-nbctl behind --."),
+                tr("For example: ko-tui what-if policy.yaml, or ko-tui what-if -- nbctl pg-del np1.prod"),
+            )
+
+    def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> WhatIfResult:
+        text = _read_file(self.file, frontend) if self.file else self.manifests
+        tests = self._read_tests()
+        results: list[ConnectivityResult] = []
+
+        def run_tests(changed: Cluster) -> None:
+            results.extend(check_connectivity(changed, tests, cancel=cancel))
+
+        with choose_copy(cluster, cancel, frontend, in_pod=self.pod) as copy:
+            try:
+                change = self._change(cluster, copy, text)
+                on_progress = comparison_progress(cancel, frontend)
+                comparison = try_change(cluster, copy, change, on_progress, run_tests if tests else None)
+            except ObjectRefusedError as error:
+                if not self.json:
+                    raise
+                comparison = NetworkComparison(refused=[error.what])
+        return WhatIfResult(comparison, results, ok=_is_ok(comparison, results), findings=comparison.findings)
+
+    def _nbctl_args(self) -> list[str]:
+        """Return the arguments for ovn-nbctl(8); none if ``nbctl`` is not a command line of that program."""
+        try:
+            program, *args = shlex.split(self.nbctl)
+        except ValueError:
+            return []
+        return args if program in _NBCTL_NAMES else []
+
+    def _read_tests(self) -> list[ConnectivityTest]:
+        if self.tests:
+            return parse_tests(self.tests, "tests")
+        return read_tests(Path(self.check)) if self.check else []
+
+    def _change(self, cluster: Cluster, copy: DatabaseCopy, text: str) -> Callable[[], AppliedChange | None]:
+        if self.nbctl:
+            return partial(copy.nbctl, self._nbctl_args())
+        manifests = read_manifests(text, self.file or "manifests", cluster.default_namespace)
+        return prepare_change(cluster, copy, manifests, delete=self.delete)
+
+
+def _is_ok(comparison: NetworkComparison, tests: Sequence[ConnectivityResult]) -> bool | None:
+    if comparison.refused:
+        return False
+    ok = all_ok(test.passed for test in tests) if tests else not comparison.changes
+    return None if ok and comparison.findings else ok
+
+
+def _read_file(path: str, frontend: Frontend) -> str:
+    """Return the text of a file; "-" is standard input. Raises UsageError."""
+    try:
+        return frontend.stdin.read() if path == "-" else Path(path).read_text(encoding="utf-8")
+    except (OSError, UnicodeError) as error:
+        raise UsageError(tr("{path} cannot be read: {reason}.", path=path, reason=reason_of(error))) from None
