@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from ko_tui.backend.operations.perf import PerfResult, cells
+from ko_tui.backend.operations.perf.model import PerfResult
+from ko_tui.backend.operations.perf.units import row_cells
 from ko_tui.i18n import tr
 from ko_tui.render.lines import Line, table_lines, text_lines
 from ko_tui.util.escaping import visible
@@ -19,7 +20,7 @@ def result_lines(result: PerfResult) -> list[Line]:
             target=section.target,
         )
         lines.append([(visible(title), "strong")])
-        if rows := [cells(section, row) for row in section.rows]:
+        if rows := [row_cells(section, row) for row in section.rows]:
             lines += table_lines([*map(tr, rows[0])], [[*row.values()] for row in rows], right=True)
         for row in section.rows:
             for problem in row.problems:

@@ -23,13 +23,14 @@ from random import Random
 from typing import Any
 
 import yaml
-from ko_tui.backend.what_if.networks import NAT_RULES
+from ko_tui.backend.what_if.nat_rules import OVN_NAT_KINDS
 
 from ko_tui.backend.reach.network_state import LOST
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.backend.what_if.manifests import ObjectManifest, read_manifests
-from ko_tui.backend.what_if.ovn_copy import OvnCopy, copy_database
+from ko_tui.backend.what_if.ovn_copy import OvnCopy
+from ko_tui.backend.what_if.database_copy import copy_database
 from ko_tui.backend.what_if.repairs import Repair, find_repairs
 from ko_tui.backend.what_if.trial import prepare_change
 from ko_tui.ovn.ovsdb.file import Database, loads
@@ -61,7 +62,7 @@ ALWAYS = (
     ("default/dhcp-pod", "default/client", 8080),
 )
 WORLD = ("0.0.0.0/0", f"{FAR}/32")
-KINDS = ("NetworkPolicy", "Subnet", "SecurityGroup", "Vpc", "Service", "Pod", "OvnEip", *NAT_RULES)
+KINDS = ("NetworkPolicy", "Subnet", "SecurityGroup", "Vpc", "Service", "Pod", "OvnEip", *OVN_NAT_KINDS)
 
 
 class LabDatabase(OvnCopy):

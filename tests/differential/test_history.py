@@ -53,7 +53,7 @@ def lived(*steps: str, apart: float = 60.0, ahead: float = 0.0) -> Iterator[Sess
             for step in steps:
                 began.append(time.time_ns() // 10**6)
                 if step.startswith("sb "):
-                    copy._program(["ovn-sbctl", f"--db=unix:{copy._directory}/db.sock", *step.split()[1:]])
+                    copy._run(["ovn-sbctl", f"--db=unix:{copy._directory}/db.sock", *step.split()[1:]])
                 else:
                     copy.nbctl(shlex.split(step))
             logs = {name: (copy._directory / f"{name}.db").read_bytes() for name in ("nb", "sb")}

@@ -13,7 +13,7 @@ import pytest
 from ko_tui.backend.cluster.databases import DatabaseName
 from ko_tui.backend.database_log.log import read_database_log
 from ko_tui.backend.flows.openflow import dump_flows
-from ko_tui.backend.operations.logs import read_daemon_logs
+from ko_tui.backend.operations.daemon_logs import read_daemon_logs
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.snapshot.archive import LOGS
 from ko_tui.backend.snapshot.save import save_snapshot

@@ -14,7 +14,7 @@ from ko_tui.backend.cluster.kinds import LAST_APPLIED
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.what_if.repairs import Repair, find_repairs, repairs_json
-from ko_tui.render.what_if import repair_lines
+from ko_tui.render.repairs import repair_lines
 from tests.unit.made_faults import Fault, demo_with
 
 pytestmark = pytest.mark.skipif(

@@ -14,14 +14,8 @@ import pytest
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.reach import connectivity
 from ko_tui.backend.reach.baseline import Baseline, summarize
-from ko_tui.backend.reach.connectivity import (
-    BadTests,
-    ConnectivityResult,
-    WatchedTests,
-    check_connectivity,
-    parse_destination,
-    parse_tests,
-)
+from ko_tui.backend.reach.connectivity import ConnectivityResult, WatchedTests, check_connectivity
+from ko_tui.backend.reach.connectivity_file import BadTests, parse_destination, parse_tests
 from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.reach.selection import Selection
 from ko_tui.backend.session import Session, SessionOptions, open_session

@@ -17,7 +17,7 @@ import pytest
 
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.operations.backup import backup
-from ko_tui.backend.operations.logs import read_daemon_logs
+from ko_tui.backend.operations.daemon_logs import read_daemon_logs
 from ko_tui.backend.session import Session
 from ko_tui.backend.snapshot.archive import FORMAT, Archive, SnapshotError, write_archive
 from ko_tui.backend.snapshot.redaction import Redactor
@@ -27,7 +27,7 @@ from ko_tui.cli import main
 from ko_tui.errors import KoError, UsageError
 from ko_tui.ovn.ovsdb.file import loads
 from ko_tui.ovn.ovsdb.history import read_history
-from ko_tui.ovn.simulate import Simulator
+from ko_tui.ovn.simulate.simulator import Simulator
 from tests.unit.test_simulate_recorded import member
 
 
@@ -291,4 +291,4 @@ def test_the_demo_shows_why_a_port_has_no_node(capfd: pytest.CaptureFixture[str]
     logs = read_daemon_logs(session, "kube-ovn-worker2")
     session.close()
     released = next(line for line in logs["ovn-controller"] if "Releasing lport tenant-b.vpc2" in line.text)
-    assert released.words().startswith("01:07:41 "), "when it happened, not when the runtime read it"
+    assert released.formatted().startswith("01:07:41 "), "when it happened, not when the runtime read it"

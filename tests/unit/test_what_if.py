@@ -11,13 +11,8 @@ import pytest
 from ko_tui.backend.what_if.networks import missing
 
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.reach.comparison import (
-    Effect,
-    NetworkComparison,
-    PortRange,
-    comparable_endpoints,
-    compare,
-)
+from ko_tui.backend.reach.comparison import Effect, NetworkComparison, comparable_endpoints, compare
+from ko_tui.backend.reach.port_partition import PortRange
 from ko_tui.backend.reach.network_state import NetworkState
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.snapshot.source import demo_path
@@ -25,7 +20,8 @@ from ko_tui.backend.source import NETWORK_POLICIES, SECURITY_GROUPS, SERVICES, F
 from ko_tui.backend.what_if.manifests import ObjectManifest, UnsupportedChangeError, read_manifests
 from ko_tui.backend.what_if.northbound import NorthboundTransaction
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
-from ko_tui.backend.what_if.trial import WRITERS, as_applied, kube_ovn_release, prepare_change
+from ko_tui.backend.what_if.trial import as_applied, kube_ovn_release, prepare_change
+from ko_tui.backend.what_if.writers import WRITERS
 from ko_tui.cli import main
 from ko_tui.ovn.ovsdb.file import Database
 from ko_tui.ovn.packet import Protocol

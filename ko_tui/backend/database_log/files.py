@@ -11,7 +11,7 @@ from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName
 from ko_tui.backend.cluster.pods import CENTRAL, tool_container
 from ko_tui.backend.cluster.southbound import BACKUP_SECONDS
 from ko_tui.backend.cluster.tool_errors import require_success
-from ko_tui.backend.operations.members import ask_members
+from ko_tui.backend.operations.members import probe_members
 from ko_tui.backend.source import Cancel, ForbiddenError, PodRef
 from ko_tui.errors import ClusterError, UsageError
 from ko_tui.i18n import N_, tr
@@ -91,7 +91,7 @@ def member_with_longest_log(cluster: Cluster, database: DatabaseName) -> PodRef:
 
     By the numbers in the log, not by clocks: all members of a cluster give an entry the same one.
     """
-    members = [m for m in ask_members(cluster, database) if m.well]
+    members = [m for m in probe_members(cluster, database) if m.is_healthy]
     clusters = Counter(member.status.cluster_id for member in members)
     own = [
         member for member in members if member.status.cluster_id == max(clusters, key=clusters.__getitem__)

@@ -34,8 +34,8 @@ from ko_tui.backend.cluster.tools import run_tool
 from ko_tui.backend.database_log.files import database_path, fetch_log
 from ko_tui.backend.flows.openflow import dump_flows
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.operations.logs import read_daemon_logs
-from ko_tui.backend.operations.members import silent_members
+from ko_tui.backend.operations.daemon_logs import read_daemon_logs
+from ko_tui.backend.operations.members import describe_unreached
 from ko_tui.backend.snapshot.archive import (
     FORMAT,
     LOGS,
@@ -219,7 +219,7 @@ class _Saver(Struct):
     def _save_health(self) -> None:
         health = collect_health(self.inner, logs=self.with_logs, cancel=self.cancel)
         for database, members in health.members.items():
-            if silent := silent_members(members):
+            if silent := describe_unreached(members):
                 self.writer.failed.append(SaveFailure(f"status of {SCHEMA[database]}", silent))
 
     def _of(self, node: str, what: str, run: Callable[[], object]) -> _Job:

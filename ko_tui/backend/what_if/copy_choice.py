@@ -7,7 +7,7 @@ from contextlib import contextmanager
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.operations.leftover_notes import note_left, offer_cleanup
-from ko_tui.backend.operations.temporary_objects import need_write
+from ko_tui.backend.operations.temporary.run import require_write_access
 from ko_tui.backend.query import Frontend, Write
 from ko_tui.backend.reach.reachability import OnProgress
 from ko_tui.backend.source import Cancel
@@ -34,7 +34,7 @@ def choose_copy(cluster: Cluster, cancel: Cancel, frontend: Frontend, *, in_pod:
 
 
 def _confirmed_pod_copy(cluster: Cluster, cancel: Cancel, frontend: Frontend) -> PodCopy:
-    need_write(cluster, pod_need().reason)
+    require_write_access(cluster, pod_need().reason)
     offer_cleanup(cluster, frontend)
     image = ovn_image(cluster)
     effect = tr(

@@ -15,8 +15,10 @@ from ko_tui.backend.cluster.runner import CommandRun, RunOptions
 from ko_tui.backend.cluster.southbound import MAX_BYTES
 from ko_tui.backend.cluster.tool_errors import require_success
 from ko_tui.backend.finding import OnText, quiet
-from ko_tui.backend.operations.rollout import Waiting
-from ko_tui.backend.operations.temporary_objects import CONTAINER, TemporaryObjects, pod_body, wait_for_pods
+from ko_tui.backend.operations.rollout import Waiter
+from ko_tui.backend.operations.temporary.manifests import CONTAINER, pod_manifest
+from ko_tui.backend.operations.temporary.pods import wait_for_pods
+from ko_tui.backend.operations.temporary.run import TemporaryObjects
 from ko_tui.backend.source import PODS, Cancel, PodRef
 from ko_tui.backend.views import Pod
 from ko_tui.backend.what_if.database_copy import (
@@ -70,8 +72,8 @@ class PodCopy(DatabaseCopy):
         self._objects.__enter__()
         name = self._objects.name("what-if")
         command = ("sleep", str(_LIFETIME_SECONDS))
-        self._objects.create(PODS, pod_body(name, self._image, command, _LIFETIME_SECONDS))
-        wait_for_pods(Waiting(self._cluster, _READY_SECONDS, self._cancel), [name])
+        self._objects.create(PODS, pod_manifest(name, self._image, command, _LIFETIME_SECONDS))
+        wait_for_pods(Waiter(self._cluster, _READY_SECONDS, self._cancel), [name])
         self._pod = PodRef(self._cluster.namespace, name, CONTAINER)
         require_success(self._run("mkdir", "-m", "700", self._directory))
         for database in DATABASES:

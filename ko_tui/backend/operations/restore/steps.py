@@ -1,0 +1,353 @@
+"""The steps of ``kubectl ko nb restore``. Old files are renamed and never deleted, so a restore can be undone.
+
+The order is that of dist/images/kubectl-ko, with a check after each step. Kube-OVN's start-db.sh turns a standalone
+file on the first node of NODE_IPS into a new cluster, and the other nodes join it. Newer releases rebuild a missing
+file from its ``*.hdr`` file, which would bring the old cluster back, so those files are renamed too.
+
+Every step is idempotent: after an interruption it is run again from its start.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import hashlib
+from collections.abc import Callable
+from pathlib import Path
+
+from msgspec import structs
+
+from ko_tui.backend.finding import OnText
+from ko_tui.backend.operations.restore.central import Central
+from ko_tui.backend.operations.restore.journal import PUT_BACK, STEPS, RestoreJournal, save
+from ko_tui.backend.operations.restore.member_files import (
+    DATABASE_FILES,
+    NB_FILE,
+    NB_SCHEMA,
+    SB_FILE,
+    MemberFile,
+    examine,
+    most_recent,
+)
+from ko_tui.backend.operations.restore.progress import next_steps, restore_command
+from ko_tui.errors import ClusterError, KoError, UsageError
+from ko_tui.i18n import N_, tr
+from ko_tui.util.files import replace_file
+
+
+class RestoreStoppedError(ClusterError):
+    """A step failed. The journal records which one, and ``next_step`` explains how to continue."""
+
+    title = N_("The restore stopped half-way")
+
+
+class Restore:
+    """One restore, new or resumed. ``on_text`` receives each step and its outcome."""
+
+    def __init__(self, central: Central, journal: RestoreJournal, *, on_text: OnText) -> None:
+        self.central = central
+        self.journal = journal
+        self._on_text = on_text
+        self._first_node = journal.members[0].node
+        self._nodes = [member.node for member in journal.members]
+        self._file_prefix = f"ko-restore-{journal.stamp}-"
+
+    def run(self) -> None:
+        """Run the steps that are not finished. Raises RestoreStoppedError, and UsageError if the restore has ended."""
+        journal = self.journal
+        if journal.ended:
+            raise UsageError(tr("That restore has ended: {ended}.", ended=journal.ended))
+        if journal.begun(PUT_BACK):
+            raise UsageError(
+                tr("It is being undone."),
+                tr("Resume with: {value}", value=restore_command(journal, "--abort")),
+            )
+        save(journal)
+        actions = {
+            "reach": self._reach,
+            "keep": self._keep,
+            "stop": self._stop,
+            "prepare": self._prepare,
+            "set aside": self._set_aside,
+            "place": self._place,
+            "start": self._start,
+            "verify": self._verify,
+            "restart ovs": self._restart_ovs,
+        }
+        while step := journal.following:
+            self._run_step(step, actions[step])
+        journal.ended = "restored"
+        save(journal)
+
+    def put_back(self) -> None:
+        """Undo the restore: stop ovn-central, give every file its old name, and start ovn-central.
+
+        This can be resumed too. Raises RestoreStoppedError.
+        """
+        if self.journal.ended:
+            raise UsageError(tr("That restore has ended: {ended}.", ended=self.journal.ended))
+        self._run_step(PUT_BACK, self._undo)
+        self.journal.ended = "put back"
+        save(self.journal)
+
+    def _run_step(self, name: str, action: Callable[[], str]) -> None:
+        """Run a step, whose action returns its outcome in words, and record it in the journal."""
+        journal = self.journal
+        number = f"{STEPS.index(name) + 1}/{len(STEPS)} " if name in STEPS else ""
+        journal.note(name, "begun")
+        self._on_text(tr("{number}{name} ...", number=number, name=name))
+        try:
+            detail = action()
+        except (KoError, OSError, KeyboardInterrupt) as error:
+            what = error.what if isinstance(error, KoError) else str(error)
+            if isinstance(error, KeyboardInterrupt):  # raised for SIGTERM and SIGHUP too
+                what = tr("it was interrupted.")
+            self._record_failure(name, what)
+            advice = next_steps(journal)
+            if isinstance(error, KoError) and error.next_step:
+                advice = f"{advice} {error.next_step}"
+            raise RestoreStoppedError(
+                tr("Step {name!r}: {problem}", name=name, problem=what), advice
+            ) from error
+        except Exception as error:  # After a defect in ko-tui, the user also needs to know how to continue.
+            self._record_failure(name, f"{type(error).__name__}: {error}")
+            self._on_text(next_steps(journal))
+            raise
+        journal.note(name, "done", detail)
+        self._on_text(tr("{number}{name}: {detail}", number=number, name=name, detail=detail))
+
+    def _record_failure(self, name: str, what: str) -> None:
+        self.journal.note(name, "failed", what)
+        with contextlib.suppress(KoError):  # Best effort: the pods also end by themselves.
+            self.central.remove_helpers()
+
+    def _reach(self) -> str:
+        """Check that the files of every node can be read, and record their names for an undo."""
+        journal = self.journal
+        journal.members = [
+            structs.replace(member, files=sorted(self.central.names(member.node) & set(DATABASE_FILES)))
+            for member in journal.members
+        ]
+        return tr("the files of {names} can be reached", names=", ".join(self._nodes))
+
+    def _keep(self) -> str:
+        """Copy both databases' files of every member to this machine."""
+        kept = 0
+        for name in (NB_FILE, SB_FILE):
+            for node, content in self._fetch_all(name).items():
+                self._keep_locally(f"{node}-{name}", content)
+                kept += 1
+        return tr(
+            "{kept} files of {count} nodes are kept in {folder}",
+            kept=kept,
+            count=len(self._nodes),
+            folder=self.journal.kept,
+        )
+
+    def _fetch_all(self, name: str) -> dict[str, bytes]:
+        """Return the content of a file by node, for the nodes that have it."""
+        return {
+            node: self.central.fetch(node, name) for node in self._nodes if name in self.central.names(node)
+        }
+
+    def _stop(self) -> str:
+        self.central.scale(0)
+        self.central.wait_stopped()
+        return tr("no ovn-central pod is left")
+
+    def _prepare(self) -> str:
+        """Put the file to restore on the first node, read it back and compare it."""
+        journal = self.journal
+        content, expected = self._read_given_file() if journal.given else self._read_latest_member_file()
+        # Each attempt uses new names, since a command of a killed ko-tui may still write to the old ones.
+        number = 2 * sum(event.step == "prepare" and event.what == "begun" for event in journal.events)
+        name = f"{self._file_prefix}{number}.db"
+        if expected.kind == "clustered":
+            clustered = f"{self._file_prefix}{number + 1}.db"
+            self._upload(clustered, content)
+            self.central.to_standalone(self._first_node, clustered, name)
+        else:
+            self._upload(name, content)
+        read_back = self.central.fetch(self._first_node, name)
+        prepared = examine(self._first_node, read_back, NB_SCHEMA)
+        if prepared.kind != "standalone" or prepared.problem or prepared.rows != expected.rows:
+            raise RestoreStoppedError(
+                tr("The prepared file differs from its source: {prepared}.", prepared=prepared)
+            )
+        self._keep_locally("restored.db", read_back)
+        journal.sha256 = hashlib.sha256(read_back).hexdigest()
+        journal.rows = prepared.rows
+        journal.file = name
+        return tr(
+            "{total} rows from {source}, read back and compared",
+            total=sum(prepared.rows.values()),
+            source=journal.source or tr("the given file"),
+        )
+
+    def _upload(self, name: str, content: bytes) -> None:
+        self.central.send(self._first_node, name, content)
+        if self.central.digest(self._first_node, name) != hashlib.sha256(content).hexdigest():
+            raise RestoreStoppedError(tr("The file on the node differs from the one that was sent."))
+
+    def _read_given_file(self) -> tuple[bytes, MemberFile]:
+        content = Path(self.journal.given).read_bytes()
+        examined = examine(tr("the given file"), content, NB_SCHEMA)
+        if examined.kind == "unusable":
+            raise RestoreStoppedError(
+                tr(
+                    "{given} cannot be used any more: {problem}.",
+                    given=self.journal.given,
+                    problem=examined.problem,
+                )
+            )
+        return content[: examined.good], examined
+
+    def _read_latest_member_file(self) -> tuple[bytes, MemberFile]:
+        """Return the most recent of the files that the stopped servers left."""
+        contents = self._fetch_all(NB_FILE)
+        if not contents and self.journal.begun("set aside"):
+            raise RestoreStoppedError(tr("No member has its file any more."))
+        files = [examine(node, content, NB_SCHEMA) for node, content in contents.items()]
+        for file in files:
+            self._keep_locally(f"{file.node}-stopped-{NB_FILE}", contents[file.node])
+            self._on_text(f"  {file}")
+        chosen = most_recent(files)
+        if chosen is None:
+            raise RestoreStoppedError(
+                tr("No member's file can be used."), tr("Undo it, and restore from a backup FILE.")
+            )
+        self.journal.source = chosen.node
+        return contents[chosen.node][: chosen.good], chosen
+
+    def _set_aside(self) -> str:
+        """Rename the database files on every node."""
+        moved = 0
+        self._ensure_stopped()
+        for node in self._nodes:
+            names = self.central.names(node)
+            for name in DATABASE_FILES:
+                if name in names:
+                    self.central.move(node, name, self._unused_name(f"{name}.ko-{self.journal.stamp}", names))
+            left = self.central.names(node)
+            if left & set(DATABASE_FILES):
+                raise RestoreStoppedError(
+                    tr(
+                        "{node} still has {left}.",
+                        node=node,
+                        left=", ".join(sorted(left & set(DATABASE_FILES))),
+                    )
+                )
+            moved += sum(name.endswith(f".ko-{self.journal.stamp}") for name in left)
+        return tr(
+            "{moved} files are now *.ko-{stamp} in /etc/ovn of their nodes",
+            moved=moved,
+            stamp=self.journal.stamp,
+        )
+
+    def _place(self) -> str:
+        """Give the prepared file the name of the northbound database."""
+        journal = self.journal
+        self._ensure_stopped()
+        names = self.central.names(self._first_node)
+        if NB_FILE not in names:
+            if self.central.digest(self._first_node, journal.file) != journal.sha256:
+                raise RestoreStoppedError(
+                    tr("{file} on {first} has been changed.", file=journal.file, first=self._first_node)
+                )
+            self.central.move(self._first_node, journal.file, NB_FILE)
+        if self.central.digest(self._first_node, NB_FILE) != journal.sha256:
+            raise RestoreStoppedError(
+                tr("{nb} on {first} is not the verified file.", nb=NB_FILE, first=self._first_node)
+            )
+        return tr("{file} on {first} is the verified file", file=NB_FILE, first=self._first_node)
+
+    def _start(self) -> str:
+        self.central.scale(self.journal.replicas)
+        self.central.wait_started(self.journal.replicas)
+        return tr("{replicas} ovn-central pods are ready", replicas=self.journal.replicas)
+
+    def _verify(self) -> str:
+        """Wait until the new cluster works, and compare its row counts with those of the restored file."""
+        counts = self.central.wait_serving(min(len(self._nodes), self.journal.replicas))
+        fewer = []
+        for table, rows in counts.items():
+            expected = self.journal.rows.get(table, 0)
+            if expected and not rows:
+                raise RestoreStoppedError(
+                    tr(
+                        "{table} is empty, the restored file had {expected} rows.",
+                        table=table,
+                        expected=expected,
+                    )
+                )
+            if rows < expected:
+                fewer.append(tr("{table} {rows} of {expected}", table=table, rows=rows, expected=expected))
+        # Fewer rows are expected: kube-ovn-controller runs again, and removes rows of deleted objects.
+        note = tr("; since removed by kube-ovn-controller: {names}", names=", ".join(fewer)) if fewer else ""
+        summary = ", ".join(f"{table} {rows}" for table, rows in counts.items())
+        return tr(
+            "all members have joined, both databases are led, ovn-northd works: {summary}{note}",
+            summary=summary,
+            note=note,
+        )
+
+    def _restart_ovs(self) -> str:
+        self.central.restart_ovs(self.journal.stamp)
+        self._remove_own_files()
+        self.central.remove_helpers()
+        return tr("every ovs pod runs on the new southbound database")
+
+    def _undo(self) -> str:
+        journal = self.journal
+        if not journal.begun("stop"):
+            self.central.remove_helpers()
+            return tr("nothing had been changed")
+        # An interrupted stop may still be in progress. Finish it, so that no server has the files open.
+        self._stop()
+        returned = 0
+        for member in journal.members:
+            returned += self._restore_names(member.node, set(member.files))
+        self._remove_own_files()
+        self.central.remove_helpers()
+        self.central.scale(journal.replicas)
+        try:
+            self.central.wait_started(journal.replicas)
+            state = tr("{replicas} ovn-central pods run", replicas=journal.replicas)
+        except KoError as error:
+            # An undo also brings back the fault that the restore was meant to fix.
+            state = tr("ovn-central is unhealthy, as it may have been before: {what}", what=error.what)
+        if journal.begun("start"):
+            self.central.restart_ovs(f"{journal.stamp}-undone")
+        return tr("{returned} files are back; {state}", returned=returned, state=state)
+
+    def _restore_names(self, node: str, before: set[str]) -> int:
+        """Rename the original files back; the files that replaced them get another name."""
+        returned = 0
+        for name in DATABASE_FILES:
+            names = self.central.names(node)
+            aside = f"{name}.ko-{self.journal.stamp}"
+            came_later = aside in names or (name not in before and self.journal.begun("place"))
+            if name in names and came_later:
+                self.central.move(node, name, self._unused_name(f"{aside}-undone", names))
+            if aside in names:
+                self.central.move(node, aside, name)
+                self._on_text(tr("  {node}: {name} is back", node=node, name=name))
+                returned += 1
+        return returned
+
+    def _unused_name(self, name: str, names: set[str]) -> str:
+        candidates = [name, *(f"{name}-{number}" for number in range(2, 100))]
+        return next(candidate for candidate in candidates if candidate not in names)
+
+    def _remove_own_files(self) -> None:
+        """Remove the files that this restore created on the first node."""
+        for name in sorted(self.central.names(self._first_node)):
+            if name.startswith(self._file_prefix):
+                self.central.remove(self._first_node, name)
+
+    def _ensure_stopped(self) -> None:
+        """Stop ovn-central again if it was scaled up meanwhile: files may only change while no server runs."""
+        if self.central.central_pods():
+            self._stop()
+
+    def _keep_locally(self, name: str, content: bytes) -> None:
+        replace_file(self.journal.kept / name.replace("/", "_"), content, lasting=True)
