@@ -21,7 +21,12 @@ from ko_tui.util.escaping import visible
 if TYPE_CHECKING:
     from ko_tui.backend.reach.reach_query import ReachQuery, ReachResult
 
-HEADINGS: dict[str, str] = {"namespace": N_("NAMESPACE"), "subnet": N_("SUBNET"), "node": N_("NODE"), "pod": N_("POD")}
+HEADINGS: dict[str, str] = {
+    "namespace": N_("NAMESPACE"),
+    "subnet": N_("SUBNET"),
+    "node": N_("NODE"),
+    "pod": N_("POD"),
+}
 
 _MIN_NAME_WIDTH = 9
 _MAX_NAME_WIDTH = 24
@@ -49,7 +54,11 @@ def render_reach(result: ReachResult, query: ReachQuery, page: Page) -> Iterable
         return [Verbatim(grid_csv(result.columns, result.grouping))]
     if query.html:
         return [Verbatim(grid_html(result.columns, result.grouping, result.cluster_label))]
-    return [Unfolded(grid_lines(result.columns, result.grouping, page.width)), BLANK, *reason_lines(result.columns)]
+    return [
+        Unfolded(grid_lines(result.columns, result.grouping, page.width)),
+        BLANK,
+        *reason_lines(result.columns),
+    ]
 
 
 def cell_line(cell: GridCell | None) -> Line:
@@ -91,6 +100,14 @@ def cell_reason_lines(column: GridColumn, by: Grouping, name: str) -> list[Line]
         if reason:
             lines.append([(f"{padded('', _RESULT_WIDTH)}{_GAP}{sources}", "dim")])
     return lines
+
+
+def cell_reasons_text(column: GridColumn, by: Grouping, name: str, limit: int = 1) -> str:
+    """Return the most frequent reasons of a cell. If there are several, each has its number of sources."""
+    reasons = failure_reasons(column.of(by, name))
+    if len(reasons) == 1:
+        return reasons[0][0]
+    return "; ".join(f"{why} ({len(sources)})" for why, sources in reasons[:limit])
 
 
 def name_width(names: Sequence[str], by: str) -> int:
@@ -193,11 +210,7 @@ def grid_html(columns: Sequence[GridColumn], by: Grouping, cluster: str = "") ->
 
 def _html_cell(column: GridColumn, by: Grouping, name: str) -> str:
     text, tone = cell_piece(column.cells(by).get(name))
-    reasons = failure_reasons(column.of(by, name))
-    if len(reasons) == 1:
-        tooltip = reasons[0][0]
-    else:
-        tooltip = "; ".join(f"{why} ({len(sources)})" for why, sources in reasons[:_MAX_TOOLTIP_REASONS])
+    tooltip = cell_reasons_text(column, by, name, _MAX_TOOLTIP_REASONS)
     return f'<td class="{tone}" title="{_escape(tooltip)}">{_escape(text)}</td>'
 
 

@@ -185,7 +185,7 @@ def changes_json(
     found: ChangeSet, past: DatabaseLog, effects: Sequence[NetworkComparison | None]
 ) -> dict[str, object]:
     """Return the changes as JSON."""
-    from ko_tui.backend.reach.comparison import comparison_json
+    from ko_tui.backend.query import to_json
 
     return {
         "since": utc_time(past.history.since),
@@ -193,7 +193,7 @@ def changes_json(
         "pods_created": found.pods_added,
         "pods_deleted": found.pods_removed,
         "changes": [
-            change_json(change) | ({"effect": effect and comparison_json(effect)} if effects else {})
+            change_json(change) | ({"effect": effect and to_json(effect)} if effects else {})
             for change, effect in zip_longest(found.listed, effects)
         ],
     }

@@ -36,7 +36,9 @@ def _manifest_blocks(repair: Repair) -> Iterator[Block]:
         yield Note(warning)
     for edit in repair.edits:
         if edit.command:
-            yield Note(tr("The manifest cannot change {name}. Run: {command}", name=str(edit), command=edit.command))
+            yield Note(
+                tr("The manifest cannot change {name}. Run: {command}", name=str(edit), command=edit.command)
+            )
 
 
 def repair_lines(result: FixResult, add_cluster_flags: Callable[[str], str]) -> list[Line]:
@@ -50,7 +52,10 @@ def repair_lines(result: FixResult, add_cluster_flags: Callable[[str], str]) -> 
             "If it still fails, check that the receiver listens on this port, or watch the real packets: {command}",
             command=add_cluster_flags(f"ko-tui follow {packet}"),
         )
-        return [[(f"{glyphs().ok} {tr('OVN allows this connection.')}", "good")], *text_lines(advice, tone="dim")]
+        return [
+            [(f"{glyphs().ok} {tr('OVN allows this connection.')}", "good")],
+            *text_lines(advice, tone="dim"),
+        ]
     if result.works is None:
         lines = text_lines(f"{glyphs().unknown} {result.cause}", tone="warn")
     else:
@@ -58,7 +63,10 @@ def repair_lines(result: FixResult, add_cluster_flags: Callable[[str], str]) -> 
     lines += text_lines(*map(unreadable_text, result.findings), tone="warn")
     if not result.repairs:
         trace = tr("To see the path: {command}", command=add_cluster_flags(f"ko-tui trace {packet}"))
-        return [*lines, *text_lines(tr("No repair by a Kubernetes object was found."), *result.next_steps, trace)]
+        return [
+            *lines,
+            *text_lines(tr("No repair by a Kubernetes object was found."), *result.next_steps, trace),
+        ]
     is_only_exact = len(result.repairs) > 1 and not result.repairs[1].exact
     for number, repair in enumerate(result.repairs, 1):
         lines += [BLANK, *text_lines(_heading(number, repair), tone="head")]
@@ -109,11 +117,15 @@ def _scope_warnings(repair: Repair) -> Iterator[str]:
 
 def _edit_lines(edit: Edit) -> Iterator[Line]:
     if edit.owner:
-        warning = tr("{name} is managed by {owner}: change its source.", name=edit.original.key, owner=edit.owner)
+        warning = tr(
+            "{name} is managed by {owner}: change its source.", name=edit.original.key, owner=edit.owner
+        )
         yield from text_lines(warning, tone="warn")
     yield BLANK
     if edit.nbctl_args:
-        yield from text_lines(tr("No Kubernetes object has it. To remove it: {command}", command=edit.command))
+        yield from text_lines(
+            tr("No Kubernetes object has it. To remove it: {command}", command=edit.command)
+        )
         return
     yield from _diff_lines(*edit.texts())
     if edit.command:

@@ -134,7 +134,9 @@ def _describe_loss_or_gain(entry: _Entry) -> str:
     if entry.is_incoming:
         return plural(count, "gains {count:,} caller", "gains {count:,} callers")
     if entry.kind == "lost":
-        return plural(count, "no longer reaches {count:,} destination", "no longer reaches {count:,} destinations")
+        return plural(
+            count, "no longer reaches {count:,} destination", "no longer reaches {count:,} destinations"
+        )
     return plural(count, "now reaches {count:,} destination", "now reaches {count:,} destinations")
 
 
@@ -192,7 +194,9 @@ def _names(endpoints: Collection[Endpoint], limit: int) -> str:
 
 
 def _name(endpoint: Endpoint) -> str:
-    return tr("{prefix} (outside)", prefix=endpoint.name) if endpoint.kind == "address" else endpoint.short_key
+    return (
+        tr("{prefix} (outside)", prefix=endpoint.name) if endpoint.kind == "address" else endpoint.short_key
+    )
 
 
 def _namespace(endpoint: Endpoint) -> str:
@@ -210,7 +214,10 @@ def traffic_text(ranges: Sequence[PortRange], source: Endpoint, destination: End
     shared_families = {family for family in (4, 6) if source.ip(family) and destination.ip(family)}
     if len(set(texts.values())) == 1 and texts.keys() == shared_families:
         return next(iter(texts.values()))
-    return join("; ", [tr("{traffic} over IPv{family}", family=family, traffic=text) for family, text in texts.items()])
+    return join(
+        "; ",
+        [tr("{traffic} over IPv{family}", family=family, traffic=text) for family, text in texts.items()],
+    )
 
 
 def _ports_text(ranges: Sequence[PortRange]) -> str:

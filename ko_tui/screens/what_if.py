@@ -52,8 +52,8 @@ def fix(request: TraceRequest, session: Session, cancel: Cancel) -> list[Line]:
     from ko_tui.backend.what_if.repairs import find_repairs
     from ko_tui.render.repairs import repair_lines
 
-    found, repairs = find_repairs(session, OvnCopy(session, cancel=cancel), request, partial(_check, cancel))
-    return repair_lines(request, found, repairs, session.options.add_cluster_flags)
+    result = find_repairs(session, OvnCopy(session, cancel=cancel), request, partial(_check, cancel))
+    return repair_lines(result, session.options.add_cluster_flags)
 
 
 def _check(cancel: Cancel, _done: int, _all: int) -> None:

@@ -23,14 +23,14 @@ from random import Random
 from typing import Any
 
 import yaml
-from ko_tui.backend.what_if.nat_rules import OVN_NAT_KINDS
 
 from ko_tui.backend.reach.network_state import LOST
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.trace.request import parse_line
-from ko_tui.backend.what_if.manifests import ObjectManifest, read_manifests
-from ko_tui.backend.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.what_if.database_copy import copy_database
+from ko_tui.backend.what_if.manifests import ObjectManifest, read_manifests
+from ko_tui.backend.what_if.nat_rules import OVN_NAT_KINDS
+from ko_tui.backend.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.what_if.repairs import Repair, find_repairs
 from ko_tui.backend.what_if.trial import prepare_change
 from ko_tui.ovn.ovsdb.file import Database, loads
@@ -243,10 +243,11 @@ def judge(trial: Trial, random: Random, sample: int) -> tuple[str, str]:
             return kind, "-"
         source, destination, port = wanted = random.choice(lost)
         request = parse_line(f"{source} {destination} {f'tcp {port}' if port else 'icmp'}")
-        found, repairs = find_repairs(
+        result = find_repairs(
             trial.session, OvnCopy(trial.session), request, lambda _done, _all: None
         )
-        about = f"{fault.text or fault.objects}\n  {request.line()}: {found.why}"
+        repairs = result.repairs
+        about = f"{fault.text or fault.objects}\n  {request.line()}: {result.cause}"
         if not repairs:
             return kind, f"no repair: {about}"
         trial.apply([ObjectManifest.of(edit.kind, edit.changed) for edit in repairs[0].edits])
@@ -263,7 +264,7 @@ def judge(trial: Trial, random: Random, sample: int) -> tuple[str, str]:
 def predicted(repair: Repair) -> set[Pair]:
     """Return the connections that are told to change; those to a Service need each of its endpoints."""
     found = set()
-    for effect in repair.result.effects:
+    for effect in repair.effects:
         for one, other in product(effect.sources, effect.destinations):
             is_out = other.kind == "address" and one.kind != "address"
             ports = {0} if is_out else {port for _, port in (*SERVED, SERVICE)}

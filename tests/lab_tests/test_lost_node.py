@@ -35,7 +35,7 @@ def test_one_sender_that_cannot_be_resolved_does_not_end_the_others(
     said = "error dialing backend: dial tcp: no route to host"
     with running_lab.faults.active("http_status", path=f"/({there})/exec", code=500, message=said) as fault:
         done = line(running_lab, "reach", "default/web-0", "icmp", "--json")
-    found = {one["source"]: one for one in json.loads(done.out)}
+    found = {one["source"]: one for one in json.loads(done.out)["sources"]}
     assert (
         fault.hits
         and found["default/underlay"]["reached"] is None
@@ -75,5 +75,5 @@ def test_a_pod_on_a_lost_node_is_not_called_connected(running_lab: RunningLab, l
             running_lab.patch(*each, ready("True"))
     assert direct.status == 3 and f"Node {node} is NotReady" in direct.out
     assert service.status == 1 and f"Node {node} is NotReady" in service.out
-    found = {one["source"]: one for one in json.loads(several.out)}
+    found = {one["source"]: one for one in json.loads(several.out)["sources"]}
     assert found["default/client"]["reached"] is None and found["default/client"]["reason"] == "node_lost"

@@ -292,7 +292,7 @@ def described(running_lab: RunningLab, gateway: str) -> Iterator[None]:
 
 
 def repairs_of(session: Session, packet: str) -> list[Repair]:
-    return find_repairs(session, OvnCopy(session), parse_line(packet), lambda _done, _all: None)[1]
+    return find_repairs(session, OvnCopy(session), parse_line(packet), lambda _done, _all: None).repairs
 
 
 @pytest.mark.slow
@@ -314,9 +314,7 @@ def test_a_missing_snat_rule_is_repaired(lab_cluster: Lab, session: Session, gat
     assert (
         str(mistyped.edits[0]) == "IptablesSnatRule out" and mistyped.edits[0].changed.spec["eip"] == "eip20"
     )
-    senders = [
-        {end.key for effect in one.result.effects for end in effect.sources} for one in (own, mistyped)
-    ]
+    senders = [{end.key for effect in one.effects for end in effect.sources} for one in (own, mistyped)]
     assert senders[0] == {"vpc2/tenant-a"} and "vpc2/tenant-b" in senders[1]
 
 
@@ -324,13 +322,13 @@ def test_a_missing_snat_rule_is_repaired(lab_cluster: Lab, session: Session, gat
 def test_a_missing_dnat_rule_is_repaired(lab_cluster: Lab, session: Session, gateway: str) -> None:
     (repair,) = repairs_of(session, f"{OUTSIDE} {EIP} tcp 8025")
     spec, outside = repair.edits[0].changed.spec, lab_cluster.netns("gateway")
-    assert [(one.kind, one.traffic[0].low, one.traffic[0].high) for one in repair.result.effects] == [
+    assert [(one.kind, one.traffic[0].low, one.traffic[0].high) for one in repair.effects] == [
         ("gained", 8025, 8025)
     ]
     (written,) = read_manifests(repair.edits[0].texts()[1], "repair.yaml", "default")
     copy = OvnCopy(session)
     again = try_change(session, copy, prepare_change(session, copy, [written]), lambda _done, _all: None)
-    assert again.effects == repair.result.effects and again.selected[-1].endswith("1 pod: vpc2/tenant-a")
+    assert again.effects == repair.effects and again.selected[-1].endswith("1 pod: vpc2/tenant-a")
     assert not connects(outside, 8025)
     rule = f"SHARED_DNAT -d {EIP} -p tcp --dport {spec['externalPort']} -j DNAT --to-destination "
     rule += f"{spec['internalIp']}:{spec['internalPort']}"

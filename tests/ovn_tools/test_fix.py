@@ -13,7 +13,7 @@ import yaml
 from ko_tui.backend.kube.decoding import read_object
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.backend.what_if import trial
-from ko_tui.backend.what_if.edits import owner_of
+from ko_tui.backend.what_if.edits import Edit
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.what_if.repairs import find_repairs
 from ko_tui.cli import main
@@ -112,14 +112,15 @@ ROUTE = "{priority: 31500, match: 'ip4.dst == 10.17.0.0/16', action: drop}"
 )
 def test_the_smallest_change_of_each_kind(fault: str, packet: str, changes: str, tmp_path: Path) -> None:
     with demo_with(fault, tmp_path) as cluster:
-        found, repairs = find_repairs(cluster, OvnCopy(cluster), parse_line(packet), lambda _done, _all: None)
-    assert found.reached is False
+        result = find_repairs(cluster, OvnCopy(cluster), parse_line(packet), lambda _done, _all: None)
+    repairs = result.repairs
+    assert result.works is False
     wanted = [each.partition(": ") for each in changes.split("; ")]
     assert len(repairs[0].edits) == len(wanted)
     for edit, (place, _, text) in zip(repairs[0].edits, wanted, strict=True):
         before, after = edit.texts()
         kind, field = place.split()
-        assert edit.kind == kind and edit.thing.spec.get(field) != edit.changed.spec[field]
+        assert edit.kind == kind and edit.original.spec.get(field) != edit.changed.spec[field]
         assert text not in before and text in after
 
 
@@ -128,7 +129,8 @@ def test_a_selector_with_a_typing_mistake_and_a_missing_port(tmp_path: Path, fix
     fault = "{kind: Service, metadata: {name: web}, spec: {selector: {app: wbe}}}"
     request = parse_line("default/server svc/default/web tcp 80")
     with demo_with(fault, tmp_path) as cluster:
-        _, repairs = find_repairs(cluster, OvnCopy(cluster), request, lambda _done, _all: None)
+        result = find_repairs(cluster, OvnCopy(cluster), request, lambda _done, _all: None)
+    repairs = result.repairs
     assert repairs[0].edits[0].changed.spec["selector"] == {"app": "web"}
     text = fix("default/server", "svc/default/web", "tcp", "81")
     assert (
@@ -158,8 +160,9 @@ def test_a_cluster_network_policy_gets_a_first_rule(tmp_path: Path, monkeypatch:
     fault = f"{{kind: ClusterNetworkPolicy, metadata: {{name: lock}}, spec: {spec}}}"
     with demo_with(fault, tmp_path) as cluster:
         request = parse_line("default/client default/server tcp 80")
-        found, repairs = find_repairs(cluster, OvnCopy(cluster), request, lambda _done, _all: None)
-    assert found.reached is False and len(repairs[0].edits) == 1
+        result = find_repairs(cluster, OvnCopy(cluster), request, lambda _done, _all: None)
+    repairs = result.repairs
+    assert result.works is False and len(repairs[0].edits) == 1
     first, *others = repairs[0].edits[0].changed.spec["ingress"]
     assert first["action"] in ("Accept", "Pass") and others == [yaml.safe_load(deny)]
 
@@ -263,11 +266,12 @@ def test_nat_routes_gateways_and_endpoints(
     monkeypatch.setattr(
         "ko_tui.backend.what_if.repairs.comparable_endpoints", lambda ends: []
     )  # the lab judges side effects
-    monkeypatch.setattr("ko_tui.backend.what_if.repairs.MOST", 1)
+    monkeypatch.setattr("ko_tui.backend.what_if.repairs.MAX_REPAIRS", 1)
     with demo_with(fault, tmp_path) as cluster:
-        found, repairs = find_repairs(cluster, OvnCopy(cluster), parse_line(packet), lambda _done, _all: None)
+        result = find_repairs(cluster, OvnCopy(cluster), parse_line(packet), lambda _done, _all: None)
+    repairs = result.repairs
     texts = {str(edit): edit.texts() for edit in repairs[0].edits}
-    assert not found.reached and texts.keys() == added.keys()
+    assert not result.works and texts.keys() == added.keys()
     for name, (before, after) in texts.items():
         assert added[name] in after and before != after and "tier" not in after
 
@@ -293,7 +297,7 @@ def test_a_pod_keeps_what_kubectl_has_applied(tmp_path: Path) -> None:
     pod = {"kind": "Pod", "metadata": {"name": "server", "namespace": "default", "annotations": notes}}
     with demo_with(Fault(objects=json.dumps([pod])), tmp_path) as cluster:
         request = parse_line("default/server prod/api-6b9f7 tcp 80")
-        (edit,) = find_repairs(cluster, OvnCopy(cluster), request, lambda _done, _all: None)[1][1].edits
+        (edit,) = find_repairs(cluster, OvnCopy(cluster), request, lambda _done, _all: None).repairs[1].edits
     assert yaml.safe_load(edit.manifest()) is None
     assert edit.command == (
         "kubectl patch pod/server --namespace=default --type=merge "
@@ -304,4 +308,5 @@ def test_a_pod_keeps_what_kubectl_has_applied(tmp_path: Path) -> None:
 def test_the_owner_is_found_by_managed_fields() -> None:
     writers = [{"manager": "kube-ovn-controller"}, {"manager": "argocd-controller"}]
     content = {"kind": "Subnet", "metadata": {"name": "a", "managedFields": writers}}
-    assert owner_of(read_object(json.dumps(content).encode(), "get subnets")) == "Argo CD"
+    subnet = read_object(json.dumps(content).encode(), "get subnets")
+    assert Edit("Subnet", subnet, subnet).owner == "Argo CD"

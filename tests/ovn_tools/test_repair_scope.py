@@ -11,9 +11,10 @@ import pytest
 import yaml
 
 from ko_tui.backend.cluster.kinds import LAST_APPLIED
+from ko_tui.backend.query import to_json
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
-from ko_tui.backend.what_if.repairs import Repair, find_repairs, repairs_json
+from ko_tui.backend.what_if.repairs import Repair, find_repairs
 from ko_tui.render.repairs import repair_lines
 from tests.unit.made_faults import Fault, demo_with
 
@@ -27,9 +28,9 @@ def fix(fault: Fault | str, packet: str, folder: Path) -> tuple[list[Repair], di
     """Return the repairs, their JSON, and the text of each."""
     request = parse_line(packet)
     with demo_with(fault, folder) as cluster:
-        found, repairs = find_repairs(cluster, OvnCopy(cluster), request, lambda _done, _all: None)
-    text = "\n".join("".join(part for part, _ in line) for line in repair_lines(request, found, repairs, str))
-    return repairs, repairs_json(found, repairs), text.split("\nRepair ")[1:]
+        result = find_repairs(cluster, OvnCopy(cluster), request, lambda _done, _all: None)
+    text = "\n".join("".join(part for part, _ in line) for line in repair_lines(result, str))
+    return list(result.repairs), to_json(result), text.split("\nRepair ")[1:]
 
 
 def subnet_drop(name: str, priority: int, direction: str = "to-lport") -> str:

@@ -6,10 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.reach.comparison import NetworkComparison
-from ko_tui.backend.reach.reachability import Reach
 from ko_tui.backend.trace.request import TraceRequest
+from ko_tui.backend.what_if.repairs import FixResult
 from tests.screens.conftest import Running, open_demo
 from tests.screens.driving import drives
 
@@ -42,7 +41,7 @@ async def test_a_trace_opens_its_repairs(running: Running, monkeypatch: pytest.M
     """Without OVN on this machine, as above."""
 
     def find_repairs(_cluster: object, _copy: object, request: TraceRequest, _progress: object) -> object:
-        return Reach(Endpoint("pod", "server"), False, f"asked for {request.destination}"), []
+        return FixResult(request, False, "", f"asked for {request.destination}", ok=False)
 
     monkeypatch.setattr("ko_tui.backend.what_if.repairs.find_repairs", find_repairs)
     async with running((80, 24), open_session=open_demo) as driven:

@@ -15,14 +15,14 @@ from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.reach import connectivity
 from ko_tui.backend.reach.baseline import Baseline, summarize
 from ko_tui.backend.reach.connectivity import ConnectivityResult, WatchedTests, check_connectivity
-from ko_tui.backend.reach.connectivity_file import BadTests, parse_destination, parse_tests
+from ko_tui.backend.reach.connectivity_file import InvalidTestsError, parse_destination, parse_tests
 from ko_tui.backend.reach.reachability import reach
-from ko_tui.backend.reach.selection import Selection
+from ko_tui.backend.reach.selection import EndpointSelector
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.trace.request import parse_words
 from ko_tui.cli import main
 from ko_tui.errors import KoError
-from ko_tui.render.connectivity import told
+from ko_tui.render.connectivity import failure_sentences
 from tests.changed_demo import changed_demo
 
 POLICY = """
@@ -70,7 +70,7 @@ def checked(demo: Session, text: str) -> ConnectivityResult:
     ],
 )
 def test_a_mistake_in_the_file_is_named_with_its_line(text: str, said: str) -> None:
-    with pytest.raises(BadTests) as raised:
+    with pytest.raises(InvalidTestsError) as raised:
         parse_tests(text, "network.toml")
     assert said in f"{raised.value.what} {raised.value.next_step}"
 
@@ -110,7 +110,7 @@ def test_destinations_are_written_as_for_a_trace(text: str, name: str, packet: s
     ],
 )
 def test_what_a_text_selects(demo: Session, text: str, keys: set[str]) -> None:
-    assert {end.key for end in Selection(demo).select(text).endpoints} == keys
+    assert {end.key for end in EndpointSelector(demo).select(text).endpoints} == keys
 
 
 @pytest.mark.parametrize(
@@ -128,7 +128,7 @@ def test_what_a_text_selects(demo: Session, text: str, keys: set[str]) -> None:
 )
 def test_what_does_not_exist_is_named_with_a_correction(demo: Session, text: str, said: str) -> None:
     with pytest.raises(KoError) as raised:
-        Selection(demo).select(text)
+        EndpointSelector(demo).select(text)
     assert said in f"{raised.value.what} {raised.value.next_step}"
 
 
@@ -140,7 +140,7 @@ def test_the_most_exact_entry_counts(demo: Session) -> None:
 
 def test_a_path_that_must_be_blocked_names_the_rule_that_allows_it(demo: Session) -> None:
     result = checked(demo, POLICY.replace("default/role=client", "default/server"))
-    by_source = {path.reached.source.key: path for path in result.broken}
+    by_source = {path.reach.source.key: path for path in result.broken}
     assert by_source["default/client"].why.startswith(
         "NetworkPolicy prod/np1 allows it. Ingress rule 1 allows TCP 80"
     )
@@ -174,8 +174,8 @@ def test_paths_that_leave_ovn_are_counted(demo: Session) -> None:
 
 def test_a_test_of_what_does_not_exist_is_unknown(demo: Session) -> None:
     result = checked(demo, POLICY.replace("default/role=client", "default/clint"))
-    assert result.passed is None and result.problem is not None
-    assert result.problem.what.startswith("network.toml:5: allow = 'default/clint': No running pod")
+    assert result.passed is None and result.error is not None
+    assert result.error.what.startswith("network.toml:5: allow = 'default/clint': No running pod")
 
 
 def test_a_policy_that_admits_too_many_is_found(demo: Session) -> None:
@@ -183,7 +183,7 @@ def test_a_policy_that_admits_too_many_is_found(demo: Session) -> None:
     (row,) = demo.rows("sb", "Address_Set", ("_uuid",), where=where).value
     changed = changed_demo(("sb", "Address_Set", str(row["_uuid"]), {"addresses": "10.16.0.0/16"}))
     result = checked(changed, POLICY)
-    assert {path.reached.source.key for path in result.broken} >= {
+    assert {path.reach.source.key for path in result.broken} >= {
         "default/server",
         "default/hostile",
         "prod/db-0",
@@ -194,7 +194,7 @@ def test_a_policy_that_admits_too_many_is_found(demo: Session) -> None:
 def test_a_screen_checks_again_when_the_file_or_the_flows_change(
     demo: Session, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(connectivity, "PAUSE", 0)
+    monkeypatch.setattr(connectivity, "_PAUSE_FACTOR", 0)
     file = tmp_path / "network.toml"
     file.write_text("[[test]]\nto = 'prod/api:80'\nallow = 'default/client'\n")
     watched = WatchedTests(str(file))
@@ -211,7 +211,7 @@ def test_a_service_that_sends_to_other_pods_is_found(demo: Session) -> None:
     tests = parse_tests(text.format("['default/web', 'default/client']"), "network.toml")
     assert [result.passed for result in check_connectivity(demo, tests)] == [True, True]
     tests = parse_tests(text.format("'default/web'"), "network.toml")
-    assert told(check_connectivity(demo, tests)[1]) == [
+    assert failure_sentences(check_connectivity(demo, tests)[1]) == [
         "It also sends to default/client. Check its selector."
     ]
     (row,) = demo.rows(
@@ -224,13 +224,13 @@ def test_a_service_that_sends_to_other_pods_is_found(demo: Session) -> None:
 
 def test_a_test_without_a_path_does_not_pass(demo: Session) -> None:
     result = checked(demo, "[[test]]\nto = 'default/client:80'\nallow = 'default/client'")
-    assert result.passed is None and result.problem is not None and "no path to check" in result.problem.what
+    assert result.passed is None and result.error is not None and "no path to check" in result.error.what
 
 
 def test_a_port_that_a_service_does_not_have(demo: Session) -> None:
     for port in (":8080", ":metrics", " udp 80", " icmp"):
         result = checked(demo, f"[[test]]\nto = 'svc/default/web{port}'\nallow = 'default/client'")
-        assert result.problem is not None and "svc/default/web does not serve" in result.problem.what, port
+        assert result.error is not None and "svc/default/web does not serve" in result.error.what, port
     assert checked(demo, "[[test]]\nto = 'svc/kube-system/kube-dns:dns'\nallow = 'default/client'").passed
 
 
@@ -238,7 +238,7 @@ def test_the_command_line(tmp_path: Path, capsys: pytest.CaptureFixture[str]) ->
     file, report = tmp_path / "network.toml", tmp_path / "report.xml"
     file.write_text(POLICY + "[[test]]\nname = 'web'\nto = 'svc/default/web'\ndeny = 'default/client'\n")
     assert main(["--demo", "check", str(file), "--json", "--junit", str(report)]) == 1
-    first, second = json.loads(capsys.readouterr().out)
+    first, second = json.loads(capsys.readouterr().out)["tests"]
     assert first["passed"] is True and second["passed"] is False
     assert second["broken"][0]["why"] == "No policy blocks it."
     suite = ElementTree.parse(report).getroot()[0]
@@ -253,7 +253,9 @@ def test_a_file_that_cannot_be_written_whole_stays_as_it_was(
     file.write_text("mine")
     file.chmod(0o640)
     words = ["--demo", "check", str(file), "--write", "--force"]
-    monkeypatch.setattr("ko_tui.backend.reach.baseline.baseline", lambda *_, **__: Baseline((), (), {}, {}))
+    monkeypatch.setattr(
+        "ko_tui.backend.reach.check_query.make_baseline", lambda *_, **__: Baseline((), (), {}, {})
+    )
     limits = resource.getrlimit(resource.RLIMIT_FSIZE)
     resource.setrlimit(resource.RLIMIT_FSIZE, (10, limits[1]))  # as a disk that has room for 10 bytes
     try:
@@ -268,7 +270,7 @@ def test_a_file_that_cannot_be_written_whole_stays_as_it_was(
 
 def test_few_texts_describe_the_current_state() -> None:
     pods = [
-        Endpoint("pod", f"{name}-{n}", namespace)
+        Endpoint("pod", f"{name}-{n}", namespace, workload=name)
         for namespace in "abc"
         for name in ("web", "db")
         for n in range(3)
@@ -278,7 +280,7 @@ def test_few_texts_describe_the_current_state() -> None:
         "a/db-1": False,
         "a/db-2": None,
     }
-    lists = summarize(states, pods, lambda pod: pod.name.partition("-")[0])
+    lists = summarize(states, pods)._asdict()
     assert lists == {"allow": ("*",), "deny": ("a/db", "b/*"), "skip": ("a/db-2",)}
 
 
@@ -299,5 +301,5 @@ def test_a_path_ends_as_reach_tells(demo: Session) -> None:
 def test_a_node_among_the_sources_of_a_service_leaves_the_pods_as_they_are(demo: Session) -> None:
     text = '[[test]]\nto = "svc/default/web"\nallow = ["default/client", "node//kube-ovn-worker"]\n'
     (result,) = check_connectivity(demo, parse_tests(text, "t.toml"))
-    assert [path.reached.source.kind for path in result.unknown] == ["node"]
+    assert [path.reach.source.kind for path in result.unknown] == ["node"]
     assert "OVN does not see" in result.unknown[0].why

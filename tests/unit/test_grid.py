@@ -7,7 +7,8 @@ from contextlib import closing
 
 import pytest
 
-from ko_tui.backend.reach.grid import GridColumn, grid_json, grid_targets, group_names, reach_grid
+from ko_tui.backend.query import to_json
+from ko_tui.backend.reach.grid import GridColumn, grid_targets, group_names, reach_grid, summarize_grid
 from ko_tui.backend.session import SessionOptions, open_session
 from ko_tui.backend.source import Cancel
 from ko_tui.cli import main
@@ -51,7 +52,7 @@ def test_files(columns: list[GridColumn]) -> None:
     assert grid_csv(columns, "namespace").splitlines()[2] == "vpc2,no,no"
     page = grid_html(columns, "namespace")
     assert '<td class="bad" title="' in page and "No load balancer of VPC vpc2 serves" in page
-    (first, _) = grid_json(columns, "namespace")
+    (first, _) = to_json(summarize_grid(columns, "namespace"))
     cells = json.loads(json.dumps(first["from"]))
     assert cells["vpc2"]["reached"] == 0 and "vpc2/tenant-a" in next(iter(cells["vpc2"]["reasons"].values()))
 

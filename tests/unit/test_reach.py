@@ -235,7 +235,7 @@ def test_the_command_line(capsys: pytest.CaptureFixture[str]) -> None:
     said = " ".join(capsys.readouterr().out.split())
     assert "2 of 20 can connect, 1 unknown." in said and "NetworkPolicy prod/np1: Ingress rule 1" in said
     assert main(["--demo", "reach", "default/server", "icmp", "--from", "^default/web", "--json"]) == 0
-    assert [one["source"] for one in json.loads(capsys.readouterr().out)] == [
+    assert [one["source"] for one in json.loads(capsys.readouterr().out)["sources"]] == [
         "default/web-0",
         "default/web-1",
     ]

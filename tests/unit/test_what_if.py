@@ -8,17 +8,18 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 import pytest
-from ko_tui.backend.what_if.networks import missing
 
 from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.reach.comparison import Effect, NetworkComparison, comparable_endpoints, compare
-from ko_tui.backend.reach.port_partition import PortRange
 from ko_tui.backend.reach.network_state import NetworkState
+from ko_tui.backend.reach.port_partition import PortRange
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.snapshot.source import demo_path
 from ko_tui.backend.source import NETWORK_POLICIES, SECURITY_GROUPS, SERVICES, ForbiddenError, Resource
 from ko_tui.backend.what_if.manifests import ObjectManifest, UnsupportedChangeError, read_manifests
 from ko_tui.backend.what_if.northbound import NorthboundTransaction
+from ko_tui.backend.what_if.notes import missing_object_notes
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
 from ko_tui.backend.what_if.trial import as_applied, kube_ovn_release, prepare_change
 from ko_tui.backend.what_if.writers import WRITERS
@@ -76,7 +77,7 @@ def test_the_same_flows_change_nothing(demo: Session) -> None:
 def test_many_endpoints_are_told_by_namespace() -> None:
     pods = tuple(Endpoint("pod", f"p{n}", f"ns{n % 8}", ("10.0.0.1",), lsp=f"p{n}") for n in range(100))
     effect = Effect(pods[1:], pods[:1], (PortRange(4, Protocol.TCP, 80, 90),), "connected", "")
-    lines = [plain(line) for line in comparison_lines(NetworkComparison([effect], ends=pods))]
+    lines = [plain(line) for line in comparison_lines(NetworkComparison([effect], endpoints=pods))]
     assert lines[2:] == [
         "ns0/p0",
         "  - loses 99 callers (TCP 80-90): ns1 (13), ns2 (13), ns3 (13), ns0 (12), ns4 (12), ns5 (12) "
@@ -268,9 +269,12 @@ def test_a_refused_file_as_json(tmp_path: Path, capsys: pytest.CaptureFixture[st
 
 
 def test_what_cannot_be_listed_is_not_missing(demo: Session, monkeypatch: pytest.MonkeyPatch) -> None:
-    def forbidden(*_: object) -> None:
+    def forbidden(*_: object, **__: object) -> None:
         raise ForbiddenError("forbidden")
 
-    assert missing(demo, "Vpc", "vpc2", "nope") == ["Vpc nope does not exist."]
+    findings: list[Finding] = []
+    assert missing_object_notes(demo, "Vpc", ["vpc2", "nope"], findings) == ["Vpc nope does not exist."]
+    assert findings == []
     monkeypatch.setattr(type(demo.source), "list", forbidden)
-    assert missing(demo, "Vpc", "vpc2", "nope") == []
+    assert missing_object_notes(demo, "Vpc", ["vpc2", "nope"], findings) == []
+    assert [(finding.severity, finding.object) for finding in findings] == [(Severity.UNKNOWN, "Vpc")]

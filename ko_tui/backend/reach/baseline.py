@@ -93,10 +93,14 @@ def make_baseline(
         texts.setdefault(sources, []).append(text)
         reasons.setdefault(sources, _reasons(selector, sources, states, results[0]))
     tests = tuple(_test(selector, to, sources) for sources, to in texts.items())
-    return Baseline(tests, tuple(reasons.values()), _backend_workloads(cluster, selector, cancel), left_out, findings)
+    return Baseline(
+        tests, tuple(reasons.values()), _backend_workloads(cluster, selector, cancel), left_out, findings
+    )
 
 
-def _destinations(cluster: Cluster, selector: EndpointSelector, findings: list[Finding]) -> Iterator[_Destination]:
+def _destinations(
+    cluster: Cluster, selector: EndpointSelector, findings: list[Finding]
+) -> Iterator[_Destination]:
     for service in _services(selector):
         yield from _port_destinations(service)
     yield from _protected_destinations(cluster, selector, findings)
@@ -138,7 +142,10 @@ def _ingress_rules(
     """Yield the pods of each NetworkPolicy for ingress and of each SecurityGroup, with the ports of its rules."""
     for policy in list_objects(cluster, "NetworkPolicy", findings) or ():
         if "Ingress" in (policy.spec.get("policyTypes") or ["Ingress"]):
-            yield selector.matching(policy.namespace, policy.spec.get("podSelector") or {}), _policy_ports(policy)
+            yield (
+                selector.matching(policy.namespace, policy.spec.get("podSelector") or {}),
+                _policy_ports(policy),
+            )
     for group in list_objects(cluster, "SecurityGroup", findings) or ():
         yield [pod for pod in selector.pods if group.name in pod.security_groups], _group_ports(group)
 
@@ -155,10 +162,14 @@ def _group_ports(group: KubeObject) -> set[_Port]:
 
 def _numbered(ports: Iterable[tuple[object, object]]) -> set[_Port]:
     """Return those of the (protocol, port) pairs whose port is a number."""
-    return {(Protocol(str(protocol).lower()), int(str(port))) for protocol, port in ports if str(port).isdigit()}
+    return {
+        (Protocol(str(protocol).lower()), int(str(port))) for protocol, port in ports if str(port).isdigit()
+    }
 
 
-def _backend_workloads(cluster: Cluster, selector: EndpointSelector, cancel: Cancel | None) -> dict[str, list[str]]:
+def _backend_workloads(
+    cluster: Cluster, selector: EndpointSelector, cancel: Cancel | None
+) -> dict[str, list[str]]:
     """Return the workloads behind each Service. Services with backends on the host network are left out."""
     backends = backend_addresses(cluster, cancel=cancel)
     workloads = {}
@@ -194,7 +205,9 @@ def _reasons(
     for state, texts in ((False, sources.deny), (None, sources.skip)):
         for text in texts:
             pods = () if text == ALL else selector.select(text).endpoints
-            if why := next((why_by_source[pod.key] for pod in pods if states.get(pod.key, True) is state), ""):
+            if why := next(
+                (why_by_source[pod.key] for pod in pods if states.get(pod.key, True) is state), ""
+            ):
                 reasons.setdefault(why, []).append(text)
     return reasons
 
@@ -209,7 +222,9 @@ def summarize(states: _States, pods: Sequence[Endpoint]) -> SourceSelectors:
     return min(options, key=lambda selectors: sum(map(len, selectors)))
 
 
-def _selectors_with_default(default: bool | None, states: _States, pods: Sequence[Endpoint]) -> SourceSelectors:
+def _selectors_with_default(
+    default: bool | None, states: _States, pods: Sequence[Endpoint]
+) -> SourceSelectors:
     texts: dict[bool | None, list[str]] = {True: [], False: [], None: []}
     texts[default].append(ALL)
     for text, state in _exceptions(states, pods, default, _SELECTOR_LEVELS):
@@ -225,7 +240,10 @@ _SELECTOR_LEVELS: Sequence[Callable[[Endpoint], str]] = (
 
 
 def _exceptions(
-    states: _States, pods: Sequence[Endpoint], inherited: bool | None, levels: Sequence[Callable[[Endpoint], str]]
+    states: _States,
+    pods: Sequence[Endpoint],
+    inherited: bool | None,
+    levels: Sequence[Callable[[Endpoint], str]],
 ) -> Iterator[tuple[str, bool | None]]:
     """Yield each selector whose most common state is not the one that it inherits from the level above."""
     if not levels:
@@ -238,7 +256,9 @@ def _exceptions(
         yield from _exceptions(states, members, state, levels[1:])
 
 
-def _test(selector: EndpointSelector, destinations: Sequence[str], sources: SourceSelectors) -> ConnectivityTest:
+def _test(
+    selector: EndpointSelector, destinations: Sequence[str], sources: SourceSelectors
+) -> ConnectivityTest:
     to = _shorten(selector, destinations)
     return ConnectivityTest(_test_name(to, sources), to, sources.allow, sources.deny, sources.skip)
 
@@ -265,7 +285,9 @@ def _collapse(texts: list[str], parts: Sequence[str], whole: str) -> list[str]:
 def _test_name(to: Sequence[str], sources: SourceSelectors) -> str:
     where = _abbreviate(to, 1)
     if ALL in sources.allow and sources.deny:
-        return tr("All pods except {names} can connect to {where}", names=_abbreviate(sources.deny), where=where)
+        return tr(
+            "All pods except {names} can connect to {where}", names=_abbreviate(sources.deny), where=where
+        )
     if ALL in sources.allow:
         return tr("All pods can connect to {where}", where=where)
     if sources.allow:
@@ -275,4 +297,6 @@ def _test_name(to: Sequence[str], sources: SourceSelectors) -> str:
 
 def _abbreviate(names: Sequence[str], limit: int = _MAX_NAMED) -> str:
     first = ", ".join(names[:limit])
-    return tr("{first} and {count} more", first=first, count=len(names) - limit) if len(names) > limit else first
+    return (
+        tr("{first} and {count} more", first=first, count=len(names) - limit) if len(names) > limit else first
+    )

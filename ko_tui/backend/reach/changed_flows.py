@@ -87,15 +87,21 @@ def _subtract(database: Database, other: Database) -> Database:
     return Database(database.name, database.version, tables)
 
 
-def _changed_flows(before: Database, after: Database, removed: Database, added: Database) -> frozenset[ChangedFlow]:
+def _changed_flows(
+    before: Database, after: Database, removed: Database, added: Database
+) -> frozenset[ChangedFlow]:
     if len(removed.table("Logical_DP_Group")) or len(added.table("Logical_DP_Group")):
-        flows = _placed_flows(before, before) ^ _placed_flows(after, after)  # any flow may be on other datapaths
+        flows = _placed_flows(before, before) ^ _placed_flows(
+            after, after
+        )  # any flow may be on other datapaths
     else:
         flows = _placed_flows(before, removed) ^ _placed_flows(after, added)
     if names := _changed_sets(removed, added):
         uses_set = re.compile(rf"[$@](?:{'|'.join(map(re.escape, names))})(?:_ip[46])?(?![\w.])").search
         flows |= _placed_flows(before, before, uses_set) | _placed_flows(after, after, uses_set)
-    balancing_table = max((row.table_id for row in all_flows(before, after) if "backends=" in row.actions), default=0)
+    balancing_table = max(
+        (row.table_id for row in all_flows(before, after) if "backends=" in row.actions), default=0
+    )
     return frozenset(
         ChangedFlow(
             row.match,
@@ -122,7 +128,9 @@ def _placed_flows(
     return flows
 
 
-def _changed_rows(before: Database, after: Database, table: str, ignored: frozenset[str] = frozenset()) -> list[Row]:
+def _changed_rows(
+    before: Database, after: Database, table: str, ignored: frozenset[str] = frozenset()
+) -> list[Row]:
     """Return the rows whose content is in only one of the databases. UUIDs and ``ignored`` columns do not count."""
     ignored |= {"_uuid"}
 

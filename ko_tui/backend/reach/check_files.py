@@ -21,7 +21,9 @@ def format_baseline(baseline: Baseline, file_name: str) -> str:
         lines += ["", *_test_lines(test, reasons)]
     if baseline.endpoints:
         lines += ["", f"# {tr('The pods behind each Service')}", "[endpoints]"]
-        lines += [f"{json_text(service)} = {_toml_value(pods)}" for service, pods in baseline.endpoints.items()]
+        lines += [
+            f"{json_text(service)} = {_toml_value(pods)}" for service, pods in baseline.endpoints.items()
+        ]
     if baseline.left_out:
         lines += ["", f"# {tr('Without a test, because no pod can connect:')}"]
         lines += [f"#   {destination}: {one_line(why)}" for destination, why in baseline.left_out.items()]
@@ -34,7 +36,9 @@ def _header(file_name: str) -> list[str]:
         tr("This is the current state, faults included: correct it as needed."),
         "",
         tr("to      svc/NAMESPACE/NAME:PORT, NAMESPACE/NAME tcp PORT, node//NAME, or an address"),
-        tr("allow   who must connect: NAMESPACE/NAME of a pod or Deployment, NAMESPACE/LABEL=VALUE, NAMESPACE/*, *"),
+        tr(
+            "allow   who must connect: NAMESPACE/NAME of a pod or Deployment, NAMESPACE/LABEL=VALUE, NAMESPACE/*, *"
+        ),
         tr("deny    who must not connect; the most exact entry counts, so * means all others"),
         tr("skip    whose result does not matter"),
     ]

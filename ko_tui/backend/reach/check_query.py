@@ -31,7 +31,9 @@ class Check(Query[CheckResult], frozen=True):
     is sent and no pod is created. Exit status 0: all paths are as expected; 1: some are not; 3: some are unknown.
     """
 
-    file: Annotated[str, argument("the tests, in TOML (default network.toml)", metavar="FILE")] = "network.toml"
+    file: Annotated[str, argument("the tests, in TOML (default network.toml)", metavar="FILE")] = (
+        "network.toml"
+    )
     tests: Annotated[str, option("the tests themselves, as TOML", hidden=True)] = ""
     write: Annotated[bool, option("write FILE from the current state")] = False
     force: Annotated[bool, option("with --write: replace an existing file")] = False

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Iterator, Sequence
+from collections.abc import Hashable, Iterator, Sequence
 from typing import Literal, NamedTuple
 
 from msgspec import Struct
@@ -98,7 +98,11 @@ def comparable_endpoints(endpoints: Sequence[Endpoint]) -> tuple[Endpoint, ...]:
     return tuple(
         endpoint
         for endpoint in endpoints
-        if endpoint.lsp and endpoint.ips and endpoint.mac and not endpoint.traceable and not endpoint.host_network
+        if endpoint.lsp
+        and endpoint.ips
+        and endpoint.mac
+        and not endpoint.traceable
+        and not endpoint.host_network
     )
 
 
@@ -180,7 +184,9 @@ class _Comparer:
             for ports, outcomes in self._compare_pair(pair, protocol):
                 traffic.setdefault((pair.source, pair.destination, outcomes), []).append(ports)
         return [
-            Effect(tuple(self._groups[source]), tuple(self._groups[destination]), merge_ranges(ranges), *outcomes)
+            Effect(
+                tuple(self._groups[source]), tuple(self._groups[destination]), merge_ranges(ranges), *outcomes
+            )
             for (source, destination, outcomes), ranges in traffic.items()
             if outcomes.before != outcomes.after
         ]
@@ -214,7 +220,9 @@ class _Comparer:
             return [(ports, self._simulate(source, destination, ports)) for ports in served]
         ranges = self._partition.ranges(pair.family, protocol, pair.source, pair.destination)
         outcomes = [self._simulate(source, destination, ports) for ports in ranges]
-        if len(ranges) == 1 and not self._partition.depends_on_protocol(pair.family, pair.source, pair.destination):
+        if len(ranges) == 1 and not self._partition.depends_on_protocol(
+            pair.family, pair.source, pair.destination
+        ):
             self._for_any_protocol[pair] = outcomes[0]
         return list(zip(ranges, outcomes, strict=True))
 
@@ -222,7 +230,11 @@ class _Comparer:
         self.simulated += 1
         traffic = Traffic(ports.family, ports.protocol, ports.low)
         old = self._before.outcome(source, destination, traffic)
-        if self._only_flows and old.steps and self._before.matches_same_flows(self._after, old.steps, self._changed_tables):
+        if (
+            self._only_flows
+            and old.steps
+            and self._before.matches_same_flows(self._after, old.steps, self._changed_tables)
+        ):
             return _Outcomes(old.text, old.text)
         return _Outcomes(old.text, self._after.outcome(source, destination, traffic).text)
 
@@ -235,7 +247,9 @@ class _Comparer:
         for protocol in COMPARED_PROTOCOLS:
             for ports in self._partition.finest_ranges(family, protocol, nat_boundaries):
                 request = TraceRequest(client.ips[0], address, protocol, dst_port=ports.low)
-                outcomes = _Outcomes(_trace(self._before, request, client), _trace(self._after, request, client))
+                outcomes = _Outcomes(
+                    _trace(self._before, request, client), _trace(self._after, request, client)
+                )
                 traffic.setdefault(outcomes, []).append(ports)
         destination = Endpoint("address", address, ips=(address,))
         return [
@@ -256,9 +270,13 @@ def _trace(state: NetworkState, request: TraceRequest, client: Endpoint) -> str:
     return CONNECTED if reach.reached else ""
 
 
-def _ports_with_new_snat(before: NetworkState, after: NetworkState, endpoints: Sequence[Endpoint]) -> frozenset[str]:
+def _ports_with_new_snat(
+    before: NetworkState, after: NetworkState, endpoints: Sequence[Endpoint]
+) -> frozenset[str]:
     return frozenset(
-        endpoint.lsp for endpoint in endpoints if before.snat_address(endpoint, 4) != after.snat_address(endpoint, 4)
+        endpoint.lsp
+        for endpoint in endpoints
+        if before.snat_address(endpoint, 4) != after.snat_address(endpoint, 4)
     )
 
 

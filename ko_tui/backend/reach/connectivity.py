@@ -168,13 +168,19 @@ class _Checker:
         left = 0
         wrong: list[CheckedPath] = []
         for request in _requests(self._selector, test):
-            results = self._trace(request, [entry for entry in expectations if entry.source.key != request.destination])
+            results = self._trace(
+                request, [entry for entry in expectations if entry.source.key != request.destination]
+            )
             count += len(results)
             left += sum(allowed and reach.key == "leaves" for reach, allowed in results)
             wrong += self._wrong_paths(request, results)
         if not count:
             raise InvalidTestsError(
-                tr("{place}: the test {name!r} has no path to check.", place=test.places.get("", ""), name=str(test.name)),
+                tr(
+                    "{place}: the test {name!r} has no path to check.",
+                    place=test.places.get("", ""),
+                    name=str(test.name),
+                ),
                 tr("Name a source that is neither skipped nor the destination itself."),
             )
         unknown, broken = _partition_unknown(wrong)
@@ -189,7 +195,10 @@ class _Checker:
             traced |= {source.key: Reach(source, None, why) for source in sources if source.kind == "node"}
         why = self._trace_into(traced, request, {source.key for source in sources} - traced.keys())
         return [
-            (traced.get(expectation.source.key) or Reach(expectation.source, None, why), expectation.key == "allow")
+            (
+                traced.get(expectation.source.key) or Reach(expectation.source, None, why),
+                expectation.key == "allow",
+            )
             for expectation in expectations
         ]
 
@@ -203,7 +212,9 @@ class _Checker:
             traced |= {reach.source.key: reach for reach in results}
         return tr("Not traced.")
 
-    def _wrong_paths(self, request: TraceRequest, results: Sequence[tuple[Reach, bool]]) -> Iterator[CheckedPath]:
+    def _wrong_paths(
+        self, request: TraceRequest, results: Sequence[tuple[Reach, bool]]
+    ) -> Iterator[CheckedPath]:
         explained = 0
         for reach, allowed in results:
             if _is_as_expected(reach, allowed, request.protocol):
@@ -220,7 +231,9 @@ class _Checker:
         """Return which rule allows a path that should be blocked."""
         cluster = self._cluster
         try:
-            destination = self._endpoints.get(request.destination) or find_destination(cluster, request.destination, "")
+            destination = self._endpoints.get(request.destination) or find_destination(
+                cluster, request.destination, ""
+            )
             plan = plan_between(cluster, check_request(request), source, destination)
             return allowing_rule(cluster, plan, simulate_verdict(cluster, plan).explained).text
         except KoError:
@@ -258,7 +271,9 @@ def _is_as_expected(reach: Reach, allowed: bool, protocol: str) -> bool:
     return reach.reached is False and not reach.leaks(protocol)
 
 
-def _partition_unknown(paths: Sequence[CheckedPath]) -> tuple[tuple[CheckedPath, ...], tuple[CheckedPath, ...]]:
+def _partition_unknown(
+    paths: Sequence[CheckedPath],
+) -> tuple[tuple[CheckedPath, ...], tuple[CheckedPath, ...]]:
     """Return the paths whose result is unknown, and the others."""
     unknown = tuple(path for path in paths if path.reached is None)
     return unknown, tuple(path for path in paths if path.reached is not None)

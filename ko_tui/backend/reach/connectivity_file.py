@@ -69,7 +69,9 @@ def read_tests(path: Path) -> list[ConnectivityTest]:
             tr("ko-tui check --write {path} makes one from the current state.", path=path),
         ) from None
     except (OSError, UnicodeDecodeError) as error:
-        raise InvalidTestsError(tr("{path} cannot be read: {error}.", path=path, error=reason_of(error))) from error
+        raise InvalidTestsError(
+            tr("{path} cannot be read: {error}.", path=path, error=reason_of(error))
+        ) from error
     return parse_tests(text, path.name)
 
 
@@ -85,7 +87,9 @@ def parse_tests(text: str, file_name: str) -> list[ConnectivityTest]:
             )
     tables = content.get("test")
     if not tables or not isinstance(tables, list) or not all(isinstance(table, dict) for table in tables):
-        raise InvalidTestsError(tr("{origin} has no tests.", origin=file_name), tr("Begin each test with [[test]]."))
+        raise InvalidTestsError(
+            tr("{origin} has no tests.", origin=file_name), tr("Begin each test with [[test]].")
+        )
     headers = chain(sections[1:], repeat(_Section(file_name, 1)))  # inline tables have no header
     tests = [_parse_test(table, section) for table, section in zip(tables, headers, strict=False)]
     return [*tests, *_endpoint_tests(content.get("endpoints", {}), _section_with(sections, "endpoints"))]
@@ -142,7 +146,11 @@ def _parse_test(table: Mapping[str, Any], section: _Section) -> ConnectivityTest
 def _check_test(test: ConnectivityTest) -> None:
     if not test.allow and not test.deny:
         raise InvalidTestsError(
-            tr("{place}: the test {name!r} has neither allow nor deny.", place=test.places[""], name=test.name),
+            tr(
+                "{place}: the test {name!r} has neither allow nor deny.",
+                place=test.places[""],
+                name=test.name,
+            ),
             tr('Add allow = "NAMESPACE/*" for who must reach it, or deny for who must not.'),
         )
     for text in test.to:
@@ -150,7 +158,12 @@ def _check_test(test: ConnectivityTest) -> None:
             parse_destination(text)
         except UsageError as error:
             raise InvalidTestsError(
-                tr("{place}: to = {text!r}: {problem}", place=test.places["to"], text=text, problem=error.what),
+                tr(
+                    "{place}: to = {text!r}: {problem}",
+                    place=test.places["to"],
+                    text=text,
+                    problem=error.what,
+                ),
                 error.next_step,
             ) from error
 
@@ -180,7 +193,11 @@ def _endpoint_tests(table: Any, section: _Section) -> Iterator[ConnectivityTest]
 def _strings(value: Any, key: str, section: _Section) -> tuple[str, ...]:
     """Return the value of a key that takes a string or a list of strings. Raises InvalidTestsError."""
     items = [value] if isinstance(value, str) else value
-    if not items or not isinstance(items, list) or not all(isinstance(item, str) and item.strip() for item in items):
+    if (
+        not items
+        or not isinstance(items, list)
+        or not all(isinstance(item, str) and item.strip() for item in items)
+    ):
         raise InvalidTestsError(
             tr(
                 "{place}: {key} must be text in quotes or a list of them, not {value!r}.",

@@ -66,7 +66,9 @@ class EndpointMasks:
 
     def pairs(self, match: Expression) -> PairMask:
         """Return the groups that can send a matching packet, and those that can receive it."""
-        return PairMask(self._evaluate(match, self._sender_fields), self._evaluate(match, self._receiver_fields))
+        return PairMask(
+            self._evaluate(match, self._sender_fields), self._evaluate(match, self._receiver_fields)
+        )
 
     def at_datapath(self, uuid: str) -> int:
         """Return the groups whose packets can reach a datapath."""
@@ -78,7 +80,9 @@ class EndpointMasks:
 
     def with_services(self, receivers: int) -> int:
         """Return ``receivers`` and the Services that have a backend among them."""
-        return receivers | _mask(service for service, backends in self._backends.items() if backends & receivers)
+        return receivers | _mask(
+            service for service, backends in self._backends.items() if backends & receivers
+        )
 
     def _field_masks(self) -> tuple[dict[str, _MaskByValue], dict[str, _MaskByValue]]:
         """Return the masks of the fields that identify a packet's sender, and of those that identify its receiver."""
@@ -128,7 +132,9 @@ class EndpointMasks:
         return {datapath: masks[network] for datapath, network in networks.items()}
 
     def _backend_mask(self, service: Endpoint) -> int:
-        backends = [backend for vip, backends in self._vips if vip in service.ips for backend in backends.split(",")]
+        backends = [
+            backend for vip, backends in self._vips if vip in service.ips for backend in backends.split(",")
+        ]
         addresses = _numbers(split_port(backend)[0] for backend in backends)
         return reduce(or_, (self._owners[address.format].get(address.value, 0) for address in addresses), 0)
 
@@ -143,12 +149,18 @@ class EndpointMasks:
         ]
 
     def _evaluate(self, match: Expression, fields: Mapping[str, _MaskByValue]) -> int:
-        return fold(match, partial(self._term_mask, fields), partial(reduce, and_), partial(reduce, or_))
+        mask: int = fold(match, partial(self._term_mask, fields), partial(reduce, and_), partial(reduce, or_))
+        return mask
 
     def _term_mask(self, fields: Mapping[str, _MaskByValue], term: Term, negated: bool) -> int:
         if isinstance(term, Boolean):
             return self.all if term.value is not negated else 0
-        if negated or not isinstance(term, Compare) or term.field.name not in fields or not _names_endpoints(term):
+        if (
+            negated
+            or not isinstance(term, Compare)
+            or term.field.name not in fields
+            or not _names_endpoints(term)
+        ):
             return self.all
         if term not in self._term_cache:
             self._term_cache[term] = self._comparison_mask(term, fields[term.field.name])
@@ -162,7 +174,9 @@ class EndpointMasks:
                 if bits & all_bits == all_bits:
                     groups |= masks.get(value, 0)
                 else:
-                    groups |= reduce(or_, (mask for address, mask in masks.items() if address & bits == value), 0)
+                    groups |= reduce(
+                        or_, (mask for address, mask in masks.items() if address & bits == value), 0
+                    )
         return groups
 
 
@@ -251,7 +265,9 @@ def _first_packet(family: int, protocol: Protocol, reply: bool) -> tuple[tuple[s
     echo_reply = 0 if family == 4 else ICMPV6_ECHO_REPLY
     port = DEFAULT_SOURCE_PORT
     icmp_type = echo_reply if reply else None
-    packet = state_of(Packet("", "", BROADCAST, BROADCAST, protocol, address, address, port, port, icmp_type=icmp_type))
+    packet = state_of(
+        Packet("", "", BROADCAST, BROADCAST, protocol, address, address, port, port, icmp_type=icmp_type)
+    )
     if protocol not in TRANSPORTS:
         return ("tp_src", "tp_dst"), packet
     return ("tp_dst",) if reply else ("tp_src",), packet

@@ -151,12 +151,16 @@ def summarize_grid(columns: Sequence[GridColumn], by: Grouping) -> list[ServiceS
     for column in columns:
         cells = column.cells(by)
         groups = {
-            name: GroupSummary(cells[name].count, cells[name].reached, cells[name].unknown, dict(failure_reasons(results)))
+            name: GroupSummary(
+                cells[name].count, cells[name].reached, cells[name].unknown, dict(failure_reasons(results))
+            )
             for name, results in sorted(column.groups(by).items())
         }
         request = column.target.request
         summaries.append(
-            ServiceSummary(column.target.service.key, str(request.protocol), request.dst_port, column.problem, groups)
+            ServiceSummary(
+                column.target.service.key, str(request.protocol), request.dst_port, column.problem, groups
+            )
         )
     return summaries
 

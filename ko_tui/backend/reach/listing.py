@@ -20,9 +20,8 @@ def list_objects(
     A failure adds a finding of severity UNKNOWN to ``findings``, once for each kind. A kind that is not installed, or
     not part of a snapshot, is not a failure.
     """
-    selectors = {"namespace": namespace} if namespace else {}
     try:
-        return cluster.source.list(KINDS[kind], **selectors).items
+        return cluster.source.list(KINDS[kind], namespace=namespace).items
     except (NotFoundError, NotInSnapshotError):
         return None
     except KoError as error:

@@ -30,7 +30,11 @@ from ko_tui.ovn.simulate.packet_state import Tracker, laid_out
 from ko_tui.ovn.simulate.simulator import Simulation, Simulator
 from ko_tui.util.regex import regex
 
-GATEWAY_NAT_KINDS = ("IptablesFIPRule", "IptablesSnatRule", "IptablesDnatRule")  # the rules of a VpcNatGateway
+GATEWAY_NAT_KINDS = (
+    "IptablesFIPRule",
+    "IptablesSnatRule",
+    "IptablesDnatRule",
+)  # the rules of a VpcNatGateway
 CONNECTED = "connected"
 LOST = "✖"
 
@@ -124,7 +128,9 @@ class NetworkState:
         rules = [
             rule
             for rule in self.translations
-            if rule.router == endpoint.vpc and not rule.ports and in_networks(endpoint.ip(family), rule.internal)
+            if rule.router == endpoint.vpc
+            and not rule.ports
+            and in_networks(endpoint.ip(family), rule.internal)
         ]
         if not rules:
             return ""
@@ -163,7 +169,9 @@ class NetworkState:
         reply = self._send(destination, source, traffic, reply_to=request)
         if reply is None:
             return ConnectionOutcome("")
-        return ConnectionOutcome(CONNECTED if source.lsp in _outputs(reply) else "", [*request.steps, *reply.steps])
+        return ConnectionOutcome(
+            CONNECTED if source.lsp in _outputs(reply) else "", [*request.steps, *reply.steps]
+        )
 
     def _service_outcome(
         self, source: Endpoint, service: Endpoint, traffic: Traffic, request: Simulation
@@ -297,7 +305,9 @@ def _router_translations(northbound: Database) -> Iterator[NatTranslation]:
     for router in northbound.table("Logical_Router").rows():
         for rule in filter(None, map(northbound.table("NAT").get, many(router["nat"]))):
             yield NatTranslation(rule["external_ip"], rule["logical_ip"], router["name"], "")
-        for balancer in filter(None, map(northbound.table("Load_Balancer").get, many(router["load_balancer"]))):
+        for balancer in filter(
+            None, map(northbound.table("Load_Balancer").get, many(router["load_balancer"]))
+        ):
             for vip, backends in balancer["vips"].items():
                 first_backend = split_port(backends.split(",")[0])[0]
                 yield NatTranslation(split_port(vip)[0], first_backend, router["name"], f"{vip} {backends}")

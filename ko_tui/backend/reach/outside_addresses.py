@@ -27,7 +27,9 @@ def outside_destinations(prefixes: Iterable[str], endpoints: Sequence[Endpoint])
     Its address is in no longer prefix and in no subnet of the ``endpoints``. The network of Services is not outside.
     """
     subnets = {network for endpoint in endpoints for network in parse_networks(endpoint.cidr)}
-    service_ips = [ip_address(ip) for endpoint in endpoints if endpoint.kind == "service" for ip in endpoint.ips]
+    service_ips = [
+        ip_address(ip) for endpoint in endpoints if endpoint.kind == "service" for ip in endpoint.ips
+    ]
     networks = {ip_network(prefix, strict=False) for prefix in (*prefixes, *_ANY_CIDR.values())}
     for network in sorted(networks - subnets, key=str):
         if _is_service_network(network, service_ips):
@@ -41,7 +43,11 @@ def _is_service_network(network: _Network, service_ips: Iterable[_Address]) -> b
 
 
 def _longer_prefixes(network: _Network, candidates: Iterable[_Network]) -> set[_Network]:
-    return {other for other in candidates if other.prefixlen > network.prefixlen and other.network_address in network}
+    return {
+        other
+        for other in candidates
+        if other.prefixlen > network.prefixlen and other.network_address in network
+    }
 
 
 def _free_address(network: _Network, taken: Collection[_Network]) -> _Address | None:

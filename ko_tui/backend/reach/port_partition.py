@@ -35,7 +35,9 @@ class PortPartition:
 
     def __init__(self, before: Database, after: Database, masks: EndpointMasks) -> None:
         self._by_protocol: dict[int, set[PairMask]] = {4: set(), 6: set()}
-        self._boundaries: dict[Protocol, dict[PairMask, set[int]]] = {protocol: {} for protocol in COMPARED_PROTOCOLS}
+        self._boundaries: dict[Protocol, dict[PairMask, set[int]]] = {
+            protocol: {} for protocol in COMPARED_PROTOCOLS
+        }
         for text in filter(_PROTOCOL_FIELD.search, {row.match for row in all_flows(before, after)}):
             match = parsed(text)
             if match is None:
@@ -50,7 +52,10 @@ class PortPartition:
         protocol_filter = ProtocolFilter(match)
         for family, dependent in self._by_protocol.items():
             for reply in (False, True):
-                results = {protocol_filter.can_match(family, protocol, reply=reply) for protocol in COMPARED_PROTOCOLS}
+                results = {
+                    protocol_filter.can_match(family, protocol, reply=reply)
+                    for protocol in COMPARED_PROTOCOLS
+                }
                 if len(results) > 1:
                     dependent.add(pairs.reversed() if reply else pairs)
 
@@ -58,7 +63,9 @@ class PortPartition:
         for term in comparisons(match):
             protocol, _, side = term.field.name.partition(".")
             if protocol in self._boundaries and side in ("src", "dst"):
-                requests = pairs if side == "dst" else pairs.reversed()  # the server's port is the source of a reply
+                requests = (
+                    pairs if side == "dst" else pairs.reversed()
+                )  # the server's port is the source of a reply
                 self._boundaries[Protocol(protocol)].setdefault(requests, set()).update(port_boundaries(term))
 
     def depends_on_protocol(self, family: int, source: int, destination: int) -> bool:

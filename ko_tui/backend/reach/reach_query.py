@@ -13,7 +13,14 @@ from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.cluster.selection import compile_pattern, endpoint_filter
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.query import Frontend, Query, Result, all_ok, argument, option
-from ko_tui.backend.reach.grid import GridColumn, Grouping, ServiceSummary, grid_targets, reach_grid, summarize_grid
+from ko_tui.backend.reach.grid import (
+    GridColumn,
+    Grouping,
+    ServiceSummary,
+    grid_targets,
+    reach_grid,
+    summarize_grid,
+)
 from ko_tui.backend.reach.reachability import Reach, reach
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.ping_note import note_ping
@@ -53,9 +60,12 @@ class ReachQuery(Query[ReachResult], frozen=True):
     cluster_options = ("--namespace", "--at")
 
     words: Annotated[
-        tuple[str, ...], argument("DESTINATION [PROTOCOL] [PORT], as for trace: svc/default/web tcp 80", metavar="WORD")
+        tuple[str, ...],
+        argument("DESTINATION [PROTOCOL] [PORT], as for trace: svc/default/web tcp 80", metavar="WORD"),
     ] = ()
-    sources: Annotated[str, option("only sources that match, such as '^prod/'", "--from", metavar="REGEX")] = ""
+    sources: Annotated[
+        str, option("only sources that match, such as '^prod/'", "--from", metavar="REGEX")
+    ] = ""
     all: Annotated[bool, option("list every source")] = False
     to: Annotated[str, option("only Services that match", metavar="REGEX", group=_GRID)] = ""
     by: Annotated[
@@ -83,7 +93,9 @@ class ReachQuery(Query[ReachResult], frozen=True):
 
     def _to_destination(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> ReachResult:
         request = replace(self._request(), namespace=cluster.default_namespace)
-        note_ping(cluster, request, find_destination(cluster, request.destination, request.namespace), frontend)
+        note_ping(
+            cluster, request, find_destination(cluster, request.destination, request.namespace), frontend
+        )
         total = 0
 
         def on_progress(done: int, count: int) -> None:
@@ -94,7 +106,9 @@ class ReachQuery(Query[ReachResult], frozen=True):
         is_source = endpoint_filter(compile_pattern("--from", self.sources), "")
         results = reach(cluster, request, is_source=is_source, cancel=cancel, on_progress=on_progress)
         if len(results) < total:
-            frontend.note(tr("stopped after {count:,} of {total:,} sources.", count=len(results), total=total))
+            frontend.note(
+                tr("stopped after {count:,} of {total:,} sources.", count=len(results), total=total)
+            )
         answers = [result.reached for result in results]
         if not results or len(results) < total or (cluster.live and not cluster.inventory().complete):
             answers.append(None)
@@ -103,7 +117,9 @@ class ReachQuery(Query[ReachResult], frozen=True):
     def _to_services(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> ReachResult:
         # -n limits the sources if --from is given, and otherwise the Services.
         namespace = cluster.options.namespace
-        is_source = endpoint_filter(compile_pattern("--from", self.sources), namespace if self.sources else "")
+        is_source = endpoint_filter(
+            compile_pattern("--from", self.sources), namespace if self.sources else ""
+        )
         is_target = endpoint_filter(compile_pattern("--to", self.to), "" if self.sources else namespace)
         targets = grid_targets(cluster, is_target=is_target, cancel=cancel)
         if not targets:
@@ -115,7 +131,9 @@ class ReachQuery(Query[ReachResult], frozen=True):
             columns.append(column)
             show_progress(len(columns), len(targets))
         if len(columns) < len(targets):
-            frontend.note(tr("stopped after {count:,} of {total:,} Services.", count=len(columns), total=len(targets)))
+            frontend.note(
+                tr("stopped after {count:,} of {total:,} Services.", count=len(columns), total=len(targets))
+            )
         is_complete = len(columns) == len(targets) and all(map(_is_known, columns))
         return ReachResult(
             columns=columns,
@@ -143,4 +161,11 @@ def _findings(results: Sequence[Reach]) -> Iterator[Finding]:
         first = group[0]
         severity = Severity.UNKNOWN if first.reached is None else Severity.CRITICAL
         facts = {"sources": len(group)}
-        yield Finding(severity, first.key or "unreachable", first.why, object=first.source.key, facts=facts, cause=first.thing)
+        yield Finding(
+            severity,
+            first.key or "unreachable",
+            first.why,
+            object=first.source.key,
+            facts=facts,
+            cause=first.thing,
+        )

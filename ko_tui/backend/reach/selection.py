@@ -73,7 +73,10 @@ class EndpointSelector:
             raise _service_not_found(namespace, name, services)
         if not services[name].ips:
             raise NotFoundError(
-                tr("{key} has no cluster IP: it is headless, or of type ExternalName.", key=services[name].key),
+                tr(
+                    "{key} has no cluster IP: it is headless, or of type ExternalName.",
+                    key=services[name].key,
+                ),
                 tr("Name its pods instead."),
             )
         return [services[name]]
@@ -101,7 +104,9 @@ class EndpointSelector:
 
     def _pod_metadata(self) -> Mapping[tuple[str, str], KubeObject]:
         """Return the labels of all pods by namespace and name; none if the source has only OVN's databases."""
-        return self._cluster.cache.get("labels of pods", self._read_pod_metadata, max_age=_LABEL_CACHE_SECONDS).value
+        return self._cluster.cache.get(
+            "labels of pods", self._read_pod_metadata, max_age=_LABEL_CACHE_SECONDS
+        ).value
 
     def _read_pod_metadata(self) -> dict[tuple[str, str], KubeObject]:
         try:
@@ -109,7 +114,10 @@ class EndpointSelector:
         except NotInSnapshotError:
             return {}
         # Without spec and status, because a thousand whole pods take megabytes.
-        return {(pod.namespace, pod.name): KubeObject(Metadata(pod.name, pod.namespace, labels=pod.labels)) for pod in pods}
+        return {
+            (pod.namespace, pod.name): KubeObject(Metadata(pod.name, pod.namespace, labels=pod.labels))
+            for pod in pods
+        }
 
     def _select(self, text: str) -> SelectedEndpoints:
         if text == ALL:
@@ -134,7 +142,8 @@ class EndpointSelector:
         if namespace != ALL and namespace not in self._by_namespace:
             self._check_has_port(text)
             raise NotFoundError(
-                tr("Namespace {name!r} has no running pod.", name=namespace), _suggestion(namespace, self._by_namespace)
+                tr("Namespace {name!r} has no running pod.", name=namespace),
+                _suggestion(namespace, self._by_namespace),
             )
         pods = self.pods if namespace == ALL else self._by_namespace[namespace]
         if name == ALL:
@@ -146,26 +155,38 @@ class EndpointSelector:
     def _select_by_labels(self, text: str, selector: str, pods: Sequence[Endpoint]) -> SelectedEndpoints:
         if not self._pod_metadata():
             raise NotInSnapshotError(
-                tr("{text}: this file has no labels of pods.", text=text), tr("Name the pods, or their namespace.")
+                tr("{text}: this file has no labels of pods.", text=text),
+                tr("Name the pods, or their namespace."),
             )
         selected = self._filter(pods, parse_label_selector(selector))
         if not selected:
-            raise NotFoundError(tr("No running pod matches {text}.", text=text), tr("See kubectl get pods --show-labels."))
+            raise NotFoundError(
+                tr("No running pod matches {text}.", text=text), tr("See kubectl get pods --show-labels.")
+            )
         return SelectedEndpoints(Specificity.LABELS, selected)
 
-    def _select_by_name(self, text: str, namespace: str, name: str, pods: Sequence[Endpoint]) -> SelectedEndpoints:
+    def _select_by_name(
+        self, text: str, namespace: str, name: str, pods: Sequence[Endpoint]
+    ) -> SelectedEndpoints:
         """Select one pod or NIC, or the pods of a workload."""
-        named = _nics_named(self.endpoints, namespace, name) if "@" in name else _pods_named(pods, namespace, name)
+        named = (
+            _nics_named(self.endpoints, namespace, name)
+            if "@" in name
+            else _pods_named(pods, namespace, name)
+        )
         if named:
             return SelectedEndpoints(Specificity.NAME, named[:1])
         if members := _workload_members(pods, name):
             return SelectedEndpoints(Specificity.WORKLOAD, members)
         self._check_has_port(text)
         if text in self._by_namespace:
-            raise UsageError(tr("{text} is a namespace.", text=text), tr("Write {text}/* for all of its pods.", text=text))
+            raise UsageError(
+                tr("{text} is a namespace.", text=text), tr("Write {text}/* for all of its pods.", text=text)
+            )
         names = {pod.short_name for pod in pods} | {workload_name(pod) for pod in pods}
         raise NotFoundError(
-            tr("No running pod or workload is called {text}.", text=text), _suggestion(name, names, f"{namespace}/")
+            tr("No running pod or workload is called {text}.", text=text),
+            _suggestion(name, names, f"{namespace}/"),
         )
 
     def _check_has_port(self, text: str) -> None:

@@ -23,7 +23,9 @@ def pod_need() -> Write:
 
 
 @contextmanager
-def choose_copy(cluster: Cluster, cancel: Cancel, frontend: Frontend, *, in_pod: bool) -> Iterator[DatabaseCopy]:
+def choose_copy(
+    cluster: Cluster, cancel: Cancel, frontend: Frontend, *, in_pod: bool
+) -> Iterator[DatabaseCopy]:
     """Provide a copy that is not yet started. Afterwards, report what could not be removed from the cluster."""
     copy = _confirmed_pod_copy(cluster, cancel, frontend) if in_pod else OvnCopy(cluster, cancel=cancel)
     try:

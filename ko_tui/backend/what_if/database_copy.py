@@ -76,13 +76,17 @@ class DatabaseCopy(ABC):
         """Wait until ovn-northd has written the flows. Raises CopyFailedError."""
         status, stderr = self._nbctl(("--wait=sb", "sync"))
         if status:
-            raise CopyFailedError(tr("ovn-northd did not finish: {message}", message=stderr.strip() or tr("no message")))
+            raise CopyFailedError(
+                tr("ovn-northd did not finish: {message}", message=stderr.strip() or tr("no message"))
+            )
 
     def transact(self, operations: Iterable[dict[str, Any]]) -> None:
         """Commit operations to the northbound database (RFC 7047, section 4.1.3). Raises CopyFailedError."""
         for result in self._transact([SCHEMA["nb"], *operations]):
             if result and result.get("error"):
-                raise CopyFailedError(tr("The northbound database refused the change: {error}", error=json.dumps(result)))
+                raise CopyFailedError(
+                    tr("The northbound database refused the change: {error}", error=json.dumps(result))
+                )
 
     def restore(self, northbound: Database) -> None:
         """Undo all changes since the northbound database had this content."""
@@ -113,7 +117,9 @@ def raise_if_cancelled(cancel: Cancel) -> None:
         raise ExecCancelledError(tr("The comparison was cancelled."))
 
 
-def copy_database(cluster: Cluster, name: DatabaseName, target: IO[bytes], *, cancel: Cancel | None = None) -> None:
+def copy_database(
+    cluster: Cluster, name: DatabaseName, target: IO[bytes], *, cancel: Cancel | None = None
+) -> None:
     """Write a database of a live or saved cluster as a standalone file.
 
     Raises ClusterError kinds, and CopyFailedError for the file of a cluster member: its server would listen on the

@@ -28,12 +28,20 @@ class Fix(Query[FixResult], frozen=True):
     cluster_options = ("--namespace",)
     json_help = N_("print JSON (docs/trace-json.md)")
 
-    words: Annotated[tuple[str, ...], argument("SOURCE DESTINATION [PROTOCOL] [PORT], as for trace", metavar="WORD")]
+    words: Annotated[
+        tuple[str, ...], argument("SOURCE DESTINATION [PROTOCOL] [PORT], as for trace", metavar="WORD")
+    ]
     manifest: Annotated[
-        int, option("print only the changed objects of this repair, as a file for kubectl apply -f", metavar="NUMBER")
+        int,
+        option(
+            "print only the changed objects of this repair, as a file for kubectl apply -f", metavar="NUMBER"
+        ),
     ] = 0
     pod: Annotated[
-        bool, option("run ovn-northd in a pod of Kube-OVN's own image, which is removed at the end; needs --allow-write")
+        bool,
+        option(
+            "run ovn-northd in a pod of Kube-OVN's own image, which is removed at the end; needs --allow-write"
+        ),
     ] = False
 
     def needs(self) -> Iterator[Need]:
@@ -42,14 +50,18 @@ class Fix(Query[FixResult], frozen=True):
 
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> FixResult:
         request = check_request(parse_line(" ".join(self.words), namespace=cluster.default_namespace))
-        note_ping(cluster, request, find_destination(cluster, request.destination, request.namespace), frontend)
+        note_ping(
+            cluster, request, find_destination(cluster, request.destination, request.namespace), frontend
+        )
         with choose_copy(cluster, cancel, frontend, in_pod=self.pod) as copy:
             result = find_repairs(cluster, copy, request, comparison_progress(cancel, frontend))
         if not self.manifest or self.json:
             return result
         if not 1 <= self.manifest <= len(result.repairs):
             raise UsageError(
-                tr("No repair {number}: {count} were found.", number=self.manifest, count=len(result.repairs)),
+                tr(
+                    "No repair {number}: {count} were found.", number=self.manifest, count=len(result.repairs)
+                ),
                 tr("Run ko-tui fix without --manifest to see them."),
             )
         return replace(result, chosen=result.repairs[self.manifest - 1])

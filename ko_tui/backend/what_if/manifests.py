@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import Any
+from pathlib import Path
+from typing import Any, TextIO
 
 from msgspec import Struct, field
 from msgspec.structs import replace
 
 from ko_tui.backend.objects import KubeObject
-from ko_tui.errors import KoError, UsageError
+from ko_tui.errors import KoError, UsageError, reason_of
 from ko_tui.i18n import N_, tr
 from ko_tui.util.yaml_reader import YAMLError, read_yaml
 
@@ -88,6 +89,14 @@ def read_manifests(text: str, file_name: str, namespace: str) -> list[ObjectMani
             tr("{name} holds no object.", name=file_name), tr("Give a file that kubectl apply takes.")
         )
     return manifests
+
+
+def read_text(path: str, stdin: TextIO | None = None) -> str:
+    """Return the text of a file, or of ``stdin`` for the path "-". Raises UsageError."""
+    try:
+        return stdin.read() if stdin and path == "-" else Path(path).read_text(encoding="utf-8")
+    except (OSError, UnicodeError) as error:
+        raise UsageError(tr("{path} cannot be read: {reason}.", path=path, reason=reason_of(error))) from None
 
 
 def _read_documents(text: str, file_name: str) -> list[Any]:

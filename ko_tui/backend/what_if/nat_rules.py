@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.addresses import in_networks
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.reach.listing import list_objects

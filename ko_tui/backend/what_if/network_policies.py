@@ -47,9 +47,7 @@ _FIRST_LAX_RELEASE = (1, 15)
 _IpBlock = Mapping[str, Any]
 
 
-def put_network_policy(
-    cluster: Cluster, policy: ObjectManifest, transaction: NorthboundTransaction
-) -> None:
+def put_network_policy(cluster: Cluster, policy: ObjectManifest, transaction: NorthboundTransaction) -> None:
     """Create or replace a NetworkPolicy. Raises UnsupportedChangeError."""
     if _NETWORKS_ANNOTATION in policy.annotations and transaction.release >= (1, 16):
         raise cannot_apply(f"{policy.title}: metadata.annotations.{_NETWORKS_ANNOTATION}")
@@ -59,9 +57,7 @@ def put_network_policy(
 class _PolicyWriter:
     """Writes one NetworkPolicy. The methods that yield ACLs also write the address sets that these refer to."""
 
-    def __init__(
-        self, cluster: Cluster, policy: ObjectManifest, transaction: NorthboundTransaction
-    ) -> None:
+    def __init__(self, cluster: Cluster, policy: ObjectManifest, transaction: NorthboundTransaction) -> None:
         self._cluster = cluster
         self._policy = policy
         self._transaction = transaction

@@ -139,7 +139,9 @@ def _attached_acls(
         name = group["name"]
         if scope.port_group(name):
             owners = _group_owners(name, group["external_ids"], endpoint)
-            yield from ((owner, uuid, name == DENY_ALL_GROUP) for owner in owners for uuid in many(group["acls"]))
+            yield from (
+                (owner, uuid, name == DENY_ALL_GROUP) for owner in owners for uuid in many(group["acls"])
+            )
 
 
 def _group_owners(name: str, external_ids: Any, endpoint: Endpoint) -> list[ObjectRef]:

@@ -62,7 +62,9 @@ class OvnCopy(DatabaseCopy):
         self._directory = Path()
         self._supervisor: subprocess.Popen[bytes] | None = None
         self._last_read: dict[tuple[str, int], tuple[Database, int]] = {}  # with its number of transactions
-        self._environment = {name: value for name, value in os.environ.items() if not name.startswith(("OVN_", "OVS_"))}
+        self._environment = {
+            name: value for name, value in os.environ.items() if not name.startswith(("OVN_", "OVS_"))
+        }
         self._environment["PATH"] = f"{os.environ.get('PATH') or os.defpath}:/usr/sbin:/sbin"
 
     def database(self, name: DatabaseName) -> Database:
@@ -102,7 +104,9 @@ class OvnCopy(DatabaseCopy):
         if missing := [name for name in _PROGRAMS if not shutil.which(name, path=self._environment["PATH"])]:
             raise MissingProgramsError(
                 tr("Not found: {missing}.", missing=missing),
-                tr("Run apt install ovn-central or dnf install ovn-central, or use ko-tui --allow-write what-if --pod."),
+                tr(
+                    "Run apt install ovn-central or dnf install ovn-central, or use ko-tui --allow-write what-if --pod."
+                ),
             )
 
     def _upgrade(self, path: Path, schema: Path) -> None:
@@ -116,7 +120,9 @@ class OvnCopy(DatabaseCopy):
             return
         status, stderr = self._run(["ovsdb-tool", "convert", str(path), str(schema)])
         if status:
-            raise CopyFailedError(tr("{name} cannot be converted: {message}", name=path.name, message=stderr.strip()))
+            raise CopyFailedError(
+                tr("{name} cannot be converted: {message}", name=path.name, message=stderr.strip())
+            )
 
     def _stop(self) -> None:
         if self._supervisor is not None:
@@ -129,11 +135,15 @@ class OvnCopy(DatabaseCopy):
     def _transact(self, parameters: list[Any]) -> list[Any]:
         reply = _request(self._directory / "db.sock", {"method": "transact", "params": parameters, "id": 0})
         if reply.get("error"):
-            raise CopyFailedError(tr("The northbound database refused the change: {error}", error=reply["error"]))
+            raise CopyFailedError(
+                tr("The northbound database refused the change: {error}", error=reply["error"])
+            )
         return reply.get("result") or []
 
     def _nbctl(self, args: Sequence[str]) -> tuple[int, str]:
-        return self._run(["ovn-nbctl", f"--db=unix:{self._directory}/db.sock", f"--timeout={NORTHD_SECONDS}", *args])
+        return self._run(
+            ["ovn-nbctl", f"--db=unix:{self._directory}/db.sock", f"--timeout={NORTHD_SECONDS}", *args]
+        )
 
     def _run(self, command: Sequence[str]) -> tuple[int, str]:
         """Run a program in the servers' process group. Return its exit status and standard error."""

@@ -84,7 +84,9 @@ class PodCopy(DatabaseCopy):
         content = io.BytesIO()
         copy_database(self._cluster, database, content, cancel=self._cancel)
         options = ("bs=64K", f"count={content.tell()}", "iflag=count_bytes,fullblock", "status=none")
-        require_success(self._run("dd", f"of={self._directory}/{database}.db", *options, stdin=content.getvalue()))
+        require_success(
+            self._run("dd", f"of={self._directory}/{database}.db", *options, stdin=content.getvalue())
+        )
 
     def _stop(self) -> None:
         if self._pod is not None:
@@ -99,10 +101,14 @@ class PodCopy(DatabaseCopy):
     def _transact(self, parameters: list[Any]) -> list[Any]:
         request = json.dumps(parameters).encode()
         if len(request) > _MAX_TRANSACTION_BYTES:
-            raise CopyFailedError(tr("The change is too large for the pod."), tr("Install OVN on this machine."))
+            raise CopyFailedError(
+                tr("The change is too large for the pod."), tr("Install OVN on this machine.")
+            )
         # Before Kubernetes 1.30, exec cannot signal the end of the input, so the script gets its size.
         script = 'exec ovsdb-client transact unix:"$0"/db.sock "$(head -c "$1")"'
-        run = require_success(self._run("sh", "-c", script, self._directory, str(len(request)), stdin=request))
+        run = require_success(
+            self._run("sh", "-c", script, self._directory, str(len(request)), stdin=request)
+        )
         results: list[Any] = json.loads(run.stdout)
         return results
 
@@ -117,4 +123,6 @@ def ovn_image(cluster: Cluster) -> str:
     for pod in cluster.app_pods(CENTRAL):
         if images := Pod(pod).images:
             return images[0]
-    raise CopyFailedError(tr("No ovn-central pod shows which image has ovn-northd."), tr("Install OVN on this machine."))
+    raise CopyFailedError(
+        tr("No ovn-central pod shows which image has ovn-northd."), tr("Install OVN on this machine.")
+    )

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
+from ko_tui.backend.cluster.addresses import split_addresses
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint, pod_endpoints
-from ko_tui.backend.cluster.addresses import split_addresses
 from ko_tui.backend.cluster.kinds import PORT_SETTINGS
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.objects import KubeObject

@@ -77,7 +77,9 @@ def _row_removals(cluster: Cluster, row: ObjectRef) -> Iterator[Edit]:
     placeholder = KubeObject(Metadata(row.detail))
     for parent in cluster.rows("nb", table, ("name", column)).value:
         if row.uuid in many(parent[column]):
-            yield Edit(row.kind, placeholder, placeholder, ("remove", table, str(parent["name"]), column, row.uuid))
+            yield Edit(
+                row.kind, placeholder, placeholder, ("remove", table, str(parent["name"]), column, row.uuid)
+            )
 
 
 def _peer_labels(cluster: Cluster, policy: KubeObject, cause: Cause) -> Iterator[Edit]:

@@ -8,7 +8,7 @@ from contextlib import closing
 from itertools import product
 from typing import Any
 
-from msgspec import Struct, field
+from msgspec import Struct
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
@@ -146,7 +146,9 @@ class FixResult(Result, frozen=True):
         return super().exit_status
 
 
-def find_repairs(cluster: Cluster, copy: DatabaseCopy, request: TraceRequest, on_progress: OnProgress) -> FixResult:
+def find_repairs(
+    cluster: Cluster, copy: DatabaseCopy, request: TraceRequest, on_progress: OnProgress
+) -> FixResult:
     """Return whether a connection works and, if not, its repairs, those with the fewest side effects first.
 
     Raises the errors of ``try_change``, and UsageError for an invalid request.
@@ -154,7 +156,10 @@ def find_repairs(cluster: Cluster, copy: DatabaseCopy, request: TraceRequest, on
     source = find_source(cluster, request.source, request.namespace)
     destination = find_destination(cluster, request.destination, request.namespace)
     inventory = cluster.pool.submit(cluster.inventory)  # loads while the copy starts
-    with copy, closing(_RepairSearch(cluster, copy, inventory.result(), request, source, destination)) as search:
+    with (
+        copy,
+        closing(_RepairSearch(cluster, copy, inventory.result(), request, source, destination)) as search,
+    ):
         reach, repairs = search.run(on_progress)
     if reach.reached is not False:  # the copy has neither the state of the nodes nor the cluster's own flows
         reach, _ = judge(cluster, request, source)
@@ -220,7 +225,9 @@ class _RepairSearch:
         if applied is None:
             return None
         databases = self._copy.databases()
-        with closing(NetworkState(self._cluster, self._inventory, databases, applied.objects, self._before)) as after:
+        with closing(
+            NetworkState(self._cluster, self._inventory, databases, applied.objects, self._before)
+        ) as after:
             reach, extensions = self._trace(after, candidate)
             if len(candidate) < _MAX_EDITS:
                 self._queue += extensions
@@ -246,12 +253,16 @@ class _RepairSearch:
         reach, cause = judge(state.cluster, self._request, self._source)
         if reach.reached:
             return reach, []
-        failed = FailedConnection(state, self._request, self._source, self._destination, reach, cause, self.findings)
+        failed = FailedConnection(
+            state, self._request, self._source, self._destination, reach, cause, self.findings
+        )
         return reach, [_extend(candidate, edits, cause) for edits in candidate_repairs(failed) if edits]
 
     def _evaluate(self, edits: Sequence[Edit], after: NetworkState, on_progress: OnProgress) -> Repair:
         """Return a repair with its side effects."""
-        comparison = compare(self._before, after, comparable_endpoints(self._inventory.endpoints), on_progress)
+        comparison = compare(
+            self._before, after, comparable_endpoints(self._inventory.endpoints), on_progress
+        )
         gains = self._other_pairs(after.cluster, comparison.effects)
         return Repair(
             edits,
@@ -270,7 +281,10 @@ class _RepairSearch:
             )
         for endpoint in (self._source, self._destination):
             if endpoint.kind == "pod" and endpoint.uid and _adds_address(edits, endpoint):
-                yield tr("It names the address of {name}, which may change when the pod is recreated.", name=endpoint.key)
+                yield tr(
+                    "It names the address of {name}, which may change when the pod is recreated.",
+                    name=endpoint.key,
+                )
 
     def _other_pairs(self, cluster: Cluster, effects: Sequence[Effect]) -> dict[tuple[str, str], bool]:
         """Return the other pairs that change, each with whether it gains connections.
@@ -282,7 +296,11 @@ class _RepairSearch:
         for effect in effects:
             is_requested_port = _is_single_port(effect, self._request.protocol)
             for source, destination in product(effect.sources, effect.destinations):
-                if is_requested_port and source.key == self._source.key and addresses.intersection(destination.ips):
+                if (
+                    is_requested_port
+                    and source.key == self._source.key
+                    and addresses.intersection(destination.ips)
+                ):
                     continue
                 pair = (source.key, destination.key)
                 gains[pair] = gains.get(pair, False) or effect.kind == "gained"

@@ -20,7 +20,11 @@ from ko_tui.backend.what_if.northbound import ip_field
 from ko_tui.backend.what_if.subnets import ready_gateway_nodes
 from ko_tui.ovn.packet import Protocol
 
-_REFERENCE_FIELDS = {"ovnEip": "OvnEip", "ipName": "IP", "eip": "IptablesEIP"}  # of a NAT rule, with their kinds
+_REFERENCE_FIELDS = {
+    "ovnEip": "OvnEip",
+    "ipName": "IP",
+    "eip": "IptablesEIP",
+}  # of a NAT rule, with their kinds
 _PEERING_POLICY_PRIORITY = 30500
 _MAX_EIP_CANDIDATES = 256
 
@@ -67,7 +71,9 @@ def _routes_to_gateways(connection: FailedConnection, gateways: Sequence[KubeObj
                 yield _append_to_vpc(vpc, {"staticRoutes": _host_route(address, hop)})
 
 
-def _snat_rules(connection: FailedConnection, ovn_eips: Sequence[str], gateways: Sequence[str]) -> Iterator[Edit]:
+def _snat_rules(
+    connection: FailedConnection, ovn_eips: Sequence[str], gateways: Sequence[str]
+) -> Iterator[Edit]:
     """Yield SNAT rules for a source whose packets reach a physical network untranslated."""
     pod = connection.source
     family = 6 if ":" in connection.destination.ips[0] else 4
@@ -76,9 +82,13 @@ def _snat_rules(connection: FailedConnection, ovn_eips: Sequence[str], gateways:
         return
     for name in ovn_eips:
         yield create_object("OvnSnatRule", pod.lsp, {"ovnEip": name, "ipName": pod.lsp})
-    eips = [name for name, eip in connection.objects("IptablesEIP").items() if eip.spec.get("natGwDp") in gateways]
+    eips = [
+        name for name, eip in connection.objects("IptablesEIP").items() if eip.spec.get("natGwDp") in gateways
+    ]
     if eips and family == 4:
-        yield create_object("IptablesSnatRule", pod.lsp, {"eip": eips[0], "internalCIDR": host_cidr(pod.ip(4))})
+        yield create_object(
+            "IptablesSnatRule", pod.lsp, {"eip": eips[0], "internalCIDR": host_cidr(pod.ip(4))}
+        )
 
 
 def repair_ingress(connection: FailedConnection) -> Iterator[Sequence[Edit]]:
@@ -121,7 +131,9 @@ def _floating_ips(connection: FailedConnection) -> Iterator[Sequence[Edit]]:
 
 def _highest_free_address(cluster: Cluster, subnet: Subnet) -> str | None:
     network = parse_networks(subnet.cidr_block)[0]
-    candidates = (str(network[-offset]) for offset in range(2, min(network.num_addresses, _MAX_EIP_CANDIDATES)))
+    candidates = (
+        str(network[-offset]) for offset in range(2, min(network.num_addresses, _MAX_EIP_CANDIDATES))
+    )
     return next((address for address in candidates if whose(cluster, address).state == "free"), None)
 
 
@@ -148,7 +160,9 @@ def repair_peering(connection: FailedConnection) -> Iterator[Sequence[Edit]]:
 
 
 def _can_peer(source: Endpoint, destination: Endpoint, vpcs: Mapping[str, Vpc]) -> bool:
-    if source.vpc == destination.vpc or not all(side.vpc in vpcs and side.ip(4) for side in (source, destination)):
+    if source.vpc == destination.vpc or not all(
+        side.vpc in vpcs and side.ip(4) for side in (source, destination)
+    ):
         return False
     networks = parse_networks(destination.cidr)
     return not any(network.overlaps(other) for network in parse_networks(source.cidr) for other in networks)
@@ -172,7 +186,9 @@ def _link_addresses(vpcs: Mapping[str, Vpc], first: str, second: str) -> dict[st
 
 def _free_link_network(taken: Sequence[str]) -> str:
     prefixes = (f"169.254.{number}." for number in range(256))
-    return next(f"{prefix}0/30" for prefix in prefixes if not any(address.startswith(prefix) for address in taken))
+    return next(
+        f"{prefix}0/30" for prefix in prefixes if not any(address.startswith(prefix) for address in taken)
+    )
 
 
 def _peer_with(vpc: Vpc, remote: Endpoint, link_addresses: Mapping[str, str]) -> Edit:
@@ -180,7 +196,9 @@ def _peer_with(vpc: Vpc, remote: Endpoint, link_addresses: Mapping[str, str]) ->
     address = remote.ip(4)
     route = _host_route(address, link_addresses[remote.vpc])
     additions: dict[str, Spec] = {}
-    if not any(old.next_hop == route["nextHopIP"] and in_networks(address, old.cidr) for old in vpc.static_routes):
+    if not any(
+        old.next_hop == route["nextHopIP"] and in_networks(address, old.cidr) for old in vpc.static_routes
+    ):
         additions["staticRoutes"] = route
     if all(peering.remote_vpc != remote.vpc for peering in vpc.peerings):
         additions["vpcPeerings"] = {"remoteVpc": remote.vpc, "localConnectIP": link_addresses[vpc.name]}

@@ -57,7 +57,9 @@ def _new_permissions(old: Sequence[Spec], new: Sequence[Spec], peers_key: str) -
     for rule in new:
         if rule not in old:
             before = next(replaced, {})
-            yield {field: _added(before, rule, field) or rule.get(field) or [] for field in (peers_key, "ports")}
+            yield {
+                field: _added(before, rule, field) or rule.get(field) or [] for field in (peers_key, "ports")
+            }
 
 
 def _added(old: Spec, new: Spec, field: str) -> list[Spec]:
@@ -98,7 +100,11 @@ def _check_service(edit: Edit) -> Iterator[str]:
     selector = Service(edit.changed).selector
     if len(selector) < len(Service(edit.original).selector):
         labels = format_selector({"matchLabels": selector})
-        yield tr("{name} then selects all pods with {labels}, including future pods.", name=str(edit), labels=labels)
+        yield tr(
+            "{name} then selects all pods with {labels}, including future pods.",
+            name=str(edit),
+            labels=labels,
+        )
 
 
 _CHECKS: dict[str, Callable[[Edit], Iterator[str]]] = {

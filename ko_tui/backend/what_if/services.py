@@ -9,10 +9,9 @@ from collections.abc import Sequence
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.views import DEFAULT_VPC
 from ko_tui.backend.cluster.label_selectors import format_selector
 from ko_tui.backend.cluster.services import host_of
-from ko_tui.backend.views import Service
+from ko_tui.backend.views import DEFAULT_VPC, Service
 from ko_tui.backend.what_if.manifests import ObjectManifest, cannot_apply
 from ko_tui.backend.what_if.northbound import NorthboundTransaction, ip_field
 from ko_tui.backend.what_if.notes import selection_note

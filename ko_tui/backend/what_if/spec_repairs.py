@@ -11,7 +11,14 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.kinds import list_optional
 from ko_tui.backend.cluster.services import slice_addresses
 from ko_tui.backend.diagnosis.cause import Cause
-from ko_tui.backend.diagnosis.policy_rules import NAMESPACE_NAME, SIDES, Peer, Spec, matches_peer, matches_port
+from ko_tui.backend.diagnosis.policy_rules import (
+    NAMESPACE_NAME,
+    SIDES,
+    Peer,
+    Spec,
+    matches_peer,
+    matches_port,
+)
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import ENDPOINT_SLICES, PODS, NotInSnapshotError
 from ko_tui.backend.views import Service, Subnet
@@ -57,7 +64,9 @@ def _repair_network_policy(cluster: Cluster, policy: KubeObject, cause: Cause) -
     yield {cause.direction: [*rules, new_rule]}
 
 
-def _extend_rule(rule: Spec, cause: Cause, namespace: str, new_peer: Spec, new_ports: Sequence[Spec]) -> Spec | None:
+def _extend_rule(
+    rule: Spec, cause: Cause, namespace: str, new_peer: Spec, new_ports: Sequence[Spec]
+) -> Spec | None:
     """Return a rule with the peer or port that it lacks; None if it lacks both."""
     peers_key = SIDES[cause.direction]
     peers = rule.get(peers_key) or []
@@ -152,7 +161,12 @@ def _repair_vpc(_: Cluster, vpc: KubeObject, cause: Cause) -> Iterator[Spec]:
     policies = vpc.spec.get("policyRoutes") or []
     if cause.peer.address and policies:
         match = _packet_match(cause, with_source=True)
-        yield {"policyRoutes": [*policies, {"priority": max(_priorities(policies)) + 1, "match": match, "action": "allow"}]}
+        yield {
+            "policyRoutes": [
+                *policies,
+                {"priority": max(_priorities(policies)) + 1, "match": match, "action": "allow"},
+            ]
+        }
     for field in ("policyRoutes", "staticRoutes"):
         routes = vpc.spec.get(field) or []
         for index, route in enumerate(routes):
@@ -236,7 +250,9 @@ def _corrected_target_ports(ports: Sequence[Spec], peer: Peer, port_names: Seque
 def _added_port(ports: Sequence[Spec], peer: Peer) -> Iterator[Spec]:
     if not ports or not peer.port or any(matches_port(port, peer) for port in ports):
         return
-    named = [{"name": f"port-{port['port']}", **port} for port in ports]  # with several ports, each needs a name
+    named = [
+        {"name": f"port-{port['port']}", **port} for port in ports
+    ]  # with several ports, each needs a name
     new_port = {
         "name": f"port-{peer.port}",
         "protocol": peer.protocol,

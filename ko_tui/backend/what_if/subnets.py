@@ -7,12 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.addresses import in_networks
-from ko_tui.backend.views import DEFAULT_VPC
 from ko_tui.backend.source import SUBNETS
-from ko_tui.backend.views import Subnet
+from ko_tui.backend.views import DEFAULT_VPC, Subnet
 from ko_tui.backend.what_if.manifests import ObjectManifest, cannot_apply
 from ko_tui.backend.what_if.northbound import DIRECTIONS, VENDOR_IDS, AclSpec, NorthboundTransaction, ip_field
 from ko_tui.backend.what_if.notes import invalid_match_notes

@@ -24,7 +24,12 @@ from ko_tui.backend.what_if.nat_rules import with_eip_status
 from ko_tui.backend.what_if.northbound import NorthboundTransaction
 from ko_tui.backend.what_if.notes import missing_object_notes
 from ko_tui.backend.what_if.pods import dependent_objects
-from ko_tui.backend.what_if.validation import ObjectRefusedError, check_known_fields, dry_run, validate_manifests
+from ko_tui.backend.what_if.validation import (
+    ObjectRefusedError,
+    check_known_fields,
+    dry_run,
+    validate_manifests,
+)
 from ko_tui.backend.what_if.writers import WRITERS
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.file import UNREADABLE
@@ -80,7 +85,9 @@ def _plan_deletion(cluster: Cluster, manifests: Sequence[ObjectManifest]) -> _Ch
     return _ChangePlan(manifests, delete=True, notes=notes, findings=findings)
 
 
-def _plan_application(cluster: Cluster, manifests: Sequence[ObjectManifest], release: tuple[int, int]) -> _ChangePlan:
+def _plan_application(
+    cluster: Cluster, manifests: Sequence[ObjectManifest], release: tuple[int, int]
+) -> _ChangePlan:
     """Leave out refused objects one at a time: each removal can invalidate an object that refers to it."""
     accepted = [as_applied(cluster, manifest) for manifest in manifests]
     refused: list[str] = []
@@ -97,7 +104,9 @@ def _plan_application(cluster: Cluster, manifests: Sequence[ObjectManifest], rel
                 raise
 
 
-def _carry_out(plan: _ChangePlan, cluster: Cluster, copy: DatabaseCopy, release: tuple[int, int]) -> AppliedChange:
+def _carry_out(
+    plan: _ChangePlan, cluster: Cluster, copy: DatabaseCopy, release: tuple[int, int]
+) -> AppliedChange:
     objects = {
         (KINDS[manifest.kind], manifest.key): None if plan.delete else manifest.as_object()
         for manifest in plan.manifests
@@ -108,7 +117,9 @@ def _carry_out(plan: _ChangePlan, cluster: Cluster, copy: DatabaseCopy, release:
     with closing(Cluster(source, cluster.options)) as changed:
         changed.cache.get("inventory", cluster.inventory)
         pods = [manifest for manifest in plan.manifests if manifest.kind == "Pod"]
-        dependents = [as_applied(changed, other) for pod in pods for other in dependent_objects(changed, pod, findings)]
+        dependents = [
+            as_applied(changed, other) for pod in pods for other in dependent_objects(changed, pod, findings)
+        ]
         for manifest in (*plan.manifests, *dependents):
             transaction = NorthboundTransaction(copy.database("nb"), release)
             _write(changed, manifest, transaction, delete=plan.delete)
@@ -120,7 +131,9 @@ def _carry_out(plan: _ChangePlan, cluster: Cluster, copy: DatabaseCopy, release:
     return AppliedChange(objects, [*plan.notes, *dict.fromkeys(notes)], plan.refused, findings)
 
 
-def _write(cluster: Cluster, manifest: ObjectManifest, transaction: NorthboundTransaction, *, delete: bool) -> None:
+def _write(
+    cluster: Cluster, manifest: ObjectManifest, transaction: NorthboundTransaction, *, delete: bool
+) -> None:
     writer = WRITERS[manifest.kind]
     with _rejecting_malformed([manifest]):
         if delete and writer.delete is not None:
@@ -206,7 +219,11 @@ def try_change(
             on_changed(after.cluster)
     findings = {finding.object: finding for finding in (*applied.findings, *comparison.findings)}
     return replace(
-        comparison, notes=notes, selected=applied.notes, refused=applied.refused, findings=list(findings.values())
+        comparison,
+        notes=notes,
+        selected=applied.notes,
+        refused=applied.refused,
+        findings=list(findings.values()),
     )
 
 

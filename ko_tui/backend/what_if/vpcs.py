@@ -6,8 +6,8 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 from zlib import crc32
 
-from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.addresses import in_networks
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.views import Vpc
 from ko_tui.backend.what_if.manifests import ObjectManifest, cannot_apply
 from ko_tui.backend.what_if.northbound import VENDOR_IDS, NorthboundTransaction

@@ -17,10 +17,10 @@ from ko_tui.backend.reach.connectivity_file import ConnectivityTest, parse_tests
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.what_if.copy_choice import choose_copy, comparison_progress, pod_need
 from ko_tui.backend.what_if.database_copy import DatabaseCopy
-from ko_tui.backend.what_if.manifests import read_manifests
+from ko_tui.backend.what_if.manifests import read_manifests, read_text
 from ko_tui.backend.what_if.trial import AppliedChange, prepare_change, try_change
 from ko_tui.backend.what_if.validation import ObjectRefusedError
-from ko_tui.errors import UsageError, reason_of
+from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, tr
 
 _NBCTL_NAMES = ("nbctl", "ovn-nbctl")
@@ -86,10 +86,15 @@ class WhatIf(Query[WhatIfResult], frozen=True):
     nbctl: Annotated[str, option("nbctl and its commands, quoted as for a shell", hidden=True)] = ""
     delete: Annotated[bool, option("delete the objects instead of applying them")] = False
     all: Annotated[bool, option("list every endpoint by name")] = False
-    check: Annotated[str, option("also run the tests of ko-tui check on the changed copy", metavar="TESTS")] = ""
+    check: Annotated[
+        str, option("also run the tests of ko-tui check on the changed copy", metavar="TESTS")
+    ] = ""
     tests: Annotated[str, option("the tests themselves, as TOML", hidden=True)] = ""
     pod: Annotated[
-        bool, option("run ovn-northd in a pod of Kube-OVN's own image, which is removed at the end; needs --allow-write")
+        bool,
+        option(
+            "run ovn-northd in a pod of Kube-OVN's own image, which is removed at the end; needs --allow-write"
+        ),
     ] = False
 
     @classmethod
@@ -113,7 +118,7 @@ class WhatIf(Query[WhatIfResult], frozen=True):
             )
 
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> WhatIfResult:
-        text = _read_file(self.file, frontend) if self.file else self.manifests
+        text = read_text(self.file, frontend.stdin) if self.file else self.manifests
         tests = self._read_tests()
         results: list[ConnectivityResult] = []
 
@@ -156,11 +161,3 @@ def _is_ok(comparison: NetworkComparison, tests: Sequence[ConnectivityResult]) -
         return False
     ok = all_ok(test.passed for test in tests) if tests else not comparison.changes
     return None if ok and comparison.findings else ok
-
-
-def _read_file(path: str, frontend: Frontend) -> str:
-    """Return the text of a file; "-" is standard input. Raises UsageError."""
-    try:
-        return frontend.stdin.read() if path == "-" else Path(path).read_text(encoding="utf-8")
-    except (OSError, UnicodeError) as error:
-        raise UsageError(tr("{path} cannot be read: {reason}.", path=path, reason=reason_of(error))) from None

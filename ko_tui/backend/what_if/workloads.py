@@ -7,8 +7,7 @@ from typing import Any
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint, pod_endpoints
-from ko_tui.backend.cluster.label_selectors import format_selector
-from ko_tui.backend.cluster.label_selectors import selector_matches
+from ko_tui.backend.cluster.label_selectors import format_selector, selector_matches
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import NAMESPACES, NODES, PODS
 from ko_tui.backend.views import Node, Pod
@@ -47,7 +46,9 @@ class Workloads:
         return nics
 
     def _select_namespaces(self, selector: Mapping[str, Any]) -> set[str]:
-        return {namespace.name for namespace in self._namespaces if selector_matches(selector, namespace.labels)}
+        return {
+            namespace.name for namespace in self._namespaces if selector_matches(selector, namespace.labels)
+        }
 
     def peers(
         self, pod_selector: _Selector, namespace_selector: _Selector, namespace: str = ""
@@ -79,7 +80,9 @@ class Workloads:
     def node_addresses(self, selector: Mapping[str, Any]) -> list[str]:
         """Return the internal addresses of the selected nodes."""
         nodes = self._cluster.source.list(NODES).items
-        return [ip for node in nodes if selector_matches(selector, node.labels) for ip in Node(node).internal_ips]
+        return [
+            ip for node in nodes if selector_matches(selector, node.labels) for ip in Node(node).internal_ips
+        ]
 
 
 def _nics(pod: KubeObject, in_inventory: Endpoint | None) -> list[Endpoint]:

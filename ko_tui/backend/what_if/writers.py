@@ -8,7 +8,12 @@ from typing import NamedTuple
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.what_if.admin_policies import put_admin_policy
 from ko_tui.backend.what_if.manifests import ObjectManifest
-from ko_tui.backend.what_if.nat_rules import delete_gateway_rule, put_gateway_rule, put_ovn_eip, put_ovn_nat_rule
+from ko_tui.backend.what_if.nat_rules import (
+    delete_gateway_rule,
+    put_gateway_rule,
+    put_ovn_eip,
+    put_ovn_nat_rule,
+)
 from ko_tui.backend.what_if.network_policies import put_network_policy
 from ko_tui.backend.what_if.northbound import NorthboundTransaction
 from ko_tui.backend.what_if.pods import put_pod

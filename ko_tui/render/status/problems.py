@@ -9,8 +9,9 @@ from typing import TYPE_CHECKING, NamedTuple
 from rich.cells import cell_len
 
 from ko_tui.backend.finding import Finding, Severity
+from ko_tui.backend.reach.failures import MAX_NAMED
 from ko_tui.i18n import plural, tr
-from ko_tui.render.connectivity import NAMED, summary, told
+from ko_tui.render.connectivity import failure_sentences, paths_summary
 from ko_tui.render.finding import finding_parts
 from ko_tui.render.lines import BLANK, Line, Piece, named, padded, wrapped
 from ko_tui.render.status.banner import Headline
@@ -124,7 +125,7 @@ def _empty_services(health: Health, watch: Watch, now: float) -> Iterator[Listed
             "{count:,} Services have no endpoints",
             name=names[0],
         )
-        evidence = named(names, NAMED) if len(names) > 1 else ""
+        evidence = named(names, MAX_NAMED) if len(names) > 1 else ""
         yield ListedProblem(
             Finding(severity, EMPTY, title, evidence, object=names[0]), command=f"pods {names[0]}"
         )
@@ -157,12 +158,12 @@ def network_tests_finding(results: Sequence[ConnectivityResult]) -> Finding:
     severities = {False: Severity.WARNING, None: Severity.UNKNOWN, True: Severity.OK}
     severity = Severity(worst(severities[result.passed] for result in results))
     broken = [
-        tr("{name}: {text}", name=tr(result.test.name), text=told(result)[0])
+        tr("{name}: {text}", name=tr(result.test.name), text=failure_sentences(result)[0])
         for result in results
         if result.passed is False
     ]
-    title = tr("Network tests: {text}", text=summary(results))
-    return Finding(severity, TESTS, title, " ".join(broken[:NAMED]))
+    title = tr("Network tests: {text}", text=paths_summary(results))
+    return Finding(severity, TESTS, title, " ".join(broken[:MAX_NAMED]))
 
 
 def network_tests_error(error: KoError) -> Finding:

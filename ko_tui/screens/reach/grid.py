@@ -8,15 +8,16 @@ from typing import TYPE_CHECKING, ClassVar, cast
 
 from textual.widget import Widget
 
+from ko_tui.backend.query import to_json
 from ko_tui.i18n import N_, tr
 from ko_tui.render.grid import (
     HEADINGS,
     cell_line,
     cell_reason_lines,
+    cell_reasons_text,
     grid_csv,
     grid_html,
     grid_lines,
-    why_words,
 )
 from ko_tui.render.lines import Line, plain, text_lines
 from ko_tui.screens.base import BaseScreen
@@ -137,7 +138,7 @@ class GridScreen(BaseScreen):
             line = cell_line(service.cells(self.grouping).get(name))
             if len(names) > 1:
                 return line
-            return [*line, (f"  {service.problem or why_words(service, self.grouping, name)}", "")]
+            return [*line, (f"  {service.problem or cell_reasons_text(service, self.grouping, name)}", "")]
 
         self._names = names
         self.grid.corner = tr("SERVICE") if self._turned else HEADINGS[self.grouping]
@@ -216,9 +217,9 @@ class GridScreen(BaseScreen):
         return "\n".join(plain(line) for line in grid_lines(self.columns, self.grouping, 160)) + "\n"
 
     def raw_text(self) -> tuple[str, str]:
-        from ko_tui.backend.reach.grid import grid_json
+        from ko_tui.backend.reach.grid import summarize_grid
 
-        return json_text(grid_json(self.columns, self.grouping), indent=2), "plain"
+        return json_text(to_json(summarize_grid(self.columns, self.grouping)), indent=2), "plain"
 
     def exact_commands(self) -> list[str]:
         options = {**self.given.options, "--by": [self.grouping]}

@@ -10,10 +10,10 @@ from msgspec import Struct
 from msgspec.structs import replace
 from textual.widget import Widget
 
+from ko_tui.backend.reach.failures import path_reason
 from ko_tui.i18n import N_, tr
 from ko_tui.render.columns import node_column
-from ko_tui.render.connectivity import state, summary
-from ko_tui.backend.reach.failures import path_reason
+from ko_tui.render.connectivity import passed_state, paths_summary
 from ko_tui.render.lines import Piece
 from ko_tui.render.reach import reach_groups, reach_reason, reach_state, reach_summary
 from ko_tui.screens.age import taken_below
@@ -154,13 +154,13 @@ class TestedPath(Struct, frozen=True):
 
     @property
     def state(self) -> Piece:
-        return state(
-            self.result.passed if self.path is None else None if self.path.reached.reached is None else False
+        return passed_state(
+            self.result.passed if self.path is None else None if self.path.reach.reached is None else False
         )
 
     @property
     def source(self) -> str:
-        return self.path.reached.source.short_key if self.path is not None else ""
+        return self.path.reach.source.short_key if self.path is not None else ""
 
     @property
     def destination(self) -> str:
@@ -172,7 +172,7 @@ class TestedPath(Struct, frozen=True):
             return tr(path_reason(self.path))
         if self.result.wrong_endpoints:
             return tr(self.result.wrong_endpoints)
-        problem = self.result.problem
+        problem = self.result.error
         return f"{tr(problem.what)} {tr(problem.next_step)}".rstrip() if problem is not None else ""
 
 
@@ -214,7 +214,7 @@ class NetworkTestsScreen(TableScreen["TestedPath"]):
         whole.sort(key=lambda row: row.result.passed is True)
         self.table.show([*broken, *unknown, *whole])
         self.show_details()
-        self.mark_loaded(summary(answer))
+        self.mark_loaded(paths_summary(answer))
 
     def show_details(self) -> None:
         """Tell the whole reason at the foot: its column may be too narrow."""
@@ -231,7 +231,7 @@ class NetworkTestsScreen(TableScreen["TestedPath"]):
         """Return the object that stops the packets, else the source."""
         if row.path is None:
             return None
-        return row.path.reached.thing or object_of_endpoint(row.path.reached.source)
+        return row.path.reach.thing or object_of_endpoint(row.path.reach.source)
 
     def open_row(self, row: TestedPath) -> None:
         if row.path is not None:
