@@ -153,10 +153,10 @@ def _is_known(column: GridColumn) -> bool:
 
 def _findings(results: Sequence[Reach]) -> Iterator[Finding]:
     """Yield a finding for each reason why sources cannot connect, with the number of these sources."""
-    groups: dict[tuple[bool | None, str, object], list[Reach]] = {}
+    groups: dict[tuple[bool | None, str, str], list[Reach]] = {}
     for result in results:
         if not result.reached:
-            groups.setdefault((result.reached, result.key, result.thing), []).append(result)
+            groups.setdefault((result.reached, result.key, result.why), []).append(result)
     for group in groups.values():
         first = group[0]
         severity = Severity.UNKNOWN if first.reached is None else Severity.CRITICAL
