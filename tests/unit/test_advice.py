@@ -1,7 +1,6 @@
 """What a trace says to do next, on the snapshot that comes with ko-tui and on short recorded endings."""
 
 from __future__ import annotations
-from ko_tui.backend.diagnosis.model import ENDPOINT_NOTES
 
 from collections.abc import Iterator
 
@@ -9,6 +8,7 @@ import pytest
 from msgspec.structs import replace
 
 from ko_tui.backend.diagnosis.facts import ClusterFacts
+from ko_tui.backend.diagnosis.model import ENDPOINT_NOTES
 from ko_tui.backend.diagnosis.next_steps import steps_by_flows
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.trace.model import TracePlan, TraceResult

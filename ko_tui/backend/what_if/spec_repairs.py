@@ -11,7 +11,14 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.kinds import list_optional
 from ko_tui.backend.cluster.services import slice_addresses
 from ko_tui.backend.diagnosis.cause import Blocker
-from ko_tui.backend.diagnosis.network_policies import NAMESPACE_NAME, SIDES, Peer, Spec, matches_peer, matches_port
+from ko_tui.backend.diagnosis.network_policies import (
+    NAMESPACE_NAME,
+    SIDES,
+    Peer,
+    Spec,
+    matches_peer,
+    matches_port,
+)
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import ENDPOINT_SLICES, PODS, NotInSnapshotError
 from ko_tui.backend.views import Service, Subnet
