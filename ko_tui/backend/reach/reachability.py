@@ -510,3 +510,12 @@ class Tracer(Struct):
         self.owners = self.owners or by_address(self.endpoints.values())
         owners = self.owners.get(split_port(backend)[0], ())
         return owners[0] if len(owners) == 1 else None
+
+
+def port_addresses(endpoints: Iterable[Endpoint]) -> dict[str, tuple[str, ...]]:
+    """Return the IP and MAC addresses of the endpoints by the names of their logical ports."""
+    return {
+        endpoint.lsp: (*endpoint.ips, endpoint.mac) if endpoint.mac else endpoint.ips
+        for endpoint in endpoints
+        if endpoint.lsp
+    }
