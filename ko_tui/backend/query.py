@@ -237,7 +237,7 @@ def to_json(value: object) -> Any:
 
     A struct, at any depth, can have two class variables with names of its attributes. ``not_in_json`` are fields to
     leave out, such as rich objects for the renderer. ``also_in_json`` are properties to add, which are then computed
-    only for JSON. A value of ``msgspec.UNSET`` is left out too.
+    only for JSON; as a dict, it gives each of them another key. A value of ``msgspec.UNSET`` is left out too.
     """
     if isinstance(value, str):
         return str(english(value))
@@ -257,7 +257,8 @@ def json_keys(struct: type[Struct]) -> dict[str, str]:
     omitted = getattr(struct, "not_in_json", ())
     fields = zip(struct.__struct_fields__, struct.__struct_encode_fields__, strict=True)
     keys = {name: key for name, key in fields if name not in omitted}
-    return {name: name for name in getattr(struct, "also_in_json", ())} | keys
+    added = getattr(struct, "also_in_json", ())
+    return (added if isinstance(added, dict) else {name: name for name in added}) | keys
 
 
 def _struct_to_json(struct: Struct) -> dict[str, Any]:
