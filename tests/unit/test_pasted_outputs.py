@@ -311,7 +311,8 @@ def test_json_holds_every_output(explain: Explain) -> None:
     document = json.loads(explain("ko-trace-ovs-drops", "--json"))
     assert [section["kind"] for section in document["sections"]] == ["trace", "ofproto"]
     assert [section["explanation"]["verdict"] for section in document["sections"]] == ["delivered", "dropped"]
-    assert "table 10" in document["disagreements"][0]
+    assert document["findings"][0]["key"] == "explain.disagreement"
+    assert "table 10" in document["findings"][0]["title"]
 
 
 def test_a_priority_alone_is_no_use_of_kube_ovn(explain: Explain) -> None:
