@@ -83,7 +83,8 @@ QUERIES: dict[str, CommandEntry] = {
     ),
     "reach": CommandEntry(
         N_("show which pods can connect to a destination, and why others cannot"),
-        "ko_tui.cli.reach",
+        "ko_tui.backend.reach.reach_query:ReachQuery",
+        "ko_tui.render.grid:render_reach",
         tools=(
             ToolSpec(
                 "Who can connect to a pod or Service? Those that cannot come first. Next: trace.",
@@ -121,12 +122,14 @@ QUERIES: dict[str, CommandEntry] = {
     ),
     "check": CommandEntry(
         N_("check who can connect to what against a file of tests"),
-        "ko_tui.cli.check",
+        "ko_tui.backend.reach.check_query:Check",
+        "ko_tui.render.connectivity:render_check",
         tools=(ToolSpec("Do these connectivity tests hold? Next: trace.", parameters={"tests": "file"}),),
     ),
     "what-if": CommandEntry(
         N_("show which connections a change would break or allow"),
-        "ko_tui.cli.what_if",
+        "ko_tui.backend.what_if.what_if_query:WhatIf",
+        "ko_tui.render.what_if:render_what_if",
         tools=(
             ToolSpec(
                 "Which connections would a manifest break or allow? Nothing is applied.",
@@ -137,7 +140,8 @@ QUERIES: dict[str, CommandEntry] = {
     ),
     "fix": CommandEntry(
         N_("show which objects to change so that a connection works"),
-        "ko_tui.cli.fix",
+        "ko_tui.backend.what_if.fix_query:Fix",
+        "ko_tui.render.repairs:render_fix",
         tools=(
             ToolSpec(
                 "Which change of an object would make a connection work? Nothing is applied. Patches are for "
@@ -189,7 +193,8 @@ QUERIES: dict[str, CommandEntry] = {
     ),
     "explain": CommandEntry(
         N_("explain OVN or OVS output, a match or an action; works offline"),
-        "ko_tui.cli.explain",
+        "ko_tui.backend.explain.query:Explain",
+        "ko_tui.render.explain.command:render_explain",
         tools=(
             ToolSpec(
                 "What does an output or a log of OVN, Open vSwitch, Kube-OVN or a node mean? Next: whois.",
