@@ -25,7 +25,7 @@ _MODE_SCREENS = {
     "what-if": "what_if:WhatIfScreen",
     "changes": "history.changes:ChangesScreen",
     "drops": "drops.counters:DropsScreen",
-    "openflow": "flows.openflow:OpenFlowScreen",
+    "openflow": "flows.nodes:OpenFlowScreen",
     "console": "console.screen:ConsoleScreen",
     "capture": "capture.screen:CaptureScreen",
     "operations": "operations.screen:OperationsScreen",

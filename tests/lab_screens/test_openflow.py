@@ -44,7 +44,7 @@ async def test_the_flows_of_a_real_node_by_their_keys(running: Running, running_
         await driven.until(lambda: 0 < len(screen.table.rows) < len(screen.rates))
         assert {r.flow.table for r in screen.table.rows} == {8}
         await driven.press("H")
-        assert screen.hot
+        assert screen.sorts_by_rate
         await driven.press("slash")
         await driven.press("ctrl+u")
         await driven.paste("table=9 and metadata=7")
@@ -57,7 +57,7 @@ async def test_the_flows_of_a_real_node_by_their_keys(running: Running, running_
         await driven.press("enter")
         await driven.sees("Created by ovn-controller from", "Port_Binding")
         row = screen.table.current.flow
-        port = screen.behind[row.cookie].removeprefix("Port_Binding ")[:20]  # a longer name is folded
+        port = screen.source_rows[row.cookie].removeprefix("Port_Binding ")[:20]  # a longer name is folded
         # The row behind the flow has it, and so has what reg15 stands for.
         await driven.until(lambda: driven.text().count(port) > 1, "the port's name")
         await driven.sees("metadata", "  switch ")

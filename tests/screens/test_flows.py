@@ -6,7 +6,7 @@ import pytest
 
 from ko_tui.screens.flows.logical import FlowsScreen
 from ko_tui.screens.flows.logical_filter import field_filter
-from ko_tui.screens.flows.openflow import filter_flows
+from ko_tui.screens.flows.openflow_filter import filter_flows
 from ko_tui.widgets.commands import BY_MODE
 from tests.screens.conftest import Running, open_demo
 from tests.screens.recorded import open_recorded

@@ -72,7 +72,7 @@ async def test_an_address_is_found_in_the_flows_of_all_datapaths(running: Runnin
         await driven.press("enter")
         await driven.until(lambda: isinstance(driven.app.screen, FlowsScreen) and driven.app.screen.taken_at)
         await driven.settled()
-        count = sum(table.count for table in driven.app.screen.shown)
+        count = sum(table.count for table in driven.app.screen.flow_filter.shown)
         await driven.sees(f"{count} of 225 flows", "203.0.113.10")
 
 
@@ -84,11 +84,11 @@ async def test_the_filter_looks_in_all_tables(running: Running) -> None:
         await driven.paste("ip4.dst=10.96.0.10")
         await driven.press("enter")
         await driven.sees("› /ip4.dst=10.96.0.10", "6 of 268 flows", "2 of 37")
-        assert [table.stage for table in screen.shown] == ["ls_in_pre_stateful", "ls_in_lb"]
+        assert [table.stage for table in screen.flow_filter.shown] == ["ls_in_pre_stateful", "ls_in_lb"]
         await driven.press("slash")  # as it was typed, to be changed
         assert screen.query_one(PromptLine).field.value == "ip4.dst=10.96.0.10"
         await driven.press("enter", "j", "A")
-        assert len(screen.shown) == 37
+        assert len(screen.flow_filter.shown) == 37
         assert screen.browser.table.stage == "ls_in_lb", "the table stays selected"
 
 

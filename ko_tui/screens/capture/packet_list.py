@@ -1,0 +1,94 @@
+"""The list of captured packets, filled from the thread of a capture."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Sequence
+
+from ko_tui.backend.capture.decode import EndpointPacket
+from ko_tui.backend.capture.merger import PacketMerger
+from ko_tui.backend.capture.packet_text import time_of_day
+from ko_tui.i18n import tr
+from ko_tui.render.lines import Line, folded, plain
+from ko_tui.util.regex import regex
+from ko_tui.widgets.text_view import TextView
+
+MAX_LINES = 100_000  # on the screen; a pcap file gets all packets
+NOTE_PREFIX = "# "  # of a line that is not a packet
+_PACKET_LINE = regex(
+    r"(?P<time>[\d:.]+ )(?P<endpoint>\S+/\S+: )?(?P<protocol>(?:geneve .*?\| )?(?:vlan \d+ )?\S+ )"
+    r"(?P<addresses>\S* > \S* ?)(?P<rest>.*)"
+)
+_FAILURE = regex(r"\bRST\b|unreachable|time exceeded|too big|cut short")
+
+
+class PacketList:
+    """The packets of one capture at ``endpoint_count`` endpoints, which is saved to ``file`` if that is set.
+
+    The thread appends packets and notes to ``queue``, and :meth:`flush` moves them to the view.
+    """
+
+    def __init__(self, view: TextView, endpoint_count: int, file: str) -> None:
+        self._view = view
+        self._merger = PacketMerger(endpoint_count) if endpoint_count > 1 else None
+        self.file = file
+        self.queue: deque[EndpointPacket | str] = deque()
+        self.count = 0
+        self.by_line: dict[int, EndpointPacket] = {}
+
+    def flush(self, *, final: bool) -> None:
+        """Show what has arrived, in the order of time. Until ``final``, the merger may hold back recent packets."""
+        packets: list[EndpointPacket] = []
+        for _ in range(len(self.queue)):
+            item = self.queue.popleft()
+            if isinstance(item, str):
+                self._add_packets(packets)
+                packets = []
+                self.add_note(item)
+            elif self._merger is None:
+                packets.append(item)
+            else:
+                packets += self._merger.put(item)
+        if self._merger is not None:
+            packets += self._merger.rest() if final else self._merger.due()
+        self._add_packets(packets)
+
+    def add_note(self, text: str) -> None:
+        """Add a remark between the packets, folded to the width of the view."""
+        view = self._view
+        width = view.outer_size.width - view.styles.scrollbar_size_vertical - len(NOTE_PREFIX)
+        view.add_texts([NOTE_PREFIX + plain(row) for row in folded([[(tr(text), "")]], width)])
+
+    def _add_packets(self, packets: Sequence[EndpointPacket]) -> None:
+        self.count += len(packets)
+        first_line = len(self._view.texts)
+        shown = packets[: max(0, MAX_LINES - first_line)]
+        if not shown:
+            return
+        self.by_line.update(enumerate(shown, first_line))
+        self._view.add_texts([self._format(packet) for packet in shown])
+        if first_line + len(shown) == MAX_LINES:
+            rest = tr("what follows is counted; a pcap file would keep it")
+            if self.file:
+                rest = tr("the rest is in {file}", file=self.file)
+            self.add_note(tr("Only {kept:,} lines are shown: {rest}.", kept=MAX_LINES, rest=rest))
+
+    def _format(self, packet: EndpointPacket) -> str:
+        endpoint = f"{packet.endpoint.key}: " if self._merger is not None else ""
+        return f"{time_of_day(packet.packet.time)} {endpoint}{packet.decoded.line()}"
+
+
+def highlight_packet(text: str) -> Line:
+    """Return a line of the list with tones. Packets that refuse a connection stand out."""
+    if text.startswith(NOTE_PREFIX):
+        return [(text, "dim")]
+    parts = _PACKET_LINE.match(text)
+    if parts is None:
+        return [(text, "")]
+    return [
+        (parts["time"], "dim"),
+        (parts["endpoint"] or "", "name"),
+        (parts["protocol"], "accent"),
+        (parts["addresses"], "code"),
+        (parts["rest"], "bad" if _FAILURE.search(parts["rest"]) else ""),
+    ]
