@@ -262,7 +262,9 @@ class CaptureScreen(FormScreen):
         senders = (endpoint for endpoint in self.matcher.endpoints if not endpoint.traceable)
         sender = next((endpoint for endpoint in senders if address in endpoint.ips), None)
         if sender is None:
-            self.notices.warn(tr("The source {address} does not belong to a pod, VM or node.", address=address))
+            self.notices.warn(
+                tr("The source {address} does not belong to a pod, VM or node.", address=address)
+            )
         elif line := trace_line(packet, sender.key):
             await self.navigator.visit("trace", line)
         else:

@@ -78,7 +78,13 @@ class PipelineScreen(TableScreen[DatapathInfo]):
             Column(N_("NAME"), lambda row: row.name, "", 20, 60, middle=True),
             Column(N_("OBJECT"), lambda row: row.kubernetes, "name", 12, 50, rank=2),
             Column(
-                N_("FLOWS"), self._flow_count, "", 7, 20, right=True, key=lambda row: self.counts.get(row.uuid, 0)
+                N_("FLOWS"),
+                self._flow_count,
+                "",
+                7,
+                20,
+                right=True,
+                key=lambda row: self.counts.get(row.uuid, 0),
             ),
             Column(
                 N_("TUNNEL KEY"),
@@ -121,7 +127,9 @@ class PipelineScreen(TableScreen[DatapathInfo]):
         self.counts = counts.value
         self.table.show(self.table.rows)
         self.count_text = tr(
-            "{count} datapaths, {counts:,} flows", count=len(self.table.rows), counts=sum(self.counts.values())
+            "{count} datapaths, {counts:,} flows",
+            count=len(self.table.rows),
+            counts=sum(self.counts.values()),
         )
         self.update_title()
 

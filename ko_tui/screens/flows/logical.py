@@ -61,12 +61,19 @@ class FlowsScreen(BaseScreen):
     commands: ClassVar[tuple[Command, ...]] = (
         Command("flows.pane", "tab", N_("Switch between tables and rules"), N_("pane"), action="other_pane"),
         Command(
-            "flows.filter", "slash", N_("Filter: port=80, a pod, ip4.dst=10.96.0.10, or any text"), N_("/filter")
+            "flows.filter",
+            "slash",
+            N_("Filter: port=80, a pod, ip4.dst=10.96.0.10, or any text"),
+            N_("/filter"),
         ),
         object_command("flows"),
-        Command("flows.openflow", "F", N_("Show its OpenFlow flows on a node"), N_("OpenFlow"), action="on_node"),
+        Command(
+            "flows.openflow", "F", N_("Show its OpenFlow flows on a node"), N_("OpenFlow"), action="on_node"
+        ),
         Command("flows.details", "d", N_("Explain the selected rule in full")),
-        Command("stages.flows", "A", N_("Show all flows: clear the filter"), N_("all flows"), action="all_flows"),
+        Command(
+            "stages.flows", "A", N_("Show all flows: clear the filter"), N_("all flows"), action="all_flows"
+        ),
     )
 
     def __init__(self, datapath: DatapathInfo, stage: str = "", text: str = "") -> None:
@@ -251,7 +258,9 @@ class FlowsScreen(BaseScreen):
             return
         nodes = self.ko.completion_names.get("node", [])
         if nodes and node not in nodes:
-            self.notices.warn(tr("Unknown node: {node}. Nodes: {nodes}", node=node, nodes=", ".join(nodes[:5])))
+            self.notices.warn(
+                tr("Unknown node: {node}. Nodes: {nodes}", node=node, nodes=", ".join(nodes[:5]))
+            )
             return
         cookies = " or ".join(f"cookie=0x{flow.uuid}" for flow in _selected_flows(self.browser))
         self.navigator.begin_visit("openflow", f"{node} {cookies}")
@@ -300,5 +309,7 @@ def _row_texts(pipelines: Pipelines, owners: FlowOwners) -> dict[bytes, str]:
     texts: dict[bytes, str] = {}
     for table in pipelines.tables:
         for rule in table.rules:
-            texts |= dict.fromkeys(rule, f"{table_title(table.stage)} {rule_row(rule, pipelines, owners).text}")
+            texts |= dict.fromkeys(
+                rule, f"{table_title(table.stage)} {rule_row(rule, pipelines, owners).text}"
+            )
     return texts

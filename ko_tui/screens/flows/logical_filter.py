@@ -33,7 +33,9 @@ class FlowFilter:
     filter searches that too.
     """
 
-    def __init__(self, screen: ContentScreen, browser: RuleBrowser, datapath: str, stage: str, text: str) -> None:
+    def __init__(
+        self, screen: ContentScreen, browser: RuleBrowser, datapath: str, stage: str, text: str
+    ) -> None:
         self._screen = screen
         self._browser = browser
         self._datapath = datapath

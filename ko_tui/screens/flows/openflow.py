@@ -211,7 +211,9 @@ class NodeFlowsScreen(DetailsScreen[Rate]):
     def action_logical(self) -> None:
         if (rate := self.selected_row()) is not None:
             flow = rate.flow
-            self._with_stage(flow.cookie, lambda stage: open_logical_flow(self, flow.match, stage, flow.cookie))
+            self._with_stage(
+                flow.cookie, lambda stage: open_logical_flow(self, flow.match, stage, flow.cookie)
+            )
 
     def action_object(self) -> None:
         if (rate := self.selected_row()) is not None:
@@ -233,7 +235,9 @@ class NodeFlowsScreen(DetailsScreen[Rate]):
                 self.show_details()
                 then(logical[0])
             elif row:
-                self.notices.warn(tr("No logical flow: ovn-controller created this flow from {row}.", row=row))
+                self.notices.warn(
+                    tr("No logical flow: ovn-controller created this flow from {row}.", row=row)
+                )
             else:
                 self.notices.warn(tr("No logical flow: ovn-controller created this flow itself."))
 
@@ -266,11 +270,23 @@ class NodeFlowsScreen(DetailsScreen[Rate]):
 def _columns(stage_of: Callable[[Rate], str]) -> list[Column[Rate]]:
     return [
         Column(
-            N_("TABLE"), lambda row: str(row.flow.table), "dim", 5, 5, right=True, key=lambda row: row.flow.table or 0
+            N_("TABLE"),
+            lambda row: str(row.flow.table),
+            "dim",
+            5,
+            5,
+            right=True,
+            key=lambda row: row.flow.table or 0,
         ),
         Column(N_("STAGE"), stage_of, "name", 14, 26, middle=True),
         Column(
-            N_("PRIO"), lambda row: str(row.flow.priority), "dim", 5, 5, right=True, key=lambda row: -row.flow.priority
+            N_("PRIO"),
+            lambda row: str(row.flow.priority),
+            "dim",
+            5,
+            5,
+            right=True,
+            key=lambda row: -row.flow.priority,
         ),
         Column(
             N_("PACKETS"),
@@ -309,7 +325,9 @@ def _rates_in_table_order(previous: NodeFlows | None, dump: NodeFlows) -> list[R
     flows = sorted(dump.flows, key=lambda flow: (flow.table or 0, -flow.priority))
     if previous is None:
         return [Rate(flow, None) for flow in flows]
-    by_flow = {id(rate.flow): rate for rate in rates(previous.flows, dump.flows, dump.taken_at - previous.taken_at)}
+    by_flow = {
+        id(rate.flow): rate for rate in rates(previous.flows, dump.flows, dump.taken_at - previous.taken_at)
+    }
     return [by_flow[id(flow)] for flow in flows]
 
 

@@ -95,7 +95,9 @@ def _text_search(text: str, names_of: _Describe) -> _FlowTest:
     def contains(rate: Rate) -> bool:
         # A copied action such as resubmit(,8) or reg0[3] is a valid regex that does not match itself.
         raw = rate.flow.raw
-        return text in (raw.lower() if ignore_case else raw) or search(raw) is not None or text in names_of(rate)
+        return (
+            text in (raw.lower() if ignore_case else raw) or search(raw) is not None or text in names_of(rate)
+        )
 
     return contains
 
