@@ -34,15 +34,15 @@ _MODE_SCREENS = {
 }
 _SCREENS = _MODE_SCREENS | {
     "trace result": "trace.result:TraceScreen",
-    "history": "history.changes:HistoryScreen",
+    "history": "history.connection:HistoryScreen",
     "status tables": "status.tables:StatusTablesScreen",
     "pod groups": "inventory.pod_groups:PodGroupsScreen",
     "reached": "reach.sources:ReachScreen",
-    "network tests": "reach.sources:NetworkTestsScreen",
+    "network tests": "reach.network_tests:NetworkTestsScreen",
     "flows": "flows.logical:FlowsScreen",
     "node flows": "flows.openflow:NodeFlowsScreen",
     "datapath": "trace.datapath:DatapathScreen",
-    "packets": "drops.counters:PacketsScreen",
+    "packets": "drops.packets:PacketsScreen",
     "text": "text:TextScreen",
     "follow": "follow:FollowScreen",
     "why not": "trace.why_not:WhyNotScreen",

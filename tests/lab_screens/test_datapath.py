@@ -164,7 +164,7 @@ async def logical_flow(driven: Driven, uuid: str) -> None:
         lambda: isinstance(driven.app.screen, FlowsScreen) and driven.app.screen.taken_at, "Pipeline"
     )
     await driven.settled()
-    assert [f.uuid for f in driven.app.screen.shown_flows()] == [uuid]
+    assert [f.uuid for f in driven.app.screen.flow_filter.shown_flows()] == [uuid]
 
 
 @pytest.mark.slow

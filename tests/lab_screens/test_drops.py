@@ -10,7 +10,8 @@ import pytest
 from ko_tui.backend.operations.temporary.collectors import COLLECTOR_SET
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.screens.confirmation import TypedConfirmation
-from ko_tui.screens.drops.counters import DropsScreen, PacketsScreen
+from ko_tui.screens.drops.counters import DropsScreen
+from ko_tui.screens.drops.packets import PacketsScreen
 from ko_tui.screens.trace.builder import BuilderScreen
 from tests.lab.running import RunningLab
 from tests.lab_tests.test_drops import KINDS, send

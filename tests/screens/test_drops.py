@@ -12,7 +12,8 @@ from ko_tui.backend.drops.counters import DropReport, read_drop_counters
 from ko_tui.backend.drops.packets import DroppedPacket
 from ko_tui.backend.session import Session
 from ko_tui.config import Settings
-from ko_tui.screens.drops.counters import DropsScreen, PacketsScreen
+from ko_tui.screens.drops.counters import DropsScreen
+from ko_tui.screens.drops.packets import PacketsScreen
 from ko_tui.screens.tasks import TaskResult
 from ko_tui.screens.trace.builder import BuilderScreen
 from tests.screens.conftest import Driven, Running, open_demo
@@ -116,8 +117,8 @@ def counting(monkeypatch: pytest.MonkeyPatch) -> Counting:
     )
     monkeypatch.setattr(Session, "live", True)
     monkeypatch.setattr("ko_tui.screens.drops.counters.FIRST_SECONDS", 0.01)
-    monkeypatch.setattr("ko_tui.screens.drops.counters.LEAST_SECONDS", 0.01)
-    monkeypatch.setattr("ko_tui.screens.drops.counters.NODES_A_SECOND", 1000)
+    monkeypatch.setattr("ko_tui.screens.drops.counters.MIN_SECONDS", 0.01)
+    monkeypatch.setattr("ko_tui.screens.drops.counters.NODES_PER_SECOND", 1000)
     return found
 
 
@@ -173,14 +174,14 @@ def dropped(number: int) -> DroppedPacket:
 
 
 async def test_the_newest_packets_stay_in_sight(running: Running, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("ko_tui.screens.drops.counters.KEPT", 60)
+    monkeypatch.setattr("ko_tui.screens.drops.packets.MAX_PACKETS", 60)
     async with running((120, 40), open_session=open_demo, settings=STARTS) as driven:
         screen = PacketsScreen()
         await driven.app.push_screen(screen)
 
         async def arrive(*numbers: int) -> None:
-            screen._arrived.extend(map(dropped, numbers))
-            screen._show_arrived()
+            screen._packet_queue.extend(map(dropped, numbers))
+            screen._flush()
             await driven.settled()
 
         await arrive(*range(50))

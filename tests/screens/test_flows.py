@@ -32,7 +32,7 @@ async def test_a_pod_finds_flows_whose_sets_and_groups_have_it(running: Running)
         driven.app.screen.run_line("lflow ovn-default ls_out_acl")
         await driven.until(lambda: isinstance(driven.app.screen, FlowsScreen))
         await driven.settled()
-        shown = driven.app.screen.shown_flows
+        shown = driven.app.screen.flow_filter.shown_flows
         for name, found in (
             ("prod/api-6b9f7", "@np1.prod"),
             ("10.16.0.10", "$np1.prod.ingress.allow.IPv4.0"),

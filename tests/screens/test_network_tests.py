@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from ko_tui.config import Settings
-from ko_tui.screens.reach.sources import NetworkTestsScreen
+from ko_tui.screens.reach.network_tests import NetworkTestsScreen
 from ko_tui.screens.trace.result import TraceScreen
 from tests.screens.conftest import Running, open_demo
 from tests.screens.driving import drives

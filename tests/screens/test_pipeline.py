@@ -160,7 +160,7 @@ async def test_flows_are_found_by_field_and_by_priority(running: Running) -> Non
             await driven.paste(typed)
             await driven.press("enter")
             await driven.sees(" of 268 flows")
-            found = {flow.priority for flow in driven.app.screen.shown_flows()}
+            found = {flow.priority for flow in driven.app.screen.flow_filter.shown_flows()}
             assert (0 not in found and len(found) > 3) if priorities is None else found == priorities, typed
 
 
@@ -172,7 +172,7 @@ async def test_flows_are_found_by_their_object(running: Running) -> None:
         await driven.paste("NetworkPolicy prod")
         await driven.press("enter")
         await driven.sees("Origin NetworkPolicy prod/np1")
-        found = driven.app.screen.shown_flows()
+        found = driven.app.screen.flow_filter.shown_flows()
         assert found and all(driven.app.screen.browser.owners.of(f).owner.name == "np1" for f in found)
 
 
@@ -183,7 +183,7 @@ async def test_flows_of_a_load_balancer_name_their_service(running: Running) -> 
         await driven.paste("kube-dns")
         await driven.press("enter")
         await driven.sees(" of 268 flows")
-        assert all("10.96.0.10" in f.match or "ip6" in f.match for f in driven.app.screen.shown_flows())
+        assert all("10.96.0.10" in f.match or "ip6" in f.match for f in driven.app.screen.flow_filter.shown_flows())
         await driven.press("enter")
         await driven.sees("Load_Balancer cluster-", "made from Service kube-system/kube-dns")
         await driven.press("escape", "Y")
@@ -266,7 +266,7 @@ async def test_the_line_takes_datapath_stage_and_filter(running: Running) -> Non
         await driven.command("lflow ovn-default /acl")
         await driven.until(lambda: isinstance(driven.app.screen, FlowsScreen))
         await driven.sees(" of 268 flows", "ls_out_acl")
-        assert all("acl" in f.raw for f in driven.app.screen.shown_flows())
+        assert all("acl" in f.raw for f in driven.app.screen.flow_filter.shown_flows())
         await driven.command("lflow vpc2 lr_in_ip_routing")
         await driven.sees("› vpc2", "─ lr_in_ip_routing")
         await driven.command("lflow nowhere")

@@ -266,7 +266,7 @@ class FlowsScreen(BaseScreen):
         self.navigator.begin_visit("openflow", f"{node} {cookies}")
 
     def copy_text(self) -> str:
-        return _lflow_list(_selected_flows(self.browser) if self.in_rules else _table_flows(self.browser))
+        return _lflow_list(_selected_flows(self.browser) if self.in_rules else self.flow_filter.shown_flows())
 
     def save_text(self) -> str:
         """Return the matching flows of all tables."""
@@ -274,7 +274,7 @@ class FlowsScreen(BaseScreen):
         return "".join(f"{line.decode(errors='replace').strip()}\n" for line in lines)
 
     def raw_text(self) -> tuple[str, str]:
-        return _lflow_list(_table_flows(self.browser)), "flow"
+        return _lflow_list(self.flow_filter.shown_flows()), "flow"
 
     def exact_commands(self) -> list[str]:
         return sbctl_command(self.session, "--uuid", "lflow-list", self.datapath.name)
@@ -283,11 +283,6 @@ class FlowsScreen(BaseScreen):
 def _selected_flows(browser: RuleBrowser) -> list[Flow]:
     """Return the flows of the selected rule."""
     return flows_of(browser.rules.current or ())
-
-
-def _table_flows(browser: RuleBrowser) -> list[Flow]:
-    """Return the matching flows of the selected table."""
-    return [flow for rule in browser.rules.rules for flow in flows_of(rule)]
 
 
 def _lflow_list(flows: Iterable[Flow]) -> str:

@@ -11,6 +11,7 @@ from ko_tui.backend.flows.pipeline import RuleTable
 from ko_tui.backend.flows.subjects import Subjects, find_subjects
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.rules import holds_acls
+from ko_tui.render.flows.pipeline import flows_of
 from ko_tui.screens.content import ContentScreen
 from ko_tui.screens.tasks import TYPING_PAUSE
 from ko_tui.util.regex import regex
@@ -21,6 +22,7 @@ if TYPE_CHECKING:
     from ko_tui.backend.flows.logical import DatapathInfo
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
+    from ko_tui.ovn.output.lflow_list import Flow
 
 MAX_FLOWS_AT_ONCE = 5000  # that are filtered between two keys; more are filtered in a thread
 _COMPARISON = regex(r"^(?P<not>!?)(?P<field>[a-z][\w.]*(?:\[[\d.]+\])?)\s*==?\s*(?P<value>[^=\s]+)$")
@@ -49,6 +51,10 @@ class FlowFilter:
     def subjects(self) -> Subjects:
         """The pods that the text names, as far as they are known yet."""
         return self._subjects_by_text.get(self.text, Subjects())
+
+    def shown_flows(self) -> list[Flow]:
+        """Return the matching flows of the selected table."""
+        return [flow for rule in self._browser.rules.rules for flow in flows_of(rule)]
 
     def reset(self, row_texts: dict[bytes, str]) -> None:
         """Apply the filter to flows that were just loaded."""

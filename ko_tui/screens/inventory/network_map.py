@@ -1,4 +1,4 @@
-"""The map of the network: VPCs, subnets, gateways and physical networks, with what is wrong."""
+"""The map of the network: VPCs, subnets, gateways and physical networks, with their problems."""
 
 from __future__ import annotations
 
@@ -9,6 +9,9 @@ from typing import TYPE_CHECKING, ClassVar
 from textual import events
 from textual.widget import Widget
 
+from ko_tui.backend.inventory.network_map import MapEntry, network_map
+from ko_tui.render.lines import plain
+from ko_tui.render.network_map import map_lines
 from ko_tui.i18n import N_, plural, tr
 from ko_tui.render.lines import Line
 from ko_tui.render.network_map import MapRow, entry_key, map_rows, wrapped_rows
@@ -21,17 +24,16 @@ from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.panel import ListPanel
 
 if TYPE_CHECKING:
-    from ko_tui.backend.inventory.network_map import MapEntry
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
     from ko_tui.screens.links import ObjectLookup
 
 
-MANY = 40  # lines of a map that begins closed
+MAX_OPEN_LINES = 40  # a longer map starts with its VPCs closed
 
 
 class MapView(LineView):
-    """``current`` is the entry under the cursor."""
+    """The map as a tree whose top-level entries can be closed."""
 
     def __init__(self, *, id: str | None = None) -> None:
         super().__init__(id=id)
@@ -43,7 +45,7 @@ class MapView(LineView):
 
     def show(self, entries: Sequence[MapEntry]) -> None:
         """Show another map. A large one begins with one line for each VPC."""
-        if not self.entries and sum(1 for entry in entries for _ in entry.walk()) > MANY:
+        if not self.entries and sum(1 for entry in entries for _ in entry.walk()) > MAX_OPEN_LINES:
             self.closed = {entry_key(entry) for entry in entries}
         self.entries = entries
         self._draw()
@@ -65,9 +67,9 @@ class MapView(LineView):
 
     @property
     def is_closed(self) -> bool:
-        """Return whether the current line stands for others that are hidden."""
-        here = self.current
-        return here is not None and not self.filter.words and entry_key(here) in self.closed
+        """Whether the current line is a closed entry."""
+        current = self.current
+        return current is not None and not self.filter.words and entry_key(current) in self.closed
 
     def set_filter(self, text: str) -> Filter:
         """Show entries that match, with those around and below them."""
@@ -77,9 +79,9 @@ class MapView(LineView):
         return self.filter
 
     def toggle(self) -> None:
-        """Close or open the entry of the first level that the cursor is in."""
-        here = self.current
-        top = next((e for e in self.entries if any(each is here for each in e.walk())), None)
+        """Close or open the top-level entry that contains the cursor."""
+        current = self.current
+        top = next((top for top in self.entries if any(entry is current for entry in top.walk())), None)
         if top is not None:
             self.closed ^= {entry_key(top)}
             self._draw()
@@ -87,10 +89,10 @@ class MapView(LineView):
 
     def toggle_all(self) -> None:
         """Open all entries; when all are open, close them."""
-        here = self.current
+        current = self.current
         self.closed = set() if self.closed else {entry_key(entry) for entry in self.entries}
         self._draw()
-        self.move_to(next((index for index, row in enumerate(self._rows) if row.entry is here), 0))
+        self.move_to(next((index for index, row in enumerate(self._rows) if row.entry is current), 0))
 
     def line_count(self) -> int:
         return max(1, len(self._rows))
@@ -105,18 +107,18 @@ class MapView(LineView):
 
 
 class MapScreen(BaseScreen):
-    """Enter opens the object of a line."""
+    """The map. Enter opens the object of a line."""
 
     mode = "map"
-    enter_hint = "open"
+    enter_hint = N_("open")
     topic = "map"
-    activity = tr("reading VPCs and subnets")
+    activity = N_("reading VPCs and subnets")
     file_suffixes = (".txt", ".json")
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("map.trace", "t", N_("Trace a packet from here"), N_("trace from"), action="trace_from"),
-        Command("map.pods", "M", N_("Show the pods of this subnet or VPC"), N_("pods"), action="pods"),
-        Command("map.fold", "v", N_("Close or open this VPC"), N_("fold"), action="fold"),
-        Command("map.fold-all", "V", N_("Close or open all VPCs"), action="fold_all"),
+        Command("map.trace", "t", N_("Trace a packet from here"), N_("trace from")),
+        Command("map.pods", "M", N_("Show the pods of this subnet or VPC"), N_("pods")),
+        Command("map.fold", "v", N_("Close or open this VPC"), N_("fold")),
+        Command("map.fold-all", "V", N_("Close or open all VPCs")),
         object_command("map"),
         filter_command("map"),
     )
@@ -133,20 +135,16 @@ class MapScreen(BaseScreen):
         return self.query_one(MapView)
 
     def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> list[MapEntry]:
-        from ko_tui.backend.inventory.network_map import network_map
-
         return network_map(session, cancel=cancel)
 
     def show_result(self, entries: list[MapEntry]) -> None:
         self.entries = entries
         self.map.show(entries)
-        found = [p.serious for top in entries for entry in top.walk() for p in entry.problems]
-        count = plural(sum(found), "{count} problem", "{count} problems", none="no problems")
-        if found and not any(found):
-            count = plural(len(found), "{count} warning", "{count} warnings")
+        is_serious = [problem.serious for top in entries for entry in top.walk() for problem in entry.problems]
+        count = plural(sum(is_serious), "{count} problem", "{count} problems", none="no problems")
+        if is_serious and not any(is_serious):
+            count = plural(len(is_serious), "{count} warning", "{count} warnings")
         self.mark_loaded(count)
-
-    # -- one line ---------------------------------------------------------------------------------------------
 
     def current_object(self) -> ObjectLookup:
         return self.map.current.thing if self.map.current is not None else None
@@ -177,12 +175,7 @@ class MapScreen(BaseScreen):
     def action_fold_all(self) -> None:
         self.map.toggle_all()
 
-    # -- what is copied and saved -----------------------------------------------------------------------------
-
     def save_text(self) -> str:
-        from ko_tui.render.lines import plain
-        from ko_tui.render.network_map import map_lines
-
         return "\n".join(plain(line).rstrip() for line in map_lines(self.entries, 120)) + "\n"
 
     def file_text(self, path: Path) -> str:

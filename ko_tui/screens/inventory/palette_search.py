@@ -1,4 +1,4 @@
-"""Objects in the palette: every name and address of the cluster, and the text of flows."""
+"""The provider that finds cluster objects by name or address in the command palette."""
 
 from __future__ import annotations
 
@@ -15,45 +15,45 @@ from ko_tui.render.endpoint import owner_words, whose_lines
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.help import palette_rows
 
-LEAST = 3  # characters that are searched for, and objects that are offered
-MOST = 30
+MIN_QUERY_LENGTH = 3
+MAX_OBJECTS = 30
 
 
 class ObjectSearch(Provider):
     """Finds objects by name or address."""
 
     async def search(self, query: str) -> Hits:
-        """Yield the objects, then the search in all flows."""
+        """Yield the matching objects, then a search of all flows."""
         screen = self.screen
-        if not isinstance(screen, BaseScreen) or screen.ko.dashboard or len(query) < LEAST:
+        if not isinstance(screen, BaseScreen) or screen.ko.dashboard or len(query) < MIN_QUERY_LENGTH:
             return
-        found = await asyncio.to_thread(_found, screen, query)
-        for owner in found.owners[:MOST]:
+        result = await asyncio.to_thread(_look_up, screen, query)
+        for owner in result.owners[:MAX_OBJECTS]:
             title = Content(f"{tr(owner.title)} {owner.name}  {', '.join(owner.addresses)}".rstrip())
             yield Hit(1.0, title, partial(_open, screen, owner), help=tr(owner_words(owner)) or None)
-        if found.places or found.exits:
-            title = Content("  ".join(text for line in whose_lines(found) for text, _ in line))
+        if result.places or result.exits:
+            title = Content("  ".join(text for line in whose_lines(result) for text, _ in line))
             yield Hit(0.5, title, partial(screen.run_line, f"whois {query}"))
-        # else a command is meant
+        # If the query matches a command, the user probably wants that.
         if not any(query.lower() in row.title.lower() for row in palette_rows(screen)):
             title = Content(tr("Search all flows for {text}", text=query))
             yield Hit(0.01, title, partial(screen.navigator.begin_visit, "pipeline", f"/{query}"))
 
 
-def _found(screen: BaseScreen, text: str) -> Whose:
+def _look_up(screen: BaseScreen, text: str) -> Whose:
     try:
         return whose(screen.ko.session_holder.session(), text)
-    except KoError:  # the screen tells it
+    except KoError:  # the screen behind the palette shows the same error
         return Whose(text, ())
 
 
 def _open(screen: BaseScreen, owner: Owner) -> None:
-    """Show a pod, node or Service in its list, as a policy; of anything else the object."""
+    """Show a policy, pod, node or Service in its list, and anything else as YAML."""
     if owner.thing.kind in POLICIES:
         screen.navigator.begin_visit(
             "sg" if owner.thing.kind == "SecurityGroup" else "netpol", owner.thing.name
         )
-    elif owner.key and not owner.inner:  # the name of another NIC is cut in the list
+    elif owner.key and not owner.inner:  # a secondary NIC is found by its address: the list shortens its name
         screen.navigator.begin_visit("pods", owner.addresses[0] if owner.thing.detail else owner.key)
     else:
         screen.inspector.open_object(owner.thing)

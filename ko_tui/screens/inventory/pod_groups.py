@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, ClassVar
 
 from textual.widget import Widget
 
+from ko_tui.backend.inventory.port_states import PodGroup, group_pods
 from ko_tui.i18n import N_, tr
 from ko_tui.render.endpoint import state_piece
 from ko_tui.screens.table import TableScreen, filter_command
@@ -18,19 +19,18 @@ from ko_tui.widgets.panel import ListPanel
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.endpoints import Endpoint
     from ko_tui.backend.finding import Finding
-    from ko_tui.backend.inventory.port_states import PodGroup
 
-SECONDS = 1.0  # between two looks at the states
+REFRESH_SECONDS = 1.0
 
 
-class PodGroupsScreen(TableScreen["PodGroup"]):
-    """The groups of the pods that the screen below shows, the worst first; Enter lists the pods of one."""
+class PodGroupsScreen(TableScreen[PodGroup]):
+    """Groups of pods, the worst first. ``states`` returns the pods with their current states."""
 
     mode = "pods"
-    enter_hint = "pods"
+    enter_hint = N_("pods")
     commands: ClassVar[tuple[Command, ...]] = (
         Command(
-            "groups.by", "B", N_("Group by namespace, then return to the pods"), N_("group by"), action="by"
+            "groups.by", "B", N_("Group by namespace, then return to the pods"), N_("group by")
         ),
         filter_command("groups"),
     )
@@ -44,41 +44,39 @@ class PodGroupsScreen(TableScreen["PodGroup"]):
 
     def body(self) -> Iterable[Widget]:
         columns: list[Column[PodGroup]] = [
-            Column(N_("NAMESPACE"), lambda g: g.namespace, "dim", 11, 24),
-            Column(N_("WORKLOAD"), lambda g: g.workload, "", 16, 52, middle=True),
-            Column(N_("PODS"), lambda g: str(g.pods), "", 5, 6, right=True, key=lambda g: g.pods),
+            Column(N_("NAMESPACE"), lambda group: group.namespace, "dim", 11, 24),
+            Column(N_("WORKLOAD"), lambda group: group.workload, "", 16, 52, middle=True),
+            Column(N_("PODS"), lambda group: str(group.pods), "", 5, 6, right=True, key=lambda group: group.pods),
             Column(
                 N_("PROBLEMS"),
-                lambda g: str(g.problems or ""),
+                lambda group: str(group.problems or ""),
                 "",
                 9,
                 9,
                 right=True,
-                key=lambda g: g.problems,
+                key=lambda group: group.problems,
             ),
             Column(
                 N_("NETWORK"),
-                lambda g: state_piece(g.worst)[0],
-                lambda g: state_piece(g.worst)[1],
+                lambda group: state_piece(group.worst)[0],
+                lambda group: state_piece(group.worst)[1],
                 20,
                 60,
                 is_answer=True,
             ),
         ]
         table = LineTable(
-            columns, identity=lambda g: (g.namespace, g.workload), empty=N_("Waiting for the cluster's pods.")
+            columns, identity=lambda group: (group.namespace, group.workload), empty=N_("Waiting for the cluster's pods.")
         )
         yield ListPanel(table, title=tr("Groups of pods, the worst first"))
 
     def crumbs(self) -> Sequence[str]:
-        return (tr("workloads" if self.by_workload else "namespaces"),)
+        return (tr("workloads") if self.by_workload else tr("namespaces"),)
 
     def set_up(self) -> None:
-        self.set_interval(SECONDS, self.load)
+        self.set_interval(REFRESH_SECONDS, self.load)
 
     def load(self, *, fresh: bool = False) -> None:
-        from ko_tui.backend.inventory.port_states import group_pods
-
         groups = group_pods(self._states(), by_workload=self.by_workload)
         if groups != self.table.rows:
             self.table.show(groups)

@@ -1,4 +1,4 @@
-"""Network policies and security groups: whom each selects, and what it allows."""
+"""Network policies and security groups: which pods each selects, and what it allows."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from textual.widget import Widget
 from ko_tui.backend.inventory.whois import POLICIES, Owner, read_index, selected_pods
 from ko_tui.i18n import N_, plural, tr
 from ko_tui.render.lines import Line, points, section, text_lines
-from ko_tui.screens.table import DetailsScreen, filter_command
+from ko_tui.screens.table import DetailsScreen, filter_command, pane_command
 from ko_tui.widgets.commands import Command, object_command
 from ko_tui.widgets.line_table import Column, LineTable
 from ko_tui.widgets.side_pane import SidePane
@@ -22,42 +22,42 @@ if TYPE_CHECKING:
 
 
 class PoliciesScreen(DetailsScreen["Owner"]):
-    """NetworkPolicies, and those of the whole cluster."""
+    """NetworkPolicies and cluster-wide policies."""
 
     mode = "netpol"
-    enter_hint = "details"
+    enter_hint = N_("details")
     topic = "policies"
-    activity = tr("listing policies")
-    heading = tr("Policies, with what they select and allow")
+    activity = N_("listing policies")
+    heading = N_("Policies, with what they select and allow")
     kinds: ClassVar[tuple[str, ...]] = POLICIES[:-1]
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("policies.details", "d", N_("Toggle details pane"), action="details"),
+        Command("policies.details", "d", N_("Toggle details pane")),
         object_command("policies"),
         filter_command("policies"),
-        Command("policies.pane", "tab", N_("Switch between list and details"), action="other_pane"),
+        pane_command("policies"),
     )
 
     def body(self) -> Iterable[Widget]:
         columns: list[Column[Owner]] = [
-            Column(N_("KIND"), lambda p: p.thing.kind, "dim", 13, 26, rank=1),
-            Column(N_("NAME"), lambda p: p.name, "name", 16, 50, middle=True),
-            Column(N_("SELECTS"), lambda p: p.selects, "", 20, 60),
-            Column(N_("RULES"), lambda p: "; ".join(p.rules), "", 30, 200, is_answer=True),
+            Column(N_("KIND"), lambda policy: policy.thing.kind, "dim", 13, 26, rank=1),
+            Column(N_("NAME"), lambda policy: policy.name, "name", 16, 50, middle=True),
+            Column(N_("SELECTS"), lambda policy: policy.selects, "", 20, 60),
+            Column(N_("RULES"), lambda policy: "; ".join(policy.rules), "", 30, 200, is_answer=True),
         ]
         empty = tr("Waiting for the policies.")
         yield from self.panes(
-            LineTable(columns, identity=lambda p: p.name, empty=empty),
+            LineTable(columns, identity=lambda policy: policy.name, empty=empty),
             SidePane(id="policy", title=tr("Details")),
             self.heading,
         )
 
     def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> list[Owner]:
-        return [one for one in read_index(session, cancel=cancel).owners if one.thing.kind in self.kinds]
+        return [owner for owner in read_index(session, cancel=cancel).owners if owner.thing.kind in self.kinds]
 
-    def show_result(self, answer: list[Owner]) -> None:
+    def show_result(self, result: list[Owner]) -> None:
         self.table.empty = tr("The cluster has none.")
-        self.table.show(answer)
-        self.mark_loaded(plural(len(answer), "{count} item", "{count:,} items"))
+        self.table.show(result)
+        self.mark_loaded(plural(len(result), "{count} item", "{count:,} items"))
         self.show_details()
 
     def show_details(self) -> None:
@@ -87,5 +87,5 @@ class GroupsScreen(PoliciesScreen):
     """Security groups of Kube-OVN."""
 
     mode = "sg"
-    heading = tr("Security groups, with what they select and allow")
+    heading = N_("Security groups, with what they select and allow")
     kinds = POLICIES[-1:]

@@ -10,13 +10,15 @@ from textual import events
 from textual.containers import Container
 from textual.widget import Widget
 
+from ko_tui.backend.operations.members import describe_servers
+from ko_tui.backend.source import ExecCancelledError
 from ko_tui.errors import KoError
 from ko_tui.i18n import N_, tr
-from ko_tui.render.lines import Line, glyphs
+from ko_tui.render.lines import BLANK, Line, glyphs
 from ko_tui.render.report import report_lines
 from ko_tui.screens.completion import learn
 from ko_tui.screens.confirmation import check_write_mode, confirm_change
-from ko_tui.screens.operations.definitions import OPERATIONS, Operation, Proposal, Run, Runner
+from ko_tui.screens.operations.definitions import OPERATIONS, Operation, ProposedChange, OperationRun, OperationFunction
 from ko_tui.screens.table import TableScreen
 from ko_tui.util.escaping import visible
 from ko_tui.widgets.commands import Command
@@ -32,14 +34,14 @@ if TYPE_CHECKING:
     from ko_tui.backend.source import Cancel
 
 
-class OperationsScreen(TableScreen["Operation"]):
+class OperationsScreen(TableScreen[Operation]):
     """The list of operations, and the results of the last one beside or below it."""
 
     mode = "operations"
     counts_rows = False
-    enter_hint = "start"
+    enter_hint = N_("start")
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("operations.passed", "v", N_("Show or hide passed checks"), N_("show passed"), action="well"),
+        Command("operations.passed", "v", N_("Show or hide passed checks"), N_("show passed")),
         Command(
             "operations.pane",
             "tab",
@@ -52,30 +54,29 @@ class OperationsScreen(TableScreen["Operation"]):
             "slash",
             N_("Filter the list, or find in the results"),
             N_("/find"),
-            action="filter",
         ),
     )
 
     def __init__(self) -> None:
         super().__init__()
-        self.chosen: Operation | None = None  # whose results are shown
+        self.shown_operation: Operation | None = None
         self.argument = ""
-        self._asked: Operation | None = None  # whose argument is being typed
-        self._members: list[tuple[str, str]] = []  # of the database whose member is being typed
+        self._prompted: Operation | None = None  # the one whose argument is being typed
+        self._members: list[tuple[str, str]] = []  # (server ID, role), for completion
         self.checks: list[Finding] = []
-        self.words: list[str] = []
-        self.well = False
-        self._stopped = False  # the one whose results are shown was stopped by ctrl+c
+        self.texts: list[str] = []
+        self.shows_passed = False
+        self._stopped = False  # the shown operation was stopped by ctrl+c
 
     def body(self) -> Iterable[Widget]:
         with Container(classes="panes"):
             table = LineTable[Operation](
                 [
-                    Column(N_("OPERATION"), lambda o: o.name, "name", 17, 20),
-                    Column("", lambda o: glyphs().warn if o.propose else " ", "warn", 2, 2),
-                    Column(N_("WHAT IT DOES"), lambda o: tr(o.summary), "", 30, 70, is_answer=True),
+                    Column(N_("OPERATION"), lambda operation: operation.name, "name", 17, 20),
+                    Column("", lambda operation: glyphs().warn if operation.propose else " ", "warn", 2, 2),
+                    Column(N_("WHAT IT DOES"), lambda operation: tr(operation.summary), "", 30, 70, is_answer=True),
                 ],
-                identity=lambda o: o.name,
+                identity=lambda operation: operation.name,
                 id="operations",
             )
             yield ListPanel(table, id="operations-panel")
@@ -92,40 +93,38 @@ class OperationsScreen(TableScreen["Operation"]):
         self.query_one("#operations-panel", ListPanel).set_titles(tr("Checks and repairs"), legend)
 
     def crumbs(self) -> Sequence[str]:
-        return (f"{self.chosen.name} {self.argument}".strip() if self.chosen is not None else "",)
+        return (f"{self.shown_operation.name} {self.argument}".strip() if self.shown_operation is not None else "",)
 
     def hints(self) -> Sequence[tuple[str, str]]:
         return () if self.focused is self.view else super().hints()
 
     def load(self, *, fresh: bool = False) -> None:
-        if fresh and self.chosen is not None:
-            self._named_all(self.chosen, self.argument)
+        if fresh and self.shown_operation is not None:
+            self._submit(self.shown_operation, self.argument)
         for kind in ("node", "datapath"):
             learn(self, kind)
 
-    def apply_args(self, words: str) -> None:
-        """Start ``kick nb ab12``, the operation with its argument; filter by words that name no operation."""
-        named = [o for o in OPERATIONS if f"{words} ".startswith(f"{o.name} ")]
-        operation = max(named, key=lambda o: len(o.name), default=None)
-        argument = words.removeprefix(operation.name).strip() if operation is not None else ""
+    def apply_args(self, args: str) -> None:
+        """Start an operation with its argument, such as ``kick nb ab12``. Any other text is a filter."""
+        named = [operation for operation in OPERATIONS if f"{args} ".startswith(f"{operation.name} ")]
+        operation = max(named, key=lambda operation: len(operation.name), default=None)
+        argument = args.removeprefix(operation.name).strip() if operation is not None else ""
         if operation is None or (argument and not operation.needs):
-            self.filter_changed(words)
+            self.filter_changed(args)
         else:
             self._start(operation, argument)
-
-    # -- starting -------------------------------------------------------------------------------------------------
 
     def open_row(self, row: Operation) -> None:
         if self.focused is not self.view:
             self._start(row)
 
     def show_details(self) -> None:
-        """Show in the message line what an operation does: the list may have no room for all of it."""
+        """Show the summary of the selected operation at the foot, because its column may be too narrow."""
         if self.focused is self.table and self.table.current is not None:
             self.notices.show(self.table.current.summary, "dim")
 
     def on_descendant_focus(self, event: events.DescendantFocus) -> None:
-        """Give the focused one most of the room, where the two share a small screen."""
+        """On a small screen, give most of the room to the focused panel."""
         if event.widget in (self.table, self.view):
             self.set_class(event.widget is self.view, "-reading")
 
@@ -137,54 +136,56 @@ class OperationsScreen(TableScreen["Operation"]):
             )
             return
         shown = self.table.shown()
-        if operation in shown:  # named behind a colon, it is not under the cursor yet
-            with self.table.prevent(LineView.Moved):  # what is told next stays
+        if operation in shown:  # one that a command starts is not selected yet
+            with self.table.prevent(LineView.Moved):  # its handler would replace the next notice
                 self.table.cursor = shown.index(operation)
         refusal = tr("{name} changes the cluster, and ko-tui is read-only.", name=operation.name)
         if operation.propose and not check_write_mode(self, refusal):
             return
-        self._asked = operation
+        self._prompted = operation
         if argument or not operation.needs:
-            self._named_all(operation, argument)
-            return
+            self._submit(operation, argument)
+        else:
+            self._prompt_for_argument(operation)
+
+    def _prompt_for_argument(self, operation: Operation) -> None:
         self.notices.show(operation.hint)
         if operation.needs == "member":
-            self._ask_members("sb" if operation.name.endswith(" sb") else "nb")
-        self.query_one(PromptLine).open(
+            self._load_members("sb" if operation.name.endswith(" sb") else "nb")
+        self.prompt.open(
             f"{operation.needs}: ",
-            operation.hint if operation.needs == "file" and "." in operation.hint else "",
+            operation.default,
             completer=partial(self._complete, operation),
         )
 
-    def _ask_members(self, database: Literal["nb", "sb"]) -> None:
-        """Offer the members of the database, listed again each time: the dead one matters."""
-        from ko_tui.backend.operations.members import describe_servers
-
+    def _load_members(self, database: Literal["nb", "sb"]) -> None:
+        """Offer the members of a database for completion. They are never cached, to show which one is dead now."""
         self._members = []
 
-        def arrived(members: list[tuple[str, str]]) -> None:
+        def offer(members: list[tuple[str, str]]) -> None:
             self._members = members
-            self.query_one(PromptLine).offer_again()
+            self.prompt.offer_again()
 
-        self.run_task("members", lambda session, _cancel: describe_servers(session, database), arrived)
+        self.run_task("members", lambda session, _cancel: describe_servers(session, database), offer)
 
     def _complete(self, operation: Operation, text: str) -> list[tuple[str, str]]:
         if operation.needs == "member" and self._members:
             return [(server_id, role) for server_id, role in self._members if text in server_id]
-        names = self.ko.completion_names.get({"subnet": "datapath"}.get(operation.needs, operation.needs), [])
+        kind = "datapath" if operation.needs == "subnet" else operation.needs
+        names = self.ko.completion_names.get(kind, [])
         matches: list[tuple[str, str]] = [(name, operation.needs) for name in names if text in name]
         return matches or ([] if text else [("", operation.hint)])
 
     def prompt_submitted(self, sign: str, text: str) -> None:
-        if self._asked is not None:
-            self._named_all(self._asked, text.strip())
+        if self._prompted is not None:
+            self._submit(self._prompted, text.strip())
 
-    def _named_all(self, operation: Operation, argument: str) -> None:
+    def _submit(self, operation: Operation, argument: str) -> None:
+        """Run an operation that only reads; validate and confirm one that changes the cluster."""
         if operation.run is not None:
             self._run(operation, operation.run, argument)
         elif operation.propose is not None:
             propose = operation.propose
-            # Checked first: what cannot be done is not asked about.
             self.run_task(
                 "operation",
                 lambda session, _cancel: propose(session, argument),
@@ -192,36 +193,36 @@ class OperationsScreen(TableScreen["Operation"]):
                 label=tr("checking {name}", name=operation.name),
             )
 
-    def _confirm(self, operation: Operation, argument: str, proposal: Proposal) -> None:
+    def _confirm(self, operation: Operation, argument: str, proposal: ProposedChange) -> None:
         lines: list[Line] = [
             [(f"{operation.name} {argument}".strip(), "strong")],
-            [("", "")],
+            BLANK,
             [(tr(proposal.effect), "warn")],
         ]
         confirm_change(self, lines, proposal.target, lambda: self._run(operation, proposal.run, argument))
 
-    def _run(self, operation: Operation, run: Runner, argument: str) -> None:
-        self.chosen = operation
+    def _run(self, operation: Operation, run: OperationFunction, argument: str) -> None:
+        self.shown_operation = operation
         self.argument = argument
         self.checks = []
-        self.words = []
+        self.texts = []
         self._draw()
 
-        def question(session: Session, cancel: Cancel) -> Report | str:
+        def work(session: Session, cancel: Cancel) -> Report | str:
             report = partial(self.report_progress, cancel)
-            return run(Run(session, cancel, argument, report, report))
+            return run(OperationRun(session, cancel, argument, report, report))
 
         self._stopped = False
         self.run_task(
             "operation",
-            question,
-            self._done,
+            work,
+            self._finished,
             label=operation.name,
             on_error=self._failed,
-            on_progress=self._heard,
+            on_progress=self._add_progress,
             cleans_up=operation.propose is not None,
         )
-        self.count_text = ""  # of what ran before
+        self.count_text = ""
         self.taken_at = 0.0
         self.update_title()
         self.view.focus()
@@ -231,54 +232,50 @@ class OperationsScreen(TableScreen["Operation"]):
         self._stopped |= running is not None and running.stopping
         super().tasks_changed()
 
-    def _heard(self, part: list[Finding] | str) -> None:
-        if isinstance(part, str):
-            self.words.append(part)
+    def _add_progress(self, progress: list[Finding] | str) -> None:
+        if isinstance(progress, str):
+            self.texts.append(progress)
         else:
-            self.checks += part
+            self.checks += progress
         self._draw()
 
-    def _done(self, outcome: Report | str) -> None:
+    def _finished(self, outcome: Report | str) -> None:
         if isinstance(outcome, str):
-            self.words.append(outcome)
+            self.texts.append(outcome)
         else:
             self.checks = list(outcome.checks)
-            self.words.insert(0, tr("{name}: {text}", name=tr(outcome.title), text=tr(outcome.summary)))
+            self.texts.insert(0, tr("{name}: {text}", name=tr(outcome.title), text=tr(outcome.summary)))
         self._draw()
         if self._stopped:
             self.notices.show(tr("Stopped."), "warn")
-        words = tr("stopped") if self._stopped else tr("done")
-        self.mark_loaded(tr("{count} checks", count=len(self.checks)) if self.checks else words)
+        status = tr("stopped") if self._stopped else tr("done")
+        self.mark_loaded(tr("{count} checks", count=len(self.checks)) if self.checks else status)
 
     def _failed(self, error: KoError) -> None:
-        from ko_tui.backend.source import ExecCancelledError
-
         if isinstance(error, ExecCancelledError):
-            self.words.append(f"Stopped: {error.what}")
+            self.texts.append(f"Stopped: {error.what}")
             self._draw()
             self.notices.show(tr("Stopped."), "warn")
-            self.mark_loaded("stopped")
+            self.mark_loaded(tr("stopped"))
             return
-        self.words.append(str(error))
+        self.texts.append(str(error))
         self._draw()
-        self.mark_loaded("failed")
+        self.mark_loaded(tr("failed"))
         self.notices.show_error(error)
-
-    # -- results --------------------------------------------------------------------------------------------------
 
     def _draw(self) -> None:
         view = self.view
         at_end = view.cursor >= view.line_count() - 1
         lines: list[Line] = [
-            [(visible(tr(row)), "strong")] for text in self.words for row in text.split("\n")
+            [(visible(tr(row)), "strong")] for text in self.texts for row in text.split("\n")
         ]
-        lines += report_lines(self.checks, view.size.width, show_passed=self.well, keys=True)
+        lines += report_lines(self.checks, view.size.width, show_passed=self.shows_passed, keys=True)
         view.show_lines(lines or [[(tr("Working") + glyphs().ellipsis, "dim")]], stay=True, fold=True)
-        if at_end and not self.checks:  # follow the steps, unless one has scrolled back
+        if at_end and not self.checks:  # follow the steps, unless the user has scrolled back
             view.lines_changed(cursor=view.line_count() - 1)
 
-    def action_well(self) -> None:
-        self.well = not self.well
+    def action_passed(self) -> None:
+        self.shows_passed = not self.shows_passed
         if self.checks:
             self._draw()
         else:

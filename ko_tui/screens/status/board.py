@@ -1,4 +1,4 @@
-"""The parts of the Status screen, laid out and drawn."""
+"""The layout of the Status screen: banner, tiles, problems, trends and the last hour."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from textual.app import ComposeResult
 from textual.containers import Horizontal, Vertical
 
-from ko_tui.i18n import tr
+from ko_tui.i18n import N_, tr
 from ko_tui.render.status.banner import Headline
 from ko_tui.widgets.panel import Panel
 from ko_tui.widgets.status import ProblemList, StatusBanner, StatusPart, Summary
@@ -18,21 +18,21 @@ if TYPE_CHECKING:
     from ko_tui.render.status.problems import ListedProblem
 
 TILES = {
-    "databases": tr("Databases"),
-    "control": tr("Control plane"),
-    "nodes": tr("Nodes"),
-    "pods": tr("Pods"),
+    "databases": N_("Databases"),
+    "control": N_("Control plane"),
+    "nodes": N_("Nodes"),
+    "pods": N_("Pods"),
 }
-CHECKING = tr("Checking cluster health…")
+CHECKING = N_("Checking cluster health…")
 
 
 class Board(Vertical):
-    """Shows a model; before there is one, only the banner and the empty list."""
+    """Draws a StatusModel. Until it has one, only the banner and the empty list are shown."""
 
     def __init__(self) -> None:
         super().__init__(classes="-empty")
         self.model: StatusModel | None = None
-        self.entries: Sequence[ListedProblem] = ()  # that the list shows
+        self.entries: Sequence[ListedProblem] = ()  # in the order of the list
         self.banner = StatusBanner()
         self.tiles = [Summary(self._draw_tile, id=name) for name in TILES]
         self.problems = ProblemList(self._draw_problems, id="problems")
@@ -63,16 +63,16 @@ class Board(Vertical):
 
     def show_waiting(self, reason: str = CHECKING) -> None:
         """Show why there is no result yet."""
-        self.banner.show(Headline("unknown", reason))
+        self.banner.show(Headline("unknown", tr(reason)))
 
     @property
     def selected(self) -> ListedProblem | None:
-        """Return the problem under the cursor."""
+        """The problem under the cursor."""
         block = self.problems.block
         return self.entries[block] if block is not None else None
 
     def select_next(self) -> bool:
-        """Go to the next problem, after the last to the first; return whether there is one."""
+        """Select the next problem, wrapping around, and return whether there is one."""
         starts = self.problems.starts
         if starts:
             self.problems.focus()
@@ -85,8 +85,8 @@ class Board(Vertical):
         """Move the focus: sideways through the tiles, up and down between them, the problems and the last hour."""
         message.stop()
         if isinstance(message.part, Summary) and message.part in self.tiles:
-            place = self.tiles.index(message.part) + message.columns
-            self._last_tile = self.tiles[place % len(self.tiles)]
+            index = self.tiles.index(message.part) + message.columns
+            self._last_tile = self.tiles[index % len(self.tiles)]
         rows: list[StatusPart] = [part for part in (self._last_tile, self.problems, self.hour) if part.region]
         if message.columns or message.part not in rows:
             target = rows[0] if rows else message.part
@@ -106,12 +106,12 @@ class Board(Vertical):
         """Draw the list; the cursor stays on its problem."""
         if self.model is None:
             return
-        before = self.selected.subject if self.selected is not None else None
+        previous = self.selected.subject if self.selected is not None else None
         self.entries = self.model.entries
         subjects = [entry.subject for entry in self.entries]
         width, height = part.outer_size
         blocks = self.model.problem_blocks(width - 1, height)
-        self.problems.show_blocks(blocks, subjects.index(before) if before in subjects else 0)
+        self.problems.show_blocks(blocks, subjects.index(previous) if previous in subjects else 0)
         if not blocks:
             part.show_changed([self.model.no_problems()])
         _set_footer(part, tr("{count:,} in all", count=len(blocks)) if len(blocks) > height else "")
@@ -127,7 +127,7 @@ class Board(Vertical):
 
 
 def _set_footer(part: StatusPart, footer: str) -> Panel:
-    """Show ``footer`` in the border around a part; return that panel."""
+    """Show ``footer`` in the border around a part, and return that panel."""
     panel = part.query_ancestor(Panel)
     panel.set_titles(panel.titles[0], footer)
     return panel

@@ -32,16 +32,16 @@ if TYPE_CHECKING:
     from ko_tui.backend.status.overview import Overview, RecentChanges
     from ko_tui.screens.links import ObjectLookup
 
-CHANGE_SECONDS = 60.0  # after which the changes are read again: that takes the whole northbound log
-SECTIONS = ("databases", "control", "nodes")  # the tiles that open their tables
-PLACES = {"pods": "pods", "hour": "changes"}  # the parts that open another mode
+CHANGE_SECONDS = 60.0  # between readings of the changes, each of which reads the whole northbound log
+TILES_WITH_TABLES = ("databases", "control", "nodes")
+MODES_BY_PART = {"pods": "pods", "hour": "changes"}
 
 
 class StatusScreen(OverviewScreen):
     """The state of the cluster at a glance, refreshed every few seconds."""
 
     VERTICAL_BREAKPOINTS = [(0, "-tiny"), (14, "-short"), (23, "-medium"), (32, "-roomy"), (44, "-tall")]
-    enter_hint = "open"
+    enter_hint = N_("open")
     commands: ClassVar[tuple[Command, ...]] = (
         Command("status.tables", "d", N_("Show the tables of databases, components and nodes"), N_("tables")),
         Command("status.pane", "tab", N_("Next tile or panel"), N_("tiles"), action="app.focus_next"),
@@ -50,16 +50,16 @@ class StatusScreen(OverviewScreen):
         Command(
             "status.logs", "L", N_("Follow the logs of what the problem names"), N_("logs"), colon=("logs",)
         ),
-        Command("status.next-finding", "u", N_("Next problem"), action="next_finding"),
+        Command("status.next-finding", "u", N_("Next problem")),
         FIND,
     )
 
     def __init__(self) -> None:
         super().__init__()
         self.board = Board()
-        self._tests: Finding | None = None  # of the file of connectivity tests
+        self._tests: Finding | None = None  # the result of the connectivity tests
         self._changes: RecentChanges | None = None
-        self._changes_read = 0.0
+        self._changes_read_at = 0.0
 
     def body(self) -> Iterable[Widget]:
         yield self.board.set_class(self.ko.dashboard, "-dashboard")
@@ -77,12 +77,13 @@ class StatusScreen(OverviewScreen):
     def load(self, *, fresh: bool = False) -> None:
         super().load(fresh=fresh)
         if self.ko.settings.network_tests and "tests" not in self.tasks:
-            self.run_task("tests", self._run_tests, self._tests_arrived)
-        if fresh or now() - self._changes_read > CHANGE_SECONDS:
-            self._changes_read = now()
-            self.run_task("changes", _read_changes, self._changes_arrived)
+            self.run_task("tests", self._run_tests, self._show_tests)
+        if fresh or now() - self._changes_read_at > CHANGE_SECONDS:
+            self._changes_read_at = now()
+            self.run_task("changes", _read_changes, self._show_changes)
 
     def _run_tests(self, session: Session, cancel: Cancel) -> Finding:
+        # The first paint must not wait for the backend. The same applies to the other imports in functions.
         from ko_tui.render.status.problems import network_tests_error, network_tests_finding
 
         try:
@@ -90,41 +91,41 @@ class StatusScreen(OverviewScreen):
         except KoError as error:
             return network_tests_error(error)
 
-    def _tests_arrived(self, check: Finding) -> None:
-        self._tests = check
+    def _show_tests(self, finding: Finding) -> None:
+        self._tests = finding
         self._draw()
 
-    def _changes_arrived(self, changes: RecentChanges | None) -> None:
+    def _show_changes(self, changes: RecentChanges | None) -> None:
         self._changes = changes
         self._draw()
 
-    def show_result(self, answer: Overview) -> None:
+    def show_result(self, result: Overview) -> None:
         if self.overview is None and self.session is not None and not self.session.live:
             self.set_timer(self.ko.timing.connections_delay, self._trace_dns)
-        self._take(answer)
-        if self.ko.guided_to.startswith("svc/"):  # the guide of the demo has come to its third fault
+        self._show_overview(result)
+        if self.ko.guided_to.startswith("svc/"):  # the demo guide has reached its third fault
             show_guide(self, "status")
 
-    def _take(self, overview: Overview) -> None:
+    def _show_overview(self, overview: Overview) -> None:
         self.overview = overview
         self.mark_loaded(self.count_text)
         self._draw()
 
     def _trace_dns(self) -> None:
-        """Trace who reaches DNS. That costs a saved cluster nothing; on a live one only Pods does it."""
+        """Trace which pods reach DNS. This is free on a snapshot; on a live cluster only Pods does it."""
 
-        def question(session: Session, cancel: Cancel) -> None:
+        def trace(session: Session, cancel: Cancel) -> None:
             from ko_tui.backend.inventory.port_states import trace_dns
 
             with short_switch_interval():
                 trace_dns(session, cancel)
 
-        self.run_task("dns", question, lambda _: self.load())
+        self.run_task("dns", trace, lambda _: self.load())
 
     def _draw(self) -> None:
         if self.overview is None:
             return
-        from ko_tui.render.status.model import StatusModel  # it imports the cluster's side
+        from ko_tui.render.status.model import StatusModel
 
         model = self.board.model or StatusModel(self.overview)
         dns = self.overview.dns
@@ -138,15 +139,16 @@ class StatusScreen(OverviewScreen):
         self.update_title()
 
     def update_title(self) -> None:
-        """Update the title line, and let a result look old once it is, or once a query has failed."""
+        """Update the title line, and dim the board once its result is old or a refresh has failed."""
         super().update_title()
         if not self.is_attached or not self.board.is_mounted:
             return
         model = self.board.model
-        looks_old = self.error_banner.error is not None or is_old(self.session, self.taken_at)
+        error = self.error_banner.error
+        looks_old = error is not None or is_old(self.session, self.taken_at)
         if model is None:
             self.board.show_waiting(
-                self.error_banner.error.title if self.error_banner.error is not None else CHECKING
+                error.title if error is not None else CHECKING
             )
         elif looks_old != model.is_old:
             model.is_old = looks_old
@@ -157,10 +159,10 @@ class StatusScreen(OverviewScreen):
         part = (self.focused or self.view).id or ""
         entry = self.board.selected if part == "problems" else None
         may_leave = not self.ko.dashboard
-        if part in PLACES and may_leave:
-            self.navigator.begin_visit(PLACES[part], "")
+        if part in MODES_BY_PART and may_leave:
+            self.navigator.begin_visit(MODES_BY_PART[part], "")
         elif entry is None:
-            self.action_tables(part if part in SECTIONS else "summary")
+            self.action_tables(part if part in TILES_WITH_TABLES else "summary")
         elif entry.command and may_leave:
             self.run_line(entry.command)
         else:
@@ -168,20 +170,22 @@ class StatusScreen(OverviewScreen):
 
     def action_tables(self, section: str = "summary") -> None:
         if self.health is not None:
-            self.app.push_screen(StatusTablesScreen(self, section, self._take))
+            self.app.push_screen(StatusTablesScreen(self, section, self._show_overview))
         else:
             self.notices.show(
                 tr("Not recorded for this time.") if self.overview else tr("No result yet."), "warn"
             )
 
     def action_next_finding(self) -> None:
-        if not self.board.select_next():
-            self.notices.show(
-                *((N_("No problems found"), "good") if self.health else (N_("No result yet."), "warn"))
-            )
+        if self.board.select_next():
+            return
+        if self.health:
+            self.notices.show(tr("No problems found"), "good")
+        else:
+            self.notices.warn(tr("No result yet."))
 
     def current_object(self) -> ObjectLookup:
-        """Return what finds the object of the selected problem."""
+        """Return a function that finds the object of the selected problem."""
         entry = self.board.selected
         if entry is None:
             return None
@@ -204,14 +208,14 @@ class StatusScreen(OverviewScreen):
         if self.health is None:
             return ""
         lines = health_lines(self.health, self.app.size.width)
-        more = [entry.check for entry in self.board.entries if entry.check not in self.health.findings]
-        return "\n".join([*map(plain, lines), "", *map(finding_text, more)])
+        extra = [entry.check for entry in self.board.entries if entry.check not in self.health.findings]
+        return "\n".join([*map(plain, lines), "", *map(finding_text, extra)])
 
 
 def _read_changes(session: Session, cancel: Cancel) -> RecentChanges | None:
-    """Return the changes in the northbound log; None when it cannot be read, or is large."""
+    """Return the recent changes in the northbound log; None if it is large or cannot be read."""
     from ko_tui.backend.status.overview import read_changes
 
-    with suppress(KoError):
+    with suppress(KoError):  # an optional extra, which does not affect the verdict
         return read_changes(session, cancel)
     return None

@@ -1,4 +1,4 @@
-"""The tables behind the tiles of Status, and what both screens share."""
+"""The tables behind the tiles of Status, and the base class of both screens."""
 
 from __future__ import annotations
 
@@ -21,9 +21,9 @@ if TYPE_CHECKING:
     from ko_tui.backend.status.model import Health
     from ko_tui.backend.status.overview import Overview
 
-LEAST_SECONDS = 5
-PAUSE = Command("status.pause", "U", N_("Pause or resume automatic refresh"), N_("pause"), action="pause")
-FIND = Command("status.filter", "slash", N_("Find; n: next, N: previous"), N_("/find"), action="filter")
+MIN_REFRESH_SECONDS = 5
+PAUSE = Command("status.pause", "U", N_("Pause or resume automatic refresh"), N_("pause"))
+FIND = Command("status.filter", "slash", N_("Find; n: next, N: previous"), N_("/find"))
 
 
 class OverviewScreen(BaseScreen):
@@ -31,24 +31,24 @@ class OverviewScreen(BaseScreen):
 
     mode = "status"
     topic = "health"
-    activity = tr("querying all members and nodes")
+    activity = N_("querying all members and nodes")
     overview: Overview | None = None
 
     @property
     def health(self) -> Health | None:
-        """Return the last result; None before the first, and for an earlier time."""
+        """The last result; None before the first, and for an earlier time."""
         return self.overview.health if self.overview is not None else None
 
     def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> Overview:
-        from ko_tui.backend.status.overview import read_overview
+        from ko_tui.backend.status.overview import read_overview  # after the first paint
 
         return read_overview(session, cancel)
 
     def refresh_interval(self) -> float:
-        return max(LEAST_SECONDS, self.ko.settings.status_seconds)
+        return max(MIN_REFRESH_SECONDS, self.ko.settings.status_seconds)
 
     def raw_text(self) -> tuple[str, str]:
-        """Return the output of the databases' servers, and below it all that was collected, as JSON."""
+        """Return the output of the database servers, followed by all collected data as JSON."""
         if self.health is None:
             return "", "plain"
         servers = [
@@ -65,9 +65,12 @@ class OverviewScreen(BaseScreen):
 
 
 class StatusTablesScreen(OverviewScreen):
-    """All that ``ko-tui status`` prints, opened at a section. It refreshes in place of the screen below."""
+    """The output of ``ko-tui status``, opened at a section.
 
-    crumb = tr("tables")
+    It takes over the refresh of the screen ``below``, to which it passes each result through ``on_result``.
+    """
+
+    crumb = N_("tables")
     transient = True
     commands: ClassVar[tuple[Command, ...]] = (PAUSE, FIND)
 
@@ -76,7 +79,7 @@ class StatusTablesScreen(OverviewScreen):
         self.overview = below.overview
         self.taken_at = below.taken_at
         self.loader.paused = below.loader.paused
-        self.loader.keeps_interval = True
+        self.loader.keeps_interval = True  # opening the tables reads nothing
         self.error_banner.error = below.error_banner.error
         self.section = section
         self.on_result = on_result
@@ -93,14 +96,14 @@ class StatusTablesScreen(OverviewScreen):
             return
         sections = health_sections(self.health, self.app.size.width)
         above = sum(len(sections[name]) for name in takewhile(lambda name: name != self.section, sections))
-        heading = above + 1 if above else 0  # behind an empty line
+        heading = above + 1 if above else 0  # after an empty line
         self.view.move_to(heading)
         self.view.scroll_to(y=heading, animate=False, force=True)
 
-    def show_result(self, answer: Overview) -> None:
-        self.overview = answer
+    def show_result(self, result: Overview) -> None:
+        self.overview = result
         self.mark_loaded("")
-        self.on_result(answer)
+        self.on_result(result)
         self._draw()
 
     def show_load_error(self, paragraphs: Sequence[str]) -> bool:

@@ -120,11 +120,11 @@ class TracedPacketScreen(CountingScreen):
 
     def action_fix(self) -> None:
         """Open the repairs of this connection, each tried on a copy of the databases."""
-        from ko_tui.screens.what_if import fix
+        from ko_tui.screens.what_if import find_repair_lines
 
         self.run_task(
             "fix",
-            partial(fix, self.result.plan.request),
+            partial(find_repair_lines, self.result.plan.request),
             lambda lines: self.show_text("Repairs", lines=lines),
             label=tr("computing flows"),
             opens_screen=True,

@@ -1,0 +1,80 @@
+"""The history of one connection: when it worked, and when it did not."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from typing import TYPE_CHECKING, ClassVar
+
+from textual.widget import Widget
+
+from ko_tui.backend.database_log.times import cluster_time
+from ko_tui.backend.history.connection_history import ConnectionHistory, StateChange, connection_history
+from ko_tui.i18n import N_, join, tr
+from ko_tui.render.columns import Column
+from ko_tui.render.history import TONES, connection_history_lines, origin_notes, state_change_lines
+from ko_tui.render.lines import plain
+from ko_tui.render.trace.stages import trace_lines
+from ko_tui.screens.history.timeline import TimeLine
+from ko_tui.screens.table import DetailsScreen
+from ko_tui.widgets.commands import Command
+from ko_tui.widgets.side_pane import SidePane
+
+if TYPE_CHECKING:
+    from ko_tui.backend.session import Session
+    from ko_tui.backend.source import Cancel
+    from ko_tui.backend.trace.request import TraceRequest
+
+
+class HistoryScreen(DetailsScreen[StateChange]):
+    """A row for each verdict that a connection had, with the trace at that time in the pane."""
+
+    mode = "trace"
+    crumb = N_("History")
+    topic = "history"
+    activity = N_("reading the logs of the databases")
+    counts_rows = False
+    commands: ClassVar[tuple[Command, ...]] = (
+        Command("history.pane", "tab", N_("Switch between list and details"), N_("trace"), action="other_pane"),
+    )
+
+    def __init__(self, request: TraceRequest) -> None:
+        super().__init__()
+        self.request = request
+        self._cluster_time = 0.0
+
+    def body(self) -> Iterable[Widget]:
+        verdict: Column[StateChange] = Column(
+            N_("VERDICT"), lambda row: tr(row.text), lambda row: TONES[row.works], 20, 120, is_answer=True
+        )
+        pane = SidePane(id="details", title=tr("Trace at that time"))
+        return self.panes(TimeLine(verdict), pane, tr("Verdicts, the newest first"))
+
+    def hints(self) -> Sequence[tuple[str, str]]:
+        return super().hints() or (("left", tr("earlier")), ("right", tr("later")))
+
+    def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> tuple[ConnectionHistory, float]:
+        return connection_history(session, self.request, cancel=cancel), cluster_time(session)
+
+    def show_result(self, result: tuple[ConnectionHistory, float]) -> None:
+        history, self._cluster_time = result
+        self.table.show(history.turns)
+        self.pane.display = True
+        headline = plain(connection_history_lines(history, self._cluster_time)[0])
+        self.mark_loaded(headline.rstrip(".。"))
+        self.notices.show(join(" ", origin_notes(history.past, self._cluster_time)))
+        self.show_details()
+
+    def show_details(self) -> None:
+        change = self.table.current
+        if change is None:
+            return
+        screen_width = self.app.size.width
+        width = screen_width - 4 if self.is_stacked else screen_width * 2 // 5 - 5  # as in styles.tcss
+        trace = trace_lines(change.result.whole, width) if change.result else []
+        self.pane.show(state_change_lines(change, self._cluster_time) + trace)
+
+    def on_resize(self) -> None:
+        self.show_details()
+
+    async def action_back(self) -> None:
+        await self.navigator.back()  # the pane stays open
