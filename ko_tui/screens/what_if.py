@@ -68,7 +68,9 @@ class WhatIfScreen(TextScreen):
         if first in NBCTL:
             change = partial(copy.nbctl, rest)
         else:
-            manifests = read_manifests(read_text(first), first, given.value("-n") or session.default_namespace)
+            manifests = read_manifests(
+                read_text(first), first, given.value("-n") or session.default_namespace
+            )
             change = prepare_change(session, copy, manifests, delete="--delete" in given.options)
         comparison = try_change(session, copy, change, partial(_stop_if_cancelled, cancel))
         return comparison_lines(comparison, everyone="--all" in given.options)
@@ -80,7 +82,9 @@ class WhatIfScreen(TextScreen):
 
 def find_repair_lines(request: TraceRequest, session: Session, cancel: Cancel) -> list[Line]:
     """Return the repairs for a connection as lines. Raises what ``find_repairs`` raises."""
-    result = find_repairs(session, OvnCopy(session, cancel=cancel), request, partial(_stop_if_cancelled, cancel))
+    result = find_repairs(
+        session, OvnCopy(session, cancel=cancel), request, partial(_stop_if_cancelled, cancel)
+    )
     return repair_lines(result, session.options.add_cluster_flags)
 
 

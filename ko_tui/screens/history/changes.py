@@ -78,7 +78,12 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
     def body(self) -> Iterable[Widget]:
         columns: list[Column[ObjectChange]] = [
             Column(
-                N_("OBJECT"), lambda row: f"{row.object.kind} {row.object.path}".strip(), "name", 12, 44, middle=True
+                N_("OBJECT"),
+                lambda row: f"{row.object.kind} {row.object.path}".strip(),
+                "name",
+                12,
+                44,
+                middle=True,
             ),
             Column(N_("CHANGE"), lambda row: join("; ", row.parts), "", 20, 120, is_answer=True),
             Column(N_("BY"), lambda row: "; ".join(row.by).replace("ovn-nbctl ", ""), "dim", 8, 40, rank=6),
@@ -119,7 +124,9 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
             await super().action_back()
 
     def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> LoadedChanges:
-        changes, log = changes_since(session, self.since, self.subject, everything=self.shows_pods, cancel=cancel)
+        changes, log = changes_since(
+            session, self.since, self.subject, everything=self.shows_pods, cancel=cancel
+        )
         changes.listed = in_namespace(changes.listed, self.namespace)
         return LoadedChanges(changes, log, cluster_time(session))
 
@@ -128,7 +135,9 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
         rows = result.changes.listed
         self.table.empty = tr("No changes.")
         if self.subject and self.mode == "changes":
-            self.table.empty = tr("No change concerns {name}. To name a time, use --since.", name=self.subject)
+            self.table.empty = tr(
+                "No change concerns {name}. To name a time, use --since.", name=self.subject
+            )
         self.table.show(rows)
         if self.subject and rows:
             self.pane.display = True

@@ -34,7 +34,9 @@ class HistoryScreen(DetailsScreen[StateChange]):
     activity = N_("reading the logs of the databases")
     counts_rows = False
     commands: ClassVar[tuple[Command, ...]] = (
-        Command("history.pane", "tab", N_("Switch between list and details"), N_("trace"), action="other_pane"),
+        Command(
+            "history.pane", "tab", N_("Switch between list and details"), N_("trace"), action="other_pane"
+        ),
     )
 
     def __init__(self, request: TraceRequest) -> None:

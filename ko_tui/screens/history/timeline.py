@@ -15,7 +15,9 @@ class TimeLine(LineTable[Any]):
 
     def __init__(self, *columns: Column[Any]) -> None:
         time: Column[Any] = Column(N_("TIME"), lambda row: _time_without_year(row.time), "dim", 14, 14)
-        super().__init__([time, *columns], identity=lambda row: (row.time, columns[0].text(row)), id="changes")
+        super().__init__(
+            [time, *columns], identity=lambda row: (row.time, columns[0].text(row)), id="changes"
+        )
 
     def action_shift(self, columns: int) -> None:
         self.action_step(1 if columns < 0 else -1)

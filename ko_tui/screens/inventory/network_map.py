@@ -10,11 +10,9 @@ from textual import events
 from textual.widget import Widget
 
 from ko_tui.backend.inventory.network_map import MapEntry, network_map
-from ko_tui.render.lines import plain
-from ko_tui.render.network_map import map_lines
 from ko_tui.i18n import N_, plural, tr
-from ko_tui.render.lines import Line
-from ko_tui.render.network_map import MapRow, entry_key, map_rows, wrapped_rows
+from ko_tui.render.lines import Line, plain
+from ko_tui.render.network_map import MapRow, entry_key, map_lines, map_rows, wrapped_rows
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.table import filter_command
 from ko_tui.util.escaping import json_text
@@ -140,7 +138,9 @@ class MapScreen(BaseScreen):
     def show_result(self, entries: list[MapEntry]) -> None:
         self.entries = entries
         self.map.show(entries)
-        is_serious = [problem.serious for top in entries for entry in top.walk() for problem in entry.problems]
+        is_serious = [
+            problem.serious for top in entries for entry in top.walk() for problem in entry.problems
+        ]
         count = plural(sum(is_serious), "{count} problem", "{count} problems", none="no problems")
         if is_serious and not any(is_serious):
             count = plural(len(is_serious), "{count} warning", "{count} warnings")

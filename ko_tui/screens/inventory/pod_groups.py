@@ -29,9 +29,7 @@ class PodGroupsScreen(TableScreen[PodGroup]):
     mode = "pods"
     enter_hint = N_("pods")
     commands: ClassVar[tuple[Command, ...]] = (
-        Command(
-            "groups.by", "B", N_("Group by namespace, then return to the pods"), N_("group by")
-        ),
+        Command("groups.by", "B", N_("Group by namespace, then return to the pods"), N_("group by")),
         filter_command("groups"),
     )
 
@@ -46,7 +44,9 @@ class PodGroupsScreen(TableScreen[PodGroup]):
         columns: list[Column[PodGroup]] = [
             Column(N_("NAMESPACE"), lambda group: group.namespace, "dim", 11, 24),
             Column(N_("WORKLOAD"), lambda group: group.workload, "", 16, 52, middle=True),
-            Column(N_("PODS"), lambda group: str(group.pods), "", 5, 6, right=True, key=lambda group: group.pods),
+            Column(
+                N_("PODS"), lambda group: str(group.pods), "", 5, 6, right=True, key=lambda group: group.pods
+            ),
             Column(
                 N_("PROBLEMS"),
                 lambda group: str(group.problems or ""),
@@ -66,7 +66,9 @@ class PodGroupsScreen(TableScreen[PodGroup]):
             ),
         ]
         table = LineTable(
-            columns, identity=lambda group: (group.namespace, group.workload), empty=N_("Waiting for the cluster's pods.")
+            columns,
+            identity=lambda group: (group.namespace, group.workload),
+            empty=N_("Waiting for the cluster's pods."),
         )
         yield ListPanel(table, title=tr("Groups of pods, the worst first"))
 

@@ -76,7 +76,9 @@ class Operation(Struct, frozen=True):
 
 def _diagnose(scope: DiagnoseScope, run: OperationRun) -> Report:
     probes = run.session.options.mode != "strict"
-    return diagnose(run.session, scope, run.argument, probes=probes, on_checks=run.on_checks, cancel=run.cancel)
+    return diagnose(
+        run.session, scope, run.argument, probes=probes, on_checks=run.on_checks, cancel=run.cancel
+    )
 
 
 def _env_check(run: OperationRun, *, tuning: bool = False) -> Report:
@@ -90,7 +92,9 @@ def _new_file(name: str) -> Path:
 
 
 def _logs(run: OperationRun) -> str:
-    archive = collect_logs(run.session, "all", _new_file(run.argument), on_text=run.on_text, cancel=run.cancel)
+    archive = collect_logs(
+        run.session, "all", _new_file(run.argument), on_text=run.on_text, cancel=run.cancel
+    )
     missing = "".join(f"Missing: {problem}\n" for problem in archive.failed)
     # The summary comes last, because the view follows the end of the output.
     return f"{missing}{archive.files} files, {archive.size / 1e6:.1f} MB, in {archive.path.absolute()}"
@@ -131,7 +135,9 @@ def _kick(database: Literal["nb", "sb"], session: Session, server_id: str) -> Pr
         for member in members:
             lines.append(f"{member.pod}: {member.problem or member.status.role or member.status.kind}")
             if member.removed:
-                lines.append(f"  Remove its database file in {member.pod} and delete the pod: it joins again.")
+                lines.append(
+                    f"  Remove its database file in {member.pod} and delete the pod: it joins again."
+                )
         return "\n".join(lines)
 
     return ProposedChange(plan.effect, plan.nick, change)
@@ -194,7 +200,11 @@ def _cleanup(session: Session, _argument: str) -> ProposedChange:
     def change(run: OperationRun) -> str:
         if remaining := remove_leftovers(run.session, idle, on_text=run.on_text):
             return join("\n", _leftover_lines(remaining))
-        return tr("{count} objects removed.", count=len(objects)) if objects else tr("The settings are restored.")
+        return (
+            tr("{count} objects removed.", count=len(objects))
+            if objects
+            else tr("The settings are restored.")
+        )
 
     effects = [tr("Deletes {names}.", names=", ".join(objects))] if objects else []
     effects += [
@@ -214,24 +224,102 @@ def _leftover_lines(names: Iterable[str]) -> list[str]:
 
 OPERATIONS: tuple[Operation, ...] = (
     Operation("diagnose", N_("Check the health of Kube-OVN"), partial(_diagnose, "all")),
-    Operation("diagnose node", N_("Check one node"), partial(_diagnose, "node"), needs="node", hint=N_("a node")),
-    Operation("diagnose subnet", N_("Check subnet configuration"), partial(_diagnose, "subnet"), needs="subnet", hint=N_("a subnet")),
-    Operation("diagnose IPPorts", N_("Test connectivity from nodes"), partial(_diagnose, "IPPorts"), needs="targets", hint="tcp-10.96.0.1-443,udp-10.96.0.10-53"),
+    Operation(
+        "diagnose node", N_("Check one node"), partial(_diagnose, "node"), needs="node", hint=N_("a node")
+    ),
+    Operation(
+        "diagnose subnet",
+        N_("Check subnet configuration"),
+        partial(_diagnose, "subnet"),
+        needs="subnet",
+        hint=N_("a subnet"),
+    ),
+    Operation(
+        "diagnose IPPorts",
+        N_("Test connectivity from nodes"),
+        partial(_diagnose, "IPPorts"),
+        needs="targets",
+        hint="tcp-10.96.0.1-443,udp-10.96.0.10-53",
+    ),
     Operation("probe", N_("diagnose with a test NodePort Service"), propose=_probe),
-    Operation("probe node", N_("diagnose node with a test NodePort Service"), propose=partial(_probe, scope="node"), needs="node", hint=N_("a node")),
-    Operation("probe subnet", N_("diagnose subnet with test server pods"), propose=partial(_probe, scope="subnet"), needs="subnet", hint=N_("a subnet")),
+    Operation(
+        "probe node",
+        N_("diagnose node with a test NodePort Service"),
+        propose=partial(_probe, scope="node"),
+        needs="node",
+        hint=N_("a node"),
+    ),
+    Operation(
+        "probe subnet",
+        N_("diagnose subnet with test server pods"),
+        propose=partial(_probe, scope="subnet"),
+        needs="subnet",
+        hint=N_("a subnet"),
+    ),
     Operation("env-check", N_("Find node settings that cause problems"), _env_check),
     Operation("tuning", N_("Check performance settings of all nodes"), partial(_env_check, tuning=True)),
-    Operation("logs", N_("Collect the logs of all nodes"), _logs, needs="file", hint="ko-logs.tar.gz", default="ko-logs.tar.gz"),
-    Operation("snapshot", N_("Save the whole cluster to a file"), _snapshot, needs="file", hint="cluster.kosnap", default="cluster.kosnap"),
-    Operation("backup nb", N_("Back up NB database (verified)"), partial(_backup, "nb"), needs="file", hint=N_("empty: default name")),
-    Operation("backup sb", N_("Back up SB database (verified)"), partial(_backup, "sb"), needs="file", hint=N_("empty: default name")),
-    Operation("kick nb", N_("Remove a dead NB database member"), propose=partial(_kick, "nb"), needs="member", hint=N_("server ID (4 digits)")),
-    Operation("kick sb", N_("Remove a dead SB database member"), propose=partial(_kick, "sb"), needs="member", hint=N_("server ID (4 digits)")),
-    Operation("restore nb", N_("Restore the NB database"), propose=_restore, needs="file", hint=N_("empty: from the most recent member")),
+    Operation(
+        "logs",
+        N_("Collect the logs of all nodes"),
+        _logs,
+        needs="file",
+        hint="ko-logs.tar.gz",
+        default="ko-logs.tar.gz",
+    ),
+    Operation(
+        "snapshot",
+        N_("Save the whole cluster to a file"),
+        _snapshot,
+        needs="file",
+        hint="cluster.kosnap",
+        default="cluster.kosnap",
+    ),
+    Operation(
+        "backup nb",
+        N_("Back up NB database (verified)"),
+        partial(_backup, "nb"),
+        needs="file",
+        hint=N_("empty: default name"),
+    ),
+    Operation(
+        "backup sb",
+        N_("Back up SB database (verified)"),
+        partial(_backup, "sb"),
+        needs="file",
+        hint=N_("empty: default name"),
+    ),
+    Operation(
+        "kick nb",
+        N_("Remove a dead NB database member"),
+        propose=partial(_kick, "nb"),
+        needs="member",
+        hint=N_("server ID (4 digits)"),
+    ),
+    Operation(
+        "kick sb",
+        N_("Remove a dead SB database member"),
+        propose=partial(_kick, "sb"),
+        needs="member",
+        hint=N_("server ID (4 digits)"),
+    ),
+    Operation(
+        "restore nb",
+        N_("Restore the NB database"),
+        propose=_restore,
+        needs="file",
+        hint=N_("empty: from the most recent member"),
+    ),
     Operation("restore undo", N_("Undo an interrupted restore"), propose=partial(_restore, undo=True)),
-    Operation("perf", N_("Measure latency and throughput of nodes"), propose=_perf, needs="image", hint=N_("empty: the image of kubectl ko")),
-    Operation("perf leaders", N_("DELETE leader pods, measure recovery"), propose=partial(_perf, kill_leaders=True)),
+    Operation(
+        "perf",
+        N_("Measure latency and throughput of nodes"),
+        propose=_perf,
+        needs="image",
+        hint=N_("empty: the image of kubectl ko"),
+    ),
+    Operation(
+        "perf leaders", N_("DELETE leader pods, measure recovery"), propose=partial(_perf, kill_leaders=True)
+    ),
     Operation("cleanup", N_("Remove leftovers of interrupted runs"), propose=_cleanup),
     Operation("reload", N_("Restart Kube-OVN components in order"), propose=_reload),
 )

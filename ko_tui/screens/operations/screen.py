@@ -18,14 +18,19 @@ from ko_tui.render.lines import BLANK, Line, glyphs
 from ko_tui.render.report import report_lines
 from ko_tui.screens.completion import learn
 from ko_tui.screens.confirmation import check_write_mode, confirm_change
-from ko_tui.screens.operations.definitions import OPERATIONS, Operation, ProposedChange, OperationRun, OperationFunction
+from ko_tui.screens.operations.definitions import (
+    OPERATIONS,
+    Operation,
+    OperationFunction,
+    OperationRun,
+    ProposedChange,
+)
 from ko_tui.screens.table import TableScreen
 from ko_tui.util.escaping import visible
 from ko_tui.widgets.commands import Command
 from ko_tui.widgets.line_table import Column, LineTable
 from ko_tui.widgets.line_view import LineView
 from ko_tui.widgets.panel import ListPanel
-from ko_tui.widgets.prompt import PromptLine
 from ko_tui.widgets.text_view import TextView
 
 if TYPE_CHECKING:
@@ -74,7 +79,14 @@ class OperationsScreen(TableScreen[Operation]):
                 [
                     Column(N_("OPERATION"), lambda operation: operation.name, "name", 17, 20),
                     Column("", lambda operation: glyphs().warn if operation.propose else " ", "warn", 2, 2),
-                    Column(N_("WHAT IT DOES"), lambda operation: tr(operation.summary), "", 30, 70, is_answer=True),
+                    Column(
+                        N_("WHAT IT DOES"),
+                        lambda operation: tr(operation.summary),
+                        "",
+                        30,
+                        70,
+                        is_answer=True,
+                    ),
                 ],
                 identity=lambda operation: operation.name,
                 id="operations",
@@ -93,7 +105,11 @@ class OperationsScreen(TableScreen[Operation]):
         self.query_one("#operations-panel", ListPanel).set_titles(tr("Checks and repairs"), legend)
 
     def crumbs(self) -> Sequence[str]:
-        return (f"{self.shown_operation.name} {self.argument}".strip() if self.shown_operation is not None else "",)
+        return (
+            f"{self.shown_operation.name} {self.argument}".strip()
+            if self.shown_operation is not None
+            else "",
+        )
 
     def hints(self) -> Sequence[tuple[str, str]]:
         return () if self.focused is self.view else super().hints()

@@ -9,6 +9,16 @@ from typing import TYPE_CHECKING, ClassVar, cast
 from textual.widget import Widget
 
 from ko_tui.backend.query import to_json
+from ko_tui.backend.reach.grid import (
+    GROUPINGS,
+    GridColumn,
+    GridTarget,
+    Grouping,
+    grid_targets,
+    group_names,
+    reach_grid,
+    summarize_grid,
+)
 from ko_tui.i18n import N_, tr
 from ko_tui.render.grid import (
     HEADINGS,
@@ -23,7 +33,7 @@ from ko_tui.render.lines import Line, plain, text_lines
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.command_words import GivenWords, read_words
 from ko_tui.screens.jumps import open_trace
-from ko_tui.screens.reach.sources import ReachScreen, request_of, selection
+from ko_tui.screens.reach.sources import ReachScreen, endpoint_test, request_from
 from ko_tui.screens.table import BORDER_LINES, filter_command
 from ko_tui.screens.tasks import short_switch_interval
 from ko_tui.util.escaping import json_text
@@ -33,21 +43,21 @@ from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.text_view import TextView
 
 if TYPE_CHECKING:
-    from ko_tui.backend.reach.grid import GridColumn, GridTarget, Grouping
+    from ko_tui.backend.reach.reachability import Reach
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
     from ko_tui.screens.links import ObjectLookup
 
 TITLES: dict[str, str] = {
-    "namespace": tr("Pods that can connect to each Service, by namespace"),
-    "subnet": tr("Pods that can connect to each Service, by subnet"),
-    "node": tr("Pods that can connect to each Service, by node"),
-    "pod": tr("Pods that can connect to each Service"),
+    "namespace": N_("Pods that can connect to each Service, by namespace"),
+    "subnet": N_("Pods that can connect to each Service, by subnet"),
+    "node": N_("Pods that can connect to each Service, by node"),
+    "pod": N_("Pods that can connect to each Service"),
 }
 
 
-class Reasons(TextView, can_focus=False):
-    """A text without a cursor. Other lines need no new layout, as those of a side pane do."""
+class ReasonsView(TextView, can_focus=False):
+    """A text without a cursor. Unlike a SidePane, it needs no new layout when its lines change."""
 
     @property
     def shows_cursor(self) -> bool:
@@ -55,46 +65,46 @@ class Reasons(TextView, can_focus=False):
 
 
 class GridScreen(BaseScreen):
-    """Fills while it is computed. Enter shows the sources of a cell, and why some cannot connect.
+    """A grid of Services and groups of sources, which fills as it is computed.
 
-    The rows are the Services, or the sources where these are more.
+    Whichever of the two is more numerous forms the rows.
     """
 
     mode = "reach"
     enter_hint = N_("who and why")
     topic = "grid"
-    activity = tr("tracing to all Services")
+    activity = N_("tracing to all Services")
     file_suffixes = (".csv", ".html", ".json", ".txt")
     commands: ClassVar[tuple[Command, ...]] = (
-        Command(
-            "grid.by", "B", N_("Group sources by namespace, subnet, node or pod"), N_("group by"), action="by"
-        ),
-        filter_command("grid", tr("Filter rows and columns (regex)")),
+        Command("grid.by", "B", N_("Group sources by namespace, subnet, node or pod"), N_("group by")),
+        filter_command("grid", N_("Filter rows and columns (regex)")),
     )
 
-    def __init__(self, words: str = "") -> None:
-        """Trace what the options of ``ko-tui reach WORDS`` select."""
+    def __init__(self, args: str = "") -> None:
+        """Trace what the options of ``ko-tui reach ARGS`` select."""
         super().__init__()
-        self.words = words
-        self.given = read_words("reach", words)
+        self.args = args
+        self.given = read_words("reach", args)
         self.sources = self.given.value("--from")
         self.columns: list[GridColumn] = []
         self.grouping = cast("Grouping", self.given.value("--by") or ("pod" if self.sources else "namespace"))
-        self._wanted = 0
+        self._service_count = 0
+        self._groups: Sequence[str] = ()  # of sources
+        self._services_are_rows = True
 
     def crumbs(self) -> Sequence[str]:
-        return (tr("reachable from {value}", value=self.sources.strip("^$")) if self.sources else self.words,)
+        return (tr("reachable from {value}", value=self.sources.strip("^$")) if self.sources else self.args,)
 
     def body(self) -> Iterable[Widget]:
         grid = CellGrid(empty=N_("A packet to each Service is traced from every pod and VM."), id="grid")
         yield ListPanel(grid, title=TITLES[self.grouping], id="grid-panel")
-        yield ListPanel(Reasons(), title=tr("Sources of the selected cell, with reasons"), id="reasons-panel")
+        yield ListPanel(
+            ReasonsView(), title=tr("Sources of the selected cell, with reasons"), id="reasons-panel"
+        )
 
     @property
     def grid(self) -> CellGrid:
         return self.query_one(CellGrid)
-
-    # -- computing --------------------------------------------------------------------------------------------
 
     def load(self, *, fresh: bool = False) -> None:
         self.columns = []
@@ -102,76 +112,72 @@ class GridScreen(BaseScreen):
         super().load(fresh=fresh)
 
     def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> None:
-        from ko_tui.backend.reach.grid import grid_targets, reach_grid
-
-        # As on the command line, -n is the namespace of the sources where some are named, else of the Services.
+        # As on the command line, -n is the namespace of the sources if --from is given, else of the Services.
         namespace = self.given.value("-n")
-        is_source = selection(self.sources, namespace if self.sources else "")
-        is_target = selection(self.given.value("--to"), "" if self.sources else namespace)
-        wanted = grid_targets(session, is_target=is_target, cancel=cancel)
-        self.report_progress(cancel, wanted)
+        is_source = endpoint_test(self.sources, namespace if self.sources else "")
+        is_target = endpoint_test(self.given.value("--to"), "" if self.sources else namespace)
+        targets = grid_targets(session, is_target=is_target, cancel=cancel)
+        self.report_progress(cancel, targets)
         with short_switch_interval():
-            for column in reach_grid(session, wanted, is_source=is_source, cancel=cancel):
+            for column in reach_grid(session, targets, is_source=is_source, cancel=cancel):
                 self.report_progress(cancel, column)
 
-    def show_result(self, answer: None) -> None:
-        if not self._wanted:
+    def show_result(self, result: None) -> None:
+        if not self._service_count:
             self.grid.empty = tr("No Service matches.")
         self._show()
 
-    def show_progress(self, part: GridColumn | list[GridTarget]) -> None:
-        if isinstance(part, list):
-            self._wanted = len(part)
+    def show_progress(self, progress: GridColumn | list[GridTarget]) -> None:
+        if isinstance(progress, list):
+            self._service_count = len(progress)
         else:
-            self.columns.append(part)
+            self.columns.append(progress)
         self._show()
 
     def _show(self) -> None:
-        from ko_tui.backend.reach.grid import group_names
-
-        names = group_names(self.columns, self.grouping)
+        groups = group_names(self.columns, self.grouping)
         titles = [column.target.title for column in self.columns]
-        self._turned = len(names) <= self._wanted
+        self._services_are_rows = len(groups) <= self._service_count
 
         def cell(row: int, column: int) -> Line:
-            service, name = self._behind(row, column)
-            line = cell_line(service.cells(self.grouping).get(name))
-            if len(names) > 1:
+            service, group = self._cell_at(row, column)
+            line = cell_line(service.cells(self.grouping).get(group))
+            if len(groups) > 1:
                 return line
-            return [*line, (f"  {service.problem or cell_reasons_text(service, self.grouping, name)}", "")]
+            return [*line, (f"  {service.problem or cell_reasons_text(service, self.grouping, group)}", "")]
 
-        self._names = names
-        self.grid.corner = tr("SERVICE") if self._turned else HEADINGS[self.grouping]
-        self.grid.show(*((titles, names) if self._turned else (names, titles)), cell)
-        rows = max(self._wanted if self._turned else len(names), 1)
+        self._groups = groups
+        if self._services_are_rows:
+            self.grid.corner = tr("SERVICE")
+            self.grid.show(titles, groups, cell)
+        else:
+            self.grid.corner = HEADINGS[self.grouping]
+            self.grid.show(groups, titles, cell)
+        rows = max(self._service_count, len(groups), 1)
         self.query_one("#grid-panel").styles.max_height = rows + self.grid.header_rows + BORDER_LINES
-        count = tr("{done:,} of {count:,} Services", done=len(self.columns), count=self._wanted)
+        count = tr("{done:,} of {count:,} Services", done=len(self.columns), count=self._service_count)
         self.mark_loaded(count, self.taken_at or None)  # another grouping is not a new result
         self.show_details()
 
     async def action_back(self) -> None:
-        """Stop the work; when nothing is being traced, clear the filter or close the screen."""
+        """Stop tracing. If that has ended, go back as usual."""
         if self.cancel_task("grid"):
             self.notices.show(tr("Stopped. Press r to start again."), "warn")
         else:
             await super().action_back()
 
-    # -- one cell ---------------------------------------------------------------------------------------------
-
     def action_by(self) -> None:
-        from ko_tui.backend.reach.grid import GROUPINGS
-
         self.grouping = GROUPINGS[(GROUPINGS.index(self.grouping) + 1) % len(GROUPINGS)]
         self._show()
 
-    def _here(self) -> tuple[GridColumn, str] | None:
+    def _selected_cell(self) -> tuple[GridColumn, str] | None:
         """Return the Service and the group of sources under the cursor."""
-        return self._behind(*self.grid.place) if self.grid.place is not None else None
+        return self._cell_at(*self.grid.place) if self.grid.place is not None else None
 
-    def _behind(self, row: int, column: int) -> tuple[GridColumn, str]:
-        if self._turned:
-            return self.columns[row], self._names[column]
-        return self.columns[column], self._names[row]
+    def _cell_at(self, row: int, column: int) -> tuple[GridColumn, str]:
+        if self._services_are_rows:
+            return self.columns[row], self._groups[column]
+        return self.columns[column], self._groups[row]
 
     def show_details(self) -> None:
         """Show which sources of the cell cannot connect, and why."""
@@ -179,32 +185,37 @@ class GridScreen(BaseScreen):
             TITLES[self.grouping], self.grid.columns_in_sight()
         )
         lines = text_lines(next((column.problem for column in self.columns), ""), tone="warn")
-        if (here := self._here()) is not None:
-            column, name = here
-            lines = cell_reason_lines(column, self.grouping, name)
+        if (cell := self._selected_cell()) is not None:
+            column, group = cell
+            lines = cell_reason_lines(column, self.grouping, group)
         self.view.show_lines(lines, fold=True)
 
     def on_resize(self) -> None:
         self.call_after_refresh(self.show_details)
 
     def open_line(self) -> None:
-        here = self._here()
-        found = here[0].of(self.grouping, here[1]) if here is not None else []
-        if here is not None and len(found) > 1:
-            self.app.push_screen(ReachScreen(here[0].target.request, found, here[1]))
-        elif here is not None and found:
-            open_trace(self, request_of(found[0], here[0].target.request))
-        else:
+        """List the sources of the selected cell, or trace its only source."""
+        cell = self._selected_cell()
+        results = self._selected_results()
+        if cell is None or not results:
             self.notices.explain_key(tr("This cell has no sources."))
+            return
+        service, group = cell
+        if len(results) > 1:
+            self.app.push_screen(ReachScreen(service.target.request, results, group))
+        else:
+            open_trace(self, request_from(results[0], service.target.request))
 
     def current_object(self) -> ObjectLookup:
-        """Return the object that stops most packets of the cell."""
-        here = self._here()
-        found = here[0].of(self.grouping, here[1]) if here is not None else ()
-        things = [one.thing for one in found if one.thing is not None]
-        return max(things, key=things.count) if things else None
+        """Return the object that stops the most sources of the selected cell."""
+        causes = [result.thing for result in self._selected_results() if result.thing is not None]
+        return max(causes, key=causes.count, default=None)
 
-    # -- what is copied and saved -----------------------------------------------------------------------------
+    def _selected_results(self) -> list[Reach]:
+        if (cell := self._selected_cell()) is None:
+            return []
+        service, group = cell
+        return service.of(self.grouping, group)
 
     def file_text(self, path: Path) -> str:
         if path.suffix == ".csv":
@@ -217,8 +228,6 @@ class GridScreen(BaseScreen):
         return "\n".join(plain(line) for line in grid_lines(self.columns, self.grouping, 160)) + "\n"
 
     def raw_text(self) -> tuple[str, str]:
-        from ko_tui.backend.reach.grid import summarize_grid
-
         return json_text(to_json(summarize_grid(self.columns, self.grouping)), indent=2), "plain"
 
     def exact_commands(self) -> list[str]:

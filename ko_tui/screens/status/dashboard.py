@@ -147,9 +147,7 @@ class StatusScreen(OverviewScreen):
         error = self.error_banner.error
         looks_old = error is not None or is_old(self.session, self.taken_at)
         if model is None:
-            self.board.show_waiting(
-                error.title if error is not None else CHECKING
-            )
+            self.board.show_waiting(error.title if error is not None else CHECKING)
         elif looks_old != model.is_old:
             model.is_old = looks_old
             self.board.show(model)

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, ClassVar
 
 from textual.widget import Widget
 
-from ko_tui.i18n import N_, tr
+from ko_tui.i18n import N_
 from ko_tui.render.status.health import health_sections
 from ko_tui.screens.base import BaseScreen
 from ko_tui.util.escaping import json_text
