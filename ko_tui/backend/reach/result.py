@@ -1,0 +1,141 @@
+"""The result of one source, and how it carries over to another source that the flows treat alike."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.diagnosis.model import LOST_REPLY
+from ko_tui.backend.finding import Finding, Severity
+from ko_tui.i18n import Phrase
+from ko_tui.ovn.explain.model import ObjectRef
+from ko_tui.util.regex import regex
+
+_NAME_OR_ADDRESS = regex(r"\d+(?:\.\d+){3}(?![\w./-])|[\w./:@-]*\w")  # an IPv4 address is matched without its port
+
+
+class Reach(Struct, frozen=True):
+    """Whether one source reaches the destination. ``reached`` is None if that is unknown.
+
+    ``finding`` is why it does not, or what makes the result doubtful. Of the ``tried`` backends of a Service,
+    ``missed`` are those that it does not reach, each with one of the ``reasons``, and ``unknown`` those that it may.
+    """
+
+    not_in_json = ("source", "finding", "reasons", "unknown")
+    also_in_json = {"source_key": "source", "node": "node", "key": "reason", "why": "why"}
+
+    source: Endpoint
+    reached: bool | None
+    finding: Finding | None = None
+    missed: tuple[str, ...] = ()
+    tried: int = 1
+    reasons: tuple[str, ...] = ()
+    unknown: tuple[str, ...] = ()
+
+    @classmethod
+    def blocked(cls, source: Endpoint, key: str, why: str, cause: ObjectRef | None = None) -> Reach:
+        """Return the result of a source that cannot connect."""
+        return cls(source, False, Finding(Severity.CRITICAL, key or "unreachable", why, cause=cause))
+
+    @classmethod
+    def undecided(cls, source: Endpoint, key: str, why: str, cause: ObjectRef | None = None) -> Reach:
+        """Return the result of a source that may or may not connect."""
+        return cls(source, None, Finding(Severity.UNKNOWN, key or "not_traced", why, cause=cause))
+
+    @property
+    def source_key(self) -> str:
+        return self.source.key
+
+    @property
+    def node(self) -> str:
+        return self.source.node
+
+    @property
+    def key(self) -> str:
+        """The key of the finding, as a trace has it, or ""."""
+        return self.finding.key if self.finding else ""
+
+    @property
+    def why(self) -> str:
+        """The sentence of the finding, or ""."""
+        return self.finding.title if self.finding else ""
+
+    @property
+    def cause(self) -> ObjectRef | None:
+        """The policy, subnet or route that stops the packets."""
+        return self.finding.cause if self.finding else None
+
+    @property
+    def partly(self) -> bool:
+        """Whether only some connections work: to some backends, through some next hops, or after the first."""
+        if self.missed:
+            return len(self.missed) < self.tried
+        return self.key in ("first_connection", "next_hops")
+
+    def leaks(self, protocol: str) -> bool:
+        """Return whether data arrives although not every connection works. UDP needs no reply."""
+        return self.partly or (protocol == "udp" and self.key == LOST_REPLY)
+
+
+class NameSwap:
+    """Exchanges the names and addresses of two endpoints in a text. Both ways, since a text can name both."""
+
+    def __init__(self, first: Endpoint, second: Endpoint) -> None:
+        self._replacements: dict[str, str] = {}
+        for first_name, second_name in zip(_names(first), _names(second), strict=True):
+            self._replacements |= {first_name: second_name, second_name: first_name}
+
+    def apply(self, value: Any) -> Any:
+        """Return a string with the names exchanged. In a phrase, only the values of its placeholders change."""
+        if isinstance(value, Phrase):
+            return value.with_values({name: self.apply(part) for name, part in value.values.items()})
+        if isinstance(value, str):
+            return _NAME_OR_ADDRESS.sub(lambda name: self._replacements.get(name[0], name[0]), value)
+        return value
+
+
+def _names(endpoint: Endpoint) -> tuple[str, ...]:
+    return endpoint.lsp, endpoint.key, endpoint.mac, *endpoint.ips
+
+
+def as_seen_from(traced: Reach, source: Endpoint) -> Reach:
+    """Return a traced result for an equivalent source, with the names and addresses of that source."""
+    if traced.finding is None:
+        return replace(traced, source=source)
+    swap = NameSwap(traced.source, source).apply
+    missed = sorted(zip(map(swap, traced.missed), map(swap, traced.reasons), strict=True))
+    reasons = tuple(reason for _, reason in missed)
+    finding = replace(
+        traced.finding,
+        title=reasons[0] if reasons else swap(traced.why),
+        cause=traced.cause and _cause_for(traced.cause, traced.source, source),
+    )
+    return replace(
+        traced,
+        source=source,
+        finding=finding,
+        missed=tuple(backend for backend, _ in missed),
+        reasons=reasons,
+        unknown=tuple(map(swap, traced.unknown)),
+    )
+
+
+def _cause_for(cause: ObjectRef, traced: Endpoint, source: Endpoint) -> ObjectRef:
+    """If the cause is the traced source's own pod or port, return that of the other source."""
+    if (cause.path, cause.name) not in ((traced.key, traced.name), (traced.lsp, traced.lsp)):
+        return cause
+    name = source.name if cause.name == traced.name else source.lsp
+    return replace(cause, name=name, namespace=source.namespace if cause.namespace else "", uuid="")
+
+
+def is_same_result(first: Reach, second: Reach) -> bool:
+    """Return whether two results are equal. Their causes need only have the same kind and path."""
+    return _comparable(first) == _comparable(second)
+
+
+def _comparable(result: Reach) -> tuple[object, ...]:
+    cause = result.cause and (result.cause.kind, result.cause.path)
+    return replace(result, finding=None), result.key, result.why, cause
