@@ -17,7 +17,7 @@ from msgspec.structs import replace
 
 from bench.simulate import line, resident
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.reach.reachability import FEW, Reachability
+from ko_tui.backend.reach.reachability import MIN_SOURCES_TO_GROUP, Reachability
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.trace.request import parse_words
 
@@ -70,7 +70,7 @@ def measure(way: str) -> None:
     """In a process of its own: seconds for all sources, and megabytes."""
     session = grown(SOURCES)
     reachability, request = Reachability(session), parse_words(REQUEST.split())
-    few = {f"default/more-{number}" for number in range(FEW - 1)}
+    few = {f"default/more-{number}" for number in range(MIN_SOURCES_TO_GROUP - 1)}
     chosen = (lambda end: end.key in few) if way == "alone" else lambda end: end.name.startswith("more-")
     reachability.to(request, is_source=lambda end: end.key == MODEL)  # loads the databases
     begun = time.perf_counter()

@@ -11,7 +11,7 @@ from ko_tui.render.lines import BLANK, Line, Piece, glyphs, with_unknown
 from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.reach.reachability import Reach
+    from ko_tui.backend.reach.result import Reach
 
 
 def reach_state(result: Reach) -> Piece:

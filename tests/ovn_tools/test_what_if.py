@@ -12,8 +12,11 @@ from pathlib import Path
 
 import pytest
 
+from ko_tui.backend.session import Session
 from ko_tui.backend.snapshot.archive import Archive, write_archive
 from ko_tui.backend.snapshot.source import demo_path
+from ko_tui.backend.source import Cancel, ExecCancelledError
+from ko_tui.backend.what_if.what_if_query import WhatIf
 from ko_tui.cli import main
 from tests.lab.places import until
 from tests.unit.test_what_if import GROUP, demo, told_of
@@ -224,3 +227,10 @@ def test_what_does_not_exist_is_not_deleted(tmp_path: Path, capsys: pytest.Captu
     assert status == 0 and told.startswith(
         "No connection changes.\nNetworkPolicy default/np1 does not exist.\n"
     )
+
+
+def test_a_cancelled_query_stops(demo: Session) -> None:
+    cancel = Cancel()
+    cancel.cancel()
+    with pytest.raises(ExecCancelledError):
+        WhatIf(nbctl="nbctl acl-del ovn-default").run(demo, cancel)

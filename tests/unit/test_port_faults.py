@@ -20,7 +20,7 @@ from ko_tui.backend.diagnosis.bindings import (
 )
 from ko_tui.backend.finding import Severity
 from ko_tui.backend.flows.logical import datapaths
-from ko_tui.backend.reach import reachability
+from ko_tui.backend.reach import tracer
 from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.session import Session, SessionOptions
 from ko_tui.backend.snapshot.source import SnapshotSource
@@ -508,7 +508,7 @@ def test_a_port_whose_interface_is_down_gets_no_packets(monkeypatch: pytest.Monk
 
     live: Any = SimpleNamespace(cache=TtlCache(), live=True, ovs=str, run=run)
     interfaces_down = node_state.interfaces_down
-    for module in (node_state, reachability):
+    for module in (node_state, tracer):
         monkeypatch.setattr(module, "interfaces_down", lambda _, node: interfaces_down(live, node))
     session = changed_demo()
     explained = traced(session, "default/server default/web-1 tcp 8080").explained

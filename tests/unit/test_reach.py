@@ -10,7 +10,8 @@ import pytest
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.diagnosis import nat_gateway
 from ko_tui.backend.reach import reachability as tracing
-from ko_tui.backend.reach.reachability import Reach, Reachability, reach
+from ko_tui.backend.reach.reachability import Reachability, reach
+from ko_tui.backend.reach.result import Reach, as_seen_from
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.snapshot.source import demo_path
 from ko_tui.backend.source import PODS, Cancel
@@ -153,9 +154,9 @@ def test_sources_that_are_alike_are_told_as_if_traced(
     demo: Session, packet: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     each = reached(demo, packet)
-    monkeypatch.setattr(tracing, "FEW", 0)
-    monkeypatch.setattr(tracing, "SAMPLES", 0)
-    monkeypatch.setattr(tracing, "SAMPLES_LATER", 0)
+    monkeypatch.setattr(tracing, "MIN_SOURCES_TO_GROUP", 0)
+    monkeypatch.setattr(tracing, "INITIAL_SAMPLES", 0)
+    monkeypatch.setattr(tracing, "SAMPLES_PER_DESTINATION", 0)
     assert reached(demo, packet) == each
 
 
@@ -168,7 +169,7 @@ def test_a_gateway_may_translate_only_some(demo: Session, monkeypatch: pytest.Mo
     assert (
         each["default/server"].key == "leaves" and "no SNAT rule for 10.16.0.20" in each["prod/api-6b9f7"].why
     )
-    for name in ("FEW", "SAMPLES", "SAMPLES_LATER"):
+    for name in ("MIN_SOURCES_TO_GROUP", "INITIAL_SAMPLES", "SAMPLES_PER_DESTINATION"):
         monkeypatch.setattr(tracing, name, 0)
     assert reached(demo, "8.8.8.8 icmp") == each
 
@@ -177,10 +178,10 @@ def test_the_name_in_a_reason_is_the_source_s_own() -> None:
     one = Endpoint("pod", "a", "ns", ips=("10.0.0.1",), lsp="a.ns")
     other = Endpoint("pod", "b", "ns", ips=("10.0.0.10",), lsp="b.ns")
     why = tr("Port {port} may not send from {address}.", port="a.ns", address="10.0.0.1")
-    known = Reach(one, False, why, thing=ObjectRef("Pod", "a", namespace="ns"))
-    seen = tracing.as_seen_from(known, other)
+    known = Reach.blocked(one, "port_security", why, ObjectRef("Pod", "a", namespace="ns"))
+    seen = as_seen_from(known, other)
     assert seen.why == "Port b.ns may not send from 10.0.0.10."
-    assert seen.thing is not None and seen.thing.path == "ns/b"
+    assert seen.cause is not None and seen.cause.path == "ns/b"
 
 
 def test_pods_behind_one_service_are_alike(demo: Session) -> None:
@@ -290,6 +291,6 @@ def test_one_reason_is_one_sentence_for_all(demo: Session, capsys: pytest.Captur
 
 
 def test_sources_in_the_group_of_a_policy_differ_from_others() -> None:
-    likeness = Reachability(open_session(SessionOptions(demo=True))).current_likeness()
+    likeness = Reachability(open_session(SessionOptions(demo=True))).port_classes()
     stances = {likeness.stance(port, {"@np1.prod"}) for port in ("api-6b9f7.prod", "client.default")}
     assert len(stances) == 2

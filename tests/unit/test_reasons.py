@@ -103,7 +103,7 @@ def test_a_pair_of_the_demo_has_the_same_reason_in_reach_and_trace(destination: 
         explained = result.explained
         assert result.diagnosis.reason_key == one.key, one.source.key
         told = " ".join([explained.headline, explained.cause, *explained.notes]).lower()
-        assert one.why.lower() in told or one.thing, one.source.key
+        assert one.why.lower() in told or one.cause, one.source.key
     session.close()
     assert compared
 

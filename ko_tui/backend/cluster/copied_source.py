@@ -1,4 +1,4 @@
-"""A cluster with other OVN databases."""
+"""A source with the Kubernetes objects of a cluster, but with other OVN databases."""
 
 from __future__ import annotations
 
@@ -16,11 +16,11 @@ from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.file import Database
 
 ChangedObjects = Mapping[tuple[Resource, str], KubeObject | None]
-"""Kind and key -> the object as a change leaves it; None when it is deleted."""
+"""The objects after a change, by kind and key. A deleted object is None."""
 
 
 class CopiedSource:
-    """A cluster's Kubernetes objects, some of them ``changed``, with other OVN databases: like a saved cluster."""
+    """Behaves as a saved cluster. It has the objects of another source, except those that are ``changed``."""
 
     clock_ahead = 0.0
     silent_for = 0.0
@@ -37,15 +37,21 @@ class CopiedSource:
         )
 
     def list(self, resource: Resource, **options: Any) -> Listing:
-        """See Source.list."""
-        ask = partial(self._objects.list, resource, **options)
-        key = (resource, *options.items())
-        found = ask() if options.get("on_page") else self._lists.get(key, ask, max_age=math.inf).value
-        changed = {key: thing for (kind, key), thing in self._changed.items() if kind == resource}
-        if any(options.values()):  # of a part of the objects, those that it has
-            changed = {each.key: changed[each.key] for each in found.items if each.key in changed}
-        items = ({each.key: each for each in found.items} | changed).values() if changed else found.items
-        return replace(found, items=[thing for thing in items if thing is not None])
+        """See Source.list. A list with a selector or namespace has the changes, but not the new objects."""
+        listing = self._unchanged_list(resource, options)
+        changed = {key: item for (kind, key), item in self._changed.items() if kind == resource}
+        if not changed:
+            return listing
+        items: dict[str, KubeObject | None] = {item.key: item for item in listing.items}
+        if any(options.values()):
+            changed = {key: item for key, item in changed.items() if key in items}
+        return replace(listing, items=[item for item in (items | changed).values() if item is not None])
+
+    def _unchanged_list(self, resource: Resource, options: Mapping[str, Any]) -> Listing:
+        read = partial(self._objects.list, resource, **options)
+        if options.get("on_page"):
+            return read()
+        return self._lists.get((resource, *options.items()), read, max_age=math.inf).value
 
     @property
     def info(self) -> SourceInfo:
@@ -54,18 +60,20 @@ class CopiedSource:
     def get(self, resource: Resource, namespace: str, name: str) -> KubeObject:
         """See Source.get."""
         key = f"{namespace}/{name}" if namespace else name
-        found = self._changed.get((resource, key), missing := KubeObject())
-        if found is None:
+        if (resource, key) not in self._changed:
+            return self._objects.get(resource, namespace, name)
+        item = self._changed[resource, key]
+        if item is None:
             raise NotFoundError(
                 tr("The snapshot holds no {plural} {where}.", plural=resource.plural, where=key)
             )
-        return self._objects.get(resource, namespace, name) if found is missing else found
+        return item
 
     def database(self, name: str) -> Database:
         """Return the northbound (``nb``) or southbound (``sb``) database."""
         return self._databases[name]
 
-    def _not_here(self, *_: Any, **__: Any) -> NoReturn:
+    def _unavailable(self, *_: Any, **__: Any) -> NoReturn:
         if self._info.taken_at:
             raise NotInSnapshotError(
                 tr("Only OVN's databases are recorded for an earlier time."),
@@ -74,7 +82,7 @@ class CopiedSource:
             )
         raise NotInSnapshotError(tr("A copy of the databases runs no commands."))
 
-    exec = logs = watch = create = patch = delete = _not_here
+    exec = logs = watch = create = patch = delete = _unavailable
 
     def close(self) -> None:
         """Do nothing: the objects belong to another session."""

@@ -24,7 +24,9 @@ from ko_tui.backend.cluster.endpoints import NODE_PORT, Endpoint
 from ko_tui.backend.cluster.lookup import allowed_ports, first_port
 from ko_tui.backend.cluster.port_bindings import MAX_AGE, PortBindings, port_bindings
 from ko_tui.backend.finding import PASSED, RANK, Finding, Report, Severity, make_finding
-from ko_tui.backend.reach.reachability import Reach, Reachability, place_of, senders
+from ko_tui.backend.reach.reachability import Reachability, possible_sources
+from ko_tui.backend.reach.result import Reach
+from ko_tui.backend.reach.tracer import placement
 from ko_tui.backend.source import PODS, Cancel
 from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.status.components import scheduled_seconds
@@ -317,7 +319,7 @@ def _judge_dns(dns: str, results: Iterable[Reach]) -> DnsCheck:
 
 
 def _dns_failure(dns: str, result: Reach) -> Finding:
-    thing = result.thing or ObjectRef("", "")
+    thing = result.cause or ObjectRef("", "")
     hop = thing.detail.rpartition(" via ")[2] if result.key == "misrouted" else ""
     case = "policy" if result.key == "acl" and thing.name else ""
     facts = {"hop": hop, "name": thing.path, "pod": result.source.key, "dns": dns}
@@ -331,14 +333,14 @@ def _blocked(
 
     Of those that the flows treat alike, one is traced for all.
     """
-    likeness = tracer.current_likeness()
+    likeness = tracer.port_classes()
     groups = dict[Hashable, list[Endpoint]]()
     acls = cluster.rows("nb", "ACL", ("match",)).value
     named = {name for row in acls for name in _GROUP.findall(str(row["match"]))}
-    for end in senders(ends, Endpoint("pod", "")):
+    for end in possible_sources(ends, Endpoint("pod", "")):
         common = likeness.signature(end.lsp)
         stance = likeness.stance(end.lsp, named)
-        groups.setdefault((common, place_of(cluster, end), stance) if common else end.key, []).append(end)
+        groups.setdefault((common, placement(cluster, end), stance) if common else end.key, []).append(end)
     counts = {group[0].key: len(group) for group in groups.values()}
     allowed = allowed_ports(cluster)
     for group in groups.values():
@@ -348,8 +350,8 @@ def _blocked(
         total = 0
         for one in tracer.to(request, is_source=lambda end: end.key in counts):
             total += counts[one.source.key]
-            if one.key in ("acl", "nic_sends") and one.thing is not None:
-                blocked[one.thing.path] += counts[one.source.key]
+            if one.key in ("acl", "nic_sends") and one.cause is not None:
+                blocked[one.cause.path] += counts[one.source.key]
         for name, count in blocked.most_common(1):
             check = make_finding("connection.blocked", name=name, blocked=count, total=total)
             yield from ((end.key, check) for end in group)

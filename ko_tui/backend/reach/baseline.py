@@ -18,7 +18,8 @@ from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.reach.connectivity import backend_addresses
 from ko_tui.backend.reach.connectivity_file import ConnectivityTest, format_destination
 from ko_tui.backend.reach.listing import list_objects
-from ko_tui.backend.reach.reachability import OnProgress, Reach, Reachability, ignore_progress
+from ko_tui.backend.reach.reachability import OnProgress, Reachability, ignore_progress
+from ko_tui.backend.reach.result import Reach
 from ko_tui.backend.reach.selection import ALL, EndpointSelector, group_by, workload_key
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.request import TraceRequest

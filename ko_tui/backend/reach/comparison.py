@@ -22,7 +22,7 @@ from ko_tui.backend.reach.port_partition import (
     merge_ranges,
     split_ports,
 )
-from ko_tui.backend.reach.reachability import OnProgress, ignore_progress, judge
+from ko_tui.backend.reach.reachability import OnProgress, ignore_progress, reach_from
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.ovn.packet import Protocol
 
@@ -266,7 +266,7 @@ class _Comparer:
 
 
 def _trace(state: NetworkState, request: TraceRequest, client: Endpoint) -> str:
-    reach, _ = judge(state.cluster, request, client)
+    reach, _ = reach_from(state.cluster, request, client)
     return CONNECTED if reach.reached else ""
 
 

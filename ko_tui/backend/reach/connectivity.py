@@ -26,7 +26,8 @@ from ko_tui.backend.reach.connectivity_file import (
     parse_destination,
     read_tests,
 )
-from ko_tui.backend.reach.reachability import OnProgress, Reach, Reachability, ignore_progress
+from ko_tui.backend.reach.reachability import OnProgress, Reachability, ignore_progress
+from ko_tui.backend.reach.result import Reach
 from ko_tui.backend.reach.selection import EndpointSelector, Specificity
 from ko_tui.backend.source import Cancel, NotFoundError
 from ko_tui.backend.trace.local import simulate_verdict
@@ -192,11 +193,13 @@ class _Checker:
         sources = [expectation.source for expectation in expectations]
         if request.destination.startswith("svc/"):
             why = tr("OVN does not see what a node sends to a Service.")
-            traced |= {source.key: Reach(source, None, why) for source in sources if source.kind == "node"}
+            traced |= {
+                source.key: Reach.undecided(source, "", why) for source in sources if source.kind == "node"
+            }
         why = self._trace_into(traced, request, {source.key for source in sources} - traced.keys())
         return [
             (
-                traced.get(expectation.source.key) or Reach(expectation.source, None, why),
+                traced.get(expectation.source.key) or Reach.undecided(expectation.source, "", why),
                 expectation.key == "allow",
             )
             for expectation in expectations

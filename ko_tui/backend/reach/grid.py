@@ -11,7 +11,8 @@ from msgspec import Struct, field
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.lookup import service_ports
-from ko_tui.backend.reach.reachability import EndpointFilter, Reach, Reachability, any_endpoint
+from ko_tui.backend.reach.reachability import EndpointFilter, Reachability, any_endpoint
+from ko_tui.backend.reach.result import Reach
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.errors import ClusterError, UsageError

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import Annotated, Literal
 
@@ -11,7 +12,7 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.lookup import find_destination
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.cluster.selection import compile_pattern, endpoint_filter
-from ko_tui.backend.finding import Finding, Severity
+from ko_tui.backend.finding import Finding
 from ko_tui.backend.query import Frontend, Query, Result, all_ok, argument, option
 from ko_tui.backend.reach.grid import (
     GridColumn,
@@ -21,7 +22,8 @@ from ko_tui.backend.reach.grid import (
     reach_grid,
     summarize_grid,
 )
-from ko_tui.backend.reach.reachability import Reach, reach
+from ko_tui.backend.reach.reachability import reach
+from ko_tui.backend.reach.result import Reach
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.ping_note import note_ping
 from ko_tui.backend.trace.request import TraceRequest, check_request, parse_words
@@ -152,20 +154,8 @@ def _is_known(column: GridColumn) -> bool:
 
 
 def _findings(results: Sequence[Reach]) -> Iterator[Finding]:
-    """Yield a finding for each reason why sources cannot connect, with the number of these sources."""
-    groups: dict[tuple[bool | None, str, str], list[Reach]] = {}
+    """Yield each distinct finding once, with its first source as the object, and the number of its sources."""
+    counts = Counter((result.key, result.why) for result in results)
     for result in results:
-        if not result.reached:
-            groups.setdefault((result.reached, result.key, result.why), []).append(result)
-    for group in groups.values():
-        first = group[0]
-        severity = Severity.UNKNOWN if first.reached is None else Severity.CRITICAL
-        facts = {"sources": len(group)}
-        yield Finding(
-            severity,
-            first.key or "unreachable",
-            first.why,
-            object=first.source.key,
-            facts=facts,
-            cause=first.thing,
-        )
+        if result.finding is not None and (count := counts.pop((result.key, result.why), 0)):
+            yield replace(result.finding, object=result.source.key, facts={"sources": count})

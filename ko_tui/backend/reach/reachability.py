@@ -118,7 +118,8 @@ class Reachability:
         if warnings:
             results = [_with_warnings(result, destination, warnings) for result in results]
         return sorted(
-            results, key=lambda result: (_WORST_FIRST[result.reached], result.partly, result.why, result.source.key)
+            results,
+            key=lambda result: (_WORST_FIRST[result.reached], result.partly, result.why, result.source.key),
         )
 
     def port_classes(self) -> Likeness:
@@ -130,10 +131,18 @@ class Reachability:
             return self._classes
 
     def _trace_all(
-        self, request: TraceRequest, destination: Endpoint, sources: Sequence[Endpoint], on_progress: OnProgress
+        self,
+        request: TraceRequest,
+        destination: Endpoint,
+        sources: Sequence[Endpoint],
+        on_progress: OnProgress,
     ) -> list[Reach]:
         classes = self.port_classes() if len(sources) >= MIN_SOURCES_TO_GROUP else None
-        groups = [[source] for source in sources] if classes is None else self._group(sources, destination, classes)
+        groups = (
+            [[source] for source in sources]
+            if classes is None
+            else self._group(sources, destination, classes)
+        )
         tracer = DestinationTracer(
             self._cluster,
             request,
@@ -174,9 +183,13 @@ class Reachability:
     def _samples_confirm(self, tracer: DestinationTracer, result: Reach, sources: Sequence[Endpoint]) -> bool:
         samples = sources[::-1][: min(_MAX_SAMPLES_PER_GROUP, self._samples_left)]
         self._samples_left -= len(samples)
-        return all(is_same_result(as_seen_from(result, sample), tracer.trace(sample).reach) for sample in samples)
+        return all(
+            is_same_result(as_seen_from(result, sample), tracer.trace(sample).reach) for sample in samples
+        )
 
-    def _group(self, sources: Sequence[Endpoint], destination: Endpoint, classes: Likeness) -> list[list[Endpoint]]:
+    def _group(
+        self, sources: Sequence[Endpoint], destination: Endpoint, classes: Likeness
+    ) -> list[list[Endpoint]]:
         """Return the sources in groups that the flows refer to in the same way, the largest last."""
         nodes = classes.nodes_of(destination.ips)
         groups: dict[Hashable, list[Endpoint]] = {}
@@ -214,9 +227,13 @@ def _with_warnings(result: Reach, destination: Endpoint, warnings: Mapping[str, 
     nodes = dict.fromkeys((result.source.node, destination.node))
     sentences = [warnings[node] for node in nodes if node in warnings]
     if result.finding is not None:
-        return replace(result, finding=replace(result.finding, title=join(" ", (_as_sentence(result.why), *sentences))))
+        return replace(
+            result, finding=replace(result.finding, title=join(" ", (_as_sentence(result.why), *sentences)))
+        )
     if sentences:
-        return replace(result, finding=Finding(Severity.WARNING, "controller_unresponsive", join(" ", sentences)))
+        return replace(
+            result, finding=Finding(Severity.WARNING, "controller_unresponsive", join(" ", sentences))
+        )
     return result
 
 

@@ -14,7 +14,9 @@ from ko_tui.i18n import Phrase
 from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.util.regex import regex
 
-_NAME_OR_ADDRESS = regex(r"\d+(?:\.\d+){3}(?![\w./-])|[\w./:@-]*\w")  # an IPv4 address is matched without its port
+_NAME_OR_ADDRESS = regex(
+    r"\d+(?:\.\d+){3}(?![\w./-])|[\w./:@-]*\w"
+)  # an IPv4 address is matched without its port
 
 
 class Reach(Struct, frozen=True):

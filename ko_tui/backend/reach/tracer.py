@@ -153,7 +153,9 @@ class DestinationTracer:
                 continue
             first_step = 0 if went_to(first, backend) else len(check.steps)
             results[backend] = check.check_backend(first, backend, self._pod_at(backend))
-            others = [other for other in backends if other not in results and (other in stale) == (backend in stale)]
+            others = [
+                other for other in backends if other not in results and (other in stale) == (backend in stale)
+            ]
             steps = check.steps[first_step:]
             results |= self._copy_to_equivalent(first.plan.source, backend, results[backend], others, steps)
         return dict(sorted(results.items()))
@@ -199,7 +201,9 @@ class DestinationTracer:
     def _owners(self) -> Mapping[str, Sequence[Endpoint]]:
         return by_address(self._endpoints.values())
 
-    def split_equivalent(self, traced: SourceTrace, others: Sequence[Endpoint]) -> tuple[list[Endpoint], list[Endpoint]]:
+    def split_equivalent(
+        self, traced: SourceTrace, others: Sequence[Endpoint]
+    ) -> tuple[list[Endpoint], list[Endpoint]]:
         """Return those of the ``others`` whose packets end in the same way as the traced ones, and the rest."""
         assert self._classes is not None
         first = traced.reach.source
@@ -208,7 +212,9 @@ class DestinationTracer:
         equivalent = []
         rest = []
         for source in others:
-            if self._classes.stance(source.lsp, dependencies) == stance and self._gateways_agree(traced, source):
+            if self._classes.stance(source.lsp, dependencies) == stance and self._gateways_agree(
+                traced, source
+            ):
                 equivalent.append(source)
             else:
                 rest.append(source)
@@ -259,7 +265,9 @@ def _service_reach(source: Endpoint, results: Mapping[str, BackendCheck], cause:
     unknown = tuple(backend for backend in problems if results[backend].is_open)
     if unknown and len(problems) in (len(unknown), len(results)):  # none is known to fail, or none to respond
         shown = problems[unknown[0]]
-        return replace(Reach.undecided(source, shown.key, shown.title, cause), tried=len(results), unknown=unknown)
+        return replace(
+            Reach.undecided(source, shown.key, shown.title, cause), tried=len(results), unknown=unknown
+        )
     missed = tuple(backend for backend in problems if backend not in unknown)
     shown = problems[missed[0]]
     return replace(

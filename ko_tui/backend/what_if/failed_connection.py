@@ -11,7 +11,7 @@ from ko_tui.backend.finding import Finding
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.reach.listing import list_objects
 from ko_tui.backend.reach.network_state import NetworkState
-from ko_tui.backend.reach.reachability import Reach
+from ko_tui.backend.reach.result import Reach
 from ko_tui.backend.trace.request import TraceRequest
 
 

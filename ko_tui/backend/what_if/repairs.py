@@ -22,7 +22,8 @@ from ko_tui.backend.query import Result
 from ko_tui.backend.reach.comparison import Effect, NetworkComparison, comparable_endpoints, compare
 from ko_tui.backend.reach.connectivity import backend_addresses
 from ko_tui.backend.reach.network_state import NetworkState
-from ko_tui.backend.reach.reachability import OnProgress, Reach, judge
+from ko_tui.backend.reach.reachability import OnProgress, reach_from
+from ko_tui.backend.reach.result import Reach
 from ko_tui.backend.trace.plan import make_plan
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.backend.trace.whole import trace_whole_path
@@ -35,7 +36,6 @@ from ko_tui.backend.what_if.repair_candidates import candidate_repairs
 from ko_tui.backend.what_if.selections import wide_selections
 from ko_tui.backend.what_if.trial import AppliedChange, prepare_change
 from ko_tui.backend.what_if.validation import ObjectRefusedError
-from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.packet import Protocol
@@ -162,7 +162,7 @@ def find_repairs(
     ):
         reach, repairs = search.run(on_progress)
     if reach.reached is not False:  # the copy has neither the state of the nodes nor the cluster's own flows
-        reach, _ = judge(cluster, request, source)
+        reach, _ = reach_from(cluster, request, source)
     return FixResult(
         request,
         works=reach.reached,
@@ -250,7 +250,7 @@ class _RepairSearch:
 
     def _trace(self, state: NetworkState, candidate: _Candidate) -> tuple[Reach, list[_Candidate]]:
         """Trace the connection in the state that a candidate leads to. If it fails, also return the extensions."""
-        reach, cause = judge(state.cluster, self._request, self._source)
+        reach, cause = reach_from(state.cluster, self._request, self._source)
         if reach.reached:
             return reach, []
         failed = FailedConnection(
@@ -337,8 +337,8 @@ def _is_single_port(effect: Effect, protocol: Protocol) -> bool:
 def _next_steps(cluster: Cluster, request: TraceRequest) -> Sequence[str]:
     """Return the advice of a trace, except the advice to run fix or to add an option of trace."""
     try:
-        steps = trace_whole_path(cluster, None, make_plan(cluster, request)).whole.next_steps
+        result = trace_whole_path(cluster, None, make_plan(cluster, request))
     except KoError as error:
-        steps = [error.next_step]
-    own = text_for("next.fix", words="").partition("ko-tui")[0]
-    return [step for step in steps if step and not step.startswith((own, "--"))]
+        return [error.next_step] if error.next_step else []
+    steps = result.parts[-1].diagnosis.next_steps
+    return [step.text for step in steps if step.text and step.key not in ("fix", "why_not")]

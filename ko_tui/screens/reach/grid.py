@@ -201,7 +201,7 @@ class GridScreen(BaseScreen):
         """Return the object that stops most packets of the cell."""
         here = self._here()
         found = here[0].of(self.grouping, here[1]) if here is not None else ()
-        things = [one.thing for one in found if one.thing is not None]
+        things = [one.cause for one in found if one.cause is not None]
         return max(things, key=things.count) if things else None
 
     # -- what is copied and saved -----------------------------------------------------------------------------

@@ -29,7 +29,7 @@ from ko_tui.widgets.panel import ListPanel
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.endpoints import Endpoint
     from ko_tui.backend.reach.connectivity import CheckedPath, ConnectivityResult
-    from ko_tui.backend.reach.reachability import Reach
+    from ko_tui.backend.reach.result import Reach
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
     from ko_tui.backend.trace.request import TraceRequest
@@ -113,7 +113,7 @@ class ReachScreen(TableScreen["list[Reach]"]):
 
     def object_of(self, row: list[Reach]) -> ObjectLookup:
         """Return the object that stops the packets; for a source that can connect, the source."""
-        return row[0].thing or object_of_endpoint(row[0].source)
+        return row[0].cause or object_of_endpoint(row[0].source)
 
     def open_row(self, row: list[Reach]) -> None:
         if len(row) > 1:
@@ -231,7 +231,7 @@ class NetworkTestsScreen(TableScreen["TestedPath"]):
         """Return the object that stops the packets, else the source."""
         if row.path is None:
             return None
-        return row.path.reach.thing or object_of_endpoint(row.path.reach.source)
+        return row.path.reach.cause or object_of_endpoint(row.path.reach.source)
 
     def open_row(self, row: TestedPath) -> None:
         if row.path is not None:

@@ -1,0 +1,84 @@
+"""The queries reach, check and what-if, as a program calls them: with texts in place of files, and with ``cancel``."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any
+
+import pytest
+
+from ko_tui.backend.finding import Severity
+from ko_tui.backend.query import to_json
+from ko_tui.backend.reach.baseline import make_baseline
+from ko_tui.backend.reach.check_query import Check
+from ko_tui.backend.reach.reach_query import ReachQuery
+from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.source import NETWORK_POLICIES, Cancel, ForbiddenError, Resource
+from ko_tui.backend.what_if.what_if_query import WhatIf
+from ko_tui.errors import UsageError
+
+TESTS = '[[test]]\nto = "prod/api-6b9f7 tcp 80"\nallow = ["default/client", "default/server"]'
+REFUSED = "{kind: NetworkPolicy, metadata: {name: a}, spec: {podSelector: {}, policyTypes: [Both]}}"
+
+
+@pytest.fixture(scope="module")
+def demo() -> Iterator[Session]:
+    session = open_session(SessionOptions(demo=True))
+    yield session
+    session.close()
+
+
+def cancelled() -> Cancel:
+    cancel = Cancel()
+    cancel.cancel()
+    return cancel
+
+
+def test_check_takes_its_tests_as_text(demo: Session) -> None:
+    result = Check(tests=TESTS).run(demo)
+    assert result.ok is False
+    assert [finding.key for finding in result.findings] == ["test_failed"]
+    assert [path["source"] for path in to_json(result)["tests"][0]["broken"]] == ["default/server"]
+
+
+def test_a_cancelled_check_is_unknown(demo: Session) -> None:
+    result = Check(tests=TESTS).run(demo, cancelled())
+    assert result.ok is None
+    assert len(result.tests[0].unknown) == 2
+
+
+def test_a_cancelled_reach_is_unknown(demo: Session) -> None:
+    assert ReachQuery(("default/server", "icmp")).run(demo, cancelled()).ok is None
+
+
+def test_reach_has_one_finding_for_each_reason(demo: Session) -> None:
+    result = ReachQuery(("prod/api-6b9f7", "tcp", "80"), sources="^vpc2/").run(demo)
+    assert [(finding.key, finding.facts) for finding in result.findings] == [("other_vpc", {"sources": 2})]
+
+
+def test_what_if_takes_its_manifests_as_text(demo: Session) -> None:
+    result = WhatIf(manifests=REFUSED, json=True).run(demo)
+    assert len(result.refused) == 1
+    assert result.exit_status == 2
+
+
+def test_what_if_takes_exactly_one_change(demo: Session) -> None:
+    with pytest.raises(UsageError):
+        WhatIf(manifests=REFUSED, nbctl="nbctl show").run(demo)
+
+
+def test_a_baseline_reports_policies_that_cannot_be_listed(
+    demo: Session, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    list_objects = type(demo.source).list
+
+    def without_policies(source: Any, resource: Resource, **options: Any) -> Any:
+        if resource == NETWORK_POLICIES:
+            raise ForbiddenError("forbidden")
+        return list_objects(source, resource, **options)
+
+    monkeypatch.setattr(type(demo.source), "list", without_policies)
+    findings = make_baseline(demo, cancel=cancelled()).findings
+    assert [(finding.severity, finding.object) for finding in findings] == [
+        (Severity.UNKNOWN, "NetworkPolicy")
+    ]
