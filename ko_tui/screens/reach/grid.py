@@ -208,7 +208,7 @@ class GridScreen(BaseScreen):
 
     def current_object(self) -> ObjectLookup:
         """Return the object that stops the most sources of the selected cell."""
-        causes = [result.thing for result in self._selected_results() if result.thing is not None]
+        causes = [result.cause for result in self._selected_results() if result.cause is not None]
         return max(causes, key=causes.count, default=None)
 
     def _selected_results(self) -> list[Reach]:
