@@ -144,7 +144,7 @@ class DropsScreen(RuleScreen[RuleDrops]):
         if drops.seconds is None:
             return
         length = max(2, round(TREND_SECONDS / max(1.0, self.refresh_interval())))
-        recent = {}
+        recent: dict[object, deque[float]] = {}
         for drop in drops.rows:
             rates = self._recent_rates.get(drop.key) or deque(maxlen=length)
             rates.append(drop.per_second or 0.0)

@@ -43,7 +43,7 @@ from ko_tui.widgets.panel import ListPanel
 from ko_tui.widgets.text_view import TextView
 
 if TYPE_CHECKING:
-    from ko_tui.backend.reach.reachability import Reach
+    from ko_tui.backend.reach.result import Reach
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
     from ko_tui.screens.links import ObjectLookup

@@ -116,7 +116,7 @@ class NetworkTestsScreen(TableScreen[TestedPath]):
         """Return the object that stops the packets, else the source."""
         if row.path is None:
             return None
-        return row.path.reach.thing or object_of_endpoint(row.path.reach.source)
+        return row.path.reach.cause or object_of_endpoint(row.path.reach.source)
 
     def open_row(self, row: TestedPath) -> None:
         if row.path is not None:

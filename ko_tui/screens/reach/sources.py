@@ -8,7 +8,8 @@ from typing import TYPE_CHECKING, ClassVar
 from msgspec.structs import replace
 from textual.widget import Widget
 
-from ko_tui.backend.reach.reachability import Reach, reach
+from ko_tui.backend.reach.reachability import reach
+from ko_tui.backend.reach.result import Reach
 from ko_tui.i18n import N_, tr
 from ko_tui.render.columns import node_column
 from ko_tui.render.reach import reach_groups, reach_reason, reach_state, reach_summary
