@@ -84,7 +84,7 @@ def _one(simulator: Simulator, args: argparse.Namespace, options: Options, north
     from ko_tui.backend.trace.local import simulation_notes
     from ko_tui.backend.trace.replay import Replay, why_not_json
     from ko_tui.cli.output import layout_width, print_result
-    from ko_tui.ovn.explain.model import to_json
+    from ko_tui.ovn.explain.to_json import to_json
     from ko_tui.ovn.explain.trace import explain_trace
     from ko_tui.ovn.simulate.drop_reason import FlowNames
     from ko_tui.ovn.simulate.simulator import in_network

@@ -14,7 +14,7 @@ from ko_tui.catalog import text_for
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.explain.objects import ObjectNames
-from ko_tui.ovn.explain.verdict import acl_use, port_group
+from ko_tui.ovn.explain.priorities import acl_use, port_group
 from ko_tui.ovn.output.trace_model import Outcome, Verdict
 
 _WORKLOADS = ("Pod", "VirtualMachine")

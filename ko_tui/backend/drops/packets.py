@@ -27,8 +27,9 @@ from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.backend.trace.run import run_trace
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.model import ObjectRef, fields_of
+from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.explain.objects import object_json, owner_label, port_object
+from ko_tui.ovn.explain.to_json import fields_of
 from ko_tui.ovn.explain.verdict import main_outcome
 from ko_tui.ovn.output.dump_flows import OpenFlow
 from ko_tui.ovn.packet import IP_PROTOCOLS, Protocol

@@ -7,8 +7,9 @@ from typing import Any, ClassVar, Literal
 from msgspec import Struct
 
 from ko_tui.backend.explain.openflow import ExplainedDatapathDump, ExplainedDump, ExplainedSwitchTrace
-from ko_tui.ovn.explain.model import ExplainedFlow, ExplainedTrace, flow_json, to_json
+from ko_tui.ovn.explain.model import ExplainedFlow, ExplainedTrace
 from ko_tui.ovn.explain.state.model import ExplainedState
+from ko_tui.ovn.explain.to_json import flow_json, to_json
 
 OutputKind = Literal["trace", "flows", "state", "openflow", "ofproto", "datapath"]
 SectionContent = (

@@ -66,12 +66,17 @@ def explain_text(text: str, context: ExplainContext | None = None, command: str 
         if kind and content:
             explained.append(ExplainedSection(kind, content, section.command))
             sources.append(section)
-    if not explained:  # a text without any known output is reported as a whole
-        return ExplainResult(ok=False, findings=[finding for finding in skipped if "count" in finding.facts])
+    if not explained:
+        return _nothing_explained(skipped)
     findings = [*_disagreements(explained, sources), *skipped]
     return ExplainResult(
         ok=True, findings=findings, sections=explained, is_diff=is_diff, objects=context.objects
     )
+
+
+def _nothing_explained(skipped: Sequence[Finding]) -> ExplainResult:
+    """Return the result for a text without a known output. Only incomplete flows are worth a finding then."""
+    return ExplainResult(ok=False, findings=[finding for finding in skipped if "count" in finding.facts])
 
 
 def is_long_log(text: str) -> bool:

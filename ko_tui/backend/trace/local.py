@@ -21,8 +21,9 @@ from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace
+from ko_tui.ovn.explain.reasons import reason_text
 from ko_tui.ovn.explain.trace import explain_trace
-from ko_tui.ovn.explain.verdict import headline, main_outcome, reason_text
+from ko_tui.ovn.explain.verdict import headline, main_outcome
 from ko_tui.ovn.output.trace_model import Trace, Verdict
 from ko_tui.ovn.simulate import Options, Simulation, Simulator
 from ko_tui.ovn.simulate.clauses import state_of

@@ -14,7 +14,7 @@ from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.local import simulator_options
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.simulator_cache import lock_simulator
-from ko_tui.ovn.explain.model import fields_of
+from ko_tui.ovn.explain.to_json import fields_of
 from ko_tui.ovn.output.trace_model import NOT_IN_TEXT, Verdict
 from ko_tui.ovn.simulate.clauses import clause_json
 from ko_tui.ovn.simulate.drop_reason import Drop, FlowNames, Lost, explain_drop, lost

@@ -12,7 +12,7 @@ from ko_tui.backend.source import SourceInfo
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.ofproto_model import DatapathTrace
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.model import fields_of, to_json
+from ko_tui.ovn.explain.to_json import fields_of, to_json
 
 
 def trace_json(result: TraceResult, info: SourceInfo | None, taken_at: float) -> dict[str, Any]:

@@ -9,10 +9,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from msgspec import Struct, field
-from msgspec.structs import replace
 
-from ko_tui.ovn.explain.model import Hop
 from ko_tui.ovn.explain.symbolic_packet import RunningPacket
+from ko_tui.ovn.explain.trail import Trail
 from ko_tui.ovn.output.trace_model import Block, Node, Stage, Trace
 
 _PIPELINES = ("ingress", "egress")
@@ -22,7 +21,7 @@ class Branch(Struct):
     """One copy of the packet, with its hops so far."""
 
     packet: RunningPacket = field(default_factory=RunningPacket)
-    hops: list[Hop] = field(default_factory=list)
+    trail: Trail = field(default_factory=Trail)
     indent: int = 0  # the column of its blocks
     entered: Block | None = None  # the pipeline that it is in
     parent: Branch | None = None  # the branch that it has yet to be copied from
@@ -36,7 +35,7 @@ class Branch(Struct):
         """Copy the packet and the hops of the parent branch. Further calls do nothing."""
         if self.parent is not None:
             self.packet = self.parent.packet.copy()
-            self.hops = [replace(hop) for hop in self.parent.hops]
+            self.trail = self.parent.trail.copy()
             self.last_stage = self.parent.last_stage
             self.parent = None
 

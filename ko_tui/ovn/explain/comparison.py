@@ -14,6 +14,7 @@ from typing import ClassVar, Literal, NamedTuple
 
 from msgspec import Struct
 
+from ko_tui.catalog import text_for
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace
 from ko_tui.ovn.explain.symbolic_packet import UNKNOWN
@@ -260,7 +261,7 @@ def _pair_rows(pairs: Sequence[StagePair]) -> Iterator[ComparisonRow]:
 
 def _describe_flow(stage: ExplainedStage | None) -> str:
     if stage is None:
-        return tr("not reached")
+        return text_for("compare.absent")
     if stage.stage.no_match or stage.stage.priority is None:
         return tr("no flow matches: an implicit drop")
     actions = join_list(action.text for action in stage.actions if not action.source.startswith("next"))

@@ -15,20 +15,20 @@ from ko_tui.ovn.explain.catalogue import section_text
 from ko_tui.ovn.explain.dataflow import registers_set
 from ko_tui.ovn.explain.labels import address_label, port_label
 from ko_tui.ovn.explain.model import ExplainedStage, StageEffect, Weight
+from ko_tui.ovn.explain.notes import RATE_LIMIT
 from ko_tui.ovn.explain.objects import ObjectNames
-from ko_tui.ovn.explain.priorities import ACL_OFFSET, admin_tier
+from ko_tui.ovn.explain.priorities import ACL_OFFSET, acl_use, admin_tier
+from ko_tui.ovn.explain.reasons import reason_text
 from ko_tui.ovn.explain.symbolic_packet import NO_MAC, UNKNOWN, RunningPacket
-from ko_tui.ovn.explain.verdict import acl_use, known_value, reason_text
+from ko_tui.ovn.explain.trail import ROUTING_STAGES
+from ko_tui.ovn.explain.verdict import NEXT_HOP, known_value
 from ko_tui.ovn.output.trace_model import Outcome, Verdict
 from ko_tui.ovn.packet import split_port, with_port
 from ko_tui.util.regex import regex
 
-NEXT_HOP = ("reg0", "xxreg0")
-ROUTING_STAGES = ("lr_in_ip_routing", "lr_in_ip_routing_ecmp", "lr_in_policy", "lr_in_policy_ecmp")
 _NORTHD_PRIORITY = 34000  # from here up, the flows of an ACL stage are northd's own
 _ACL_STAGE = regex(r"ls_(?:in|out)_acl(?:_after_lb)?(?:_eval)?")
 _ROUTE = regex(r"\bip[46]\.(src|dst) == ([\da-f.:]+/\d+)")
-_METER = regex(r"set_meter\((\d+)")  # in kbit/s
 _CONNTRACK = ("ct_next", "ct_lb", "ct_dnat", "ct_snat")
 _ACL_VERDICTS = {"reg8[16] = 1;": "allowed", "reg8[17] = 1;": "denied", "reg8[18] = 1;": "rejected"}
 _POLICY_KINDS = ("NetworkPolicy", "SecurityGroup")
@@ -244,7 +244,7 @@ def _output_port(visit: _Visit) -> StageEffect | None:
 def _qos(visit: _Visit) -> StageEffect | None:
     if dscp := visit.wrote("ip.dscp"):
         return _rewrite("dscp", Weight.MAJOR, value=dscp)
-    meter = next(filter(None, map(_METER.match, visit.explained.stage.actions)), None)
+    meter = next(filter(None, map(RATE_LIMIT.match, visit.explained.stage.actions)), None)
     return _effect("rate_limit", Weight.MAJOR, rate=meter[1]) if meter else None
 
 

@@ -13,9 +13,9 @@ from ko_tui.ovn.explain.flow_records import read_flows
 from ko_tui.ovn.explain.match import MatchContext, match_objects, match_sentence
 from ko_tui.ovn.explain.model import ExplainedFlow, RegisterValue
 from ko_tui.ovn.explain.objects import ObjectNames
+from ko_tui.ovn.explain.priorities import purpose_of
 from ko_tui.ovn.explain.releases import infer_version
 from ko_tui.ovn.explain.values import describe_value
-from ko_tui.ovn.explain.verdict import purpose_of
 from ko_tui.ovn.language.actions import Assign, Result, walk
 from ko_tui.ovn.language.match import Expression, fields, parsed
 from ko_tui.ovn.output.trace_model import Stage

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from ko_tui.ovn.explain.model import ObjectRef
-from ko_tui.ovn.explain.objects import ObjectNames
+from ko_tui.ovn.explain.objects import ObjectNames, describe_object
+from ko_tui.ovn.explain.wording import in_parentheses
 
 _PREFIXES = {"Pod": "", "VirtualMachine": "", "Service": "svc/", "Node": "node//"}
 
@@ -28,3 +29,11 @@ def port_label(port: str, names: ObjectNames) -> str:
 def address_label(address: str, names: ObjectNames) -> str:
     """Return the Kubernetes name of the owner of an IP address, or the address if it has no known owner."""
     return object_label(names.addresses.get(address)) or address
+
+
+def verdict_port_label(port: str, names: ObjectNames) -> str:
+    """Return the Kubernetes name of a port. If only the naming rules suggest one, it follows OVN's name."""
+    if label := object_label(names.ports.get(port)):
+        return label
+    owner = names.port(port)
+    return port + in_parentheses(describe_object(owner)) if owner else port

@@ -1,23 +1,23 @@
-"""A trace with its meaning, as screens and the command line show it, and as JSON.
+"""An explained trace, and the explained parts of flows.
 
-Every text is plain (no markup) and may hold names from the cluster.
+Every text is plain, without markup, and may contain names from the cluster.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable
 from enum import IntEnum
-from typing import Any, ClassVar, Literal
+from typing import ClassVar, Literal
 
 from msgspec import Struct, field
 
-from ko_tui.i18n import current_language
+from ko_tui.ovn.explain.catalogue import section_text
 from ko_tui.ovn.object_ref import ObjectRef as ObjectRef
 from ko_tui.ovn.output.trace_model import Block, Outcome, Stage, Trace, Verdict
 
 
 class RegisterValue(Struct):
-    """A register, bit, flag or field that a stage set. ``shown`` is the value as a person would say it."""
+    """A register, bit, flag or field that a stage set. ``shown`` is the value with its meaning: ``80 (HTTP)``."""
 
     name: str  # reg0[7], reg9[16..31], flags.loopback, ct_mark.blocked, ip4.dst
     title: str  # short name, e.g. "ACL hint: allow new"
@@ -59,7 +59,7 @@ class EndpointRemark(Remark):
 
 
 class Sentence(Struct):
-    """One clause or action in words, with what it is made of below it."""
+    """The explanation of a clause or action, with that of its parts."""
 
     text: str
     source: str = ""  # the OVN text that it explains
@@ -71,43 +71,51 @@ class Sentence(Struct):
 
 
 class ExplainedStage(Struct):
-    """A stage of a trace, explained. ``packet`` is name -> value *after* the stage, ``changed`` its changed names."""
+    """An explained stage of a trace. ``packet`` has the values after it, and ``changed`` the names that it changed."""
 
     stage: Stage
     block: Block | None
-    depth: int  # nesting of branches: 0 for the main way
+    depth: int  # nesting of branches: 0 for the packet itself
     datapath: str
     pipeline: str
     title: str  # one line: what the table decides
     purpose: str  # a paragraph
-    known: bool  # False: a stage that this ko-tui does not know; shown as itself
+    known: bool  # False if the catalogue lacks the stage
     match: Sentence | None = None
     actions: list[Sentence] = field(default_factory=list)
     registers: list[RegisterValue] = field(default_factory=list)
     packet: dict[str, str] = field(default_factory=dict)
     changed: list[str] = field(default_factory=list)
-    assumptions: list[str] = field(default_factory=list)  # sentences: what ovn-trace assumed or guessed here
+    assumption_keys: list[str] = field(default_factory=list)  # what ovn-trace assumed or guessed here
     objects: list[ObjectRef] = field(default_factory=list)
-    quiet: bool = False  # nothing happens here but "next": may be folded
+    quiet: bool = False  # it only continues to the next table, so it may be hidden
     use: str = ""  # what Kube-OVN uses the flow's priority for
-    cluster: str = ""  # where the trace went on, of stages in another cluster
+    cluster: str = ""  # of a stage in another cluster
     node: str = ""  # where the stage runs, if known
     packet_before: dict[str, str] = field(default_factory=dict)
-    reads: list[RegisterValue] = field(
-        default_factory=list
-    )  # registers, with the values that the stage found
+    reads: list[RegisterValue] = field(default_factory=list)  # with their values before the stage
     effect: StageEffect = StageEffect()
     distance: int = 1  # how many stages back the previous stage of the same copy of the packet is
     assumed: bool = False  # it is passed only if the next hop replies to an ARP or ND request
 
+    @property
+    def assumptions(self) -> list[str]:
+        """A sentence for each of the ``assumption_keys``."""
+        return [section_text("assumptions", key) or key for key in self.assumption_keys]
+
+    def assume(self, keys: Iterable[str]) -> None:
+        """Add assumptions that the stage does not have yet."""
+        self.assumption_keys = list(dict.fromkeys([*self.assumption_keys, *keys]))
+
 
 class Hop(Struct):
-    """One step of the picture: a port, switch or router, and how the packet left it."""
+    """A port, switch or router on the path of a packet, or the end of that path."""
 
     kind: str  # port, switch, router, drop, reply, controller
-    name: str  # of a drop the table's
-    note: str = ""  # "dst 10.96.0.10:53 -> 10.16.0.5:53"
+    name: str  # for a drop, the name of the stage
+    note: str = ""  # what happened there: "DNAT: 10.96.0.10:53 -> 10.16.0.5:53"
     label: str = ""  # the Kubernetes name of a port
+    translates: bool = False  # it rewrote an address
 
 
 class ExplainedTrace(Struct):
@@ -141,17 +149,18 @@ class ExplainedTrace(Struct):
 
     @property
     def last_packet(self) -> dict[str, str]:
-        """Return the packet's fields at the last stage, as far as they are known."""
-        return {n: v for n, v in self.stages[-1].packet.items() if v != "?"} if self.stages else {}
+        """The packet's fields at the last stage, as far as they are known."""
+        packet = self.stages[-1].packet if self.stages else {}
+        return {name: value for name, value in packet.items() if value != "?"}
 
     @property
     def arrives(self) -> bool:
-        """Return whether OVN delivers the packet to a port, also to one of a node or a physical network."""
+        """Whether OVN delivers the packet to a port, also to one of a node or a physical network."""
         return self.verdict in (Verdict.DELIVERED, Verdict.LEFT, Verdict.PARTLY)
 
 
 class ExplainedFlow(Struct):
-    """One logical flow in words, without a packet. ``registers`` are those that it names."""
+    """An explained logical flow, without a packet. ``registers`` are those that it names."""
 
     stage: str
     title: str
@@ -167,101 +176,3 @@ class ExplainedFlow(Struct):
     pipeline: str = ""
     table: int | None = None
     uuid: str = ""
-
-
-# -- The same as JSON: docs/trace-json.md has the schema --
-
-
-SCHEMA = 2
-"""Grows when a field changes its meaning or goes; new fields may come without."""
-
-
-def fields_of(thing: object, names: str) -> dict[str, Any]:
-    """Return the fields with these names, as they are."""
-    return {name: getattr(thing, name) for name in names.split()}
-
-
-def to_json(explained: ExplainedTrace, commands: Sequence[Mapping[str, Any]] = ()) -> dict[str, Any]:
-    """Return the whole trace as plain values. ``commands`` are those that ran."""
-    return {
-        "schema": SCHEMA,
-        "ovn_version": explained.version,
-        "language": current_language(),
-        "verdict": str(explained.verdict),
-        **fields_of(explained, "headline cause decided"),
-        "outputs": explained.trace.outputs,
-        "outcomes": [_outcome(outcome) for outcome in explained.outcomes],
-        "endpoints": dict(explained.endpoints),
-        "hops": [fields_of(hop, "kind name note") for hop in explained.hops],
-        "nodes": list(explained.nodes),
-        "notes": list(explained.notes),
-        "next_steps": list(explained.next_steps),
-        "errors": list(explained.trace.errors),
-        "flow": explained.trace.flow,
-        "stages": [stage_json(stage) for stage in explained.stages],
-        "commands": [dict(command) for command in commands],
-    }
-
-
-def stage_json(stage: ExplainedStage) -> dict[str, Any]:
-    """Return one stage of a trace as plain values."""
-    own = stage.stage
-    return {
-        **fields_of(stage, "cluster datapath pipeline depth"),
-        "table": own.table,
-        "stage": own.name,
-        **fields_of(stage, "known quiet"),
-        **fields_of(own, "source priority match no_match uuid actions"),
-        "explanation": {
-            **fields_of(stage, "title purpose use"),
-            "effect": stage.effect.text,
-            "match": sentence_json(stage.match) if stage.match else None,
-            "actions": [sentence_json(sentence) for sentence in stage.actions],
-            "assumptions": list(stage.assumptions),
-        },
-        "registers": [_register(value) for value in stage.registers],
-        "reads": [_register(value) for value in stage.reads],
-        "packet": dict(stage.packet),
-        "changed": list(stage.changed),
-        "objects": [_object(reference) for reference in stage.objects],
-    }
-
-
-def flow_json(flow: ExplainedFlow) -> dict[str, Any]:
-    """Return one logical flow as plain values."""
-    return {
-        **fields_of(flow, "datapath pipeline table stage known priority uuid"),
-        "explanation": {
-            **fields_of(flow, "title purpose use"),
-            "match": sentence_json(flow.match),
-            "actions": [sentence_json(sentence) for sentence in flow.actions],
-        },
-        "registers": [_register(value) for value in flow.registers],
-        "objects": [_object(reference) for reference in flow.objects],
-    }
-
-
-def sentence_json(sentence: Sentence) -> dict[str, Any]:
-    """Return a sentence and its parts as plain values."""
-    plain: dict[str, Any] = {"text": sentence.text, "source": sentence.source}
-    if sentence.children:
-        plain["parts"] = [sentence_json(child) for child in sentence.children]
-    return plain
-
-
-def _register(register: RegisterValue) -> dict[str, Any]:
-    return fields_of(register, "name title meaning value shown")
-
-
-def _object(reference: ObjectRef) -> dict[str, Any]:
-    owner = _object(reference.owner) if reference.owner else None
-    return {**fields_of(reference, "kind namespace name uuid detail"), "owner": owner}
-
-
-def _outcome(outcome: Outcome) -> dict[str, Any]:
-    return {
-        "verdict": str(outcome.verdict),
-        **fields_of(outcome, "reason datapath pipeline port port_type"),
-        "stage": outcome.stage.name if outcome.stage else "",
-        "uuid": outcome.stage.uuid if outcome.stage else "",
-    }

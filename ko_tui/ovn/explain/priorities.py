@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from ko_tui.ovn.explain.catalogue import read_data, section_text
+from ko_tui.ovn.output.trace_model import Stage
 from ko_tui.util.regex import regex
 
 ACL_OFFSET = 1000
@@ -19,6 +20,9 @@ POLICY_PURPOSES: Mapping[int, str] = {
 }
 
 _ADMIN_TIER = regex(r"\breg8\[30\.\.31\] == ([13])\b")
+_PORT_GROUP = regex(r"\b(in|out)port == @([A-Za-z0-9._]+)")
+_ANY_IP = regex(r"(?:^|&& )\(?ip\)?$")  # the whole match of a private subnet's default drop
+_ONE_ADDRESS = regex(r"\bip[46]\.(?:src|dst) == \S+")
 _ADDRESS_TEST = r"ip[46]\.(?:src|dst) == (?:\$[\w.]+|[\da-f.:]+(?:/\d+)?)"
 _USUAL_POLICY_MATCH = regex(f"{_ADDRESS_TEST}(?: && {_ADDRESS_TEST})?")
 _POLICY_MATCHES = {
@@ -61,3 +65,55 @@ def policy_purpose(priority: int, match: str) -> str | None:
 def describe_purpose(purpose: str | None) -> str:
     """Return the text of a purpose; "" for none."""
     return section_text("purposes", purpose or "") or ""
+
+
+def purpose_of(stage: Stage) -> str:
+    """Return the text of what Kube-OVN uses a flow for; "" if its priority has no fixed use in that stage."""
+    if stage.priority is None or stage.no_match:
+        return ""
+    if "_acl" in stage.name:
+        return describe_purpose(acl_use(stage))
+    return (
+        describe_purpose(policy_purpose(stage.priority, stage.match)) if stage.name == "lr_in_policy" else ""
+    )
+
+
+def port_group(match: str) -> tuple[str, str] | None:
+    """Return ``in`` or ``out`` and the port group that the match of an ACL applies to, or None."""
+    group = _PORT_GROUP.search(match)
+    return (group[1], group[2]) if group else None
+
+
+def acl_use(stage: Stage) -> str | None:
+    """Return the purpose of the flow of an ACL; None if Kube-OVN does not write such a match.
+
+    The priority alone proves nothing: Neutron, OVN-Kubernetes and hand-written ACLs use the same numbers.
+    """
+    if stage.priority is None or not 2000 <= stage.priority < 32768:
+        return None
+    purpose = acl_purpose(stage.priority - ACL_OFFSET)
+    if group := port_group(stage.match):
+        return _purpose_in_port_group(purpose, group[1])
+    return _purpose_on_switch(purpose, stage.match)
+
+
+def _purpose_in_port_group(purpose: str | None, group: str) -> str | None:
+    if group.startswith(
+        "ovn.sg."
+    ):  # the priority of the node's rule lies within the range of a group's rules
+        return "acl_sg_rule" if purpose == "acl_node_allow" else purpose
+    return purpose if purpose in ("acl_np_allow", "acl_np_drop") and "." in group else None
+
+
+def _purpose_on_switch(purpose: str | None, match: str) -> str | None:
+    match purpose:
+        case "acl_private_subnet" if _ANY_IP.search(match):
+            return purpose
+        # Kube-OVN adds these two for all pods, with the priority of NetworkPolicies (pkg/ovs/ovn-nb-acl.go).
+        case "acl_np_allow" if match.startswith("nd ||"):
+            return "acl_nd"
+        case "acl_np_allow":
+            return "acl_gateway" if _ONE_ADDRESS.fullmatch(match) else purpose
+        case "acl_subnet_allow" | "acl_east_west" | "acl_node_allow":
+            return purpose if _ONE_ADDRESS.search(match) and "port == " not in match else None
+    return None

@@ -1,62 +1,72 @@
-"""The shell commands of a trace."""
+"""The shell commands of a trace, and its next steps."""
 
 from __future__ import annotations
 
 import shlex
+from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
 from ko_tui.catalog import text_for
 from ko_tui.ovn.packet import DEFAULT_TTL, TCP_SYN, Protocol
-from ko_tui.render.lines import (
-    Line,
-    section,
-)
+from ko_tui.render.lines import Line, section
 from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
     from ko_tui.backend.trace.model import TracePlan, TraceResult
 
+_KUBECTL_KO_PROTOCOLS = (Protocol.ICMP, Protocol.TCP, Protocol.UDP)
+
 
 def command_lines(result: TraceResult, *, next_steps: bool = True, commands: bool = True) -> list[Line]:
-    """The ``commands`` that ran, and where to look now. To be pasted: never fold them.
+    """Return the ``commands`` that ran, and the next steps. They are meant to be copied, so never fold them.
 
-    Without ``next_steps`` those that advise ``--why-not`` are left out. Where only the
-    reply is lost, they are about it.
+    If ``next_steps`` is False, the advice to use ``--why-not`` is left out. If only the reply is lost, the steps are
+    those of the reply.
     """
-    back = result.return_path
-    decided = back.result if back is not None and back.why else result
-    steps = [step for step in decided.whole.next_steps if next_steps or "--why-not" not in step]
-    return [
-        line
-        for title, told in (("ui.commands", shell_commands(result) if commands else []), ("ui.next", steps))
-        for line in section(text_for(title), ([(f"  {visible(command)}", "")] for command in told))
+    return_path = result.return_path
+    failed = return_path.result if return_path is not None and return_path.why else result
+    steps = [
+        step.text for step in failed.parts[-1].diagnosis.next_steps if next_steps or step.key != "why_not"
     ]
+    lines = _command_section(text_for("ui.commands"), shell_commands(result)) if commands else []
+    return lines + _command_section(text_for("ui.next"), steps)
 
 
-_KO_TRACE = (Protocol.ICMP, Protocol.TCP, Protocol.UDP)  # what kubectl ko traces
+def _command_section(title: str, commands: Iterable[str]) -> list[Line]:
+    return section(title, ([(f"  {visible(command)}", "")] for command in commands))
 
 
 def shell_commands(result: TraceResult) -> list[str]:
-    """Return lines for a shell: one that traces the same packet, then every command that ran."""
-    back = result.return_path.result.parts if result.return_path is not None else ()
-    runs = [run for part in (*result.parts, *back) for run in part.commands]
-    runs += result.datapath.commands if result.datapath is not None else ()
-    simulated = [shlex.join(part.plan.ovn_trace) for part in result.parts]
-    same = [] if result.cluster else [trace_command(result.plan)]
-    return [*same, *([run.kubectl() for run in runs] or simulated)]
+    """Return a command that traces the same packet, then every command that ran, or that the simulator replaced."""
+    reply_parts = result.return_path.result.parts if result.return_path is not None else ()
+    runs = [run for part in (*result.parts, *reply_parts) for run in part.commands]
+    if result.datapath is not None:
+        runs += result.datapath.commands
+    commands = [run.kubectl() for run in runs] or [shlex.join(part.plan.ovn_trace) for part in result.parts]
+    return commands if result.cluster else [trace_command(result.plan), *commands]
 
 
 def trace_command(plan: TracePlan) -> str:
-    """Return ``kubectl ko trace ...`` for a packet, or ``ko-tui trace ...`` where kubectl ko has no words for it."""
+    """Return ``kubectl ko trace ...`` for a packet, or ``ko-tui trace ...`` if kubectl ko cannot express it."""
     request = plan.request
     packet = plan.packet
-    usual = replace(request, ttl=DEFAULT_TTL, tcp_flags=TCP_SYN, ct=(), src_ip="", src_mac="", src_port=0)
-    if usual != request or packet.protocol not in _KO_TRACE or plan.source.kind not in ("pod", "node"):
-        words = [word for word in shlex.split(request.line()) if word != "->"]
-        return shlex.join(["ko-tui", "trace", *words])
+    if not _fits_kubectl_ko(plan):
+        return shlex.join(["ko-tui", "trace", *(arg for arg in shlex.split(request.line()) if arg != "->")])
     source = f"node//{plan.source.name}" if plan.source.kind == "node" else plan.source.key
-    port = [str(packet.dst_port)] if packet.dst_port else []
     mac = [request.dst_mac] if request.dst_mac else []
+    port = [str(packet.dst_port)] if packet.dst_port else []
     return shlex.join(["kubectl", "ko", "trace", source, packet.ip_dst, *mac, str(packet.protocol), *port])
+
+
+def _fits_kubectl_ko(plan: TracePlan) -> bool:
+    request = plan.request
+    with_defaults = replace(
+        request, ttl=DEFAULT_TTL, tcp_flags=TCP_SYN, ct=(), src_ip="", src_mac="", src_port=0
+    )
+    return (
+        request == with_defaults
+        and plan.packet.protocol in _KUBECTL_KO_PROTOCOLS
+        and plan.source.kind in ("pod", "node")
+    )

@@ -7,9 +7,8 @@ from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
 
-from ko_tui.catalog import text_for
-from ko_tui.i18n import plural, tr
-from ko_tui.ovn.explain.model import EndpointRemark, Remark
+from ko_tui.i18n import N_, plural, tr
+from ko_tui.ovn.explain.model import EndpointRemark, ObjectRef, Remark
 from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.render.lines import Line, Piece, fold, glyphs, plain, text_lines, warnings
 from ko_tui.render.openflow import summary_lines
@@ -25,9 +24,9 @@ from ko_tui.util.escaping import one_line, visible
 if TYPE_CHECKING:
     from ko_tui.backend.trace.model import ServiceEndpoint, TraceResult
 
-MOST_WARNINGS = 3
+MAX_WARNINGS = 3
 INDENT = 3  # cells before the text, after the sign of a line
-_ROWS = {"Logical_Router_Static_Route": "row.route", "Logical_Router_Policy": "row.policy"}
+_ROW_NAMES = {"Logical_Router_Static_Route": N_("the route"), "Logical_Router_Policy": N_("the policy")}
 
 
 def head_lines(result: TraceResult, width: int, rows: int, keys: Mapping[str, str]) -> list[Line]:
@@ -46,24 +45,24 @@ def head_lines(result: TraceResult, width: int, rows: int, keys: Mapping[str, st
 
 def _verdict_lines(result: TraceResult) -> list[Line]:
     explained = result.whole
-    back = result.return_path
-    lines: list[Line] = [[(" ", ""), *verdict_line(explained, back)]]
-    if back is not None and back.why:
-        lines.append([(" ", ""), return_path_piece(back)])
-    elif back is not None:
-        lines[0] = [*lines[0], ("  ", ""), return_path_piece(back)]
+    return_path = result.return_path
+    lines: list[Line] = [[(" ", ""), *verdict_line(explained, return_path)]]
+    if return_path is not None and return_path.why:
+        lines.append([(" ", ""), return_path_piece(return_path)])
+    elif return_path is not None:
+        lines[0] = [*lines[0], ("  ", ""), return_path_piece(return_path)]
     lines += [[("   ", ""), *line] for line in entry_point_lines(result)]
     return lines + text_lines(*explained.cause.splitlines(), indent="   ")
 
 
 def _doubt_lines(result: TraceResult, keys: Mapping[str, str]) -> list[Line]:
     doubts = [note for note in result.whole.notes if not isinstance(note, Remark)]
-    lines = warnings(replace_options_with_keys(note, keys) for note in doubts[:MOST_WARNINGS])
-    if (count := len(doubts) - MOST_WARNINGS) > 0:
+    lines = warnings(replace_options_with_keys(note, keys) for note in doubts[:MAX_WARNINGS])
+    if (count := len(doubts) - MAX_WARNINGS) > 0:
         key = keys.get("app.exact", "")
         more = plural(count, "{count} more note: press {key}", "{count} more notes: press {key}", key=key)
         lines += text_lines(more, tone="dim", indent="   ")
-    lines += warnings(result.differences[:MOST_WARNINGS])
+    lines += warnings(result.differences[:MAX_WARNINGS])
     return lines + (summary_lines(result.datapath)[:2] if result.datapath is not None else [])
 
 
@@ -83,20 +82,35 @@ def _optional_lines(result: TraceResult, keys: Mapping[str, str]) -> Iterator[Li
 def _advice(result: TraceResult, keys: Mapping[str, str]) -> str:
     """Return what to do next; "" where a named pod or Service gets the packet, since OVN has done its part."""
     explained = result.whole
-    thing = result.whole.cause_object
-    if thing is not None and "trace.object" in keys:
-        is_row = "_" in thing.kind  # a northbound row has no name of its own
-        name = text_for(_ROWS.get(thing.kind, "row.other")) if is_row else f"{thing.kind} {thing.path}"
-        key = "cause.open_or_fix" if not is_row and "trace.fix" in keys else "cause.open"
-        return text_for(key, press=keys["trace.object"], name=name, fix=keys.get("trace.fix", ""))
+    if explained.cause_object is not None and "trace.object" in keys:
+        return _advice_to_open(explained.cause_object, keys)
     is_named = result.plan.destination.kind not in ("address", "node")
     if not explained.next_steps or (is_named and explained.verdict is Verdict.DELIVERED):
         return ""
     return replace_options_with_keys(explained.next_steps[0], keys)
 
 
+def _advice_to_open(cause: ObjectRef, keys: Mapping[str, str]) -> str:
+    key = keys["trace.object"]
+    if "_" in cause.kind:  # a northbound row, which has no name of its own
+        return tr(
+            "Press {press} to open {name}.",
+            press=key,
+            name=tr(_ROW_NAMES.get(cause.kind, N_("its database row"))),
+        )
+    name = f"{cause.kind} {cause.path}"
+    if "trace.fix" in keys:
+        return tr(
+            "Press {press} to open {name}, {fix} to see which change would allow it.",
+            press=key,
+            name=name,
+            fix=keys["trace.fix"],
+        )
+    return tr("Press {press} to open {name}.", press=key, name=name)
+
+
 def _endpoint_lines(result: TraceResult, width: int) -> list[Line]:
-    """Return the endpoints of a Service in one line, the shown one in brackets and always in sight."""
+    """Return the endpoints of a Service in one line, the shown one in brackets and always visible."""
     choices = result.choices
     if not choices:
         return []

@@ -108,9 +108,8 @@ def _node_lines(nodes: Sequence[str]) -> list[Line]:
 
 def _note_lines(hops: Sequence[Hop]) -> Iterator[Line]:
     for hop in hops:
-        if not hop.note or (
-            hop.kind == "router" and "->" not in hop.note
-        ):  # a router's next hop alone is routine
+        is_routine = hop.kind == "router" and not hop.translates  # it only chose the next hop
+        if not hop.note or is_routine:
             continue
         note = one_line(hop.note).replace("->", glyphs().arrow)
         if hop.kind in _ENDINGS:

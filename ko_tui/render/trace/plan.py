@@ -7,15 +7,9 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from ko_tui.errors import KoError
-from ko_tui.i18n import tr
+from ko_tui.i18n import N_, tr
 from ko_tui.render.highlight import highlight
-from ko_tui.render.lines import (
-    Line,
-    Piece,
-    padded,
-    text_lines,
-    warnings,
-)
+from ko_tui.render.lines import BLANK, Line, Piece, padded, text_lines, warnings
 from ko_tui.util.escaping import one_line, visible
 
 if TYPE_CHECKING:
@@ -23,53 +17,64 @@ if TYPE_CHECKING:
     from ko_tui.backend.trace.model import TracePlan
     from ko_tui.backend.trace.request import Engine
 
+LABEL_CELLS = 12
+_ENGINES = {
+    "ovn-trace": N_("ovn-trace, in the leader pod"),
+    "local": N_("ko-tui, on a copy of the SB database"),
+    "both": N_("ovn-trace and ko-tui, compared"),
+}
+
 
 def plan_lines(plan: TracePlan, engine: Sequence[Line] = ()) -> list[Line]:
-    """Ready to be traced; ``engine`` says by what."""
-    lines: list[Line] = [
-        [(tr("Enter traces this packet"), "head")],
-        *packet_lines(plan),
-        *engine,
-    ]
+    """Return a packet that is ready to be traced, the lines about its ``engine``, and the command that would run."""
+    lines: list[Line] = [[(tr("Enter traces this packet"), "head")], *packet_lines(plan), *engine]
     if plan.request.engine == "local":
         return lines
-    lines += [[("", "")], [(tr("The command"), "dim")]]
-    command, _, match = shlex.join(plan.ovn_trace).partition(" '")
-    lines += [[(visible(command), "name")], [*highlight(visible(f"'{match}"), "match")]]
-    return lines
+    command, _, microflow = shlex.join(plan.ovn_trace).partition(" '")
+    return [
+        *lines,
+        BLANK,
+        [(tr("The command"), "dim")],
+        [(visible(command), "name")],
+        highlight(visible(f"'{microflow}"), "match"),
+    ]
 
 
 def packet_lines(plan: TracePlan) -> list[Line]:
-    """Each field of the packet with its reason; warnings first."""
+    """Return the warnings of a plan, then each field of its packet with the reason for its value."""
     lines = warnings(plan.warnings, "")
     for reason in plan.reasons:
-        value: Piece = (f"{one_line(reason.value)}  ", "strong")
+        label = padded(tr(reason.field), LABEL_CELLS - 1)
         lines.append(
-            [(f"{padded(tr(one_line(reason.field)), 11)} ", "dim"), value, (visible(tr(reason.why)), "dim")]
+            [
+                (f"{label} ", "dim"),
+                (f"{one_line(reason.value)}  ", "strong"),
+                (visible(tr(reason.why)), "dim"),
+            ]
         )
     return lines
 
 
-_ENGINES = {
-    "ovn-trace": tr("ovn-trace, in the leader pod"),
-    "local": tr("ko-tui, on a copy of the SB database"),
-    "both": tr("ovn-trace and ko-tui, compared"),
-}
-
-
 def engine_lines(engine: Engine, proposal: EngineProposal | None, key: str, *, chosen: bool) -> list[Line]:
-    """By what it will be traced, why, and the key that changes it."""
-    line: list[Piece] = [(padded(tr("traced by"), 12), "dim"), (f"{tr(_ENGINES[engine])}  ", "strong")]
+    """Return the engine, the ``key`` that changes it, and why it is used: it was ``chosen``, or proposed."""
+    line: list[Piece] = [
+        (padded(tr("traced by"), LABEL_CELLS), "dim"),
+        (f"{tr(_ENGINES[engine])}  ", "strong"),
+    ]
     if key:
         line += [(key, "head"), (tr(" changes it"), "dim")]
-    why = tr("Chosen by you.") if chosen else proposal.why if proposal is not None else ""
-    return [line, *text_lines(why, tone="dim", indent=" " * 12)]
+    reason = proposal.why if proposal is not None else ""
+    return [
+        line,
+        *text_lines(tr("Chosen by you.") if chosen else reason, tone="dim", indent=" " * LABEL_CELLS),
+    ]
 
 
 def problem_lines(error: KoError) -> list[Line]:
-    """What keeps it from being traced."""
+    """Return why a packet cannot be traced, and what to do."""
     return warnings([error.what], "") + text_lines(error.next_step, tone="dim")
 
 
-def waiting_lines(words: str) -> Sequence[Line]:
-    return [[(tr(words), "dim")]]
+def waiting_lines(text: str) -> Sequence[Line]:
+    """Return a text that stands in for the packet until there is one."""
+    return [[(tr(text), "dim")]]

@@ -1,4 +1,4 @@
-"""What would become of the packet in the trace form."""
+"""The preview in the trace form: what would happen to the packet."""
 
 from __future__ import annotations
 
@@ -14,20 +14,20 @@ from ko_tui.render.trace.verdict import return_path_piece, verdict_line
 if TYPE_CHECKING:
     from ko_tui.backend.trace.model import TraceResult
 
-NO_PREVIEW = tr("No preview: the flows are not loaded. Press Enter to trace.")
-FLOWS_ALONE = tr("By the flows alone. Enter also checks nodes, other endpoints and the reply.")
-
 
 def preview_lines(result: TraceResult | None, width: int, *, flows_alone: bool) -> list[Line]:
-    """Return the verdict, its cause and the path, for ``width`` cells; without a result, that there is none."""
+    """Return the verdict, its cause and the path, for ``width`` cells, or a note if there is no result."""
     if result is None:
-        return text_lines(NO_PREVIEW, tone="dim")
+        return text_lines(tr("No preview: the flows are not loaded. Press Enter to trace."), tone="dim")
     explained = result.whole
-    back = result.return_path
-    lines = [verdict_line(explained, back)]
-    if back is not None and back.why:
-        lines.append([return_path_piece(back)])
+    return_path = result.return_path
+    lines = [verdict_line(explained, return_path)]
+    if return_path is not None and return_path.why:
+        lines.append([return_path_piece(return_path)])
     lines += text_lines(*explained.cause.splitlines())
-    lines += text_lines(FLOWS_ALONE if flows_alone else "", tone="dim")
+    if flows_alone:
+        lines += text_lines(
+            tr("By the flows alone. Enter also checks nodes, other endpoints and the reply."), tone="dim"
+        )
     lines += rail_lines(make_rail(explained), width, Weight.MAJOR)
     return lines

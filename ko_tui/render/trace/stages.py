@@ -1,171 +1,224 @@
-"""A trace as lines: its verdict, the way of the packet, and each stage in brief or in full."""
+"""The path of a trace, and each of its stages in brief or in full."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from typing import TYPE_CHECKING
+from collections.abc import Iterator, Sequence
+from itertools import groupby
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from ko_tui.catalog import text_for
-from ko_tui.i18n import tr
+from ko_tui.i18n import N_, tr
+from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace, Hop
 from ko_tui.ovn.explain.rail import make_rail
 from ko_tui.ovn.explain.symbolic_packet import UNKNOWN, register_bits
-from ko_tui.render.flows.logical import clause_lines, owner_lines, purpose_lines, rule_lines, sentence_lines
-from ko_tui.render.highlight import code_line
-from ko_tui.render.lines import (
-    BLANK,
-    Line,
-    Piece,
-    Tone,
-    glyphs,
-    points,
-    section,
-    spaced,
-    text_lines,
+from ko_tui.ovn.output.trace_model import Outcome, Verdict
+from ko_tui.render.flows.logical import (
+    clause_lines,
+    owner_lines,
+    priority_label,
+    purpose_lines,
+    rule_lines,
+    sentence_lines,
 )
+from ko_tui.render.highlight import code_line
+from ko_tui.render.lines import BLANK, Line, Piece, Tone, glyphs, points, section, spaced, text_lines
 from ko_tui.render.trace.packet import state_lines
 from ko_tui.render.trace.path import picture
-from ko_tui.render.trace.rail import verbose_rail_lines
+from ko_tui.render.trace.rail import datapath_label, verbose_rail_lines
 from ko_tui.render.trace.stage_card import read_items
+from ko_tui.render.trace.verdict import note_lines, verdict_line
 from ko_tui.util.escaping import one_line, visible
 
-if TYPE_CHECKING:
-    from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace, Hop
-from ko_tui.render.trace.verdict import note_lines, verdict_line
-
 STATE_CELLS = 72
+MAX_REGISTER_CELLS = 18
+_HEADER_PREFIXES = ("eth.", "ip4.", "ip6.", "ip.", "tcp.", "udp.", "sctp.", "icmp", "arp.", "nd.", "vlan.")
+_ENDINGS = {
+    Verdict.DELIVERED: N_("DELIVERED"),
+    Verdict.REPLIED: N_("ANSWERED BY OVN"),
+    Verdict.DROPPED: N_("DROPPED"),
+}
+
+
+class StageFacts(Struct):
+    """What sets a stage apart in a list."""
+
+    ends: str = ""  # the verdict, if a branch ends here
+    header_changed: bool = False  # it changes the packet itself, not only registers
+
+
+def explained_trace_lines(explained: ExplainedTrace, width: int, *, everything: bool = False) -> list[Line]:
+    """Return the verdict, notes, path and stages of a trace that was read from a text."""
+    return [
+        verdict_line(explained),
+        *note_lines(explained),
+        *trace_lines(explained, width, everything=everything),
+    ]
 
 
 def path_lines(trace: ExplainedTrace, width: int, *, verbose: bool) -> list[Line]:
-    """Return the path of the packet for ``width`` cells: as a chain of names, or ``verbose`` as its whole rail."""
+    """Return the path of the packet for ``width`` cells: as a chain of names, or if ``verbose`` as its whole rail."""
     if verbose:
         return section(tr("Stages"), verbose_rail_lines(make_rail(trace), width))
     ending = trace.resumed or trace
-    return picture(_untold(replace(ending, headline=trace.headline)), width, boxes=False, nodes=ending.nodes)
+    return picture(
+        _without_repeated_notes(ending.hops, trace.headline), width, boxes=False, nodes=ending.nodes
+    )
 
 
 def trace_lines(trace: ExplainedTrace, width: int, *, everything: bool = False) -> list[Line]:
-    """Return the path of the packet for ``width`` cells, then its flows: in brief, or with ``everything`` in full.
-
-    In brief, stages that only go on to the next one are counted.
-    """
-    lines = list(section(tr("Path"), picture(_untold(trace), width, nodes=trace.nodes)))
-    if trace.stages:
-        lines += [BLANK, [(tr("Stages"), "head")]]
-    quiet = 0
-    for title, number in sections(trace):
-        stage = trace.stages[number]
-        hidden = stage.quiet and not everything
-        if quiet and (title or not hidden):
-            lines.append([(f"     {tr('{count} more table(s) without effect', count=quiet)}", "dim")])
-            quiet = 0
-        if title:
-            lines += [BLANK, [(f"=== {title}", "accent")]] if everything else [[(title, "accent")]]
-        if hidden:
-            quiet += 1
-        else:
-            lines += [BLANK, *stage_lines(trace, number)] if everything else brief_lines(stage)
-    if quiet:
-        lines.append([(f"     {tr('{count} more table(s) without effect', count=quiet)}", "dim")])
-    return lines
+    """Return the path for ``width`` cells, then the stages: in brief, or in full with ``everything``."""
+    lines = section(
+        tr("Path"), picture(_without_repeated_notes(trace.hops, trace.headline), width, nodes=trace.nodes)
+    )
+    return lines + section(tr("Stages"), _full_stage_list(trace) if everything else _brief_stage_list(trace))
 
 
-def _untold(trace: ExplainedTrace) -> list[Hop]:
-    """Return the hops without the notes that the verdict has told already."""
+def _without_repeated_notes(hops: Sequence[Hop], headline: str) -> list[Hop]:
+    """Return the hops without the notes that are already on the screen, in the headline or in their own names."""
     return [
-        replace(hop, note="")
-        if hop.kind == "drop" or (hop.note and hop.note in f"{trace.headline} {hop.name}")
-        else hop
-        for hop in trace.hops
+        replace(hop, note="") if hop.kind == "drop" or hop.note in f"{headline} {hop.name}" else hop
+        for hop in hops
     ]
+
+
+def _full_stage_list(trace: ExplainedTrace) -> Iterator[Line]:
+    for title, index in sections(trace):
+        if title:
+            yield BLANK
+            yield [(f"=== {title}", "accent")]
+        yield BLANK
+        yield from stage_lines(trace, index)
+
+
+def _brief_stage_list(trace: ExplainedTrace) -> Iterator[Line]:
+    """Yield each pipeline with its stages. Those without effect are only counted."""
+    for _, pipeline in groupby(trace.stages, key=_group_key):
+        stages = list(pipeline)
+        yield from text_lines(group_title(stages[0]), tone="accent")
+        for is_quiet, run in groupby(stages, key=lambda stage: stage.quiet):
+            if is_quiet:
+                yield [(f"     {tr('{count} more table(s) without effect', count=len(list(run)))}", "dim")]
+            else:
+                yield from (line for stage in run for line in _brief_lines(stage))
 
 
 def sections(trace: ExplainedTrace) -> list[tuple[str, int]]:
-    """(title of a new group or "", number of the stage) for every stage in order."""
-    found = []
-    group: tuple[object, ...] = ()
-    for number, stage in enumerate(trace.stages):
-        key = (stage.datapath, stage.pipeline, stage.depth)
-        found.append((group_title(stage) if key != group else "", number))
-        group = key
-    return found
+    """Return the index of each stage, after the title of the pipeline that it starts, or after ""."""
+    titled = []
+    previous = None
+    for index, stage in enumerate(trace.stages):
+        titled.append((group_title(stage) if _group_key(stage) != previous else "", index))
+        previous = _group_key(stage)
+    return titled
 
 
-def brief_lines(stage: ExplainedStage) -> list[Line]:
-    """A stage in a few lines: when its flow matches, what it does, what that changed, and whose it is."""
-    fields = (name for name in stage.changed if not register_bits(name) and name not in ("outport", "inport"))
-    changed = [f"{n} = {stage.packet[n]}" for n in fields if stage.packet.get(n, UNKNOWN) != UNKNOWN]
-    notes: list[tuple[str, str, Tone]] = [("ui.now", ", ".join(changed), "change")] if changed else []
-    notes += [("ui.object", f"{thing.kind} {thing.path}", "name") for thing in stage.objects]
-    notes += [("ui.assumed", text, "dim") for text in stage.assumptions]
-    return [
-        [
-            (f"{stage.stage.table:>4} ", "dim"),
-            (one_line(stage.stage.name), "name"),
-            (f"  {visible(stage.title)}", "strong" if stage.known else "warn"),
-        ],
-        *rule_lines(stage),
-        *([(f"     {text_for(label)} ", "dim"), (visible(text), tone)] for label, text, tone in notes),
+def _group_key(stage: ExplainedStage) -> tuple[str, str, int]:
+    return stage.datapath, stage.pipeline, stage.depth
+
+
+def group_title(stage: ExplainedStage) -> str:
+    """Return ``ovn-default  ingress``, and for a branch also its kind and ports."""
+    title = f"{one_line(datapath_label(stage))}  {stage.pipeline}".strip()
+    if not stage.depth or stage.block is None:
+        return title
+    kind = "" if stage.block.kind in ("ingress", "egress") else stage.block.kind
+    ports = tr(" to ").join(filter(None, (stage.block.inport, stage.block.outport)))
+    return f"{title}  {tr('branch')} {kind} {one_line(ports)}".rstrip()
+
+
+def _brief_lines(stage: ExplainedStage) -> Iterator[Line]:
+    """Yield when the flow of a stage matches, what it does and changes, and which objects own it."""
+    yield [
+        (f"{stage.stage.table:>4} ", "dim"),
+        (one_line(stage.stage.name), "name"),
+        (f"  {visible(stage.title)}", "strong" if stage.known else "warn"),
     ]
+    yield from rule_lines(stage)
+    if changes := _field_changes(stage):
+        yield _labelled(text_for("ui.now"), ", ".join(changes), "change")
+    for owner in stage.objects:
+        yield _labelled(tr("created by"), f"{owner.kind} {owner.path}", "name")
+    for assumption in stage.assumptions:
+        yield _labelled(tr("assumed"), assumption, "dim")
 
 
-def stage_lines(trace: ExplainedTrace, number: int) -> list[Line]:
-    """Return all that is known of stage ``number`` of a trace."""
-    stage = trace.stages[number]
+def _field_changes(stage: ExplainedStage) -> list[str]:
+    fields = (name for name in stage.changed if not register_bits(name) and name not in ("outport", "inport"))
+    return [f"{name} = {stage.packet[name]}" for name in fields if stage.packet.get(name, UNKNOWN) != UNKNOWN]
+
+
+def _labelled(label: str, text: str, tone: Tone) -> Line:
+    return [(f"     {label} ", "dim"), (visible(text), tone)]
+
+
+def stage_lines(trace: ExplainedTrace, index: int) -> list[Line]:
+    """Return everything about the stage with this index."""
+    stage = trace.stages[index]
     flow = stage.stage
-    pipeline = stage.pipeline or "pipeline"
-    place = tr(
-        "table {table}, {pipeline} of {datapath}",
-        table=flow.table,
-        pipeline=pipeline,
-        datapath=datapath_label(stage),
-    )
-    priority = tr("priority {priority}", priority=flow.priority) if flow.priority is not None else ""
-    facts = "  ".join(filter(None, (priority, flow.uuid, flow.source)))
-    when = [] if stage.match is None else clause_lines([stage.match], " ")
-    when += [code_line(flow.match, "match")] if flow.match else []
-    if flow.no_match:
-        when = text_lines(tr("so the packet is dropped."))
+    identity = "  ".join(filter(None, (priority_label(flow.priority), flow.uuid, flow.source)))
     return [
-        [(visible(stage.title) or one_line(flow.name), "head")],
-        [(one_line(flow.name), "name"), (f"  {one_line(place)}", "dim")],
-        *_ending(trace, stage),
-        *spaced(
-            text_lines("" if stage.known else tr("Unknown stage: its flow is shown as it is."), tone="warn")
-        ),
+        *_heading_lines(stage, trace.outcomes),
         *section(tr("About this table"), purpose_lines(flow.name) if stage.purpose else []),
-        *section(tr("No flow of this table matched" if flow.no_match else "When"), when),
-        *section(tr("Reads"), ([(" ", ""), *item] for item in read_items(trace.stages, number))),
+        *_match_lines(stage),
+        *section(tr("Reads"), ([(" ", ""), *item] for item in read_items(trace.stages, index))),
         *section(tr("Then"), sentence_lines(stage.actions)),
-        *section(tr("Set here"), _registers(stage)),
-        *section(tr("The packet after this stage"), state_lines(trace.stages, number, STATE_CELLS)),
+        *section(tr("Set here"), _register_lines(stage)),
+        *section(tr("The packet after this stage"), state_lines(trace.stages, index, STATE_CELLS)),
         *owner_lines(stage.objects),
         *section(tr("Assumed by the trace"), points(stage.assumptions)),
         BLANK,
-        [(tr("The flow"), "head"), (f"  {one_line(facts)}", "dim")],
+        [(tr("The flow"), "head"), (f"  {one_line(identity)}", "dim")],
         *text_lines(stage.use),
     ]
 
 
-def _ending(trace: ExplainedTrace, stage: ExplainedStage) -> Iterator[Line]:
-    g = glyphs()
-    signs: dict[str, Piece] = {
-        "dropped": (g.bad, "bad"),
-        "delivered": (g.ok, "good"),
-        "replied": (g.ok, "good"),
+def _heading_lines(stage: ExplainedStage, outcomes: Sequence[Outcome]) -> list[Line]:
+    flow = stage.stage
+    location = tr(
+        "table {table}, {pipeline} of {datapath}",
+        table=flow.table,
+        pipeline=stage.pipeline or "pipeline",
+        datapath=datapath_label(stage),
+    )
+    lines: list[Line] = [
+        [(visible(stage.title) or one_line(flow.name), "head")],
+        [(one_line(flow.name), "name"), (f"  {one_line(location)}", "dim")],
+        *(_outcome_line(outcome) for outcome in outcomes if outcome.stage is flow),
+    ]
+    if not stage.known:
+        lines += spaced(text_lines(tr("Unknown stage: its flow is shown as it is."), tone="warn"))
+    return lines
+
+
+def _outcome_line(outcome: Outcome) -> Line:
+    signs = glyphs()
+    by_verdict: dict[Verdict, Piece] = {
+        Verdict.DROPPED: (signs.bad, "bad"),
+        Verdict.DELIVERED: (signs.ok, "good"),
+        Verdict.REPLIED: (signs.ok, "good"),
     }
-    for outcome in trace.outcomes:
-        if outcome.stage is stage.stage:
-            sign, tone = signs.get(str(outcome.verdict), (g.unknown, "warn"))
-            where = tr(" to {port}", port=one_line(outcome.port)) if outcome.port else ""
-            how = tr(" because no flow matched") if outcome.reason == "implicit" else ""
-            yield [(f"{sign} {text_for(f'pane.ended.{outcome.verdict}')}{where}{how}", tone)]
+    sign, tone = by_verdict.get(outcome.verdict, (signs.unknown, "warn"))
+    ending = tr(_ENDINGS.get(outcome.verdict, N_("UNKNOWN")))
+    if outcome.verdict is Verdict.CONTROLLER:
+        ending = text_for("pane.ended.controller")
+    port = tr(" to {port}", port=one_line(outcome.port)) if outcome.port else ""
+    cause = tr(" because no flow matched") if outcome.reason == "implicit" else ""
+    return [(f"{sign} {ending}{port}{cause}", tone)]
 
 
-def _registers(stage: ExplainedStage) -> Iterator[Line]:
-    width = min(18, max((len(register.name) for register in stage.registers), default=0))
+def _match_lines(stage: ExplainedStage) -> list[Line]:
+    if stage.stage.no_match:
+        return section(tr("No flow of this table matched"), text_lines(tr("so the packet is dropped.")))
+    lines = clause_lines([stage.match], " ") if stage.match is not None else []
+    if stage.stage.match:
+        lines.append(code_line(stage.stage.match, "match"))
+    return section(tr("When"), lines)
+
+
+def _register_lines(stage: ExplainedStage) -> Iterator[Line]:
+    width = min(MAX_REGISTER_CELLS, max((len(register.name) for register in stage.registers), default=0))
     for register in stage.registers:
         meaning = f"  {visible(register.meaning)}" if register.meaning and register.value != "0" else ""
         yield [
@@ -176,42 +229,13 @@ def _registers(stage: ExplainedStage) -> Iterator[Line]:
         ]
 
 
-# A change of these is the packet's own, which a person cares about; registers are OVN's notes to itself.
-_HEADERS = ("eth.", "ip4.", "ip6.", "ip.", "tcp.", "udp.", "sctp.", "icmp", "arp.", "nd.", "vlan.")
-
-
-class StageFacts(Struct):
-    """What the list marks about a stage."""
-
-    ends: str = ""  # "dropped", "delivered", ... where a branch ends
-    header_changed: bool = False
-
-
-def datapath_label(stage: ExplainedStage) -> str:
-    """``ovn-default``, and with its cluster where that is another one: ``az2: ovn-default``."""
-    return f"{stage.cluster}: {stage.datapath}" if stage.cluster else stage.datapath
-
-
-def group_title(stage: ExplainedStage) -> str:
-    """``ovn-default  ingress`` and, in a branch, how it began."""
-    words = f"{one_line(datapath_label(stage))}  {stage.pipeline}".strip()
-    if stage.depth and stage.block is not None:
-        began = stage.block.kind if stage.block.kind not in ("ingress", "egress") else ""
-        ports = tr(" to ").join(p for p in (stage.block.inport, stage.block.outport) if p)
-        words = f"{words}  {tr('branch')} {began} {one_line(ports)}".rstrip()
-    return words
-
-
 def stage_facts(trace: ExplainedTrace) -> list[StageFacts]:
-    """Marks for every stage: where branches end, and where the packet itself is changed."""
-    ends = {id(o.stage): str(o.verdict) for o in trace.outcomes if o.stage is not None}
+    """Return for each stage whether a branch ends there, and whether it changes a header."""
+    verdicts = {id(outcome.stage): str(outcome.verdict) for outcome in trace.outcomes}
     return [
-        StageFacts(ends.get(id(stage.stage), ""), any(name.startswith(_HEADERS) for name in stage.changed))
+        StageFacts(
+            verdicts.get(id(stage.stage), ""),
+            any(name.startswith(_HEADER_PREFIXES) for name in stage.changed),
+        )
         for stage in trace.stages
     ]
-
-
-def explained_trace_lines(explained: ExplainedTrace, width: int, *, everything: bool = False) -> list[Line]:
-    """Return the lines of a trace that was not run here: its verdict, its notes and its stages."""
-    stages = trace_lines(explained, width, everything=everything)
-    return [verdict_line(explained), *note_lines(explained), *stages]

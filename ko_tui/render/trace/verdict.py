@@ -6,106 +6,102 @@ import time
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
-from ko_tui.i18n import N_, tr
-from ko_tui.ovn.explain.model import EndpointRemark, Remark
+from ko_tui.i18n import tr
+from ko_tui.ovn.explain.model import EndpointRemark, ExplainedTrace, Remark
 from ko_tui.ovn.explain.verdict import main_outcome
+from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.render.history import moment_text
-from ko_tui.render.lines import (
-    Line,
-    Piece,
-    Tone,
-    glyphs,
-    text_lines,
-    warnings,
-)
+from ko_tui.render.lines import Line, Piece, glyphs, text_lines, warnings
 from ko_tui.util.escaping import visible
 from ko_tui.util.regex import regex
 
 if TYPE_CHECKING:
     from ko_tui.backend.trace.model import ReturnPath, TraceResult
-    from ko_tui.ovn.explain.model import ExplainedTrace
 
-
-def note_lines(explained: ExplainedTrace) -> list[Line]:
-    """The flow that dropped the packet, and what to know about the trace."""
-    cause = text_lines(*explained.cause.splitlines(), tone="strong")
-    decided = text_lines(f"{explained.decided} {flow_age(explained)}".strip(), tone="dim")
-    return (
-        cause + decided + [line for note in dict.fromkeys(explained.notes) for line in _note(note, explained)]
-    )
-
-
-def _note(note: str, explained: ExplainedTrace) -> list[Line]:
-    """Return a doubt as a warning and a remark in grey. A random endpoint is a doubt if no other was traced."""
-    is_doubt = not isinstance(note, Remark) or (isinstance(note, EndpointRemark) and not explained.endpoints)
-    return warnings([note], "") if is_doubt else text_lines(note, tone="dim")
-
-
-def flow_age(explained: ExplainedTrace) -> str:
-    """Return since when the deciding flow exists; "" when that is not known."""
-    text = (
-        N_("This flow exists since before {time}.")
-        if explained.decided_earlier
-        else N_("This flow exists since {time}.")
-    )
-    known = explained.decided and explained.decided_since
-    return tr(text, time=moment_text(explained.decided_since, time.time())) if known else ""
-
-
-def entry_point_lines(result: TraceResult) -> list[Line]:
-    """Where a packet entered from outside or from a NAT gateway, and who translated it before."""
-    reasons = (reason for part in result.parts for reason in part.plan.reasons)
-    return text_lines(*(reason.why for reason in reasons if reason.field == "way in"))
-
-
-# Option -> the command whose key does it, and what is typed there.
-_DOES = {
+_OPTION_COMMANDS = {  # the command of the trace screen that does the same as an option
     "--backend": "trace.edit",
     "--ovs": "trace.openflow",
     "--reply": "trace.reply",
     "--why-not": "trace.why-not",
-    "--ct": "",
 }
-_OPTION = regex("|".join(rf"{option}(?![\w-])" for option in _DOES))
+_OPTION = regex(rf"(?:{'|'.join(_OPTION_COMMANDS)}|--ct)(?![\w-])")
 
 
-def replace_options_with_keys(text: str, keys: Mapping[str, str]) -> str:
-    """``text`` with the keys of the commands (by their ids) in the place of options; one without a key stays."""
-    known = {"": "ct=", **keys}
-    return _OPTION.sub(lambda option: known.get(_DOES[option[0]], option[0]), text)
+def verdict_line(explained: ExplainedTrace, return_path: ReturnPath | None = None) -> Line:
+    """Return the verdict after its sign, and the closest flows of a drop. A lost reply makes it a warning."""
+    sign, tone = _verdict_sign(explained.verdict, is_reply_lost=bool(return_path and return_path.why))
+    verdict, detail = verdict_sentences(explained)
+    line: list[Piece] = [(f"{sign} {verdict}", tone)]
+    if detail:
+        line.append((f" {detail}", "strong"))
+    return line
 
 
-_TONES: dict[str, Tone] = {"delivered": "good", "replied": "good", "dropped": "bad", "left": "accent"}
-
-
-def verdict_line(explained: ExplainedTrace, back: ReturnPath | None = None) -> Line:
-    """The verdict as a sign and a sentence, and more about a drop where more is known. A lost reply is a warning."""
-    g = glyphs()
-    partly = explained.verdict == "partly" or bool(back and back.why)
-    tone: Tone = "warn" if partly else _TONES.get(str(explained.verdict), "warn")
-    sign = {"good": g.ok, "bad": g.bad, "accent": g.arrow}.get(tone, g.warn if partly else g.unknown)
-    said, more = verdict_sentences(explained)
-    words: list[Piece] = [(f"{sign} {said}", tone)]
-    if more:
-        words.append((f" {more}", "strong"))
-    return words
+def _verdict_sign(verdict: Verdict, *, is_reply_lost: bool) -> Piece:
+    signs = glyphs()
+    by_verdict: dict[Verdict, Piece] = {
+        Verdict.DELIVERED: (signs.ok, "good"),
+        Verdict.REPLIED: (signs.ok, "good"),
+        Verdict.DROPPED: (signs.bad, "bad"),
+        Verdict.LEFT: (signs.arrow, "accent"),
+        Verdict.PARTLY: (signs.warn, "warn"),
+    }
+    return by_verdict.get(Verdict.PARTLY if is_reply_lost else verdict, (signs.unknown, "warn"))
 
 
 def verdict_sentences(explained: ExplainedTrace) -> tuple[str, str]:
-    """What became of the packet, beginning with the verdict; and why, where that is a sentence of its own."""
-    headline = visible(explained.headline)
+    """Return the headline and "". If only the closest flows explain a drop, return its place and those flows."""
     outcome = main_outcome(explained.trace)
-    stage = outcome.decided if outcome is not None else None
-    by_ends = explained.headline == explained.reason  # sender and receiver decide, not the flow
-    if explained.why and not explained.cause and not by_ends and outcome is not None and stage is not None:
-        where = tr("Dropped on {datapath} in {stage}.", datapath=outcome.datapath, stage=stage.name)
-        return visible(where), visible(explained.why)
-    return headline, ""
+    has_other_cause = bool(explained.cause) or explained.rule_verdict is not None
+    if not explained.why or has_other_cause or outcome is None or outcome.decided is None:
+        return visible(explained.headline), ""
+    place = tr("Dropped on {datapath} in {stage}.", datapath=outcome.datapath, stage=outcome.decided.name)
+    return visible(place), visible(explained.why)
 
 
-def return_path_piece(found: ReturnPath) -> Piece:
-    """What became of the answer."""
-    g = glyphs()
-    if found.why:
-        return (f"{g.bad} {visible(tr('Reply is lost: {reason}', reason=found.why))}", "bad")
-    return (f"{g.ok} {tr('Return path OK.')}", "good")
+def return_path_piece(return_path: ReturnPath) -> Piece:
+    """Return whether the reply arrives, and why not."""
+    if return_path.why:
+        return f"{glyphs().bad} {visible(tr('Reply is lost: {reason}', reason=return_path.why))}", "bad"
+    return f"{glyphs().ok} {tr('Return path OK.')}", "good"
+
+
+def note_lines(explained: ExplainedTrace) -> list[Line]:
+    """Return the cause, the flow that dropped the packet, and the notes: doubts as warnings and remarks in grey."""
+    lines = text_lines(*explained.cause.splitlines(), tone="strong")
+    lines += text_lines(f"{explained.decided} {flow_age(explained)}".strip(), tone="dim")
+    for note in dict.fromkeys(explained.notes):
+        lines += warnings([note], "") if _is_doubt(note, explained) else text_lines(note, tone="dim")
+    return lines
+
+
+def _is_doubt(note: str, explained: ExplainedTrace) -> bool:
+    if isinstance(note, EndpointRemark):  # a random endpoint is a doubt if the others were not traced
+        return not explained.endpoints
+    return not isinstance(note, Remark)
+
+
+def flow_age(explained: ExplainedTrace) -> str:
+    """Return a sentence with the time since which the deciding flow exists; "" if that is unknown."""
+    if not explained.decided or not explained.decided_since:
+        return ""
+    since = moment_text(explained.decided_since, time.time())
+    if explained.decided_earlier:
+        return tr("This flow exists since before {time}.", time=since)
+    return tr("This flow exists since {time}.", time=since)
+
+
+def entry_point_lines(result: TraceResult) -> list[Line]:
+    """Return where a packet from outside or from a NAT gateway enters OVN, and what translated it before."""
+    reasons = (reason for part in result.parts for reason in part.plan.reasons)
+    return text_lines(*(reason.why for reason in reasons if reason.field == "way in"))
+
+
+def replace_options_with_keys(text: str, keys: Mapping[str, str]) -> str:
+    """Replace command-line options in a text with what does the same on the screen.
+
+    ``keys`` are by the ID of their command. An option whose command has no key stays.
+    """
+    replacements = {option: keys.get(command, option) for option, command in _OPTION_COMMANDS.items()}
+    replacements["--ct"] = "ct="  # it is typed into the form
+    return _OPTION.sub(lambda option: replacements[option[0]], text)

@@ -6,98 +6,98 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from ko_tui.i18n import tr
+from ko_tui.ovn.simulate.drop_reason import NearMiss, lost, near_misses
+from ko_tui.render.flows.logical import priority_label
 from ko_tui.render.highlight import code_line
-from ko_tui.render.lines import BLANK, Line, Piece, Tone, glyphs, text_lines
+from ko_tui.render.lines import BLANK, Line, Piece, glyphs, text_lines
 from ko_tui.util.escaping import one_line, visible
 
 if TYPE_CHECKING:
     from ko_tui.backend.trace.replay import Replay
-    from ko_tui.ovn.simulate.drop_reason import NearMiss
+
+MAX_NEAR_MISSES = 12  # of a stage that does not drop the packet
 
 
 def why_not_lines(replay: Replay) -> list[Line]:
-    """Every drop of a trace with the flows that came near. The cause that the trace shows is not repeated."""
-
-    lines: list[Line] = []
+    """Return each drop of a trace with the closest flows. A cause that the trace shows is not repeated."""
     drops = list(replay.drops())
+    if not drops and replay.dropped and replay.by_flow:
+        return text_lines(tr("The cluster has changed since the trace: this packet is no longer dropped."))
+    if not drops:
+        return text_lines(tr("No flow drops this packet."))
+    lines: list[Line] = []
     for drop in drops:
         if len(drops) > 1 or not replay.cause:
-            lines += _sentence(drop.sentence)
-        lines += [*_head(drop.step.visited.name), *_near_misses(drop.nearest, replay)]
-    if lines:
-        return lines
-    return [
-        [
-            (
-                tr(
-                    "The cluster has changed since the trace: this packet is no longer dropped."
-                    if replay.dropped and replay.by_flow
-                    else "No flow drops this packet."
-                ),
-                "",
-            )
-        ]
-    ]
+            lines += _drop_lines(drop.sentence)
+        lines += _other_flow_lines(drop.step.visited.name, drop.nearest, replay)
+    return lines
 
 
 def stage_why_not_lines(replay: Replay, stage: str) -> list[Line]:
-    """The drops up to ``stage``; where it dropped nothing, its flows that did not decide."""
-    from ko_tui.ovn.simulate.drop_reason import lost, near_misses
-
-    lines = list[Line]()
-    ends = lost(replay.simulation)
-    if not ends and replay.dropped and not replay.by_flow:
-        lines += _sentence(replay.headline, replay.cause)
-    for end in ends:
-        drop = replay.explain(end)
-        if len(ends) == 1 and replay.cause:
-            lines += _sentence(replay.headline, replay.cause)
+    """Return the drops up to a stage, and the flows of that stage that came closest to matching."""
+    lines: list[Line] = []
+    losses = lost(replay.simulation)
+    if not losses and replay.dropped and not replay.by_flow:
+        lines += _drop_lines(replay.headline, replay.cause)
+    for loss in losses:
+        drop = replay.explain(loss)
+        if len(losses) == 1 and replay.cause:
+            lines += _drop_lines(replay.headline, replay.cause)
         else:
-            lines += _sentence(drop.sentence)
-        if stage in (end.end.visited.name, end.decided.visited.name):
-            return [*lines, *_head(end.decided.visited.name), *_near_misses(drop.nearest, replay)]
-    step = next((s for s in replay.simulation.steps if s.visited.name == stage), None)
+            lines += _drop_lines(drop.sentence)
+        if stage in (loss.end.visited.name, loss.decided.visited.name):
+            return lines + _other_flow_lines(loss.decided.visited.name, drop.nearest, replay)
+    return lines + _passed_stage_lines(replay, stage)
+
+
+def _passed_stage_lines(replay: Replay, stage: str) -> list[Line]:
+    step = next((step for step in replay.simulation.steps if step.visited.name == stage), None)
     if step is None:
-        return [
-            *lines,
-            [(tr("The simulated packet does not pass this stage; choose one that it passes."), "warn")],
-        ]
-    nearest = near_misses(replay.simulator, step, limit=12)
-    return [*lines, *_head(stage), *_near_misses(nearest, replay)]
+        return [[(tr("The simulated packet does not pass this stage; choose one that it passes."), "warn")]]
+    return _other_flow_lines(stage, near_misses(replay.simulator, step, limit=MAX_NEAR_MISSES), replay)
 
 
-def _sentence(sentence: str, *more: str) -> list[Line]:
-    first: Line = [(f"{glyphs().bad} ", "bad"), (visible(sentence), "strong")]
-    return [first, *text_lines(*more, indent="  "), BLANK]
+def _drop_lines(sentence: str, cause: str = "") -> list[Line]:
+    heading: Line = [(f"{glyphs().bad} ", "bad"), (visible(sentence), "strong")]
+    return [heading, *text_lines(cause, indent="  "), BLANK]
 
 
-def _head(stage: str) -> list[Line]:
-    return [[(tr("Other flows of {stage}, closest first", stage=stage), "head")], BLANK]
+def _other_flow_lines(stage: str, misses: Sequence[NearMiss], replay: Replay) -> list[Line]:
+    lines: list[Line] = [[(tr("Other flows of {stage}, closest first", stage=stage), "head")], BLANK]
+    for miss in misses:
+        lines += near_miss_lines(miss, replay.names(miss.flow))
+    if not misses:
+        lines.append([(tr("No similar flow in this stage."), "dim")])
+    return lines
 
 
-def _near_misses(misses: Sequence[NearMiss], replay: Replay) -> list[Line]:
-    lines = [line for miss in misses for line in near_miss_lines(miss, replay.names(miss.flow))]
-    return lines or [[(tr("No similar flow in this stage."), "dim")]]
-
-
-def near_miss_lines(miss: NearMiss, name: str) -> list[Line]:
-    """One flow: its priority, the object behind it (``name``), its match, and which clauses hold."""
-    g = glyphs()
+def near_miss_lines(miss: NearMiss, owner: str) -> list[Line]:
+    """Return the priority, ``owner`` and match of a flow, and which of its clauses hold."""
     flow = miss.flow
-    priority = tr("priority {priority}", priority=flow.priority)
     lines: list[Line] = [
-        [(priority, "warn"), (f"  {flow.uuid[:8]}  ", "dim"), (visible(name), "accent")],
+        [
+            (priority_label(flow.priority), "warn"),
+            (f"  {flow.uuid[:8]}  ", "dim"),
+            (visible(owner), "accent"),
+        ],
         code_line(one_line(flow.match), "match"),
     ]
-    lines += text_lines(miss.sentence() if miss.outranked else "", tone="dim", indent="   ")
-    signs: dict[bool | None, tuple[str, Tone]] = {
-        True: (g.ok, "good"),
-        False: (g.bad, "bad"),
-        None: (g.unknown, "warn"),
+    if miss.outranked:
+        lines += text_lines(miss.sentence(), tone="dim", indent="   ")
+    signs = glyphs()
+    by_value: dict[bool | None, Piece] = {
+        True: (signs.ok, "good"),
+        False: (signs.bad, "bad"),
+        None: (signs.unknown, "warn"),
     }
     for clause in miss.clauses:
-        sign, tone = signs[clause.value]
-        value = clause.sentence()
-        why: Piece = (f"  {visible(value)}" if value else "", "change")
-        lines.append([(f"   {sign} ", tone), (visible(clause.text), ""), why])
+        sign, tone = by_value[clause.value]
+        actual = clause.sentence()
+        lines.append(
+            [
+                (f"   {sign} ", tone),
+                (visible(clause.text), ""),
+                (f"  {visible(actual)}" if actual else "", "change"),
+            ]
+        )
     return [*lines, BLANK]

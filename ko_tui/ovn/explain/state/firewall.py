@@ -104,4 +104,4 @@ def _all_conditions(rule: NatRule, jumps: Mapping[str, NatRule]) -> dict[str, st
 
 
 def _describe_address(address: str) -> str:
-    return address.removesuffix("/32") or text_for("host.any")  # "any" has another translation elsewhere
+    return address.removesuffix("/32") or text_for("host.any")
