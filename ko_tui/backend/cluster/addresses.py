@@ -1,32 +1,28 @@
-"""Addresses."""
+"""Comma-separated lists of addresses and networks, as Kube-OVN writes them for dual-stack."""
 
 from __future__ import annotations
 
-import ipaddress
 from collections.abc import Sequence
 from contextlib import suppress
 from functools import lru_cache
-from typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    pass
+from ipaddress import IPv4Network, IPv6Network, ip_address, ip_network
 
 
 def split_addresses(text: str) -> tuple[str, ...]:
-    """``10.16.0.5,fd00::5`` -> both, without prefix lengths."""
+    """Return the addresses of a list such as ``10.16.0.5/16,fd00::5``, without prefix lengths."""
     return tuple(part.strip().split("/")[0] for part in text.split(",") if part.strip())
 
 
 @lru_cache(1000)
-def parse_networks(cidrs: str) -> Sequence[ipaddress.IPv4Network | ipaddress.IPv6Network]:
-    """Return the networks of a comma-separated list, without those that are malformed."""
-    parsed = []
-    for cidr in filter(None, cidrs.split(",")):
+def parse_networks(cidrs: str) -> Sequence[IPv4Network | IPv6Network]:
+    """Return the networks of a list. Malformed ones are skipped."""
+    networks = []
+    for cidr in cidrs.split(","):
         with suppress(ValueError):
-            parsed.append(ipaddress.ip_network(cidr.strip(), strict=False))
-    return parsed
+            networks.append(ip_network(cidr.strip(), strict=False))
+    return networks
 
 
 def in_networks(address: str, cidrs: str) -> bool:
-    """Return whether an address is in one of the networks of a comma-separated list."""
-    return any(ipaddress.ip_address(address) in network for network in parse_networks(cidrs))
+    """Return whether an address is in one of the networks of a list."""
+    return any(ip_address(address) in network for network in parse_networks(cidrs))

@@ -1,4 +1,7 @@
-"""Audit."""
+"""The audit log: one line of JSON for every command that was run or refused.
+
+The file is in the state directory of this machine, has mode 0600, and is rotated by size.
+"""
 
 from __future__ import annotations
 
@@ -18,24 +21,21 @@ from ko_tui.backend.source import SourceInfo
 from ko_tui.i18n import tr
 from ko_tui.util.files import locked, state_path
 
-# -- The audit log: one JSON line for every command that was asked for, run or refused --
-# The file is for its owner alone (0600) and stays in the state directory of this machine. It rotates by size.
-
 AUDIT_FILE = "audit.jsonl"
 MAX_BYTES = 5 * 1024 * 1024
-KEPT = 4
+KEPT = 4  # rotated files
 
 
 def audit_path() -> Path:
-    """Return the log's path, such as ``~/.local/state/ko-tui/audit.jsonl``."""
+    """Return the path of the log, such as ``~/.local/state/ko-tui/audit.jsonl``."""
     return state_path() / AUDIT_FILE
 
 
 class AuditLog(Struct, eq=False):
-    """Appends to the log; it fits ``Runner``. Several programs may write to one file.
+    """An AuditSink that appends to a file, which several processes can share.
 
-    A log that cannot be written does not stop the work: ``problem`` then says why, for the screen to show, and
-    ``told`` is called with it, once, on the command line.
+    A failure to write does not stop the work. ``problem`` then has the reason, for a screen to show, and
+    ``on_problem``, which the command line sets, gets it once.
     """
 
     on_problem: ClassVar[Callable[[str], None]] = staticmethod(lambda _: None)
@@ -49,7 +49,15 @@ class AuditLog(Struct, eq=False):
     _lock: threading.Lock = field(default_factory=threading.Lock)
 
     def __call__(self, run: CommandRun, allowed: bool, reason: str) -> None:
-        """One line for ``run``; ``reason`` says why it was refused."""
+        """Append the line for a run. ``reason`` is why it was refused."""
+        line = self._format(run, allowed, reason)
+        with self._lock:
+            previous_problem = self.problem
+            problem = self.problem = self._append(line)
+        if problem and problem != previous_problem:
+            AuditLog.on_problem(problem)
+
+    def _format(self, run: CommandRun, allowed: bool, reason: str) -> bytes:
         entry = {
             "time": self.clock().isoformat(timespec="milliseconds"),
             "context": self.info.label,
@@ -67,30 +75,31 @@ class AuditLog(Struct, eq=False):
             entry["reason"] = reason
         elif run.error:
             entry["error"] = run.error
-        # ASCII only: a hostile name stays visible as escapes when the log is read in a terminal.
-        line = (json.dumps(entry, ensure_ascii=True) + "\n").encode()
-        with self._lock:
-            try:
-                self._append(line)
-                self.problem = ""
-                return
-            except OSError as error:
-                new = tr(
-                    "The audit log {path} cannot be written: {strerror}. XDG_STATE_HOME names another place "
-                    "for it.",
-                    path=self.path,
-                    strerror=error.strerror,
-                )
-            told = self.problem
-            self.problem = new
-        if new != told:
-            AuditLog.on_problem(new)
+        # Only ASCII, so that a hostile name appears as escapes when the log is read in a terminal.
+        return (json.dumps(entry, ensure_ascii=True) + "\n").encode()
 
-    def _append(self, line: bytes) -> None:
-        with locked(self.path, wait=True) as free:
-            if free:  # else another process may be rotating it
-                self._rotate(len(line))
-            self._write(line)
+    def _append(self, line: bytes) -> str:
+        """Append a line. Return why that failed, or ""."""
+        try:
+            with locked(self.path, wait=True) as has_lock:
+                # Without the lock, another process may be rotating the file.
+                if has_lock and self.path.exists() and self.path.stat().st_size + len(line) > self.max_bytes:
+                    self._rotate()
+                self._write(line)
+        except OSError as error:
+            return tr(
+                "The audit log {path} cannot be written: {reason}. XDG_STATE_HOME names another place for it.",
+                path=self.path,
+                reason=error.strerror,
+            )
+        return ""
+
+    def _rotate(self) -> None:
+        """Rename the log to ``.1``, ``.1`` to ``.2``, and so on."""
+        paths = [self.path, *(Path(f"{self.path}.{number}") for number in range(1, self.kept + 1))]
+        for index in reversed(range(self.kept)):
+            if paths[index].exists():
+                paths[index].replace(paths[index + 1])
 
     def _write(self, line: bytes) -> None:
         descriptor = os.open(self.path, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_NOFOLLOW, 0o600)
@@ -98,14 +107,8 @@ class AuditLog(Struct, eq=False):
             os.fchmod(descriptor, 0o600)
             written = os.write(descriptor, line)
             if written < len(line):
-                # Half a line would swallow the next one too, once there is room again.
+                # Remove the partial line, which would also corrupt the next one.
                 os.ftruncate(descriptor, os.fstat(descriptor).st_size - written)
                 raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
         finally:
             os.close(descriptor)
-
-    def _rotate(self, coming: int) -> None:
-        if self.path.exists() and self.path.stat().st_size + coming > self.max_bytes:
-            from logging.handlers import RotatingFileHandler  # seldom needed
-
-            RotatingFileHandler(self.path, backupCount=self.kept, delay=True).doRollover()

@@ -1,4 +1,7 @@
-"""Background."""
+"""Mark work that the user did not request, such as the refresh of an open screen.
+
+Background work sends no packets into the network, and does not repeat a read that has overloaded a database.
+"""
 
 from __future__ import annotations
 
@@ -6,12 +9,12 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 
-_background = ContextVar("unasked", default=False)
+_background = ContextVar("background", default=False)
 
 
 @contextmanager
 def background_work() -> Iterator[None]:
-    """Mark what runs within, in this thread and in those of ``ask_all``. Also a decorator, but not for generators."""
+    """Mark a block, including its ``map_parallel`` threads. This also works as a decorator, except on generators."""
     token = _background.set(True)
     try:
         yield
@@ -20,5 +23,5 @@ def background_work() -> Iterator[None]:
 
 
 def is_background_work() -> bool:
-    """Return whether this code runs within :func:`unasked`."""
+    """Return whether the caller runs within :func:`background_work`."""
     return _background.get()

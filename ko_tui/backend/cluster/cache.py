@@ -1,8 +1,4 @@
-"""A cache of a cluster's answers.
-
-Several screens may ask the same thing at the same time: the first does the work, the others wait for its answer.
-Errors are not cached.
-"""
+"""A cache of what was read from a cluster."""
 
 from __future__ import annotations
 
@@ -17,9 +13,11 @@ from ko_tui.util.clock import now
 
 T = TypeVar("T")
 
+RENEWED_AGE = 120.0  # seconds; a value with a longer maximum age is expensive, so a refresh keeps it
+
 
 class Cached(Struct, Generic[T], frozen=True):
-    """A value and when it was fetched, by ``clock.now``."""
+    """A value and the time of ``clock.now`` at which it was fetched."""
 
     value: T
     taken_at: float
@@ -30,82 +28,85 @@ class Cached(Struct, Generic[T], frozen=True):
         return now() - self.taken_at
 
 
-RENEWED_AGE = 120.0  # seconds; answers that are used for longer are slow to get
+class _Fetch(threading.Event):
+    """A fetch in progress. The event is set when it has a result or an error."""
 
-
-class Flight(threading.Event):
-    """A question under way; the event is set once it has an answer or an error."""
-
-    answer: Cached[Any]
+    result: Cached[Any]
     error: BaseException | None = None
 
 
 class TtlCache:
-    """A cache for one connection."""
+    """A thread-safe cache in which each reader sets the maximum age.
+
+    If several threads need the same key, one fetches it and the others wait. Errors are not cached.
+    """
 
     def __init__(self) -> None:
         self._lock = threading.Lock()
         self._renewed_at = 0.0
-        self._answers: dict[Hashable, Cached[Any]] = {}
-        self._flights: dict[Hashable, Flight] = {}
+        self._values: dict[Hashable, Cached[Any]] = {}
+        self._fetches: dict[Hashable, _Fetch] = {}
 
-    def get(self, question: Hashable, ask: Callable[[], T], *, max_age: float = 30.0) -> Cached[T]:
-        """Return the cached answer if younger than ``max_age`` seconds, else that of ``ask``. Raises its errors."""
+    def get(self, key: Hashable, fetch: Callable[[], T], *, max_age: float = 30.0) -> Cached[T]:
+        """Return the cached value if it is at most ``max_age`` seconds old, else the result or error of ``fetch``."""
         while True:
             with self._lock:
-                cached = self.recent(question, max_age)
+                cached = self.recent(key, max_age)
                 if cached is not None:
                     return cached
-                flight = self._flights.get(question)
-                if flight is None:
-                    flight = self._flights[question] = Flight()
+                running = self._fetches.get(key)
+                if running is None:
+                    running = self._fetches[key] = _Fetch()
                     break
-            flight.wait()
-            if flight.error is None:
-                return flight.answer
-            if not isinstance(flight.error, (ExecCancelledError, RequestCancelledError)):
-                raise flight.error
-            # Somebody else's question was cancelled, not this one.
+            running.wait()
+            if running.error is None:
+                return running.result
+            if not isinstance(running.error, (ExecCancelledError, RequestCancelledError)):
+                raise running.error
+            # Only the other thread was cancelled, so try again.
+        return self._run_fetch(key, fetch, running)
+
+    def _run_fetch(self, key: Hashable, fetch: Callable[[], T], running: _Fetch) -> Cached[T]:
         try:
-            flight.answer = Cached(ask(), now())
+            running.result = Cached(fetch(), now())
             with self._lock:
-                self._answers[question] = flight.answer
-            return flight.answer
+                self._values[key] = running.result
+            return running.result
         except BaseException as error:
-            flight.error = error
+            running.error = error
             raise
         finally:
             with self._lock:
-                del self._flights[question]
-            flight.set()
+                del self._fetches[key]
+            running.set()
 
-    def recent(self, question: Hashable, max_age: float) -> Cached[Any] | None:
-        """Return the cached answer if :meth:`get` would use it; else None."""
-        cached = self._answers.get(question)
+    def recent(self, key: Hashable, max_age: float) -> Cached[Any] | None:
+        """Return the cached value if :meth:`get` would use it, else None."""
+        cached = self._values.get(key)
         if cached is None or cached.age > max_age:
             return None
-        renewed = max_age <= RENEWED_AGE and cached.taken_at < self._renewed_at
-        return None if renewed else cached
+        is_renewed = max_age <= RENEWED_AGE and cached.taken_at < self._renewed_at
+        return None if is_renewed else cached
 
-    def put(self, question: Hashable, value: object) -> None:
-        """Cache an answer."""
+    def peek(self, key: Hashable) -> Cached[Any] | None:
+        """Return the cached value whatever its age, or None."""
         with self._lock:
-            self._answers[question] = Cached(value, now())
+            return self._values.get(key)
+
+    def put(self, key: Hashable, value: object) -> None:
+        """Cache a value."""
+        with self._lock:
+            self._values[key] = Cached(value, now())
 
     def renew(self) -> None:
-        """Stop using the present answers, except those that may be used for longer than RENEWED_AGE."""
+        """Expire all current values, except for readers whose maximum age exceeds RENEWED_AGE."""
         with self._lock:
             self._renewed_at = now()
 
-    def peek(self, question: Hashable) -> Cached[Any] | None:
-        """Return the cached answer, however old; None when there is none."""
+    def forget(self, *keys: Hashable) -> None:
+        """Remove these keys, or all if none is given."""
         with self._lock:
-            return self._answers.get(question)
-
-    def forget(self, *questions: Hashable) -> None:
-        """Drop these answers, or all when none is named."""
-        with self._lock:
-            if not questions:
-                self._answers.clear()
-            for question in questions:
-                self._answers.pop(question, None)
+            if not keys:
+                self._values.clear()
+            for key in keys:
+                self._values.pop(key, None)

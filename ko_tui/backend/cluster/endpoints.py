@@ -1,36 +1,34 @@
-"""The inventory: everything that can be picked for a trace, from Kubernetes objects or the southbound database.
+"""Endpoints: the pods, NICs, VMs, nodes and Services that a packet can start from or go to.
 
-Kube-OVN's annotations give a NIC's addresses (kube-ovn pkg/util/const.go: ``<provider>.kubernetes.io/<key>``).
+The addresses of a NIC are in Kube-OVN's annotations ``<provider>.kubernetes.io/<key>`` (kube-ovn pkg/util/const.go).
 """
 
 from __future__ import annotations
 
-import re
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 from sys import intern
-from typing import TYPE_CHECKING, Any, Literal
+from typing import Any, Literal
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.addresses import in_networks, split_addresses
-from ko_tui.backend.cluster.pods import is_ready, node_is_ready, node_of, restarts
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.views import DEFAULT_PROVIDER, DEFAULT_VPC
+from ko_tui.backend.views import DEFAULT_PROVIDER, DEFAULT_VPC, Node, Pod, Service
 from ko_tui.i18n import tr
-from ko_tui.util.regex import regex
-
-if TYPE_CHECKING:
-    pass
 
 EndpointKind = Literal["pod", "attachment", "vm", "node", "service", "address"]
 
+NODE_PORT = "node-"  # the prefix of a node's logical port
+_NIC_ANNOTATIONS = (".kubernetes.io/allocated", ".kubernetes.io/ip_address", ".kubernetes.io/logical_switch")
+
 
 class Endpoint(Struct, frozen=True):
-    """One place a packet can start from or go to, as a row of the inventory.
+    """A place that a packet can start from or go to: one row of the inventory.
 
-    A VM is one endpoint (its pod's name is ``name``, the VM's ``vm``); a NIC from a network attachment is an
-    endpoint of its own with ``provider`` set. ``traceable`` is empty, or the reason why no trace can start here.
+    A VM is one endpoint, with the name of its pod in ``name`` and its own in ``vm``. Each NIC from a network attachment
+    is a separate endpoint with its ``provider``. ``lsp`` is the logical switch port, or "" outside of OVN.
+    ``traceable`` is empty, or the reason why no trace can start here.
     """
 
     kind: EndpointKind
@@ -43,7 +41,7 @@ class Endpoint(Struct, frozen=True):
     node: str = ""
     phase: str = ""
     lsp: str = ""
-    provider: str = "ovn"
+    provider: str = DEFAULT_PROVIDER
     vm: str = ""
     host_network: bool = False
     gateway: str = ""
@@ -54,15 +52,14 @@ class Endpoint(Struct, frozen=True):
     uid: str = ""
     workload: str = ""  # the Deployment, StatefulSet or other owner of a pod
     traceable: str = ""
-    ports: tuple[str, ...] = ()  # that a Service or pod serves: "80/TCP -> 8080 (http)"
-    # Addresses of a Service for clients outside: of load balancers, and externalIPs.
-    outside: tuple[str, ...] = ()
+    ports: tuple[str, ...] = ()  # of a Service or pod, as "80/TCP -> 8080 (http)"
+    outside: tuple[str, ...] = ()  # the load balancer addresses and externalIPs of a Service
     security_groups: tuple[str, ...] = ()
-    attached: tuple[Endpoint, ...] = ()  # the other NICs of a pod, where this is its first
+    attached: tuple[Endpoint, ...] = ()  # the other NICs of a pod, if this is its first
 
     @property
     def key(self) -> str:
-        """How a person types it: ``default/client``, ``node//worker``, ``svc/kube-system/kube-dns``."""
+        """The name that a user types: ``default/client``, ``node//worker``, ``svc/kube-system/kube-dns``."""
         if self.kind == "node":
             return f"node//{self.name}"
         if self.kind == "service":
@@ -74,53 +71,43 @@ class Endpoint(Struct, frozen=True):
 
     @property
     def short_name(self) -> str:
-        """Return the name in lists: a VM's own, not its pod's, and a NIC's without the rest of its provider."""
+        """The name in lists: that of a VM instead of its pod, and only the first part of a NIC's provider."""
         if self.kind == "attachment":
             return f"{self.name}@{self.provider.split('.')[0]}"
         return self.vm if self.kind == "vm" else self.name
 
     @property
     def short_key(self) -> str:
-        """Return the key with the name as lists have it; a trace takes it too."""
+        """The key with the short name, which a trace also accepts."""
         return f"{self.namespace}/{self.short_name}" if self.kind in ("vm", "attachment") else self.key
 
     @property
     def title(self) -> str:
-        """Return its name where its kind is told beside it."""
+        """The namespace and short name, for places that show the kind separately."""
         return "/".join(filter(None, (self.namespace, self.short_name)))
 
     def ip(self, family: int) -> str:
-        """The first address of a family (4 or 6), or ""."""
+        """Return the first address of a family (4 or 6), or ""."""
         return next((ip for ip in self.ips if (":" in ip) == (family == 6)), "")
 
     def nic_to(self, addresses: Iterable[str]) -> Endpoint:
-        """Return the NIC by which a pod sends to a receiver: the one in its subnet, else the first."""
-        nics = (
-            nic for nic in (self, *self.attached) for ip in addresses if nic.lsp and in_networks(ip, nic.cidr)
-        )
-        return next(nics, self) if self.attached else self
+        """Return the NIC on which a pod sends to a receiver: the one in the receiver's subnet, else the first."""
+        if not self.attached:
+            return self
+        for nic in (self, *self.attached):
+            if nic.lsp and any(in_networks(address, nic.cidr) for address in addresses):
+                return nic
+        return self
 
 
-def by_address(ends: Iterable[Endpoint]) -> dict[str, list[Endpoint]]:
-    """Return address -> the endpoints that have it, those outside of OVN left out: a pod may have its node's."""
-    found: dict[str, list[Endpoint]] = {}
-    for end in ends:
-        for address in end.ips if end.lsp else ():
-            found.setdefault(address, []).append(end)
-    return found
-
-
-_ADDRESS = regex(r"^(?P<provider>.+)\.kubernetes\.io/ip_address(?P<rest>)$")
-
-
-def providers(annotations: Mapping[str, str]) -> list[str]:
-    """The providers of a pod's NICs, the primary first; only those that have a logical port (``*.ovn``)."""
-    names = []
-    for key in annotations:
-        match = re.match(r"^(.+)\.kubernetes\.io/(?:allocated|ip_address|logical_switch)$", key)
-        if match and match[1] not in names and has_port(match[1]):
-            names.append(match[1])
-    return sorted(names, key=lambda p: (p != DEFAULT_PROVIDER, p))
+def by_address(endpoints: Iterable[Endpoint]) -> dict[str, list[Endpoint]]:
+    """Return the endpoints that have each address. Those outside of OVN are skipped, since they share their node's."""
+    owners: dict[str, list[Endpoint]] = {}
+    for endpoint in endpoints:
+        if endpoint.lsp:
+            for address in endpoint.ips:
+                owners.setdefault(address, []).append(endpoint)
+    return owners
 
 
 def is_routed(spec: Mapping[str, Any]) -> bool:
@@ -129,142 +116,146 @@ def is_routed(spec: Mapping[str, Any]) -> bool:
 
 
 def has_port(provider: str) -> bool:
-    """``ovn``, ``net1.default.ovn`` or ``net1.default.ovn.net1``; macvlan and others have no logical port."""
+    """Return whether a provider has logical ports: ``ovn``, ``net1.default.ovn`` or ``net1.default.ovn.net1``."""
     return provider == DEFAULT_PROVIDER or provider.endswith(".ovn") or ".ovn." in provider
 
 
 def logical_port(pod: str, namespace: str, provider: str) -> str:
-    """The name of the logical switch port of a NIC."""
-    base = f"{pod}.{namespace}"
-    return base if provider == DEFAULT_PROVIDER else f"{base}.{provider}"
+    """Return the name of the logical switch port of a NIC."""
+    primary = f"{pod}.{namespace}"
+    return primary if provider == DEFAULT_PROVIDER else f"{primary}.{provider}"
+
+
+def pod_endpoints(item: KubeObject) -> list[Endpoint]:
+    """Return the endpoints of a pod: its primary NIC or the network of its node, then each attached NIC."""
+    pod = Pod(item)
+    # Thousands of pods share a namespace, node or subnet, so these strings are interned.
+    common = Endpoint(
+        "pod",
+        pod.name,
+        intern(pod.namespace),
+        node=intern(pod.node),
+        phase="Terminating" if pod.is_terminating else intern(pod.phase or "Unknown"),
+        ready=pod.is_ready,
+        restarts=pod.restarts,
+        uid=pod.uid,
+        workload=intern(_workload(item)),
+        ports=tuple([_format_port(port.port, port.protocol, port.name) for port in pod.ports]),
+    )
+    providers = _providers(pod.annotations)
+    endpoints = [_ovn_nic(pod, provider, common) for provider in providers]
+    if pod.host_network or DEFAULT_PROVIDER not in providers:
+        endpoints.insert(0, _nic_outside_ovn(pod, common))
+    if len(endpoints) > 1:
+        endpoints[0] = replace(endpoints[0], attached=tuple(endpoints[1:]))
+    return endpoints
 
 
 def _workload(pod: KubeObject) -> str:
-    """Return the name of the Deployment, StatefulSet or other owner of a pod; the pod's own without one."""
-    owner = next((each for each in pod.metadata.owner_references if each.controller), None)
+    """Return the name of the Deployment, StatefulSet or other owner of a pod; its own name if it has none."""
+    owner = next((owner for owner in pod.metadata.owner_references if owner.controller), None)
     if owner is None or owner.kind == "Node":
         return pod.name
-    return owner.name.rpartition("-")[0] or owner.name if owner.kind == "ReplicaSet" else owner.name
+    if owner.kind == "ReplicaSet":
+        return owner.name.rpartition("-")[0] or owner.name
+    return owner.name
 
 
-def pod_endpoints(pod: KubeObject) -> list[Endpoint]:
-    """A pod as endpoints: its primary NIC (or its node's network), then each attachment NIC."""
-    phase = "Terminating" if pod.metadata.deletion_timestamp else str(pod.status.get("phase") or "Unknown")
-    ended = ""
-    if phase in ("Succeeded", "Failed", "Completed"):
-        ended = tr("The pod has ended ({phase}), so its port was deleted.", phase=phase)
-    host = bool(pod.spec.get("hostNetwork"))
-    common = {
-        # A thousand pods share a namespace, a node, a subnet: one text of each is enough.
-        "namespace": intern(pod.namespace),
-        "node": intern(node_of(pod)),
-        "phase": intern(phase),
-        "ready": is_ready(pod),
-        "restarts": restarts(pod),
-        "uid": pod.metadata.uid,
-        "workload": intern(_workload(pod)),
-        "ports": _ports(port for one in pod.spec.get("containers") or () for port in one.get("ports") or ()),
-    }
-    notes = pod.annotations
-    nics = providers(notes)
-    ends = list[Endpoint]()
-    if host or DEFAULT_PROVIDER not in nics:
-        ips = tuple(str(p.get("ip")) for p in pod.status.get("podIPs") or [] if p.get("ip"))
-        missing = tr("No Kube-OVN annotations: its network comes from another CNI.")
-        reason = ended or (tr("Pending, no address yet.") if phase == "Pending" else missing)
-        traceable = "" if host else reason
-        ends.append(Endpoint("pod", pod.name, ips=ips, host_network=host, traceable=traceable, **common))  # type: ignore[arg-type]
-    for provider in nics:
-        get = _reader(notes, provider)
-        vm = get("virtualmachine")
-        ips = split_addresses(get("ip_address"))
-        kind = "attachment" if provider != DEFAULT_PROVIDER else ("vm" if vm else "pod")
-        end = Endpoint(
-            kind,  # type: ignore[arg-type]
-            pod.name,
-            ips=ips,
-            mac=get("mac_address").lower(),
-            switch=intern(get("logical_switch")),
-            vpc=intern(get("logical_router") or DEFAULT_VPC),
-            lsp=logical_port(vm or pod.name, pod.namespace, provider),
-            provider=intern(provider),
-            vm=vm,
-            gateway=intern(get("gateway")),
-            cidr=intern(get("cidr")),
-            vlan=get("vlan_id"),
-            traceable=ended or ("" if ips and get("logical_switch") else tr("No address yet.")),
-            security_groups=tuple(intern(group) for group in split_addresses(get("security_groups"))),
-            **common,  # type: ignore[arg-type]
-        )
-        ends.append(end)
-    first, *others = ends
-    return [replace(first, attached=tuple(others)) if others else first, *others]
+def _providers(annotations: Mapping[str, str]) -> list[str]:
+    """Return the providers of those NICs of a pod that have a logical port, the primary one first."""
+    providers = {key.rpartition(".kubernetes.io/")[0] for key in annotations if key.endswith(_NIC_ANNOTATIONS)}
+    return sorted(filter(has_port, providers), key=lambda provider: (provider != DEFAULT_PROVIDER, provider))
 
 
-def node_endpoint(node: KubeObject) -> Endpoint:
-    """A node: its addresses are its InternalIPs, then its join address; its port is ``node-<name>``."""
-    notes = node.annotations
-    get = _reader(notes, DEFAULT_PROVIDER)
-    internal = tuple(
-        str(a["address"]) for a in node.status.get("addresses") or [] if a.get("type") == "InternalIP"
+def _ovn_nic(pod: Pod, provider: str, common: Endpoint) -> Endpoint:
+    annotation = pod.ovn_annotation
+    vm = annotation("virtualmachine", provider)
+    ips = split_addresses(annotation("ip_address", provider))
+    switch = annotation("logical_switch", provider)
+    kind: EndpointKind = "vm" if vm else "pod"
+    traceable = _why_ended(common.phase)
+    if not traceable and not (ips and switch):
+        traceable = tr("No address yet.")
+    return replace(
+        common,
+        kind=kind if provider == DEFAULT_PROVIDER else "attachment",
+        ips=ips,
+        mac=annotation("mac_address", provider).lower(),
+        switch=intern(switch),
+        vpc=intern(annotation("logical_router", provider) or DEFAULT_VPC),
+        lsp=logical_port(vm or common.name, common.namespace, provider),
+        provider=intern(provider),
+        vm=vm,
+        gateway=intern(annotation("gateway", provider)),
+        cidr=intern(annotation("cidr", provider)),
+        vlan=annotation("vlan_id", provider),
+        traceable=traceable,
+        security_groups=tuple(map(intern, split_addresses(annotation("security_groups", provider)))),
     )
-    ready = node_is_ready(node)
+
+
+def _nic_outside_ovn(pod: Pod, common: Endpoint) -> Endpoint:
+    """Return the primary NIC of a pod that uses the network of its node or another CNI, or has no network yet."""
+    if pod.host_network:
+        traceable = ""
+    elif common.phase == "Pending":
+        traceable = tr("Pending, no address yet.")
+    else:
+        traceable = _why_ended(common.phase) or tr("No Kube-OVN annotations: its network comes from another CNI.")
+    return replace(common, ips=tuple(pod.ips), host_network=pod.host_network, traceable=traceable)
+
+
+def _why_ended(phase: str) -> str:
+    """Return why a pod in this phase has no port; "" unless it has ended."""
+    if phase in ("Succeeded", "Failed", "Completed"):
+        return tr("The pod has ended ({phase}), so its port was deleted.", phase=phase)
+    return ""
+
+
+def node_endpoint(item: KubeObject) -> Endpoint:
+    """Return the endpoint of a node. Its addresses are its InternalIPs, then those on the join subnet."""
+    node = Node(item)
+    mac = node.ovn_annotation("mac_address")
     return Endpoint(
         "node",
         node.name,
-        ips=internal + split_addresses(get("ip_address")),
-        mac=get("mac_address").lower(),
-        switch=get("logical_switch") or "join",
-        vpc=get("logical_router") or DEFAULT_VPC,
+        ips=(*node.internal_ips, *split_addresses(node.ovn_annotation("ip_address"))),
+        mac=mac.lower(),
+        switch=node.ovn_annotation("logical_switch") or "join",
+        vpc=node.ovn_annotation("logical_router") or DEFAULT_VPC,
         node=node.name,
-        phase="Ready" if ready else "NotReady",
-        lsp=get("port_name") or f"node-{node.name}",
-        gateway=get("gateway"),
-        cidr=get("cidr"),
-        ready=ready,
-        uid=node.metadata.uid,
-        traceable="" if get("mac_address") else tr("Kube-OVN has not given this node a join port yet."),
+        phase="Ready" if node.is_ready else "NotReady",
+        lsp=node.ovn_annotation("port_name") or f"{NODE_PORT}{node.name}",
+        gateway=node.ovn_annotation("gateway"),
+        cidr=node.ovn_annotation("cidr"),
+        ready=node.is_ready,
+        uid=node.uid,
+        traceable="" if mac else tr("Kube-OVN has not given this node a join port yet."),
     )
 
 
-_VIPS = ("ovn.kubernetes.io/switch_lb_vip", "ovn.kubernetes.io/router_lb_vip")
-"""Annotations of the headless Service that Kube-OVN makes for a SwitchLBRule or RouterLBRule."""
-
-
-def _ports(served: Iterable[Mapping[str, Any]]) -> tuple[str, ...]:
-    """Return the ports of a Service or of containers, as an Endpoint has them."""
-    return tuple(
-        f"{p.get('port') or p.get('containerPort')}/{p.get('protocol', 'TCP')}"
-        + (f" -> {p['targetPort']}" if p.get("targetPort") else "")
-        + (f" ({p['name']})" if p.get("name") else "")
-        for p in served
-    )
-
-
-def service_endpoint(service: KubeObject) -> Endpoint:
-    """A Service: its cluster addresses and ports; for a load balancer rule of Kube-OVN, the rule's addresses."""
-    spec = service.spec
-    ingress = (service.status.get("loadBalancer") or {}).get("ingress") or ()
-    rule = next((vips for name in _VIPS if (vips := service.annotations.get(name))), "")
-    addresses = rule.split(",") if rule else spec.get("clusterIPs") or [spec.get("clusterIP")]
-    ips = tuple(ip for ip in addresses if ip and ip != "None")
+def service_endpoint(item: KubeObject) -> Endpoint:
+    """Return the endpoint of a Service, with its cluster IPs."""
+    service = Service(item)
+    # Kube-OVN creates a headless Service for a SwitchLBRule or RouterLBRule, and annotates it with the addresses.
+    rule_vips = service.ovn_annotation("switch_lb_vip") or service.ovn_annotation("router_lb_vip")
+    ips = tuple(filter(None, rule_vips.split(",")) if rule_vips else service.cluster_ips)
     return Endpoint(
         "service",
         service.name,
         service.namespace,
-        ips=tuple(str(ip) for ip in ips),
-        phase=str(spec.get("type") or "ClusterIP"),
-        ports=_ports(spec.get("ports") or ()),
-        outside=tuple(filter(None, (*(one.get("ip") for one in ingress), *(spec.get("externalIPs") or ())))),
-        uid=service.metadata.uid,
+        ips=ips,
+        phase=service.type,
+        ports=tuple(_format_port(port.port, port.protocol, port.name, port.target_port) for port in service.ports),
+        outside=(*service.load_balancer_ips, *service.external_ips),
+        uid=service.uid,
         ready=bool(ips),
         traceable=tr("A Service is a destination, not a source."),
     )
 
 
-def _reader(notes: Mapping[str, str], provider: str) -> Callable[[str], str]:
-    """Reads an annotation of one provider by its key; "" when it is not there."""
-    return lambda key: notes.get(f"{provider}.kubernetes.io/{key}", "")
-
-
-NODE_PORT = "node-"
+def _format_port(number: int, protocol: str, name: str, target: int | str = 0) -> str:
+    text = f"{number}/{protocol}"
+    if target:
+        text += f" -> {target}"
+    return f"{text} ({name})" if name else text

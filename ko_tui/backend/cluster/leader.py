@@ -1,17 +1,21 @@
-"""Leader."""
+"""Find the ovn-central pod that leads a database.
+
+Kube-OVN's leader checker writes its labels every five seconds, so during a failure they can be stale, on two pods, or
+on a dead pod. The ``cluster/status`` of each server (ovsdb-server(1)) decides instead.
+"""
 
 from __future__ import annotations
 
 import re
 import time
-from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING
+from collections.abc import Sequence
+from concurrent.futures import FIRST_COMPLETED, Executor, wait
 
 from msgspec import Struct
 
 from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName
-from ko_tui.backend.cluster.pods import ComponentNotFoundError, is_ready, tool_container, why_not_running
-from ko_tui.backend.cluster.runner import CommandRun
+from ko_tui.backend.cluster.pods import ComponentNotFoundError, tool_container, why_not_running
+from ko_tui.backend.cluster.runner import CommandRun, RunInPod
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import (
     ForbiddenError,
@@ -21,22 +25,20 @@ from ko_tui.backend.source import (
     UnauthorizedError,
     is_inconclusive,
 )
+from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError, PolicyRefusal
 from ko_tui.i18n import tr
 
-if TYPE_CHECKING:
-    from concurrent.futures import Executor
-HEAD_START = 1.0  # seconds for which the labelled leader is asked alone
-CUT_OFF_SECONDS = 1.0  # for which the other servers are waited for once one has lost its cluster
-RunInPod = Callable[[PodRef, Sequence[str]], CommandRun]
+HEAD_START = 1.0  # seconds during which only the labelled leader is queried
+CUT_OFF_SECONDS = 1.0  # how long to wait for other servers once one is disconnected from its cluster
 
 
 class DatabaseLeader(Struct, frozen=True):
-    """The pod to ask for a database.
+    """The pod to read a database from.
 
-    ``certain`` is False when no server reports itself as leader; then ``pod`` is a follower whose data may be stale
-    and tools must be run with ``--no-leader-only``. ``cut_off``: that follower has lost its cluster, and then OVN's own
-    tools take no answer from it at all (lib/ovsdb-cs.c); ovsdb-client still does. ``why`` is a sentence for the person.
+    ``certain`` is False if no server reports itself as leader. ``pod`` is then a follower whose data may be stale, and
+    tools need ``--no-leader-only``. ``cut_off`` means that this follower is disconnected from its cluster: OVN's own
+    tools reject such a server (lib/ovsdb-cs.c), but ovsdb-client can read it. ``why`` explains the choice to the user.
     """
 
     pod: PodRef
@@ -45,222 +47,246 @@ class DatabaseLeader(Struct, frozen=True):
     cut_off: bool = False
 
 
+class _ServerStatus(Struct, frozen=True):
+    """What the database server in a pod printed for :func:`role_command`."""
+
+    pod: Pod
+    run: CommandRun
+
+    @property
+    def role(self) -> str:
+        """leader, follower, candidate, standalone (without Raft), unknown, or "" if the server did not respond.
+
+        The role is unknown if the server runs Raft, but not for this database, as after the removal of a member.
+        """
+        if role := re.search(r"^Role: (\w+)", self.run.stdout, re.MULTILINE):
+            return role[1]
+        if "unknown cluster" in self.run.stderr:
+            return "unknown"
+        return "standalone" if "not a valid command" in self.run.stderr else ""
+
+    @property
+    def leads(self) -> bool:
+        return self.role in ("leader", "standalone")
+
+    @property
+    def has_leader(self) -> bool:
+        return re.search(r"^Leader: (?!unknown)", self.run.stdout, re.MULTILINE) is not None
+
+    @property
+    def is_cut_off(self) -> bool:
+        """Whether the server is disconnected from its cluster (ovsdb(7), "Understanding Cluster Consistency")."""
+        return re.search(r"^Status: disconnected", self.run.stdout, re.MULTILINE) is not None
+
+
 def role_command(database: DatabaseName) -> tuple[str, ...]:
-    """Return the command that prints a member's role; works on a member without quorum too."""
+    """Return the command that prints the role of a member. It also works without quorum."""
     socket = f"/var/run/ovn/ovn{database}_db.ctl"
     return ("ovn-appctl", "-T", "5", "-t", socket, "cluster/status", SCHEMA[database])
-
-
-def role_of(run: CommandRun) -> str:
-    """Return leader, follower, candidate; standalone for a database without raft; "" when it did not answer.
-
-    unknown: the server knows raft, but no cluster of this database. A member that was removed closes its database
-    and says so; a standalone database beside a clustered one in the same server would say it too.
-    """
-    role = re.search(r"^Role: (\w+)", run.stdout, re.MULTILINE)
-    if role:
-        return role[1]
-    if "unknown cluster" in run.stderr:
-        return tr("unknown")
-    if "not a valid command" in run.stderr:
-        return "standalone"
-    return ""
-
-
-def leads(status: CommandRun) -> bool:
-    """Return whether a server leads its cluster, or has none."""
-    return role_of(status) in ("leader", "standalone")
-
-
-def is_cut_off(run: CommandRun) -> bool:
-    """Return whether a server has lost its cluster (ovsdb(7), "Understanding Cluster Consistency")."""
-    return re.search(r"^Status: disconnected", run.stdout, re.MULTILINE) is not None
 
 
 def find_leader(
     database: DatabaseName, central: Sequence[KubeObject], run: RunInPod, pool: Executor
 ) -> DatabaseLeader:
-    """Return the leader among the ovn-central pods: the labelled one if its server confirms it, else ask all at once.
+    """Return the leader among the ovn-central pods, or else the best follower.
 
-    Kube-OVN calls a pod whose members are cut off, or whose northd has ended, not ready (ovn-healthcheck.sh). Such a
-    pod may lead, or be all that is left, so these are asked too when the ready ones leave it open.
-    Raises ComponentNotFoundError when no ovn-central pod runs or none of them responds.
+    Raises ComponentNotFoundError if no pod runs or responds, or the error that prevented the queries.
     """
-    ready = [p for p in central if is_ready(p)]
-    unready = [p for p in central if not is_ready(p) and _runs(p)]
-    if not ready and not unready:
-        states = ", ".join(f"{p.name} {p.status.get('phase', '?')}" for p in central) or tr("none exists")
-        raise ComponentNotFoundError(
-            tr("No ovn-central pod is ready ({states})."),
-            tr("The databases are unavailable without ovn-central. Check the events and logs of its pods.")
-            if central
-            else tr("If ovn-central runs in another cluster, name its context with --central-context."),
-            states=states,
-        )
-    label = f"ovn-{database}-leader"
-    labelled = [p for p in ready if p.labels.get(label) == "true"]
-    failed: list[KoError] = []
-    from concurrent.futures import wait
-
-    first = pool.submit(_status, database, labelled[0], run, failed) if len(labelled) == 1 else None
-    hung = first is not None and not wait([first], HEAD_START).done
-    status = first.result() if first is not None and not hung else None
-    if status and leads(status):
-        is_leader = role_of(status) == "leader"
-        how = (
-            tr("is the leader (label and Raft status agree)") if is_leader else tr("is a standalone database")
-        )
-        return DatabaseLeader(
-            tool_container(labelled[0]), True, tr("{name} {how}.", name=labelled[0].name, how=how)
-        )
-    others = [p for p in ready if not (status or hung) or p.name != labelled[0].name]
-    statuses = _statuses(database, others, run, failed, pool)
-    if (
-        hung
-        and first
-        and not any(leads(each) for _, each in statuses)
-        and wait([first], _time_left(statuses)).done
-    ):
-        status = first.result()  # slow, not hung
-    if status:
-        statuses.append((labelled[0], status))
-    if unready and _left_open([each for _, each in statuses]):
-        statuses += _statuses(database, unready, run, failed, pool)
-    for pod, status in statuses:
-        if leads(status):
-            state = "" if is_ready(pod) else tr(", though its pod is not ready")
-            reason = tr(
-                "{name} reports itself as leader{state}; {note}.",
-                name=pod.name,
-                state=state,
-                note=_label_note(label, central, labelled),
-            )
-            return DatabaseLeader(tool_container(pod), True, reason)
-    running = len(ready) + len(unready)
-    if followers := [(pod, status) for pod, status in statuses if role_of(status)]:
-        pod, status = min(followers, key=lambda each: (role_of(each[1]) == "unknown", is_cut_off(each[1])))
-        cut_off = is_cut_off(status)
-        those = (
-            tr("server of {schema}") if len(statuses) == running else tr("server of {schema} that responded")
-        )
-        reason = tr(
-            "No {those} reports itself as leader. Data from {name} ({role}) may be stale.",
-            those=tr(those, schema=SCHEMA[database]),
-            name=pod.name,
-            role=role_of(status) + (tr(", cut off from its cluster") if cut_off else ""),
-        )
-        return DatabaseLeader(tool_container(pod), False, reason, cut_off)
-    refused = [
-        error for error in failed if isinstance(error, (ForbiddenError, UnauthorizedError, PolicyRefusal))
-    ]
-    if refused:
-        raise refused[0]
-    if failed and all(
-        is_inconclusive(error) and not isinstance(error, NotInSnapshotError) for error in failed
-    ):
-        raise PodUnreachableError(
-            tr(
-                "{schema} could not be queried in any of the {running} running ovn-central pods. {problem}",
-                running=running,
-                schema=SCHEMA[database],
-                problem=failed[0].what,
-            ),
-            failed[0].next_step,
-        )
-    down = [(pod, why) for pod in (*ready, *unready) if (why := why_not_running(pod))]
-    if len(down) == running:
-        pod, why = down[0]
-        raise ComponentNotFoundError(
-            tr(
-                "None of the {running} ovn-central pods runs: {name} is in {why}.",
-                running=running,
-                name=pod.name,
-                why=why,
-            ),
-            tr(
-                "kubectl logs -n {namespace} {name} --previous may show why.",
-                namespace=pod.namespace,
-                name=pod.name,
-            ),
-        )
-    because = tr(" ({heading}: {problem})", heading=failed[0].title, problem=failed[0].what) if failed else ""
-    raise ComponentNotFoundError(
-        tr(
-            "None of the {running} running ovn-central pods responded for {schema}{because}.",
-            running=running,
-            schema=SCHEMA[database],
-            because=because,
-        ),
-        tr("See ko-tui status for all members, and the ovn-central logs."),
-    )
+    return _LeaderSearch(database, [Pod(pod) for pod in central], run, pool).find()
 
 
-def _time_left(statuses: Sequence[tuple[KubeObject, CommandRun]]) -> float | None:
-    """Return the seconds to wait for a slow leader: None, its whole time limit, unless the others have lost it."""
-    is_followed = any(not is_cut_off(status) for _, status in statuses if role_of(status))
-    return CUT_OFF_SECONDS if statuses and not is_followed else None
+class _LeaderSearch:
+    """Queries the labelled pod first, then all ready pods, and then those that run but are not ready.
 
-
-def _runs(pod: KubeObject) -> bool:
-    return not pod.metadata.deletion_timestamp and pod.status.get("phase") == "Running"
-
-
-def _left_open(statuses: Sequence[CommandRun]) -> bool:
-    """Return whether no pod responded, or only followers of a leader that is not among them."""
-    if any(map(leads, statuses)):
-        return False
-    alive = [status for status in statuses if role_of(status)]
-    return not alive or any(re.search(r"^Leader: (?!unknown)", s.stdout, re.MULTILINE) for s in alive)
-
-
-def _statuses(
-    database: DatabaseName, pods: Sequence[KubeObject], run: RunInPod, failed: list[KoError], pool: Executor
-) -> list[tuple[KubeObject, CommandRun]]:
-    """Return the status of each pod that responds, asked at the same time.
-
-    Once one leads, the others are not waited for. Once one is cut off, they are waited for CUT_OFF_SECONDS only:
-    then their nodes may well be lost.
+    A pod is not ready if its servers are cut off or its northd has ended (kube-ovn ovn-healthcheck.sh). It can still
+    be the leader, or the only pod left.
     """
-    from concurrent.futures import FIRST_COMPLETED, wait
 
-    flights = {pool.submit(_status, database, pod, run, failed): pod for pod in pods}
-    waiting = set(flights)
-    statuses: list[tuple[KubeObject, CommandRun]] = []
-    deadline: float | None = None
-    while waiting:
-        timeout = None if deadline is None else max(0.0, deadline - time.monotonic())
-        done, waiting = wait(waiting, timeout, FIRST_COMPLETED)
-        if not done:
-            break
-        for flight in done:
-            status = flight.result()
-            if status is None:
-                continue
-            statuses.append((flights[flight], status))
-            if leads(status):
-                return statuses
-            if is_cut_off(status) and deadline is None:
+    def __init__(self, database: DatabaseName, pods: Sequence[Pod], run: RunInPod, pool: Executor) -> None:
+        self._database = database
+        self._run = run
+        self._pool = pool
+        self._pods = pods
+        self._ready = [pod for pod in pods if pod.is_ready]
+        self._unready = [pod for pod in pods if pod.is_running and not pod.is_ready]
+        self._running = [*self._ready, *self._unready]
+        self._label = f"ovn-{database}-leader"
+        self._labelled = [pod for pod in pods if pod.labels.get(self._label) == "true"]
+        self._errors: list[KoError] = []
+
+    def find(self) -> DatabaseLeader:
+        if not self._running:
+            raise self._no_running_pod()
+        labelled = [pod for pod in self._labelled if pod.is_ready]
+        if len(labelled) != 1:
+            return self._choose(self._query_all(self._ready))
+        others = [pod for pod in self._ready if pod is not labelled[0]]
+        first = self._pool.submit(self._query, labelled[0])
+        if not wait([first], HEAD_START).done:
+            statuses = self._query_all(others)
+            if not _any_leader(statuses) and wait([first], _seconds_for_slow_leader(statuses)).done:
+                statuses += filter(None, [first.result()])
+            return self._choose(statuses)
+        status = first.result()
+        if status is None:
+            return self._choose(self._query_all(self._ready))
+        if status.leads:
+            return _labelled_leader(status)
+        return self._choose([*self._query_all(others), status])
+
+    def _query(self, pod: Pod) -> _ServerStatus | None:
+        """Return the status of a pod's server; None, and record the error, if the command cannot run."""
+        try:
+            return _ServerStatus(pod, self._run(tool_container(pod.raw), role_command(self._database)))
+        except KoError as error:
+            self._errors.append(error)
+            return None
+
+    def _query_all(self, pods: Sequence[Pod]) -> list[_ServerStatus]:
+        """Query pods in parallel, until one leads.
+
+        Once a server is cut off, the nodes of the others are probably down, so they get only CUT_OFF_SECONDS.
+        """
+        pending = {self._pool.submit(self._query, pod) for pod in pods}
+        statuses: list[_ServerStatus] = []
+        deadline: float | None = None
+        while pending and not _any_leader(statuses):
+            timeout = None if deadline is None else max(0.0, deadline - time.monotonic())
+            done, pending = wait(pending, timeout, FIRST_COMPLETED)
+            if not done:
+                break
+            statuses += filter(None, (future.result() for future in done))
+            if deadline is None and any(status.is_cut_off for status in statuses):
                 deadline = time.monotonic() + CUT_OFF_SECONDS
-    return statuses
+        return statuses
+
+    def _choose(self, statuses: list[_ServerStatus]) -> DatabaseLeader:
+        """Return the pod to use, given the statuses of the ready pods."""
+        if self._unready and _leader_may_be_elsewhere(statuses):
+            statuses = statuses + self._query_all(self._unready)
+        for status in statuses:
+            if status.leads:
+                return self._reported_leader(status.pod)
+        if not any(status.role for status in statuses):
+            raise self._no_response()
+        return self._best_follower(statuses)
+
+    def _reported_leader(self, pod: Pod) -> DatabaseLeader:
+        state = "" if pod.is_ready else tr(", though its pod is not ready")
+        why = tr(
+            "{name} reports itself as leader{state}; {note}.", name=pod.name, state=state, note=self._label_note()
+        )
+        return DatabaseLeader(tool_container(pod.raw), True, why)
+
+    def _label_note(self) -> str:
+        """Return why the label did not identify the leader."""
+        if not self._labelled:
+            return tr("no pod carries the label {label}", label=self._label)
+        if len(self._labelled) > 1:
+            return tr("the label {label} is on {count} pods", label=self._label, count=len(self._labelled))
+        (pod,) = self._labelled
+        if not pod.is_ready:
+            return tr("the label {label} is on {pod}, which is not ready", label=self._label, pod=pod.name)
+        return tr("the label {label} on {pod} is stale", label=self._label, pod=pod.name)
+
+    def _best_follower(self, statuses: Sequence[_ServerStatus]) -> DatabaseLeader:
+        followers = [status for status in statuses if status.role]
+        best = min(followers, key=lambda status: (status.role == "unknown", status.is_cut_off))
+        schema = SCHEMA[self._database]
+        if len(statuses) == len(self._running):
+            servers = tr("server of {schema}", schema=schema)
+        else:
+            servers = tr("server of {schema} that responded", schema=schema)
+        role = tr("unknown") if best.role == "unknown" else best.role
+        if best.is_cut_off:
+            role += tr(", cut off from its cluster")
+        why = tr(
+            "No {servers} reports itself as leader. Data from {name} ({role}) may be stale.",
+            servers=servers,
+            name=best.pod.name,
+            role=role,
+        )
+        return DatabaseLeader(tool_container(best.pod.raw), False, why, best.is_cut_off)
+
+    def _no_running_pod(self) -> ComponentNotFoundError:
+        if self._pods:
+            states = ", ".join(f"{pod.name} {pod.phase or '?'}" for pod in self._pods)
+            next_step = tr("The databases are unavailable without ovn-central. Check the events and logs of its pods.")
+        else:
+            states = tr("none exists")
+            next_step = tr("If ovn-central runs in another cluster, name its context with --central-context.")
+        return ComponentNotFoundError(tr("No ovn-central pod is ready ({states}).", states=states), next_step)
+
+    def _no_response(self) -> KoError:
+        """Return the most specific error for running pods of which none responded."""
+        errors = self._errors
+        for error in errors:
+            if isinstance(error, (ForbiddenError, UnauthorizedError, PolicyRefusal)):
+                return error
+        count = len(self._running)
+        schema = SCHEMA[self._database]
+        if errors and all(map(_is_transport_error, errors)):
+            return PodUnreachableError(
+                tr(
+                    "{schema} could not be queried in any of the {count} running ovn-central pods. {problem}",
+                    count=count,
+                    schema=schema,
+                    problem=errors[0].what,
+                ),
+                errors[0].next_step,
+            )
+        if all(why_not_running(pod.raw) for pod in self._running):
+            return _containers_stopped(self._running)
+        cause = tr(" ({title}: {problem})", title=errors[0].title, problem=errors[0].what) if errors else ""
+        return ComponentNotFoundError(
+            tr(
+                "None of the {count} running ovn-central pods responded for {schema}{cause}.",
+                count=count,
+                schema=schema,
+                cause=cause,
+            ),
+            tr("See ko-tui status for all members, and the ovn-central logs."),
+        )
 
 
-def _status(
-    database: DatabaseName, pod: KubeObject, run: RunInPod, failed: list[KoError]
-) -> CommandRun | None:
-    """Return what a member prints as its status; None, and the error in ``failed``, when it cannot be asked."""
-    try:
-        return run(tool_container(pod), role_command(database))
-    except KoError as error:
-        failed.append(error)
-        return None
+def _labelled_leader(status: _ServerStatus) -> DatabaseLeader:
+    if status.role == "leader":
+        role = tr("is the leader (label and Raft status agree)")
+    else:
+        role = tr("is a standalone database")
+    return DatabaseLeader(tool_container(status.pod.raw), True, tr("{name} {role}.", name=status.pod.name, role=role))
 
 
-def _label_note(label: str, central: Sequence[KubeObject], labelled: Sequence[KubeObject]) -> str:
-    marked = [p.name for p in central if p.labels.get(label) == "true"]
-    if not marked:
-        return tr("no pod carries the label {label}", label=label)
-    if len(marked) > 1:
-        return tr("the label {label} is on {count} pods", label=label, count=len(marked))
-    if not labelled:
-        return tr("the label {label} is on {marked}, which is not ready", label=label, marked=marked[0])
-    return tr("the label {label} on {marked} is stale", label=label, marked=marked[0])
+def _any_leader(statuses: Sequence[_ServerStatus]) -> bool:
+    return any(status.leads for status in statuses)
+
+
+def _seconds_for_slow_leader(followers: Sequence[_ServerStatus]) -> float | None:
+    """Return how long to wait for a slow leader: None, which is its whole time limit, unless the others are cut off."""
+    is_followed = any(status.role and not status.is_cut_off for status in followers)
+    return CUT_OFF_SECONDS if followers and not is_followed else None
+
+
+def _leader_may_be_elsewhere(statuses: Sequence[_ServerStatus]) -> bool:
+    """Return whether no server responded, or only followers of a leader that is not among them."""
+    if _any_leader(statuses):
+        return False
+    followers = [status for status in statuses if status.role]
+    return not followers or any(status.has_leader for status in followers)
+
+
+def _is_transport_error(error: KoError) -> bool:
+    return is_inconclusive(error) and not isinstance(error, NotInSnapshotError)
+
+
+def _containers_stopped(pods: Sequence[Pod]) -> ComponentNotFoundError:
+    pod = pods[0]
+    return ComponentNotFoundError(
+        tr(
+            "None of the {count} ovn-central pods runs: {name} is in {state}.",
+            count=len(pods),
+            name=pod.name,
+            state=why_not_running(pod.raw),
+        ),
+        tr("kubectl logs -n {namespace} {name} --previous may show why.", namespace=pod.namespace, name=pod.name),
+    )

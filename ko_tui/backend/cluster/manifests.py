@@ -1,98 +1,105 @@
-"""Manifests."""
+"""Kubernetes objects and northbound rows as YAML."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
-from contextlib import suppress
 from typing import Any
 
 import msgspec
+import yaml
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.kinds import KINDS, LAST_APPLIED, PORT_SETTINGS, kubernetes_owner
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.source import (
-    VMIS,
-    NotFoundError,
-)
+from ko_tui.backend.objects import KubeObject, Metadata
+from ko_tui.backend.source import VMIS, JsonObject, NotFoundError
 from ko_tui.errors import ClusterError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import ObjectRef
 
 
-def read_manifest(cluster: Cluster, thing: ObjectRef) -> tuple[str, str]:
-    """Return title and YAML of an object: of the nearest owner in Kubernetes, else of its northbound row.
+def read_manifest(cluster: Cluster, reference: ObjectRef) -> tuple[str, str]:
+    """Return the title and YAML of an object's Kubernetes owner, or else of its northbound row. Raises ClusterError."""
+    owner = kubernetes_owner(reference)
+    if owner is not None:
+        resource = KINDS[owner.kind]
+        try:
+            item = cluster.source.get(resource, owner.namespace if resource.namespaced else "", owner.name)
+            return f"{owner.kind} {item.key}", as_yaml(manifest_of(owner.kind, item))
+        except NotFoundError:
+            if not reference.uuid:
+                raise
+    row = _northbound_row(cluster, reference)
+    return f"{reference.kind} {reference.name or reference.uuid[:8]}", as_yaml({reference.kind: row})
 
-    Raises ClusterError kinds.
-    """
-    owner = kubernetes_owner(thing)
-    title, content = _from_kubernetes(cluster, owner, may_miss=bool(thing.uuid)) if owner else ("", {})
-    if not content:
-        title, content = _from_northbound(cluster, thing)
-    return title, as_yaml(content)
+
+def _northbound_row(cluster: Cluster, reference: ObjectRef) -> Any:
+    title = tr("The object cannot be shown")
+    if not reference.uuid:
+        raise ClusterError(
+            tr("Unsupported kind of object: {kind}.", kind=reference.kind), tr("See the Console."), title=title
+        )
+    rows = cluster.rows("nb", reference.kind, record=reference.uuid).value
+    if not rows:
+        raise ClusterError(
+            tr("{kind} {uuid} no longer exists in the northbound database.", kind=reference.kind, uuid=reference.uuid),
+            tr("Trace again."),
+            title=title,
+        )
+    return msgspec.to_builtins(rows[0])
 
 
 def as_yaml(content: Mapping[str, Any]) -> str:
-    """Return an object as YAML, its fields in their own order."""
-    import yaml
-
-    text = yaml.safe_dump(content, sort_keys=False, allow_unicode=True, default_flow_style=False, width=100)
-    return str(text)
+    """Return an object as YAML, without sorting its fields."""
+    return str(yaml.safe_dump(content, sort_keys=False, allow_unicode=True, default_flow_style=False, width=100))
 
 
-def _from_kubernetes(cluster: Cluster, owner: ObjectRef, *, may_miss: bool) -> tuple[str, dict[str, Any]]:
-    """Return title and content of a Kubernetes object; empty ones when it is missing and ``may_miss``."""
-    resource = KINDS[owner.kind]
-    try:
-        thing = cluster.source.get(resource, owner.namespace if resource.namespaced else "", owner.name)
-    except NotFoundError:
-        if not may_miss:
-            raise
-        return "", {}
-    return f"{owner.kind} {thing.key}", manifest_of(owner.kind, thing)
-
-
-def manifest_of(kind: str, thing: KubeObject, *, to_apply: bool = False) -> dict[str, Any]:
-    """Return an object as the API has it; with ``to_apply`` without what only the server writes."""
+def manifest_of(kind: str, item: KubeObject, *, to_apply: bool = False) -> JsonObject:
+    """Return an object in the form of the API. With ``to_apply``, return only what belongs in ``kubectl apply``."""
+    if to_apply:
+        item = _to_apply(kind, item)
     resource = KINDS[kind]
-    notes = thing.annotations
-    own = thing.metadata
-    last = KubeObject()  # kubectl apply removes what the last file had and this one lacks
-    with suppress(msgspec.MsgspecError):
-        last = msgspec.json.decode(notes.get(LAST_APPLIED, "{}"), type=KubeObject)
     metadata = {
-        "name": thing.name,
-        "namespace": thing.namespace,
-        "uid": "" if to_apply else own.uid,
-        "creationTimestamp": "" if to_apply else own.creation_timestamp,
-        "labels": thing.labels,
-        "annotations": {
-            k: v
-            for k, v in notes.items()
-            if not to_apply
-            or (k.endswith(PORT_SETTINGS) or k in last.annotations if kind == "Pod" else k != LAST_APPLIED)
-        },
+        "name": item.name,
+        "namespace": item.namespace,
+        "uid": item.metadata.uid,
+        "creationTimestamp": item.metadata.creation_timestamp,
+        "labels": item.labels,
+        "annotations": dict(item.annotations),
     }
-    content = {
+    manifest = {
         "apiVersion": f"{resource.group}/{resource.version}".lstrip("/"),
-        "kind": kind if resource is not VMIS else "VirtualMachineInstance",
-        "metadata": {name: value for name, value in metadata.items() if value},
-        "spec": {} if to_apply and kind == "Pod" and not last.spec else thing.spec,
-        "status": {} if to_apply else thing.status,
+        "kind": "VirtualMachineInstance" if resource is VMIS else kind,
+        "metadata": _without_empty(metadata),
+        "spec": item.spec,
+        "status": item.status,
     }
-    return {name: value for name, value in content.items() if value}
+    return _without_empty(manifest)
 
 
-def _from_northbound(cluster: Cluster, thing: ObjectRef) -> tuple[str, dict[str, Any]]:
-    rows = cluster.rows("nb", thing.kind, record=thing.uuid).value if thing.uuid else []
-    if not rows:
-        raise ClusterError(
-            tr("{kind} {uuid} no longer exists in the northbound database.")
-            if thing.uuid
-            else tr("Unsupported kind of object: {kind}."),
-            tr("Trace again.") if thing.uuid else tr("See the Console."),
-            title=tr("The object cannot be shown"),
-            kind=thing.kind,
-            uuid=thing.uuid,
-        )
-    return f"{thing.kind} {thing.name or thing.uuid[:8]}", {thing.kind: msgspec.to_builtins(rows[0])}
+def _to_apply(kind: str, item: KubeObject) -> KubeObject:
+    """Return an object without the fields that only the server writes.
+
+    Of a pod, only the labels and port settings remain, and whatever was last applied: kubectl apply would remove that.
+    """
+    spec = item.spec
+    annotations = {key: value for key, value in item.annotations.items() if key != LAST_APPLIED}
+    if kind == "Pod":
+        last = _last_applied(item)
+        spec = item.spec if last.spec else {}
+        annotations = {
+            key: value
+            for key, value in item.annotations.items()
+            if key.endswith(PORT_SETTINGS) or key in last.annotations
+        }
+    return KubeObject(Metadata(item.name, item.namespace, labels=item.labels, annotations=annotations), spec=spec)
+
+
+def _last_applied(item: KubeObject) -> KubeObject:
+    try:
+        return msgspec.json.decode(item.annotations.get(LAST_APPLIED, "{}"), type=KubeObject)
+    except msgspec.MsgspecError:
+        return KubeObject()
+
+
+def _without_empty(fields: Mapping[str, Any]) -> JsonObject:
+    return {name: value for name, value in fields.items() if value}

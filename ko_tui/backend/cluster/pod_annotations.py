@@ -1,4 +1,4 @@
-"""Pod annotations."""
+"""The meaning of Kube-OVN's annotations on a pod (kube-ovn pkg/util/const.go)."""
 
 from __future__ import annotations
 
@@ -6,24 +6,21 @@ from collections.abc import Mapping
 
 from ko_tui.catalog import has_text, text_for
 
-# Shown as facts of the endpoint already.
-FACTS = frozenset({"ip_address", "mac_address", "logical_switch", "logical_router", "cidr", "gateway", "vpc"})
+# These are shown as fields of the endpoint.
+_ENDPOINT_FIELDS = frozenset({"ip_address", "mac_address", "logical_switch", "logical_router", "cidr", "gateway", "vpc"})
 
 
-def describe_annotations(notes: Mapping[str, str], provider: str) -> list[tuple[str, str]]:
-    """Return key and meaning of Kube-OVN's annotations of one NIC; of unknown keys the value.
-
-    The meanings are ``cluster.annotation.KEY``, after kube-ovn's pkg/util/const.go. Addresses, switch and router are
-    left out: they are fields of the endpoint.
-    """
+def describe_annotations(annotations: Mapping[str, str], provider: str) -> list[tuple[str, str]]:
+    """Return the short name and meaning of each annotation of one NIC. One without a text gets its plain value."""
     prefix = f"{provider}.kubernetes.io/"
-    words = []
-    for name, value in sorted(notes.items()):
+    descriptions = []
+    for name, value in sorted(annotations.items()):
+        key = name.removeprefix(prefix)
+        text_key = f"cluster.annotation.{key}"
+        meaning = text_for(text_key, value=value) if has_text(text_key) else ""
         if name.startswith(prefix):
-            key = name.removeprefix(prefix)
-            if key not in FACTS and value:
-                meaning = f"cluster.annotation.{key}"
-                words.append((key, text_for(meaning, value=value) if has_text(meaning) else value))
-        elif has_text(meaning := f"cluster.annotation.{name}"):
-            words.append((name.partition("/")[2], text_for(meaning, value=value)))
-    return words
+            if value and key not in _ENDPOINT_FIELDS:
+                descriptions.append((key, meaning or value))
+        elif meaning:  # an annotation of Multus
+            descriptions.append((name.partition("/")[2], meaning))
+    return descriptions

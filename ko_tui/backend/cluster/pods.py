@@ -1,27 +1,22 @@
-"""Kube-OVN's namespace and pods, by the labels of its charts (1.10 to 1.16), and which of them leads a database."""
+"""The namespace and pods of Kube-OVN, found by the labels of its charts (1.10 to 1.16)."""
 
 from __future__ import annotations
 
+import difflib
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any
 
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.source import (
-    PODS,
-    ForbiddenError,
-    PodRef,
-    Source,
-)
+from ko_tui.backend.source import PODS, ForbiddenError, PodRef, Source
+from ko_tui.backend.views import ContainerStatus, Node, Pod
 from ko_tui.errors import ClusterError
 from ko_tui.i18n import N_, plural, tr
 
-if TYPE_CHECKING:
-    pass
-
+# Values of the label "app".
 CENTRAL = "ovn-central"
 OVS_LABELS = ("ovs", "ovs-dpdk")
 CNI = "kube-ovn-cni"
 CONTROLLER = "kube-ovn-controller"
+
 CONTAINERS = {
     "ovn-central": "ovn-central",
     "ovs": "openvswitch",
@@ -33,84 +28,76 @@ CONTAINERS = {
     "ovn-ic-controller": "ovn-ic-controller",
     "ovn-ic-server": "ovn-ic-server",
 }
+"""The main container of each app."""
 DEFAULT_NAMESPACE = "kube-system"
 NO_OVS = tr("No Open vSwitch pod is ready on node")
-NAMED = 5  # nodes that an error names
+MAX_SUGGESTED_NODES = 5
 
 
 class ComponentNotFoundError(ClusterError):
-    """A part of Kube-OVN that is needed is not running."""
+    """A required component of Kube-OVN is not running."""
 
     title = N_("A Kube-OVN component is not running")
 
 
 class OvsNotReadyError(ComponentNotFoundError):
-    """A node has a pod of Open vSwitch, and Kubernetes reports that it is not ready."""
+    """A node has an Open vSwitch pod, but that pod is not ready."""
 
 
 def is_ready(pod: KubeObject) -> bool:
-    """Return whether a pod runs, is not being deleted and has no Ready condition that is False."""
-    if pod.metadata.deletion_timestamp or pod.status.get("phase") != "Running":
-        return False
-    for condition in pod.status.get("conditions") or []:
-        if condition.get("type") == "Ready":
-            return bool(condition.get("status") == "True")
-    return True
+    return Pod(pod).is_ready
 
 
 def node_is_ready(node: KubeObject) -> bool:
-    conditions = node.status.get("conditions") or []
-    return any(c.get("type") == "Ready" and c.get("status") == "True" for c in conditions)
+    return Node(node).is_ready
 
 
 def node_of(pod: KubeObject) -> str:
-    return str(pod.spec.get("nodeName") or "")
+    return Pod(pod).node
 
 
 def restarts(pod: KubeObject) -> int:
-    statuses: list[dict[str, Any]] = pod.status.get("containerStatuses") or []
-    return sum(int(s.get("restartCount") or 0) for s in statuses)
+    return Pod(pod).restarts
 
 
 def why_not_running(pod: KubeObject) -> str:
-    """Return why a container of a pod does not run; "" when all run.
+    """Return why a container of a pod is not running; "" if all are.
 
-    ``CrashLoopBackOff after 37 restarts, the last ended with OOMKilled (137)``.
+    For example: ``CrashLoopBackOff after 37 restarts, the last ended with OOMKilled (137)``.
     """
-    for status in pod.status.get("containerStatuses") or []:
-        state = status.get("state") or {}
-        ended = (status.get("lastState") or {}).get("terminated") or {}
-        if "running" in state:
-            continue
-        now = state.get("waiting") or state.get("terminated") or {}
-        words = str(now.get("reason") or tr("not running"))
-        if count := int(status.get("restartCount") or 0):
-            words += plural(count, " after {count} restart", " after {count} restarts")
-        if ended:
-            words += tr(
-                ", the last ended with {reason} ({status})",
-                reason=ended.get("reason") or "status",
-                status=ended.get("exitCode", "?"),
-            )
-        return words
+    for container in Pod(pod).container_statuses:
+        if container.state != "running":
+            return _describe_stopped(container)
     return ""
+
+
+def _describe_stopped(container: ContainerStatus) -> str:
+    description = container.reason or tr("not running")
+    if container.restarts:
+        description += plural(container.restarts, " after {count} restart", " after {count} restarts")
+    if last := container.last_exit:
+        description += tr(
+            ", the last ended with {reason} ({status})",
+            reason=last.reason or "status",
+            status="?" if last.exit_code is None else last.exit_code,
+        )
+    return description
 
 
 def tool_container(pod: KubeObject, app: str = "") -> PodRef:
     """Return the container of a Kube-OVN pod that has the OVN tools."""
     container = CONTAINERS.get(app or pod.labels.get("app", ""), "")
-    names = [str(c.get("name")) for c in pod.spec.get("containers") or []]
-    if container not in names and names:
+    names = [candidate.name for candidate in Pod(pod).containers]
+    if names and container not in names:
         container = names[0]
     return PodRef(pod.namespace, pod.name, container)
 
 
 def find_namespace(source: Source, *apps: str, given: str = "") -> tuple[str, Sequence[KubeObject]]:
-    """Return Kube-OVN's namespace, by the labels of its pods, and its pods with the label of ovn-central or ``apps``.
+    """Return the namespace of Kube-OVN, and its pods with the label of ovn-central or one of ``apps``.
 
-    With ``given`` only that namespace is searched. Raises ComponentNotFoundError when no pod of Kube-OVN is found. A
-    user who may
-    not list the pods gets ``given``, else ``kube-system``, which is where Kube-OVN is installed by default.
+    With ``given``, only that namespace is searched. A user who may not list pods gets ``given``, or else Kube-OVN's
+    default namespace. Raises ComponentNotFoundError if there are no pods of Kube-OVN.
     """
     for labels in (dict.fromkeys((CENTRAL, *apps)), OVS_LABELS):
         try:
@@ -140,45 +127,44 @@ def list_app(source: Source, namespace: str | None, *apps: str) -> Sequence[Kube
 
 
 def ovs_pod(pods: Sequence[KubeObject], node: str) -> KubeObject:
-    """Return the ready pod on ``node``, the newest when an update has started a second.
+    """Return the ready pod on a node; the newest if an update has started a second. Raises ComponentNotFoundError."""
+    on_node = [pod for pod in map(Pod, pods) if pod.node == node]
+    if not on_node:
+        raise _no_pod_on_node(pods, node)
+    ready = [pod.raw for pod in on_node if pod.is_ready]
+    if not ready:
+        raise _not_ready(on_node, node)
+    return sorted(ready, key=lambda pod: pod.metadata.creation_timestamp)[-1]
 
-    Raises ComponentNotFoundError.
-    """
-    here = [p for p in pods if node_of(p) == node]
-    ready = sorted((p for p in here if is_ready(p)), key=lambda p: p.metadata.creation_timestamp)
-    if ready:
-        return ready[-1]
-    if here:
-        phases = ((p.name, p.status.get("phase", "unknown")) for p in here)
-        states = ", ".join(
-            tr("{name} is {note}", name=name, note="not ready" if now == "Running" else now)
-            for name, now in phases
-        )
-        raise OvsNotReadyError(
-            tr("{no_ovs} {node}: {states}.", no_ovs=NO_OVS, node=node, states=states),
-            tr(
-                "See kubectl get node {node} and kubectl describe pod -n {namespace} {name}.",
-                node=node,
-                namespace=here[0].namespace,
-                name=here[0].name,
-            ),
-        )
-    others = _similar_first(node, sorted({node_of(p) for p in pods} - {""}))
-    raise ComponentNotFoundError(
-        tr("No Open vSwitch pod (app=ovs or app=ovs-dpdk) runs on node {node}.", node=node),
-        (
-            tr("Nodes that have one: {others} ...", others=", ".join(others[:NAMED]))
-            if len(others) > NAMED
-            else tr("Nodes that have one: {others}", others=", ".join(others[:NAMED]))
-        )
-        if others
-        else tr("See the DaemonSets ovs-ovn and ovs-ovn-dpdk."),
+
+def _not_ready(pods: Sequence[Pod], node: str) -> OvsNotReadyError:
+    states = []
+    for pod in pods:
+        state = "not ready" if pod.phase == "Running" else pod.phase
+        states.append(tr("{name} is {note}", name=pod.name, note=state or "unknown"))
+    return OvsNotReadyError(
+        tr("{no_ovs} {node}: {states}.", no_ovs=NO_OVS, node=node, states=", ".join(states)),
+        tr(
+            "See kubectl get node {node} and kubectl describe pod -n {namespace} {name}.",
+            node=node,
+            namespace=pods[0].namespace,
+            name=pods[0].name,
+        ),
     )
 
 
-def _similar_first(name: str, known: Sequence[str]) -> list[str]:
-    """Return ``known``, first those that contain ``name`` or are similar to it."""
-    import difflib  # seldom needed
-
-    alike = difflib.get_close_matches(name, known, NAMED, 0.6)
-    return sorted(known, key=lambda other: (name not in other, other not in alike))
+def _no_pod_on_node(pods: Sequence[KubeObject], node: str) -> ComponentNotFoundError:
+    """Return the error for a node without a pod. It suggests other nodes, those with a similar name first."""
+    others = sorted({Pod(pod).node for pod in pods} - {""})
+    similar = difflib.get_close_matches(node, others, MAX_SUGGESTED_NODES, 0.6)
+    others.sort(key=lambda other: (node not in other, other not in similar))
+    suggested = ", ".join(others[:MAX_SUGGESTED_NODES])
+    if not others:
+        next_step = tr("See the DaemonSets ovs-ovn and ovs-ovn-dpdk.")
+    elif len(others) > MAX_SUGGESTED_NODES:
+        next_step = tr("Nodes that have one: {others} ...", others=suggested)
+    else:
+        next_step = tr("Nodes that have one: {others}", others=suggested)
+    return ComponentNotFoundError(
+        tr("No Open vSwitch pod (app=ovs or app=ovs-dpdk) runs on node {node}.", node=node), next_step
+    )

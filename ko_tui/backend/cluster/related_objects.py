@@ -1,4 +1,4 @@
-"""Related objects."""
+"""The Services of a pod and the backends of a Service, for the details of an endpoint."""
 
 from __future__ import annotations
 
@@ -6,18 +6,14 @@ from msgspec import Struct
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint, by_address
-from ko_tui.backend.cluster.label_selectors import selector_matches
 from ko_tui.backend.cluster.services import slice_addresses
-from ko_tui.backend.source import (
-    ENDPOINT_SLICES,
-    PODS,
-    SERVICES,
-)
+from ko_tui.backend.source import ENDPOINT_SLICES, PODS, SERVICES
+from ko_tui.backend.views import Service
 from ko_tui.i18n import join, tr
 
 
 class RelatedObject(Struct, frozen=True):
-    """An object that affects an endpoint: its ``kind``, ``name`` (with namespace), and in ``words`` how."""
+    """An object that affects an endpoint. ``name`` includes the namespace, and ``words`` describes the relation."""
 
     kind: str
     name: str
@@ -25,44 +21,37 @@ class RelatedObject(Struct, frozen=True):
 
 
 def services_of(cluster: Cluster, endpoint: Endpoint) -> list[RelatedObject]:
-    """Return the Services that send to a pod, by selector and by EndpointSlice, and where the two disagree.
-
-    Raises ClusterError kinds.
-    """
+    """Return the Services that select a pod or have it in an EndpointSlice. Raises ClusterError."""
     pod = cluster.source.get(PODS, endpoint.namespace, endpoint.name)
     slices = cluster.source.list(ENDPOINT_SLICES, namespace=endpoint.namespace).items
     services = []
-    for service in cluster.source.list(SERVICES, namespace=endpoint.namespace).items:
-        selector = service.spec.get("selector") or {}
-        selected = bool(selector) and selector_matches({"matchLabels": selector}, pod.labels)
-        states = [
+    for service in map(Service, cluster.source.list(SERVICES, namespace=endpoint.namespace).items):
+        is_selected = bool(service.selector) and service.selector.items() <= pod.labels.items()
+        states = ", ".join(
             f"{address} {'ready' if ready else tr('not ready')}"
             for address, ready in slice_addresses(slices, service.name)
             if address in endpoint.ips
-        ]
-        if selected and states:
-            words = tr("selects it; its EndpointSlice has {states}", states=", ".join(states))
-        elif selected:
-            words = tr("selects it, but no EndpointSlice has its address")
-        elif states:
-            words = tr("does not select it, but its EndpointSlice has {states}", states=", ".join(states))
-        else:
-            continue
-        services.append(RelatedObject("Service", service.key, words))
+        )
+        if is_selected or states:
+            services.append(RelatedObject("Service", service.key, _describe_membership(is_selected, states)))
     return services
 
 
+def _describe_membership(is_selected: bool, states: str) -> str:
+    if not is_selected:
+        return tr("does not select it, but its EndpointSlice has {states}", states=states)
+    if states:
+        return tr("selects it; its EndpointSlice has {states}", states=states)
+    return tr("selects it, but no EndpointSlice has its address")
+
+
 def backends_of(cluster: Cluster, endpoint: Endpoint) -> list[RelatedObject]:
-    """Return the backends of a Service: the addresses of its EndpointSlices. Raises ClusterError kinds."""
+    """Return the addresses in the EndpointSlices of a Service, with their pods. Raises ClusterError."""
     slices = cluster.source.list(ENDPOINT_SLICES, namespace=endpoint.namespace).items
-    own = (end for end in cluster.inventory().endpoints if end.namespace == endpoint.namespace)
-    pods = by_address(own)
-    late = tr("not ready: gets no new connections")
-    return [
-        RelatedObject(
-            "Backend",
-            address,
-            join(", ", [*(pod.key for pod in pods.get(address, ())), "ready" if ready else late]),
-        )
-        for address, ready in slice_addresses(slices, endpoint.name)
-    ]
+    pods = by_address(pod for pod in cluster.inventory().endpoints if pod.namespace == endpoint.namespace)
+    backends = []
+    for address, ready in slice_addresses(slices, endpoint.name):
+        owners = [pod.key for pod in pods.get(address, ())]
+        state = "ready" if ready else tr("not ready: gets no new connections")
+        backends.append(RelatedObject("Backend", address, join(", ", [*owners, state])))
+    return backends

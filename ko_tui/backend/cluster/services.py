@@ -1,107 +1,118 @@
-"""Services."""
+"""The backends of a Service, in its EndpointSlices and in OVN's load balancers.
+
+kube-ovn-controller copies the former into the latter, usually within a second (kube-ovn pkg/controller/endpoint.go).
+"""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
-from contextlib import suppress
+from collections.abc import Iterable, Mapping, Sequence
 from math import inf
+from typing import Any
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.source import (
-    ENDPOINT_SLICES,
-)
+from ko_tui.backend.source import ENDPOINT_SLICES
 from ko_tui.errors import KoError
 from ko_tui.ovn.output.trace_model import Trace
 from ko_tui.ovn.packet import split_port
 from ko_tui.util.regex import regex
 
-_SERVICE = "kubernetes.io/service-name"  # the label of an EndpointSlice
+SLICES_AGE = 10.0  # seconds
+_SERVICE_LABEL = "kubernetes.io/service-name"
 _BACKENDS = regex(r"\bbackends=([^;)]+)")
 
 
 def slice_addresses(slices: Sequence[KubeObject], service: str) -> list[tuple[str, bool]]:
-    """Return the addresses behind a Service, each with whether it is ready."""
+    """Return the addresses in those EndpointSlices that belong to a Service, each with whether it is ready."""
     return [
-        (str(address), (each.get("conditions") or {}).get("ready") is not False)
-        for one in slices
-        if one.labels.get(_SERVICE) == service
-        for each in one.endpoints or []
-        for address in each.get("addresses") or []
+        (str(address), (backend.get("conditions") or {}).get("ready") is not False)
+        for endpoint_slice in slices
+        if endpoint_slice.labels.get(_SERVICE_LABEL) == service
+        for backend in endpoint_slice.endpoints or ()
+        for address in backend.get("addresses") or ()
     ]
 
 
-# -- The endpoints that OVN's load balancers choose among, and those that Kubernetes has removed from the Service --
-# kube-ovn-controller copies them (kube-ovn pkg/controller/endpoint.go), as a rule within a second.
-
-
 def load_balancer_backends(trace: Trace) -> Sequence[str]:
-    """Return the endpoints that the first load balancer of a trace chooses among."""
+    """Return the backends of the first load balancer in a trace."""
     backends = next(filter(None, map(_BACKENDS.search, trace.actions)), None)
     return backends[1].split(",") if backends else []
 
 
 def host_of(endpoint: str) -> str:
-    """Return the address of ``10.16.0.5:80`` or ``[fd00::5]:80``; an address alone as it is."""
+    """Return the address of ``10.16.0.5:80``, ``[fd00::5]:80``, or an address without a port."""
     return split_port(endpoint)[0]
 
 
-def _slices(cluster: Cluster, namespace: str, name: str, max_age: float = 10.0) -> Sequence[KubeObject]:
-    """Return the EndpointSlices of a Service, none where they cannot be read."""
-
-    def ask() -> Sequence[KubeObject]:
-        selector = f"{_SERVICE}={name}"
-        return cluster.source.list(ENDPOINT_SLICES, namespace=namespace, label_selector=selector).items
-
-    with suppress(KoError):
-        return cluster.cache.get(("endpoint slices", namespace, name), ask, max_age=max_age).value
-    return ()
-
-
 def backend_nodes(cluster: Cluster, service: Endpoint) -> set[str]:
-    """Return the nodes of a Service's endpoints."""
-    slices = _slices(cluster, service.namespace, service.name) if service.kind == "service" else ()
-    return {str(end["nodeName"]) for one in slices for end in one.endpoints or () if end.get("nodeName")}
+    """Return the nodes of a Service's backends; none if they cannot be read."""
+    return {str(backend["nodeName"]) for backend in _backends(cluster, service) if backend.get("nodeName")}
 
 
 def backend_pods(cluster: Cluster, service: Endpoint) -> dict[str, str]:
-    """Return address -> pod of a Service's endpoints."""
-    slices = _slices(cluster, service.namespace, service.name) if service.kind == "service" else ()
-    ends = [end for one in slices for end in one.endpoints or () if end.get("targetRef")]
-    name = "{0[namespace]}/{0[name]}".format
-    return {str(address): name(end["targetRef"]) for end in ends for address in end.get("addresses") or ()}
-
-
-def stale_endpoints(cluster: Cluster, namespace: str, name: str, endpoints: Iterable[str]) -> list[str]:
-    """Return those of a load balancer's endpoints whose address and port no EndpointSlice of the Service has.
-
-    Returns none where the EndpointSlices cannot be read, or where the Service has no endpoint.
-    """
-    stale = list(endpoints)
-    for max_age in (10.0, 1.0) if cluster.live else (inf,):  # an endpoint may be newer than the first answer
-        current = current_endpoints(cluster, namespace, name, max_age) if stale else set()
-        stale = [one for one in stale if current and split_port(one) not in current]
-    return stale
-
-
-def current_endpoints(
-    cluster: Cluster, namespace: str, name: str, max_age: float = 10.0
-) -> set[tuple[str, str]]:
-    """Return the address and port of each endpoint in a Service's EndpointSlices; port "" stands for any."""
+    """Return ``namespace/pod`` for each address of a Service's backends; none if they cannot be read."""
     return {
-        (address, port)
-        for one in _slices(cluster, namespace, name, max_age)
-        for address, _ in slice_addresses([one], name)
-        for port in ("", *(str(port.get("port")) for port in one.ports or []))
+        str(address): f"{pod['namespace']}/{pod['name']}"
+        for backend in _backends(cluster, service)
+        if (pod := backend.get("targetRef"))
+        for address in backend.get("addresses") or ()
     }
 
 
-def offline_endpoints(cluster: Cluster, namespace: str, name: str) -> list[str]:
-    """Return the addresses of a Service's endpoints that OVN's health check has taken out (ovn-sb(5), Service_Monitor).
+def _backends(cluster: Cluster, service: Endpoint) -> list[Mapping[str, Any]]:
+    if service.kind != "service":
+        return []
+    slices = _slices(cluster, service.namespace, service.name, SLICES_AGE)
+    return [backend for endpoint_slice in slices for backend in endpoint_slice.endpoints or ()]
 
-    Raises ClusterError kinds.
+
+def current_endpoints(cluster: Cluster, namespace: str, name: str, max_age: float = SLICES_AGE) -> set[tuple[str, str]]:
+    """Return the address and port of each backend of a Service; none if they cannot be read.
+
+    Each address also appears with the port "", which matches a backend without a port.
+    """
+    endpoints = set()
+    for endpoint_slice in _slices(cluster, namespace, name, max_age):
+        ports = ["", *(str(port.get("port")) for port in endpoint_slice.ports or ())]
+        for address, _ in slice_addresses([endpoint_slice], name):
+            endpoints |= {(address, port) for port in ports}
+    return endpoints
+
+
+def stale_endpoints(cluster: Cluster, namespace: str, name: str, endpoints: Iterable[str]) -> list[str]:
+    """Return those backends of a load balancer that are in no EndpointSlice of its Service.
+
+    Returns none if the EndpointSlices cannot be read or are empty.
+    """
+    stale = list(endpoints)
+    # A backend can be newer than the cached slices, so confirm the result with fresh ones.
+    max_ages = (SLICES_AGE, 1.0) if cluster.live else (inf,)
+    for max_age in max_ages:
+        if stale:
+            current = current_endpoints(cluster, namespace, name, max_age)
+            stale = [backend for backend in stale if current and split_port(backend) not in current]
+    return stale
+
+
+def offline_endpoints(cluster: Cluster, namespace: str, name: str) -> list[str]:
+    """Return the addresses of a Service's backends that fail OVN's health check (ovn-sb(5), Service_Monitor).
+
+    Raises ClusterError.
     """
     current = current_endpoints(cluster, namespace, name)
-    checked = cluster.rows("sb", "Service_Monitor", ("ip", "port"), where=("status=offline",)).value
-    return sorted({str(row["ip"]) for row in checked if (str(row["ip"]), str(row["port"])) in current})
+    offline = cluster.rows("sb", "Service_Monitor", ("ip", "port"), where=("status=offline",)).value
+    return sorted({str(row["ip"]) for row in offline if (str(row["ip"]), str(row["port"])) in current})
+
+
+def _slices(cluster: Cluster, namespace: str, name: str, max_age: float) -> Sequence[KubeObject]:
+    """Return the EndpointSlices of a Service; none if they cannot be read."""
+
+    def fetch() -> Sequence[KubeObject]:
+        selector = f"{_SERVICE_LABEL}={name}"
+        return cluster.source.list(ENDPOINT_SLICES, namespace=namespace, label_selector=selector).items
+
+    try:
+        return cluster.cache.get(("endpoint slices", namespace, name), fetch, max_age=max_age).value
+    except KoError:  # they only add detail: a trace takes its backends from OVN
+        return ()

@@ -1,27 +1,34 @@
-"""Routes and reroute policies of a router that have no effect (ovn-nb(5), Logical_Router_Static_Route and _Policy)."""
+"""Routes and reroute policies that have no effect (ovn-nb(5), Logical_Router_Static_Route and Logical_Router_Policy).
+
+All functions raise ClusterError if the northbound database cannot be read.
+"""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Sequence
-from functools import partial
+from collections.abc import Container, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from ko_tui.backend.cluster.addresses import in_networks, parse_networks
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.catalog import text_for
 from ko_tui.ovn.explain.model import ExplainedStage
-from ko_tui.ovn.ovsdb.rows import many
+from ko_tui.ovn.ovsdb.rows import Row, many
 
-MAX_AGE = 60.0  # seconds for which the rows are used again
-LINK_LOCAL = "fe80::/10"  # each port has such an address
+MAX_AGE = 60.0  # seconds
+LINK_LOCAL = "fe80::/10"  # every port has an address in this network
+_ROUTE_COLUMNS = ("_uuid", "ip_prefix", "nexthop", "output_port", "bfd", "policy", "external_ids")
 
 
 class UnusedRoute(NamedTuple):
-    """``prefix`` is the match of a policy. ``rank`` is its priority, or the length of a route's prefix.
+    """A route or policy that ovn-northd ignores.
 
-    ``why``: "bfd", its session is down; "network" or "policy", no network of the ``router`` contains ``hop``;
-    "switch", the port to ``hop`` is on no switch; "transit", the same of a route that ovn-ic has learned.
+    For a route, ``rank`` is the length of its prefix, which applies to the address ``by``. For a policy, ``prefix`` is
+    its match and ``rank`` its priority. ``why`` is one of:
+
+    - "bfd": its BFD session is down.
+    - "network", or "policy" for a policy: no network of the router contains ``hop``.
+    - "switch", or "transit" for a route from ovn-ic: the port that leads to ``hop`` is on no switch.
     """
 
     router: str
@@ -31,78 +38,123 @@ class UnusedRoute(NamedTuple):
     rank: int
     by: str = "dst"
 
-    def fits(self, **ends: str) -> bool:
-        """Return whether it is for a packet with these addresses, "src" and "dst"; a policy as far as it names some."""
-        named = re.findall(r"ip[46]\.(src|dst) == ([\da-f.:/]+)", self.prefix)
-        terms = named if self.why == "policy" else [(self.by, self.prefix)]
-        return bool(terms) and all(in_networks(ends[side], prefix) for side, prefix in terms if side in ends)
+    def matches(self, **addresses: str) -> bool:
+        """Return whether it applies to a packet from ``src`` to ``dst``. Of a policy, only the addresses count."""
+        terms = [(self.by, self.prefix)]
+        if self.why == "policy":
+            terms = re.findall(r"ip[46]\.(src|dst) == ([\da-f.:/]+)", self.prefix)
+        return bool(terms) and all(in_networks(addresses[side], prefix) for side, prefix in terms if side in addresses)
 
     def text(self) -> str:
         """Return why it has no effect."""
         return text_for(f"cause.route_{self.why}", prefix=self.prefix, hop=self.hop)
 
 
+class _Router(NamedTuple):
+    """A router and its networks, as comma-separated lists. ``detached_networks`` are on ports that lead nowhere."""
+
+    name: str
+    has_ports: bool
+    networks: str
+    detached_networks: str
+
+    def lacks_network_for(self, hop: str) -> bool:
+        return self.has_ports and bool(parse_networks(hop)) and not in_networks(hop, self.networks)
+
+
 def unused_routes(cluster: Cluster) -> Sequence[UnusedRoute]:
-    """Return the routes that ovn-northd leaves out. Raises ClusterError kinds."""
-    return cluster.cache.get("unused routes", lambda: list(_unused(cluster)), max_age=MAX_AGE).value
+    """Return the routes and policies that ovn-northd ignores."""
+    return cluster.cache.get("unused routes", lambda: list(_find_unused(cluster)), max_age=MAX_AGE).value
 
 
-def _unused(cluster: Cluster) -> Iterator[UnusedRoute]:
-    rows = partial(cluster.rows, "nb", max_age=MAX_AGE)
-    columns: tuple[str, ...] = (
-        "_uuid",
-        "ip_prefix",
-        "nexthop",
-        "output_port",
-        "bfd",
-        "policy",
-        "external_ids",
-    )
-    routes = {row["_uuid"]: row for row in rows("Logical_Router_Static_Route", columns).value}
-    reroutes = rows("Logical_Router_Policy", ("_uuid", "match", "priority", "nexthops")).value
-    policies = {row["_uuid"]: row for row in reroutes}
-    columns = ("_uuid", "name", "networks", "peer")
-    ports = {row["_uuid"]: row for row in rows("Logical_Router_Port", columns).value}
-    peers = rows("Logical_Switch_Port", ("options",), where=("type=router",)).value
-    attached = {(row["options"] or {}).get("router-port") for row in peers}
-    up = {row["_uuid"] for row in rows("BFD", ("_uuid", "status")).value if row["status"] == "up"}
-    for router in rows("Logical_Router", ("name", "ports", "static_routes", "policies")).value:
-        name = str(router["name"])
-        own = [ports[uuid] for uuid in many(router["ports"]) if uuid in ports]
-        near = ",".join([LINK_LOCAL, *(cidr for port in own for cidr in many(port["networks"]))])
-        loose = (port for port in own if port["name"] not in attached and not many(port["peer"]))
-        cut_off = ",".join(cidr for port in loose for cidr in many(port["networks"]))
-        for route in filter(None, map(routes.get, many(router["static_routes"]))):
+def _find_unused(cluster: Cluster) -> Iterator[UnusedRoute]:
+    routes = _by_uuid(cluster, "Logical_Router_Static_Route", _ROUTE_COLUMNS)
+    policies = _by_uuid(cluster, "Logical_Router_Policy", ("_uuid", "match", "priority", "nexthops"))
+    ports = _by_uuid(cluster, "Logical_Router_Port", ("_uuid", "name", "networks", "peer"))
+    peers = cluster.rows("nb", "Logical_Switch_Port", ("options",), where=("type=router",), max_age=MAX_AGE).value
+    attached_ports = {(row["options"] or {}).get("router-port") for row in peers}
+    sessions = _by_uuid(cluster, "BFD", ("_uuid", "status"))
+    sessions_up = {uuid for uuid, row in sessions.items() if row["status"] == "up"}
+    columns = ("name", "ports", "static_routes", "policies")
+    for row in cluster.rows("nb", "Logical_Router", columns, max_age=MAX_AGE).value:
+        router = _router(str(row["name"]), _referenced(ports, row["ports"]), attached_ports)
+        yield from _unused_static_routes(router, _referenced(routes, row["static_routes"]), sessions_up)
+        yield from _unused_policies(router, _referenced(policies, row["policies"]))
+
+
+def _by_uuid(cluster: Cluster, table: str, columns: Sequence[str]) -> dict[str, Row]:
+    return {row["_uuid"]: row for row in cluster.rows("nb", table, columns, max_age=MAX_AGE).value}
+
+
+def _referenced(rows: Mapping[str, Row], uuids: object) -> list[Row]:
+    return [rows[uuid] for uuid in many(uuids) if uuid in rows]
+
+
+def _router(name: str, ports: Sequence[Row], attached_ports: Container[str]) -> _Router:
+    networks = [LINK_LOCAL]
+    detached_networks: list[str] = []
+    for port in ports:
+        networks += many(port["networks"])
+        if port["name"] not in attached_ports and not many(port["peer"]):
+            detached_networks += many(port["networks"])
+    return _Router(name, bool(ports), ",".join(networks), ",".join(detached_networks))
+
+
+def _unused_static_routes(router: _Router, routes: Iterable[Row], sessions_up: set[str]) -> Iterator[UnusedRoute]:
+    for route in routes:
+        if why := _why_unused(router, route, sessions_up):
             prefix = str(route["ip_prefix"])
-            hop = str(route["nexthop"])
-            why = "bfd" if set(many(route["bfd"])) - up else ""
-            if own and parse_networks(hop) and not in_networks(hop, near) and not many(route["output_port"]):
-                why = "network"
-            elif parse_networks(hop) and in_networks(hop, cut_off):
-                why = "transit" if "ic-learned-route" in (route["external_ids"] or {}) else "switch"
-            if why:
-                by = "src" if "src-ip" in many(route["policy"]) else "dst"
-                yield UnusedRoute(name, prefix, hop, why, int(prefix.partition("/")[2] or 128), by)
-        for policy in filter(None, map(policies.get, many(router["policies"]) if own else ())):
-            for hop in (
-                hop for hop in many(policy["nexthops"]) if parse_networks(hop) and not in_networks(hop, near)
-            ):
-                yield UnusedRoute(name, str(policy["match"]), hop, "policy", int(policy["priority"]))
+            length = int(prefix.partition("/")[2] or 128)
+            by = "src" if "src-ip" in many(route["policy"]) else "dst"
+            yield UnusedRoute(router.name, prefix, str(route["nexthop"]), why, length, by)
+
+
+def _why_unused(router: _Router, route: Row, sessions_up: set[str]) -> str:
+    """Return ``why`` of an UnusedRoute, or "" if the route is used."""
+    hop = str(route["nexthop"])
+    if router.lacks_network_for(hop) and not many(route["output_port"]):
+        return "network"
+    if parse_networks(hop) and in_networks(hop, router.detached_networks):
+        return "transit" if "ic-learned-route" in (route["external_ids"] or {}) else "switch"
+    return "" if sessions_up.issuperset(many(route["bfd"])) else "bfd"
+
+
+def _unused_policies(router: _Router, policies: Iterable[Row]) -> Iterator[UnusedRoute]:
+    for policy in policies:
+        for hop in filter(router.lacks_network_for, many(policy["nexthops"])):
+            yield UnusedRoute(router.name, str(policy["match"]), hop, "policy", int(policy["priority"]))
 
 
 def why_route_unused(cluster: Cluster, router: str, address: str) -> str:
-    """Return why a route to an address is not used; "" for none."""
-    routes = (one for one in unused_routes(cluster) if one.router == router and one.why != "policy")
-    return next((one.text() for one in routes if one.fits(dst=address)), "")
+    """Return why a route of a router to an address is not used; "" if it has no such route."""
+    for route in unused_routes(cluster):
+        if route.router == router and route.why != "policy" and route.matches(dst=address):
+            return route.text()
+    return ""
 
 
-def ignored_routes(cluster: Cluster, stages: Sequence[ExplainedStage], **ends: str) -> Iterator[str]:
-    """Yield why routes and policies have no effect that would decide a packet's way. Raises ClusterError kinds."""
-    ranks = {(one.datapath, True): one.stage.priority for one in stages if one.stage.name == "lr_in_policy"}
-    for step in (one for one in stages if one.stage.name == "lr_in_ip_routing"):
-        length = re.search(r"/(\d+)", step.stage.match)
-        ranks[step.datapath, False] = int(length[1]) if length else 0
-    for one in unused_routes(cluster) if ranks else ():
-        rank = ranks.get((one.router, one.why == "policy")) or 0
-        if (one.router, False) in ranks and one.rank >= rank and one.fits(**ends):
-            yield one.text()
+def ignored_routes(cluster: Cluster, stages: Sequence[ExplainedStage], **addresses: str) -> Iterator[str]:
+    """Yield why each unused route or policy has no effect that would otherwise outrank the one in a trace.
+
+    ``addresses`` are ``src`` and ``dst`` of the packet.
+    """
+    route_ranks: dict[str, int] = {}
+    policy_ranks: dict[str, int] = {}
+    for step in stages:
+        if step.stage.name == "lr_in_ip_routing":
+            length = re.search(r"/(\d+)", step.stage.match)
+            route_ranks[step.datapath] = int(length[1]) if length else 0
+        elif step.stage.name == "lr_in_policy":
+            policy_ranks[step.datapath] = step.stage.priority or 0
+    if route_ranks:
+        yield from (route.text() for route in _outranking(cluster, route_ranks, policy_ranks) if route.matches(**addresses))
+
+
+def _outranking(
+    cluster: Cluster, route_ranks: Mapping[str, int], policy_ranks: Mapping[str, int]
+) -> Iterator[UnusedRoute]:
+    """Yield the unused routes and policies of the traced routers that rank at least as high as the ones in use."""
+    for route in unused_routes(cluster):
+        ranks = policy_ranks if route.why == "policy" else route_ranks
+        if route.router in route_ranks and route.rank >= ranks.get(route.router, 0):
+            yield route

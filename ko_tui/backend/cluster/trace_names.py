@@ -1,66 +1,66 @@
-"""Trace names."""
+"""The Kubernetes objects behind the ports, datapaths, port groups and addresses in a trace."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.ovn.explain.model import ObjectRef
+from ko_tui.ovn.explain.objects import ObjectNames
 
-if TYPE_CHECKING:
-    from ko_tui.ovn.explain.objects import ObjectNames
-
-
-# -- Names for explanations --
+_OBJECT_KINDS = {"attachment": "Pod", "node": "Node", "pod": "Pod", "service": "Service", "vm": "VirtualMachine"}
 
 
-_OBJECT_KINDS = {
-    "attachment": "Pod",
-    "node": "Node",
-    "pod": "Pod",
-    "service": "Service",
-    "vm": "VirtualMachine",
-}
+def trace_names(endpoints: Sequence[Endpoint], vpc: str = "") -> ObjectNames:
+    """Return the names for a trace. An address that exists in two VPCs is named only if the source's ``vpc`` has it.
 
-
-def trace_names(ends: Sequence[Endpoint], vpc: str = "") -> ObjectNames:
-    """Return names for a trace. An address in two VPCs is named only when ``vpc`` (of the source) decides which.
-
-    Pods in the host's network have the node's address and are left out, so that it stays the node's.
+    Pods in the host's network are skipped, so that their address is named after the node.
     """
-    from ko_tui.ovn.explain.model import ObjectRef  # slow to import, and seldom needed
-    from ko_tui.ovn.explain.objects import ObjectNames
-
-    ports = dict[str, ObjectRef]()
-    groups = dict[str, ObjectRef]()
-    datapaths = dict[str, ObjectRef]()
-    owners: dict[str, list[ObjectRef]] = {}  # of addresses
-    namespaces = {end.namespace for end in ends}
-    for end in ends:
-        kind = _OBJECT_KINDS.get(end.kind)
-        if end.switch:
-            datapaths[end.switch] = ObjectRef("Subnet", end.switch)
-        # The pods that leave by their node (kube-ovn pkg/controller, port groups).
-        if end.switch and end.node:
-            of_node = ObjectRef("Subnet", end.switch, owner=ObjectRef("Node", end.node))
-            groups[f"{end.switch}.{end.node}".replace("-", ".")] = of_node
-        if end.vpc:
-            datapaths[end.vpc] = ObjectRef("Vpc", end.vpc)
-        if kind is None or end.host_network:
-            continue
-        detail = end.provider if end.kind == "attachment" else ""
-        reference = ObjectRef(kind, end.vm or end.name, namespace=end.namespace, detail=detail)
-        if end.lsp:
-            ports[end.lsp] = reference
-        if vpc and end.vpc and end.vpc != vpc:
-            continue
-        for address in end.ips:
-            if reference not in owners.setdefault(address, []):
-                owners[address].append(reference)
+    objects = [
+        (endpoint, _object_of(endpoint))
+        for endpoint in endpoints
+        if endpoint.kind in _OBJECT_KINDS and not endpoint.host_network
+    ]
     return ObjectNames(
-        ports=ports,
-        datapaths=datapaths,
-        port_groups=groups,
-        addresses={address: found[0] for address, found in owners.items() if len(found) == 1},
-        namespaces=frozenset(namespaces - {""}),
+        ports={endpoint.lsp: owner for endpoint, owner in objects if endpoint.lsp},
+        datapaths=_datapaths(endpoints),
+        port_groups=_node_port_groups(endpoints),
+        addresses=_unique_addresses(objects, vpc),
+        namespaces=frozenset(endpoint.namespace for endpoint in endpoints if endpoint.namespace),
     )
+
+
+def _object_of(endpoint: Endpoint) -> ObjectRef:
+    detail = endpoint.provider if endpoint.kind == "attachment" else ""
+    name = endpoint.vm or endpoint.name
+    return ObjectRef(_OBJECT_KINDS[endpoint.kind], name, namespace=endpoint.namespace, detail=detail)
+
+
+def _datapaths(endpoints: Sequence[Endpoint]) -> dict[str, ObjectRef]:
+    kinds = {}
+    for endpoint in endpoints:
+        kinds[endpoint.switch] = "Subnet"
+        kinds[endpoint.vpc] = "Vpc"
+    return {name: ObjectRef(kind, name) for name, kind in kinds.items() if name}
+
+
+def _node_port_groups(endpoints: Sequence[Endpoint]) -> dict[str, ObjectRef]:
+    """Return the port groups of the pods of a subnet that leave through their node (kube-ovn pkg/controller)."""
+    pairs = dict.fromkeys((endpoint.switch, endpoint.node) for endpoint in endpoints)
+    return {
+        f"{switch}.{node}".replace("-", "."): ObjectRef("Subnet", switch, owner=ObjectRef("Node", node))
+        for switch, node in pairs
+        if switch and node
+    }
+
+
+def _unique_addresses(objects: Sequence[tuple[Endpoint, ObjectRef]], vpc: str) -> dict[str, ObjectRef]:
+    """Return the owner of each address that has only one in a VPC, or in all VPCs for ""."""
+    owners: dict[str, list[ObjectRef]] = {}
+    for endpoint, owner in objects:
+        if vpc and endpoint.vpc not in ("", vpc):
+            continue
+        for address in endpoint.ips:
+            if owner not in owners.setdefault(address, []):
+                owners[address].append(owner)
+    return {address: candidates[0] for address, candidates in owners.items() if len(candidates) == 1}
