@@ -25,7 +25,8 @@ from ko_tui.backend.source import NETWORK_POLICIES, SECURITY_GROUPS
 from ko_tui.backend.what_if.manifests import ObjectManifest
 from ko_tui.backend.what_if.northbound import NorthboundTransaction
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
-from ko_tui.backend.what_if.trial import WRITERS, as_applied, kube_ovn_release
+from ko_tui.backend.what_if.trial import as_applied, kube_ovn_release
+from ko_tui.backend.what_if.writers import WRITERS
 from ko_tui.ovn.ovsdb.file import loads
 from tests.lab import sockets
 from tests.lab.cluster import Lab
