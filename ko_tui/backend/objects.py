@@ -1,7 +1,7 @@
-"""Kubernetes objects as ko-tui reads them: the fields that it uses, decoded by msgspec.
+"""Kubernetes objects, with the fields that ko-tui reads.
 
-One loose struct serves every kind, so that a cluster with newer or fewer fields still decodes. ``spec`` and
-``status`` stay plain JSON; readers below give the parts that are asked for often.
+One loose struct serves every kind, so that objects with more or fewer fields still decode. ``spec`` and ``status`` stay
+plain JSON; ``views.py`` has typed access to the common kinds.
 """
 
 from __future__ import annotations
@@ -32,12 +32,12 @@ class Metadata(msgspec.Struct, frozen=True, rename="camel"):
 
     @property
     def managed_fields(self) -> list[ManagedFields]:
-        """Return who wrote the object; nothing for one of a list, where this would take most of the memory."""
+        """The writers of the object. Items of a list have none, since these would take most of their memory."""
         return []
 
 
 class ManagedFields(msgspec.Struct, frozen=True):
-    """That a program wrote fields of an object, the last time at ``time``."""
+    """An entry of ``metadata.managedFields``: ``manager`` last wrote the object at ``time``."""
 
     manager: str = ""
     time: str = ""
@@ -45,18 +45,18 @@ class ManagedFields(msgspec.Struct, frozen=True):
 
 
 class KubeObject(msgspec.Struct, frozen=True, rename="camel"):
-    """Any object of the API. Missing parts are empty, never errors."""
+    """Any object of the API. Missing fields are empty."""
 
     metadata: Metadata = msgspec.field(default_factory=Metadata)
     kind: str = ""
     api_version: str = ""
     spec: dict[str, Any] = {}
     status: dict[str, Any] = {}
-    # Kinds that keep their content beside spec and status (EndpointSlice, Lease has spec, ...).
+    # Some kinds, such as EndpointSlice and Event, have their content outside of spec and status.
     endpoints: list[dict[str, Any]] | None = None
     ports: list[dict[str, Any]] | None = None
     data: dict[str, Any] | None = None
-    reason: str = ""  # of an event
+    reason: str = ""
     message: str = ""
 
     @property
@@ -73,9 +73,12 @@ class KubeObject(msgspec.Struct, frozen=True, rename="camel"):
         return f"{self.namespace}/{self.name}" if self.namespace else self.name
 
     def values(self, names: str) -> list[str]:
-        """Return what these fields hold, lists split, once each: the status first, which tells what was given to it."""
-        found = (str(part.get(name) or "") for part in (self.status, self.spec) for name in names.split())
-        return list(dict.fromkeys(value for text in found for value in text.split(",") if value))
+        """Return the distinct values of some fields, first from the status and then from the spec.
+
+        ``names`` are separated by spaces. Comma-separated values are split.
+        """
+        texts = (str(fields.get(name) or "") for fields in (self.status, self.spec) for name in names.split())
+        return list(dict.fromkeys(value for text in texts for value in text.split(",") if value))
 
     @property
     def annotations(self) -> dict[str, str]:

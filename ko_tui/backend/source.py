@@ -1,6 +1,6 @@
 """The interface of any cluster, live or saved: objects, exec, logs, and their errors.
 
-All calls block and are safe to make from several threads, but never from the event loop of the screen.
+All calls block and are thread-safe. Never make them from the event loop of a screen.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ JsonObject = dict[str, Any]
 
 
 class Resource(Struct, frozen=True):
-    """A kind of object as the API names it: ``Resource("", "v1", "pods")`` is the core pods."""
+    """A kind of object in the API, such as ``Resource("", "v1", "pods")``."""
 
     group: str
     version: str
@@ -37,7 +37,7 @@ class Resource(Struct, frozen=True):
 
 
 class PodRef(Struct, frozen=True):
-    """A container of a pod: where an exec goes."""
+    """A container of a pod, as the target of an exec."""
 
     namespace: str
     name: str
@@ -48,18 +48,16 @@ class PodRef(Struct, frozen=True):
 
 
 def program_name(argv: Sequence[str]) -> str:
-    """Return the program of a command: its first word, or the one behind ``timeout`` and ``nsenter``; "" for none."""
-    words = list(argv)
-    if words and words[0] == "timeout":
-        words = [w for w in words[1:] if not re.match(r"-|[\d.]+$|nsenter$", w)]
-    return words[0] if words else ""
+    """Return the program of a command, without the wrappers ``timeout`` and ``nsenter``; "" for an empty one."""
+    if argv and argv[0] == "timeout":
+        argv = [argument for argument in argv[1:] if not re.match(r"-|[\d.]+$|nsenter$", argument)]
+    return argv[0] if argv else ""
 
 
 class Listing(Struct, frozen=True):
     """All objects of one kind.
 
-    ``complete`` is False when a page could not be had; ``reason`` then says why. Partial answers are shown
-    as such, never as whole.
+    ``complete`` is False if a page could not be read, and ``reason`` is then the cause. Always show that to the user.
     """
 
     items: Sequence[KubeObject]
@@ -69,10 +67,11 @@ class Listing(Struct, frozen=True):
 
 
 class WatchEvent(Struct, frozen=True):
-    """One change. ``type`` is ADDED, MODIFIED, DELETED, BOOKMARK, or RESYNC (list again: history is gone).
+    """An event of a watch: one of the API's own, or one of these.
 
-    LOST says that the connection failed (``error``) and is tried again after ``retry`` seconds; BACK that it holds
-    again. Nothing is missed in between: what happened meanwhile comes after BACK.
+    - RESYNC: the server no longer has the history, so the kind must be listed again.
+    - LOST: the connection failed with ``error``, and is retried in ``retry`` seconds.
+    - BACK: the connection works again. The changes since LOST follow.
     """
 
     type: Literal["ADDED", "MODIFIED", "DELETED", "BOOKMARK", "RESYNC", "LOST", "BACK"]
@@ -83,10 +82,9 @@ class WatchEvent(Struct, frozen=True):
 
 
 class ExecResult(Struct, frozen=True):
-    """A remote command that ran to its end and whose status arrived.
+    """The result of a remote command that ended with an exit status.
 
-    ``stdout`` and ``stderr`` are bytes as they came, empty when the caller took them by callback.
-    ``duration_ms`` is from request to status.
+    ``stdout`` and ``stderr`` are empty if a callback got them. ``duration_ms`` is the time from request to status.
     """
 
     stdout: bytes
@@ -96,10 +94,7 @@ class ExecResult(Struct, frozen=True):
 
 
 class Cancel:
-    """A flag that ends an exec, a watch or a list from another thread.
-
-    Callbacks added with :meth:`on_cancel` run once, at once if already cancelled.
-    """
+    """A flag that ends an exec, a watch or a list from another thread."""
 
     def __init__(self) -> None:
         self._event = threading.Event()
@@ -122,10 +117,11 @@ class Cancel:
         return self._event.is_set()
 
     def wait(self, seconds: float) -> bool:
-        """Wait at most ``seconds``; True when cancelled."""
+        """Wait at most ``seconds``. Return True if cancelled."""
         return self._event.wait(seconds)
 
     def on_cancel(self, callback: Callable[[], None]) -> None:
+        """Run ``callback`` once on cancellation, or now if that has already happened."""
         with self._lock:
             if not self._event.is_set():
                 self._callbacks.append(callback)
@@ -134,7 +130,10 @@ class Cancel:
 
 
 class ExecError(ClusterError):
-    """An exec without a trustworthy end. ``stdout`` and ``stderr`` hold what came: partial, never shown as whole."""
+    """An exec that ended without an exit status.
+
+    ``stdout`` and ``stderr`` have its partial output. ``begun`` is whether the command had started.
+    """
 
     title = N_("The command in the pod did not finish")
 
@@ -149,9 +148,8 @@ class ExecError(ClusterError):
         stderr: bytes = b"",
         title: str = "",
         begun: bool | None = None,
-        **values: object,
     ) -> None:
-        super().__init__(what, next_step, title=title, exit_code=None, **values)
+        super().__init__(what, next_step, title=title)
         self.stdout = stdout
         self.stderr = stderr
         if begun is not None:
@@ -159,7 +157,7 @@ class ExecError(ClusterError):
 
 
 class ExecTimeoutError(ExecError):
-    """The deadline passed. ``begun`` is False when the handshake was not answered: the node's kubelet is silent."""
+    """The deadline passed. ``begun`` is False if the node's kubelet did not complete the handshake."""
 
     title = N_("The command took too long")
 
@@ -179,7 +177,7 @@ class ExecInterruptedError(ExecError):
 
 
 class ExecCancelledError(ExecError):
-    """The caller cancelled it. ``begun`` says whether the command had started."""
+    """The caller cancelled it."""
 
     title = N_("Cancelled")
 
@@ -187,7 +185,7 @@ class ExecCancelledError(ExecError):
 
 
 class ExecOutputLimitError(ExecError):
-    """More output than the caller allowed."""
+    """The command printed more than ``max_output``."""
 
     title = N_("The output is larger than allowed")
 
@@ -211,7 +209,7 @@ class UnauthorizedError(ClusterError):
 
 
 class ForbiddenError(ClusterError):
-    """403: the user may not do this; the server's own words are in ``what``."""
+    """403: the user may not do this. ``what`` has the server's message."""
 
     title = N_("Not allowed by the cluster's RBAC")
 
@@ -223,7 +221,7 @@ class NotFoundError(ClusterError):
 
 
 class ApiUnavailableError(ClusterError):
-    """The API server cannot be reached, or answered 5xx."""
+    """The API server cannot be reached, or returned 5xx."""
 
     title = N_("The API server cannot be reached")
 
@@ -233,21 +231,23 @@ class ApiUnavailableError(ClusterError):
 
 
 class PodUnreachableError(ApiUnavailableError):
-    """The API server could not bring a command to its pod: nothing was run, and the pod may be well."""
+    """The API server could not reach the pod. The command did not run, and the pod may be healthy."""
 
     title = N_("The command did not reach the pod")
 
 
 def is_inconclusive(error: KoError) -> bool:
-    """Return whether a failed exec proves nothing about the programs in its pod. Only that its container does not run
-    proves something: a stream that ends, or goes silent, may be the fault of all that it passes."""
+    """Return whether a failed exec proves nothing about the programs in its pod.
+
+    A stream can break or stall anywhere on its path. Only a container that is not running is conclusive.
+    """
     return isinstance(
         error, (ApiUnavailableError, NotInSnapshotError, ForbiddenError, UnauthorizedError, ExecError)
     ) and not isinstance(error, ContainerNotFoundError)
 
 
 def advice_for_inconclusive(error: KoError) -> str:
-    """Return what to do about an exec error that proves nothing about its pod; "" for any other error."""
+    """Return the next step for an inconclusive exec error; "" for any other error."""
     if not is_inconclusive(error):
         return ""
     if isinstance(error, ExecInterruptedError):
@@ -258,7 +258,7 @@ def advice_for_inconclusive(error: KoError) -> str:
 
 
 class NotInSnapshotError(ClusterError):
-    """A saved cluster does not hold this answer."""
+    """A saved cluster does not contain the requested data."""
 
     title = N_("Not in this snapshot")
 
@@ -273,10 +273,10 @@ OnBytes = Callable[[bytes], None]
 
 
 class ListOptions(TypedDict, total=False):
-    """Which objects are listed; without ``namespace``, or with None, those of all.
+    """The options of a list. Without a ``namespace``, or with None, it covers all namespaces.
 
-    With ``whole`` False they may be given to ``on_page`` alone, so that a large list is never held whole. An empty page
-    then says that the list begins again, and what came before is not to be used.
+    If ``whole`` is False, the objects may go only to ``on_page``, so that a large list is never in memory at once. An
+    empty page means that the list restarts, and that the earlier pages must be discarded.
     """
 
     namespace: str | None
@@ -288,8 +288,10 @@ class ListOptions(TypedDict, total=False):
 
 
 class ExecOptions(TypedDict, total=False):
-    """How a command runs in a pod: ``timeout`` in seconds for the whole, 30 by default; more than ``max_output`` bytes
-    of output, 256 MiB by default, end it. Output that a callback gets is not in the result."""
+    """The options of a command in a pod. Output that goes to a callback is not in the result.
+
+    ``timeout`` is in seconds, 30 by default. More than ``max_output`` bytes, 256 MiB by default, end the command.
+    """
 
     stdin: bytes
     timeout: float
@@ -300,46 +302,46 @@ class ExecOptions(TypedDict, total=False):
 
 
 class SourceInfo(Struct, frozen=True):
-    """The cluster and the user, for the header of every screen and the audit log."""
+    """The cluster and the user, for the title line and the audit log."""
 
     kind: Literal["live", "snapshot"]
     label: str  # context name, or file name
     cluster: str = ""
     server: str = ""
     user: str = ""
-    namespace: str = ""  # the context's own namespace ("default" when unset)
+    namespace: str = ""  # that of the context, or "default"
     taken_at: str = ""  # ISO time of a snapshot
     warning: str = ""  # why a saved cluster is incomplete
 
 
 class Source(Protocol):
-    """A cluster, live or saved. Every method raises :class:`KoError` kinds only."""
+    """A cluster, live or saved. Its methods raise only subclasses of :class:`KoError`."""
 
     @property
     def info(self) -> SourceInfo: ...
 
     @property
     def clock_ahead(self) -> float:
-        """Seconds that its server's clock is ahead of this machine's, by its last answer; 0 when they agree."""
+        """Seconds by which the server's clock was ahead of the local one in its last response; 0 if they agree."""
         ...
 
     @property
     def silent_for(self) -> float:
-        """Seconds for which its server has left everybody who waits for an answer without a word; else 0."""
+        """Seconds since the server last sent data while requests are waiting; 0 if none is waiting."""
         ...
 
     def list(self, resource: Resource, **options: Unpack[ListOptions]) -> Listing:
-        """Return the objects of a kind. Raises NotFoundError when the kind is unknown here."""
+        """Return the objects of a kind. Raises NotFoundError if the cluster does not have that kind."""
         ...
 
     def get(self, resource: Resource, namespace: str, name: str) -> KubeObject:
-        """One object. ``namespace`` is "" for cluster scope."""
+        """Return one object. ``namespace`` is "" for a cluster-scoped kind. Raises NotFoundError."""
         ...
 
     def watch(
         self, resource: Resource, *, resource_version: str = "", cancel: Cancel | None = None
     ) -> Iterator[WatchEvent]:
-        """Changes since ``resource_version``, reconnecting by itself with back-off; ends when cancelled."""
+        """Yield the changes since ``resource_version`` until cancelled, and reconnect with back-off."""
         ...
 
     def exec(self, pod: PodRef, argv: Sequence[str], **options: Unpack[ExecOptions]) -> ExecResult:
@@ -347,7 +349,7 @@ class Source(Protocol):
         ...
 
     def logs(self, pod: PodRef, *, tail: int = 200, timestamps: bool = False) -> bytes:
-        """The last ``tail`` lines of a container's log, with ``timestamps`` each behind its time (RFC 3339)."""
+        """Return the last ``tail`` lines of a container's log. ``timestamps`` prefixes each with its RFC 3339 time."""
         ...
 
     def create(self, resource: Resource, namespace: str, body: JsonObject) -> KubeObject: ...
@@ -355,17 +357,17 @@ class Source(Protocol):
     def patch(
         self, resource: Resource, namespace: str, name: str, body: JsonObject, *, subresource: str = ""
     ) -> KubeObject:
-        """A merge patch (``application/merge-patch+json``)."""
+        """Apply a merge patch (``application/merge-patch+json``), and return the new object."""
         ...
 
     def check(self, resource: Resource, namespace: str, name: str, body: JsonObject) -> None:
-        """Let the server check a whole object, without saving it."""
+        """Validate a whole object with a server-side dry run."""
         ...
 
     def delete(self, resource: Resource, namespace: str, name: str) -> None: ...
 
     def may(self, verb: str, resource: Resource, *, namespace: str = "", subresource: str = "") -> bool:
-        """SelfSubjectAccessReview: may this user do that? On a snapshot: reading yes, the rest no."""
+        """Return whether the user has a permission (SelfSubjectAccessReview). A snapshot allows only reading."""
         ...
 
     def close(self) -> None: ...
@@ -388,13 +390,24 @@ NET_ATTACH_DEFS = Resource("k8s.cni.cncf.io", "v1", "network-attachment-definiti
 VMIS = Resource("kubevirt.io", "v1", "virtualmachineinstances")
 
 KUBERNETES_KINDS = (
-    PODS, NODES, NAMESPACES, SERVICES, EVENTS, DEPLOYMENTS, DAEMONSETS, STATEFULSETS, ENDPOINT_SLICES, LEASES,
-    NETWORK_POLICIES, NET_ATTACH_DEFS, VMIS,
-)  # fmt: skip
+    PODS,
+    NODES,
+    NAMESPACES,
+    SERVICES,
+    EVENTS,
+    DEPLOYMENTS,
+    DAEMONSETS,
+    STATEFULSETS,
+    ENDPOINT_SLICES,
+    LEASES,
+    NETWORK_POLICIES,
+    NET_ATTACH_DEFS,
+    VMIS,
+)
 
 
 def kube_ovn(plural: str) -> Resource:
-    """A kind of group kubeovn.io/v1."""
+    """Return a resource of kubeovn.io/v1."""
     return Resource("kubeovn.io", "v1", plural, plural == "vpc-egress-gateways")
 
 
@@ -402,12 +415,27 @@ SUBNETS = kube_ovn("subnets")
 VPCS = kube_ovn("vpcs")
 SECURITY_GROUPS = kube_ovn("security-groups")
 
-# Every kind of kubeovn.io that kubectl ko diagnose looks for (kube-ovn dist/images/kubectl-ko), and its plural.
-_KUBE_OVN = """
-Vpc vpcs, Subnet subnets, IP ips, Vip vips, IPPool ippools, Vlan vlans, ProviderNetwork provider-networks,
-SecurityGroup security-groups, VpcNatGateway vpc-nat-gateways, VpcDns vpc-dnses, SwitchLBRule switch-lb-rules,
-IptablesEIP iptables-eips, IptablesFIPRule iptables-fip-rules, IptablesSnatRule iptables-snat-rules,
-IptablesDnatRule iptables-dnat-rules, OvnEip ovn-eips, OvnFip ovn-fips, OvnSnatRule ovn-snat-rules,
-OvnDnatRule ovn-dnat-rules, QoSPolicy qos-policies, VpcEgressGateway vpc-egress-gateways
-"""
-KUBE_OVN_KINDS = {kind: kube_ovn(plural) for kind, plural in re.findall(r"(\w+) ([\w-]+)", _KUBE_OVN)}
+# The kinds of kubeovn.io that kubectl ko diagnose checks (kube-ovn dist/images/kubectl-ko).
+KUBE_OVN_KINDS = {
+    "Vpc": kube_ovn("vpcs"),
+    "Subnet": kube_ovn("subnets"),
+    "IP": kube_ovn("ips"),
+    "Vip": kube_ovn("vips"),
+    "IPPool": kube_ovn("ippools"),
+    "Vlan": kube_ovn("vlans"),
+    "ProviderNetwork": kube_ovn("provider-networks"),
+    "SecurityGroup": kube_ovn("security-groups"),
+    "VpcNatGateway": kube_ovn("vpc-nat-gateways"),
+    "VpcDns": kube_ovn("vpc-dnses"),
+    "SwitchLBRule": kube_ovn("switch-lb-rules"),
+    "IptablesEIP": kube_ovn("iptables-eips"),
+    "IptablesFIPRule": kube_ovn("iptables-fip-rules"),
+    "IptablesSnatRule": kube_ovn("iptables-snat-rules"),
+    "IptablesDnatRule": kube_ovn("iptables-dnat-rules"),
+    "OvnEip": kube_ovn("ovn-eips"),
+    "OvnFip": kube_ovn("ovn-fips"),
+    "OvnSnatRule": kube_ovn("ovn-snat-rules"),
+    "OvnDnatRule": kube_ovn("ovn-dnat-rules"),
+    "QoSPolicy": kube_ovn("qos-policies"),
+    "VpcEgressGateway": kube_ovn("vpc-egress-gateways"),
+}

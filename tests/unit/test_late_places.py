@@ -64,7 +64,7 @@ def test_a_leader_that_is_slower_than_the_followers_is_found(monkeypatch: pytest
         return futures_wait(flights, 0 if len(waits) == 1 else None, *options)
 
     futures_wait = futures.wait
-    monkeypatch.setattr(futures, "wait", wait)
+    monkeypatch.setattr(leader, "wait", wait)
     labels = {"app": "ovn-central", "ovn-sb-leader": "true"}
     central = [
         KubeObject(

@@ -1,20 +1,20 @@
-"""One cluster, live or saved: its pods, the leaders of its databases, commands in pods, rows of OVN tables.
-
-Every method blocks and may be called from several threads; errors are KoError kinds.
-"""
+"""One cluster, live or saved: its pods, the leaders of its databases, commands in pods, and rows of OVN tables."""
 
 from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import Future, ThreadPoolExecutor
 from functools import cached_property, partial
-from typing import TYPE_CHECKING, Any, Protocol, Unpack
+from math import inf
+from typing import Any, Protocol, Unpack
 
 from ko_tui.backend.cluster.cache import Cached, TtlCache
 from ko_tui.backend.cluster.databases import DatabaseName
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.heavy_reads import run_read, timed_out
 from ko_tui.backend.cluster.inventory import Inventory, list_inventory
+from ko_tui.backend.cluster.inventory_updates import InventoryEvent, InventoryWatcher
 from ko_tui.backend.cluster.leader import DatabaseLeader, find_leader
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.cluster.pods import (
@@ -23,9 +23,7 @@ from ko_tui.backend.cluster.pods import (
     OVS_LABELS,
     ComponentNotFoundError,
     find_namespace,
-    is_ready,
     list_app,
-    node_of,
     ovs_pod,
     tool_container,
 )
@@ -42,32 +40,33 @@ from ko_tui.backend.source import (
     ExecInterruptedError,
     NotFoundError,
     NotInSnapshotError,
+    OnBytes,
     PodRef,
     Source,
     SourceInfo,
 )
+from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
+from ko_tui.ovn.ovsdb.file import Database
 from ko_tui.ovn.ovsdb.rows import Row, parse_table
 
-if TYPE_CHECKING:
-    from concurrent.futures import Future, ThreadPoolExecutor
-
-    from ko_tui.backend.cluster.inventory_updates import InventoryEvent, InventoryWatcher
-    from ko_tui.ovn.ovsdb.file import Database as SavedDatabase
-
-LEADER_AGE = 10.0  # seconds for which a known leader is used again
+# Maximum ages in the cache, in seconds.
+LEADER_AGE = 10.0
 PODS_AGE = 15.0
+INVENTORY_AGE = 60.0
+NAMESPACE_AGE = 3600.0
+
 PARALLEL = 16
-CLOSE_SECONDS = 3.0  # how long closing waits for commands that still run in a pod
+CLOSE_SECONDS = 3.0  # how long closing waits for a command that still runs in a pod
 LEADER_ATTEMPTS = 3
-ELECTION_SECONDS = 10.0  # Kube-OVN's election timer is five seconds; an election may take twice that
+ELECTION_SECONDS = 10.0  # Kube-OVN's election timer is five seconds, and an election can take twice that
 ELECTION_POLL_SECONDS = 0.25
 _POD_GONE = (ApiUnavailableError, ExecInterruptedError, ContainerNotFoundError, NotFoundError)
 
 
 class SouthboundFollower(Protocol):
-    """A stream of changes to the southbound database, for traces that are simulated here."""
+    """A stream of changes to the southbound database; see ``southbound_monitor.py``."""
 
     @property
     def follows(self) -> bool: ...
@@ -78,7 +77,10 @@ class SouthboundFollower(Protocol):
 
 
 class Cluster:
-    """A connection to one cluster, with a cache of its answers."""
+    """A cluster with a cache of what was read from it.
+
+    All methods block, are thread-safe, and raise only subclasses of KoError.
+    """
 
     def __init__(
         self,
@@ -93,24 +95,24 @@ class Cluster:
         self.cache = TtlCache()
         self.runner = CommandRunner(source, guard, audit, self.options.mode)
         self.southbound_follower: SouthboundFollower | None = None
-        self.read_ahead: Future[SavedDatabase | None] | None = None  # the southbound contents, for one trace
-        self.explains_stages = True  # what each stage of a trace does
-        self.confirm_large_read: Callable[[int, str], bool] = lambda *_: (
-            False
-        )  # to read a log of this size, on this pod
-        self.other: Cluster | None = None  # the cluster behind a transit switch (--continue-in)
-        self.earlier_snapshots: Sequence[Cluster] = ()  # snapshots whose history comes before its own
-        self.is_past = (
-            False  # OVN's databases are those of an earlier time, of which nothing else is recorded
-        )
-        self._following: InventoryWatcher | None = None
+        # The southbound database, prefetched for one trace.
+        self.read_ahead: Future[Database | None] | None = None
+        # Whether a trace describes what each stage does.
+        self.explains_stages = True
+        # Gets the size of a database log in bytes and the name of its pod, and returns whether to read it.
+        self.confirm_large_read: Callable[[int, str], bool] = lambda *_: False
+        # The cluster behind a transit switch (--continue-in).
+        self.other: Cluster | None = None
+        # Snapshots that extend the history of this cluster (--history).
+        self.earlier_snapshots: Sequence[Cluster] = ()
+        # Whether OVN's databases are from an earlier time, of which nothing else is recorded.
+        self.is_past = False
+        self._watcher: InventoryWatcher | None = None
         self._closed = Cancel()
 
     @cached_property
     def pool(self) -> ThreadPoolExecutor:
-        """Threads for questions that are asked at once."""
-        from concurrent.futures import ThreadPoolExecutor  # slow to import, and few commands need it
-
+        """Threads for concurrent reads."""
         return ThreadPoolExecutor(PARALLEL, thread_name_prefix="ko-session")
 
     @property
@@ -119,36 +121,33 @@ class Cluster:
 
     @property
     def live(self) -> bool:
-        """True on a live cluster; False on a saved one, where no command can run."""
+        """False for a saved cluster, where no command can run."""
         return self.source.info.kind == "live"
 
     @property
     def default_namespace(self) -> str:
-        """The namespace of names that have none: that of ``-n``, else of the context, as in kubectl."""
+        """The namespace of names without one: that of ``-n``, else that of the context, as in kubectl."""
         return self.options.namespace or self.info.namespace or "default"
 
     @property
     def namespace(self) -> str:
-        """Kube-OVN's namespace: the given one, else found by pod labels.
-
-        Raises ComponentNotFoundError without such pods.
-        """
+        """The namespace of Kube-OVN, from the options or the labels of its pods. Raises ComponentNotFoundError."""
         return self._find_namespace()
 
     def _find_namespace(self, *apps: str) -> str:
-        """Return :attr:`namespace`. Where pods tell it, those with these ``app`` labels are listed with them."""
+        """Return :attr:`namespace`. If that needs a request, also list and cache the pods of ``apps`` with it."""
 
-        def ask() -> str:
+        def fetch() -> str:
             namespace, pods = find_namespace(self.source, *apps, given=self.options.kube_ovn_namespace)
             for labels in ((CENTRAL,), apps):
-                if found := [pod for pod in pods if pod.labels["app"] in labels]:
-                    self.cache.get(("pods", labels), partial(list, found))
+                if matching := [pod for pod in pods if pod.labels["app"] in labels]:
+                    self.cache.get(("pods", labels), partial(list, matching))
             return namespace
 
-        return self.cache.get("namespace", ask, max_age=3600).value
+        return self.cache.get("namespace", fetch, max_age=NAMESPACE_AGE).value
 
     def close(self) -> None:
-        """End what still runs in pods, and the connection to the API server."""
+        """End the commands that still run in pods, and close the connection to the API server."""
         self._closed.cancel()
         if self.southbound_follower is not None:
             self.southbound_follower.stop(wait=CLOSE_SECONDS)
@@ -156,27 +155,22 @@ class Cluster:
             self.pool.shutdown(wait=False, cancel_futures=True)
         self.source.close()
 
-    # -- pods ------------------------------------------------------------------------------------------------
-
     def app_pods(self, *apps: str, max_age: float = PODS_AGE) -> Sequence[KubeObject]:
         """Return every pod of Kube-OVN with one of these ``app`` labels, ready or not."""
-        namespace = self._find_namespace(*apps)  # may list them
-        return self.cache.get(
-            ("pods", apps), lambda: list_app(self.source, namespace, *apps), max_age=max_age
-        ).value
+        namespace = self._find_namespace(*apps)
+        fetch = partial(list_app, self.source, namespace, *apps)
+        return self.cache.get(("pods", apps), fetch, max_age=max_age).value
 
     def ovs(self, node: str, *, max_age: float = PODS_AGE) -> PodRef:
-        """Return the Open vSwitch container of a node, DPDK or not. Raises ComponentNotFoundError."""
-        pods = self.app_pods(*OVS_LABELS, max_age=max_age)
-        return tool_container(ovs_pod(pods, node))
+        """Return the Open vSwitch container of a node, with or without DPDK. Raises ComponentNotFoundError."""
+        return tool_container(ovs_pod(self.app_pods(*OVS_LABELS, max_age=max_age), node))
 
     def central(self, node: str) -> PodRef:
-        """Return the ovn-central container (ovn-northd, the OVN databases) of a node. Raises ComponentNotFoundError."""
-        ready = [p for p in self.app_pods(CENTRAL) if is_ready(p)]
-        on_node = [p for p in ready if node_of(p) == node]
-        if on_node:
-            return tool_container(on_node[-1])
-        others = ", ".join(sorted(map(node_of, ready))) or tr("no node")
+        """Return the ovn-central container of a node. Raises ComponentNotFoundError."""
+        ready = [pod for pod in map(Pod, self.app_pods(CENTRAL)) if pod.is_ready]
+        if on_node := [pod for pod in ready if pod.node == node]:
+            return tool_container(on_node[-1].raw)
+        others = ", ".join(sorted(pod.node for pod in ready)) or tr("no node")
         raise ComponentNotFoundError(
             tr("No ovn-central pod is ready on node {node}.", node=node),
             tr("ovn-northd runs on {others}.", others=others),
@@ -186,42 +180,39 @@ class Cluster:
         """Return the kube-ovn-cni container of a node. Raises ComponentNotFoundError."""
         return tool_container(ovs_pod(self.app_pods(CNI), node), CNI)
 
-    # -- commands --------------------------------------------------------------------------------------------
-
     def run(self, pod: PodRef, argv: Sequence[str], **options: Unpack[RunOptions]) -> CommandRun:
-        """Run a command in a pod under the policy; see Runner.run."""
+        """Run a command in a pod; see :meth:`CommandRunner.run`."""
         return self.runner.run(pod, argv, **options)
 
     def leader(self, database: DatabaseName) -> DatabaseLeader:
-        """Return the pod that leads a database, by its server's own status.
+        """Return the pod that leads a database. Raises ComponentNotFoundError if no server responds."""
 
-        Raises ComponentNotFoundError when none responds.
-        """
-
-        def ask() -> DatabaseLeader:
-            from concurrent.futures import ThreadPoolExecutor
-
+        def fetch() -> DatabaseLeader:
             central = self.app_pods(CENTRAL)
             pool = ThreadPoolExecutor(8, thread_name_prefix="ko-leader")
             try:
-                return find_leader(database, central, lambda p, a: self.runner.run(p, a, timeout=8), pool)
+                return find_leader(database, central, partial(self.runner.run, timeout=8), pool)
             finally:
                 pool.shutdown(wait=False, cancel_futures=True)
 
-        return self.cache.get(("leader", database), ask, max_age=LEADER_AGE).value
+        return self.cache.get(("leader", database), fetch, max_age=LEADER_AGE).value
 
     def forget_leader(self, database: DatabaseName) -> None:
-        """Drop the known leader, so that the next call of :meth:`leader` asks the cluster."""
+        """Remove the leader from the cache, so that :meth:`leader` queries the servers again."""
         self.cache.forget(("leader", database), ("pods", (CENTRAL,)))
 
     def is_still_leader(self, database: DatabaseName, leader: DatabaseLeader) -> bool:
-        """Ask the cluster whether that pod leads the database now."""
+        """Query the servers, and return whether they confirm that the same pod leads the database."""
+        current = self._fresh_leader(database)
+        return current is not None and current.certain and current.pod == leader.pod
+
+    def _fresh_leader(self, database: DatabaseName) -> DatabaseLeader | None:
+        """Return the leader without using the cache; None if no server responds."""
         self.forget_leader(database)
         try:
-            current = self.leader(database)
+            return self.leader(database)
         except KoError:
-            return False
-        return current.certain and current.pod == leader.pod
+            return None
 
     def run_on_leader(
         self,
@@ -231,34 +222,31 @@ class Cluster:
         begin: Callable[[], None] | None = None,
         **options: Unpack[RunOptions],
     ) -> tuple[CommandRun, DatabaseLeader]:
-        """Run ``argv_for(leader)`` in the pod that leads a database; only for commands that change nothing.
+        """Run ``argv_for(leader)`` in the pod that leads a database. The command must not change anything.
 
-        When that pod no longer leads, or is gone, the new leader is found (an election is waited for, a few seconds)
-        and the command runs there. ``begin`` is called before each run, to drop what ``on_stdout`` received from the
-        one before; without it a command that has printed something is not repeated. ``timeout`` in seconds is for
-        each run. A read that timed out is never repeated (see ``heavy_reads``). Raises the errors of the last run.
+        If that pod is gone or no longer leads, this waits for an election and repeats the command on the new leader.
+        ``begin`` is called before each run, to discard what ``on_stdout`` got from the previous one. Without it, a
+        command that has printed output is not repeated. Neither is one that timed out (see ``heavy_reads.py``).
+        ``timeout`` applies to each run. Raises the errors of the last run.
         """
         cancel = options.get("cancel")
-        on_stdout = options.get("on_stdout")
-        received = False
+        stdout = _OutputTracker(options.get("on_stdout"))
+        options["on_stdout"] = stdout.callback
+        attempts = 0
 
-        def take(part: bytes) -> None:
-            nonlocal received
-            received = True
-            if on_stdout is not None:
-                on_stdout(part)
-
-        if on_stdout is not None:
-            options["on_stdout"] = take
-
-        def may_repeat(attempt: int, argv: tuple[str, ...]) -> bool:
-            cancelled = cancel is not None and cancel.cancelled
+        def may_repeat(argv: tuple[str, ...]) -> bool:
             if timed_out(self, argv):
                 self.forget_leader(database)
                 return False
-            return attempt < LEADER_ATTEMPTS and not cancelled and (begin is not None or not received)
+            is_cancelled = cancel is not None and cancel.cancelled
+            return (
+                attempts < LEADER_ATTEMPTS
+                and not is_cancelled
+                and (begin is not None or not stdout.has_output)
+            )
 
-        for attempt in range(1, LEADER_ATTEMPTS + 1):
+        while True:
+            attempts += 1
             leader = self.leader(database)
             argv = tuple(argv_for(leader))
             if begin is not None:
@@ -267,35 +255,28 @@ class Cluster:
                 run = run_read(self, leader.pod, argv, **options)
             except _POD_GONE:
                 self.forget_leader(database)
-                if not may_repeat(attempt, argv):
+                if not may_repeat(argv):
                     raise
                 continue
-            if not refused_by_follower(run) or not may_repeat(attempt, argv) or leader.cut_off:
-                break
-            current = self._after_election(database, leader, cancel)
-            if current is None or (
-                current.pod == leader.pod and tuple(argv_for(current)) == argv and not current.certain
-            ):
-                break
-        return run, leader
+            if not refused_by_follower(run) or not may_repeat(argv) or leader.cut_off:
+                return run, leader
+            successor = self._wait_for_election(database, leader, cancel)
+            if successor is None:
+                return run, leader
+            if not successor.certain and (successor.pod, tuple(argv_for(successor))) == (leader.pod, argv):
+                return run, leader  # the same command would fail on the same follower
 
-    def _after_election(
-        self, database: DatabaseName, before: DatabaseLeader, cancel: Cancel | None
+    def _wait_for_election(
+        self, database: DatabaseName, previous: DatabaseLeader, cancel: Cancel | None
     ) -> DatabaseLeader | None:
-        """Return the new leader, None when no server responds. If ``before`` led, an election is waited for."""
-        deadline = time.monotonic() + (ELECTION_SECONDS if before.certain else 0.0)
-        pause = cancel or self._closed
+        """Return the new leader; None if no server responds. This waits only if ``previous`` was certain to lead."""
+        deadline = time.monotonic() + (ELECTION_SECONDS if previous.certain else 0.0)
+        cancel = cancel or self._closed
         while True:
-            self.forget_leader(database)
-            try:
-                current = self.leader(database)
-            except KoError:
-                current = None
-            elected = current is not None and current.certain
-            if elected or time.monotonic() >= deadline or pause.wait(ELECTION_POLL_SECONDS):
-                return current
-
-    # -- databases -------------------------------------------------------------------------------------------
+            leader = self._fresh_leader(database)
+            is_elected = leader is not None and leader.certain
+            if is_elected or time.monotonic() >= deadline or cancel.wait(ELECTION_POLL_SECONDS):
+                return leader
 
     def rows(
         self,
@@ -307,21 +288,17 @@ class Cluster:
         record: str = "",
         max_age: float = 10.0,
     ) -> Cached[list[Row]]:
-        """Return rows of an OVN table: ``list TABLE [RECORD]`` or ``find TABLE WHERE...``; on a snapshot from its file.
+        """Return rows of an OVN table, as ``list TABLE [RECORD]`` or ``find TABLE WHERE...`` selects them.
 
-        ``where`` are conditions as ovn-nbctl(8) takes them (``name=web``). Raises ClusterError when the tool
-        fails; a missing ``record`` gives no rows.
+        ``where`` has conditions of ovn-nbctl(8), such as ``name=web``. A missing ``record`` gives no rows. Raises
+        ClusterError if the tool fails.
         """
         query = RowQuery(database, table, tuple(columns), tuple(where), record)
-        lasting = max_age if self.live else float("inf")  # a saved cluster does not change
-        return self.cache.get(query, lambda: self._fetch_rows(query), max_age=lasting)
+        return self.cache.get(query, partial(self._fetch_rows, query), max_age=max_age if self.live else inf)
 
     def _fetch_rows(self, query: RowQuery) -> list[Row]:
-        saved = getattr(self.source, "database", None)
-        if saved is not None:
-            return list(saved(query.database).find(query.table, query.columns, query.where, query.record))
-        if query.database == "sb" and self.read_ahead and (contents := self.read_ahead.result()):
-            return contents.find(query.table, query.columns, query.where, query.record)
+        if (local := self._local_database(query.database)) is not None:
+            return list(local.find(query.table, query.columns, query.where, query.record))
         leader = self.leader(query.database)
         if not leader.cut_off:
             run, leader = self.run_on_leader(
@@ -331,18 +308,28 @@ class Cluster:
             )
             if leader.certain or not refused_by_follower(run) or timed_out(self, run.argv):
                 return parse_table(require_success(run).stdout)
-        # A member without its cluster refuses OVN's own tools; ovsdb-client still reads it.
+        # OVN's own tools reject a member that is cut off from its cluster, but ovsdb-client can read it.
         run = run_read(self, leader.pod, query.dump_argv(), timeout=TOOL_SECONDS + 5)
         return query.pick(parse_table(require_success(run).stdout))
 
-    def saved_southbound(self) -> SavedDatabase:
+    def _local_database(self, name: DatabaseName) -> Database | None:
+        """Return a database that is saved or prefetched, or None if it must be read from its server."""
+        if hasattr(self.source, "database"):
+            return self.saved_database(name)
+        return self.read_ahead.result() if name == "sb" and self.read_ahead else None
+
+    def saved_database(self, name: DatabaseName) -> Database:
+        """Return a database of a saved cluster. Raises NotInSnapshotError."""
+        if not hasattr(self.source, "database"):
+            raise NotInSnapshotError(tr("A live cluster has no saved database."))
+        database: Database = self.source.database(name)
+        return database
+
+    def saved_southbound(self) -> Database:
         """Return the southbound database of a saved cluster. Raises NotInSnapshotError."""
         if self.live:
             raise NotInSnapshotError(tr("A live cluster has no saved database."))
-        database: SavedDatabase = self.source.database("sb")  # type: ignore[attr-defined]  # only saved clusters have it
-        return database
-
-    # -- the inventory ---------------------------------------------------------------------------------------
+        return self.saved_database("sb")
 
     def inventory(
         self,
@@ -351,36 +338,42 @@ class Cluster:
         cancel: Cancel | None = None,
         on_progress: Callable[[Sequence[Endpoint]], None] | None = None,
     ) -> Inventory:
-        """Return all pods, NICs, VMs, nodes and Services: the current ones while :meth:`follow` runs, else cached.
+        """Return all pods, NICs, VMs, nodes and Services: the current ones while :meth:`follow` runs, else cached ones.
 
-        ``on_progress`` gets the rows so far while they are listed.
+        ``on_progress`` gets the endpoints so far while they are listed.
         """
-        following = self._following
-        if following is not None and following.holds and not refresh:
-            return following.inventory
+        watcher = self._watcher
+        if watcher is not None and watcher.is_current and not refresh:
+            return watcher.inventory
 
-        def ask() -> Inventory:
+        def fetch() -> Inventory:
             try:
                 return list_inventory(self.source, self.pool, cancel=cancel, on_progress=on_progress)
             except NotInSnapshotError as no_objects:
                 try:
-                    southbound = self.saved_southbound()
+                    return southbound_inventory(self.saved_southbound())
                 except NotInSnapshotError:
                     raise no_objects from None
-                return southbound_inventory(southbound)
 
-        return self.cache.get("inventory", ask, max_age=0.0 if refresh else 60.0).value
+        return self.cache.get("inventory", fetch, max_age=0.0 if refresh else INVENTORY_AGE).value
 
     def follow(self, inventory: Inventory, *, cancel: Cancel) -> Iterator[InventoryEvent]:
-        """Yield the changes to an inventory until cancelled, at most two batches a second. Raises nothing.
-
-        Meanwhile :meth:`inventory` returns the current state.
-        """
-        from ko_tui.backend.cluster.inventory_updates import InventoryWatcher
-
-        following = self._following = InventoryWatcher(self.source, inventory, cancel)
+        """Yield the changes to an inventory until cancelled, in at most two batches a second. Errors become events."""
+        watcher = self._watcher = InventoryWatcher(self.source, inventory, cancel)
         try:
-            yield from following
+            yield from watcher
         finally:
-            if self._following is following:
-                self._following = None
+            if self._watcher is watcher:
+                self._watcher = None
+
+
+class _OutputTracker:
+    """Records whether an optional output callback has been called. Use ``callback`` in its place."""
+
+    def __init__(self, on_output: OnBytes | None) -> None:
+        self.has_output = False
+        self.callback = None if on_output is None else partial(self._pass_on, on_output)
+
+    def _pass_on(self, on_output: OnBytes, output: bytes) -> None:
+        self.has_output = True
+        on_output(output)

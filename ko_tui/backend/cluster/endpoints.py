@@ -163,7 +163,9 @@ def _workload(pod: KubeObject) -> str:
 
 def _providers(annotations: Mapping[str, str]) -> list[str]:
     """Return the providers of those NICs of a pod that have a logical port, the primary one first."""
-    providers = {key.rpartition(".kubernetes.io/")[0] for key in annotations if key.endswith(_NIC_ANNOTATIONS)}
+    providers = {
+        key.rpartition(".kubernetes.io/")[0] for key in annotations if key.endswith(_NIC_ANNOTATIONS)
+    }
     return sorted(filter(has_port, providers), key=lambda provider: (provider != DEFAULT_PROVIDER, provider))
 
 
@@ -201,7 +203,9 @@ def _nic_outside_ovn(pod: Pod, common: Endpoint) -> Endpoint:
     elif common.phase == "Pending":
         traceable = tr("Pending, no address yet.")
     else:
-        traceable = _why_ended(common.phase) or tr("No Kube-OVN annotations: its network comes from another CNI.")
+        traceable = _why_ended(common.phase) or tr(
+            "No Kube-OVN annotations: its network comes from another CNI."
+        )
     return replace(common, ips=tuple(pod.ips), host_network=pod.host_network, traceable=traceable)
 
 
@@ -246,7 +250,9 @@ def service_endpoint(item: KubeObject) -> Endpoint:
         service.namespace,
         ips=ips,
         phase=service.type,
-        ports=tuple(_format_port(port.port, port.protocol, port.name, port.target_port) for port in service.ports),
+        ports=tuple(
+            _format_port(port.port, port.protocol, port.name, port.target_port) for port in service.ports
+        ),
         outside=(*service.load_balancer_ips, *service.external_ips),
         uid=service.uid,
         ready=bool(ips),

@@ -1,4 +1,4 @@
-"""Keep a read that has overloaded one database server away from the next one.
+"""Prevent a read that has overloaded one database server from overloading the next.
 
 ovsdb-server has one thread, so it sends no Raft heartbeat while it serves a read. A long read can cause an election,
 and the same read on the new leader another one.
@@ -18,7 +18,7 @@ from ko_tui.ovn.output.cluster_status import gave_up
 from ko_tui.util.clock import now
 
 HEAVY_SECONDS = 3.0  # with Kube-OVN's election timer of 5 s, a shorter read cannot cause an election
-PAUSE_SECONDS = 60.0  # before a heavy read that failed is made again unasked
+PAUSE_SECONDS = 60.0  # before background work may repeat a heavy read that failed
 
 
 class ReadPausedError(ClusterError):
@@ -26,7 +26,7 @@ class ReadPausedError(ClusterError):
 
 
 class CachingRunner(Protocol):
-    """The part of a connection that runs commands and caches answers."""
+    """The part of a Cluster that runs commands and caches results."""
 
     cache: TtlCache
 
@@ -46,9 +46,9 @@ def timed_out(cluster: CachingRunner, argv: tuple[str, ...]) -> bool:
 def run_read(
     cluster: CachingRunner, pod: PodRef, argv: tuple[str, ...], **options: Unpack[RunOptions]
 ) -> CommandRun:
-    """Run a command on a database server, and note it for :func:`timed_out`; one that ``writes`` is not noted.
+    """Run a command on a database server, and record a failure for :func:`timed_out` unless it ``writes``.
 
-    Raises ReadPausedError for unasked work that would repeat such a read, and the errors of the command.
+    Raises ReadPausedError if background work would repeat such a read, and the errors of the command.
     """
     if options.get("writes"):
         return cluster.run(pod, argv, **options)

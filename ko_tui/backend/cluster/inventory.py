@@ -9,7 +9,16 @@ from msgspec import Struct, field
 
 from ko_tui.backend.cluster.endpoints import Endpoint, node_endpoint, pod_endpoints, service_endpoint
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.source import NODES, PODS, SERVICES, Cancel, Listing, RequestCancelledError, Resource, Source
+from ko_tui.backend.source import (
+    NODES,
+    PODS,
+    SERVICES,
+    Cancel,
+    Listing,
+    RequestCancelledError,
+    Resource,
+    Source,
+)
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.util.clock import now

@@ -98,7 +98,9 @@ class InventoryWatcher:
         self._started = True
         kinds = [resource for resource in ENDPOINTS_OF if resource.plural in self._initial.versions]
         for resource in kinds:
-            threading.Thread(target=self._watch, args=(resource,), name=f"watch-{resource.plural}", daemon=True).start()
+            threading.Thread(
+                target=self._watch, args=(resource,), name=f"watch-{resource.plural}", daemon=True
+            ).start()
         self._cancel.on_cancel(lambda: self._events.put(None))
         return len(kinds)
 

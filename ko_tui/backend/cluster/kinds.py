@@ -6,7 +6,16 @@ from collections.abc import Sequence
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.source import KUBE_OVN_KINDS, NETWORK_POLICIES, NODES, PODS, SERVICES, VMIS, NotFoundError, Resource
+from ko_tui.backend.source import (
+    KUBE_OVN_KINDS,
+    NETWORK_POLICIES,
+    NODES,
+    PODS,
+    SERVICES,
+    VMIS,
+    NotFoundError,
+    Resource,
+)
 from ko_tui.ovn.explain.model import ObjectRef
 
 

@@ -33,12 +33,16 @@ def selector_matches(selector: Mapping[str, Any] | None, labels: Mapping[str, st
         return False
     if any(labels.get(name) != value for name, value in (selector.get("matchLabels") or {}).items()):
         return False
-    return all(_expression_matches(expression, labels) for expression in selector.get("matchExpressions") or ())
+    return all(
+        _expression_matches(expression, labels) for expression in selector.get("matchExpressions") or ()
+    )
 
 
 def _expression_matches(expression: Mapping[str, Any], labels: Mapping[str, str]) -> bool:
     operator = OPERATORS.get(str(expression.get("operator")))
-    return operator is not None and operator(labels.get(str(expression.get("key"))), expression.get("values") or ())
+    return operator is not None and operator(
+        labels.get(str(expression.get("key"))), expression.get("values") or ()
+    )
 
 
 def format_selector(selector: Mapping[str, Any] | None) -> str:
@@ -48,7 +52,11 @@ def format_selector(selector: Mapping[str, Any] | None) -> str:
     for expression in selector.get("matchExpressions") or ():
         name = expression.get("key")
         values = ",".join(map(str, expression.get("values") or ()))
-        forms = {"In": f"{name} in ({values})", "NotIn": f"{name} notin ({values})", "DoesNotExist": f"!{name}"}
+        forms = {
+            "In": f"{name} in ({values})",
+            "NotIn": f"{name} notin ({values})",
+            "DoesNotExist": f"!{name}",
+        }
         terms.append(forms.get(str(expression.get("operator")), str(name)))
     return ",".join(terms)
 

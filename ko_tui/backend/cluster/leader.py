@@ -174,7 +174,10 @@ class _LeaderSearch:
     def _reported_leader(self, pod: Pod) -> DatabaseLeader:
         state = "" if pod.is_ready else tr(", though its pod is not ready")
         why = tr(
-            "{name} reports itself as leader{state}; {note}.", name=pod.name, state=state, note=self._label_note()
+            "{name} reports itself as leader{state}; {note}.",
+            name=pod.name,
+            state=state,
+            note=self._label_note(),
         )
         return DatabaseLeader(tool_container(pod.raw), True, why)
 
@@ -211,7 +214,9 @@ class _LeaderSearch:
     def _no_running_pod(self) -> ComponentNotFoundError:
         if self._pods:
             states = ", ".join(f"{pod.name} {pod.phase or '?'}" for pod in self._pods)
-            next_step = tr("The databases are unavailable without ovn-central. Check the events and logs of its pods.")
+            next_step = tr(
+                "The databases are unavailable without ovn-central. Check the events and logs of its pods."
+            )
         else:
             states = tr("none exists")
             next_step = tr("If ovn-central runs in another cluster, name its context with --central-context.")
@@ -254,7 +259,9 @@ def _labelled_leader(status: _ServerStatus) -> DatabaseLeader:
         role = tr("is the leader (label and Raft status agree)")
     else:
         role = tr("is a standalone database")
-    return DatabaseLeader(tool_container(status.pod.raw), True, tr("{name} {role}.", name=status.pod.name, role=role))
+    return DatabaseLeader(
+        tool_container(status.pod.raw), True, tr("{name} {role}.", name=status.pod.name, role=role)
+    )
 
 
 def _any_leader(statuses: Sequence[_ServerStatus]) -> bool:
@@ -288,5 +295,9 @@ def _containers_stopped(pods: Sequence[Pod]) -> ComponentNotFoundError:
             name=pod.name,
             state=why_not_running(pod.raw),
         ),
-        tr("kubectl logs -n {namespace} {name} --previous may show why.", namespace=pod.namespace, name=pod.name),
+        tr(
+            "kubectl logs -n {namespace} {name} --previous may show why.",
+            namespace=pod.namespace,
+            name=pod.name,
+        ),
     )

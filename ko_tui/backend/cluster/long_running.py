@@ -1,8 +1,8 @@
-"""Commands that run for minutes, and leave no process behind in the pod.
+"""Run commands that take minutes, without leaving a process behind in the pod.
 
 Closing an exec stream does not always end the process behind it (kubernetes/kubernetes#89031). So a long command is
 wrapped in timeout(1) with a limit whose fraction of a second is random. That makes its command line unique, so that
-pkill(1) ends this one only.
+pkill(1) ends only that process.
 """
 
 from __future__ import annotations
@@ -20,13 +20,13 @@ from ko_tui.backend.source import Cancel, ExecCancelledError, ExecError, PodRef
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 
-RECONNECT_SECONDS = 90.0  # how long a lost API server is waited for
+RECONNECT_SECONDS = 90.0  # how long to wait for a lost API server
 RETRY_SECONDS = 1.0
-KILL_SECONDS = 2  # after which timeout(1) kills what ignores its signal
+KILL_SECONDS = 2  # after this, timeout(1) kills a process that ignores its signal
 
 
 class LongCommand(Struct, frozen=True):
-    """A command limited to ``seconds``: ``argv`` as it runs, ``ender`` the command that ends it."""
+    """A command limited to ``seconds``. ``argv`` includes the wrapper, and ``kill_argv`` ends it early."""
 
     argv: tuple[str, ...]
     kill_argv: tuple[str, ...]
@@ -34,7 +34,7 @@ class LongCommand(Struct, frozen=True):
 
 
 def long_command(argv: Sequence[str], seconds: int) -> LongCommand:
-    """Return ``argv`` wrapped so that it ends after ``seconds`` at the latest, and can be ended before."""
+    """Return ``argv`` wrapped so that it ends after ``seconds`` at the latest, and can be ended earlier."""
     limit = f"{seconds}.{int.from_bytes(os.urandom(4)) % 900_000 + 100_000}"
     wrapper = ("timeout", "-k", str(KILL_SECONDS), limit)
     pattern = f"^{' '.join(wrapper).replace('.', '[.]')} "
@@ -49,35 +49,36 @@ def run_long(
     on_lost: Callable[[str], None] | None = None,
     **options: Unpack[RunOptions],
 ) -> CommandRun | None:
-    """Run until the command ends, its time is up or it is cancelled; leave no process behind in the pod.
+    """Run a command until it ends, its time is up or it is cancelled. Return None if it was cancelled.
 
-    Returns None when it was cancelled. Raises the typed errors of the source. With ``on_lost``, a broken connection
-    is waited for, so that the command can be ended when the API server is back; ``on_lost`` gets a sentence about it.
+    Raises the errors of the source. If the connection breaks and there is an ``on_lost``, this first waits for the API
+    server, so that it can end the command. ``on_lost`` gets a message about that.
     """
-    ended = lost = False
+    has_ended = False
+    is_lost = False
     started = time.monotonic()
     cancel = options.get("cancel") or Cancel()
     options |= {"timeout": command.seconds + 10, "max_output": MAX_FILE_OUTPUT}
     try:
         run = cluster.runner.run(pod, command.argv, **options)
-        ended = True
+        has_ended = True
         return run
     except ExecCancelledError:
         return None
     except ExecError:
         if cancel.cancelled:
             return None
-        lost = True
+        is_lost = True
         raise
     finally:
-        if lost and on_lost is not None:
-            _end_when_back(cluster, pod, command, cancel, on_lost, started)
-        elif not ended:
+        if is_lost and on_lost is not None:
+            _end_after_reconnect(cluster, pod, command, cancel, on_lost, started)
+        elif not has_ended:
             end_long(cluster, pod, command)
 
 
 def describe_failure(run: CommandRun | None) -> str:
-    """Return why a long command failed; "" when it ended in order, its time was up (124, 143) or it was cancelled."""
+    """Return why a long command failed; "" if it succeeded, reached its time limit (124, 143) or was cancelled."""
     if run is None or run.exit_code in (0, 124, 143):
         return ""
     ended = tr("{program} ended with status {status}", program=run.tool, status=run.exit_code)
@@ -85,7 +86,7 @@ def describe_failure(run: CommandRun | None) -> str:
     return tr("{ended}: {message}", ended=ended, message=lines[-1]) if lines else ended
 
 
-def _end_when_back(
+def _end_after_reconnect(
     cluster: Cluster,
     pod: PodRef,
     command: LongCommand,
@@ -111,7 +112,7 @@ def _end_when_back(
 
 
 def end_long(cluster: Cluster, pod: PodRef, command: LongCommand, cancel: Cancel | None = None) -> bool:
-    """Send the command its signal; return whether that reached the pod."""
+    """Signal the command to end. Return whether the signal reached the pod."""
     try:
         cluster.runner.run(pod, command.kill_argv, timeout=8, cancel=cancel or Cancel())
     except KoError:

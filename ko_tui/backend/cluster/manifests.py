@@ -36,12 +36,18 @@ def _northbound_row(cluster: Cluster, reference: ObjectRef) -> Any:
     title = tr("The object cannot be shown")
     if not reference.uuid:
         raise ClusterError(
-            tr("Unsupported kind of object: {kind}.", kind=reference.kind), tr("See the Console."), title=title
+            tr("Unsupported kind of object: {kind}.", kind=reference.kind),
+            tr("See the Console."),
+            title=title,
         )
     rows = cluster.rows("nb", reference.kind, record=reference.uuid).value
     if not rows:
         raise ClusterError(
-            tr("{kind} {uuid} no longer exists in the northbound database.", kind=reference.kind, uuid=reference.uuid),
+            tr(
+                "{kind} {uuid} no longer exists in the northbound database.",
+                kind=reference.kind,
+                uuid=reference.uuid,
+            ),
             tr("Trace again."),
             title=title,
         )
@@ -50,7 +56,9 @@ def _northbound_row(cluster: Cluster, reference: ObjectRef) -> Any:
 
 def as_yaml(content: Mapping[str, Any]) -> str:
     """Return an object as YAML, without sorting its fields."""
-    return str(yaml.safe_dump(content, sort_keys=False, allow_unicode=True, default_flow_style=False, width=100))
+    return str(
+        yaml.safe_dump(content, sort_keys=False, allow_unicode=True, default_flow_style=False, width=100)
+    )
 
 
 def manifest_of(kind: str, item: KubeObject, *, to_apply: bool = False) -> JsonObject:
@@ -91,7 +99,9 @@ def _to_apply(kind: str, item: KubeObject) -> KubeObject:
             for key, value in item.annotations.items()
             if key.endswith(PORT_SETTINGS) or key in last.annotations
         }
-    return KubeObject(Metadata(item.name, item.namespace, labels=item.labels, annotations=annotations), spec=spec)
+    return KubeObject(
+        Metadata(item.name, item.namespace, labels=item.labels, annotations=annotations), spec=spec
+    )
 
 
 def _last_applied(item: KubeObject) -> KubeObject:

@@ -7,7 +7,9 @@ from collections.abc import Mapping
 from ko_tui.catalog import has_text, text_for
 
 # These are shown as fields of the endpoint.
-_ENDPOINT_FIELDS = frozenset({"ip_address", "mac_address", "logical_switch", "logical_router", "cidr", "gateway", "vpc"})
+_ENDPOINT_FIELDS = frozenset(
+    {"ip_address", "mac_address", "logical_switch", "logical_router", "cidr", "gateway", "vpc"}
+)
 
 
 def describe_annotations(annotations: Mapping[str, str], provider: str) -> list[tuple[str, str]]:

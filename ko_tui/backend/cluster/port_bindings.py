@@ -1,11 +1,11 @@
-"""Where the logical ports of a cluster are bound, and which addresses they have (ovn-sb(5), Port_Binding)."""
+"""The logical ports of a cluster, with their nodes and addresses (ovn-sb(5), Port_Binding)."""
 
 from __future__ import annotations
 
 import socket
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
 from functools import cached_property, lru_cache
+from math import inf
 
 from msgspec import Struct
 
@@ -15,44 +15,44 @@ from ko_tui.errors import KoError
 from ko_tui.ovn.ovsdb.file import Database
 from ko_tui.ovn.ovsdb.rows import Row, many
 
-MAX_AGE = 30.0  # seconds for which the bindings are used again
+MAX_AGE = 30.0  # seconds, for all ports
+SINGLE_PORT_AGE = 5.0  # seconds
 ON_A_NODE = frozenset({"", "l3gateway", "l2gateway", "chassisredirect", "virtual", "external"})
-"""Port types that carry packets only where a chassis has claimed them."""
-_CURRENT = 5.0  # seconds for which single ports are used again
+"""The types of port that carry packets only after a chassis has claimed them."""
 _COLUMNS = ("logical_port", "type", "datapath", "chassis", "mac", "options", "virtual_parent", "tag")
 
 
 class PortBinding(Struct, frozen=True):
-    """A logical port. ``bound`` says whether a chassis has claimed it, ``datapath`` is the row's UUID.
-
-    A virtual port (a VIP) has an address that one of its ``parents`` claims: ``parent``, "" when none has.
-    ``hosts`` are the nodes that may claim it (requested-chassis), two while a VM is migrated; () stands for all.
-    """
+    """A logical port. ``datapath`` and ``chassis`` are UUIDs of rows."""
 
     name: str
     type: str
     datapath: str
-    bound: bool
-    addresses: tuple[str, ...]
+    bound: bool  # a chassis has claimed it
+    addresses: tuple[str, ...]  # those of a router port have a prefix length
     mac: str = ""
     peer: str = ""
-    parents: tuple[str, ...] = ()
-    parent: str = ""
-    hosts: tuple[str, ...] = ()
-    chassis: str = ""  # UUID of the row
-    copied_to: tuple[str, ...] = ()  # further chassis, while a VM is migrated
-    awaits: str = ""  # the packet that must come from the VM's new node before it gets any: rarp, garp or na
+    parents: tuple[str, ...] = ()  # the ports that may claim a virtual port (a VIP)
+    parent: str = ""  # the one that has claimed it
+    hosts: tuple[str, ...] = ()  # requested-chassis: the nodes that may claim it, or () for all
+    chassis: str = ""
+    copied_to: tuple[str, ...] = ()  # additional chassis, while a VM migrates
+    awaits: str = ""  # the packet that activates the port on a VM's new node: rarp, garp or na
     network: str = ""  # the physical network of a localnet port
     tag: int = 0  # its VLAN
-    any_address: bool = False  # it also gets packets for addresses that no port has
+    any_address: bool = False  # it also gets packets for unknown addresses
 
     @property
     def needs_node(self) -> bool:
         """Whether the port is on no node although its type needs one."""
         return self.type in ON_A_NODE and not self.bound
 
+    @property
+    def is_router_port(self) -> bool:
+        return any("/" in address for address in self.addresses)
+
     def other_requested_hosts(self, node: str) -> str:
-        """Return the nodes that may claim the port where its own ``node`` may not; "" when it may."""
+        """Return the nodes that may claim the port if ``node`` may not, else ""."""
         return ", ".join(self.hosts) if node and node not in self.hosts else ""
 
 
@@ -61,10 +61,10 @@ class PortBindings:
 
     def __init__(self, ports: Mapping[str, PortBinding]) -> None:
         self.ports = ports
-        # Where no node runs ovn-controller, as in a database made for a test, no port can be bound.
-        self._any_bound = any(port.bound for port in ports.values())
-        self._outward = {port.datapath: port.name for port in ports.values() if port.type == "localnet"}
         self.networks = {port.name: port.network for port in ports.values() if port.network}
+        # No port is bound if no node runs ovn-controller, as in a database that was made for a test.
+        self._any_bound = any(port.bound for port in ports.values())
+        self._localnets = {port.datapath: port.name for port in ports.values() if port.type == "localnet"}
 
     def is_unbound(self, name: str) -> bool:
         """Return whether a port is on no node although it needs one; False for an unknown port."""
@@ -73,225 +73,253 @@ class PortBindings:
             port is not None and port.needs_node and self._any_bound and not self.localnet_of_external(name)
         )
 
-    def gateway(self, port: str, name: str) -> PortBinding | None:
-        """Return the router's port on the switch of ``port``: the one called ``name``, else the first."""
-        here = self.ports.get(port)
-        serving = (
-            one
-            for one in self.ports.values()
-            if any("/" in address for address in one.addresses)
-            and (peer := self.ports.get(one.peer)) is not None
-            and here is not None
-            and peer.datapath == here.datapath
-        )
-        return self.ports.get(name) or next(serving, None)
-
-    def localnet_of(self, name: str) -> str:
-        """Return the port by which the switch of a port, or behind a router's, is connected to the physical network.
-
-        Returns "" when it is not.
-        """
-        port = self.ports.get(name)
-        return self._outward.get(self.ports.get(port.peer, port).datapath, "") if port is not None else ""
-
-    def localnet_of_external(self, name: str) -> str:
-        """Return the localnet port by which packets go to an external port without a node; "" for other ports."""
-        port = self.ports.get(name)
-        outside = port is not None and port.type == "external" and not port.bound
-        return self._outward.get(port.datapath, "") if outside and port else ""
-
-    def networks_needed(self) -> dict[str, set[str]]:
-        """Return UUID of a chassis -> the physical networks on which it has a port or a gateway."""
-        networks = {port.datapath: port.network for port in self.ports.values() if port.network}
-        found: dict[str, set[str]] = {}
-        for port in self.ports.values():
-            router = self.ports.get(port.name.removeprefix("cr-"), port)
-            switch = self.ports.get(router.peer, port).datapath
-            if port.chassis and switch in networks:
-                found.setdefault(port.chassis, set()).add(networks[switch])
-        return found
-
     def unbound(self) -> list[PortBinding]:
         """Return every port that is on no node although it needs one."""
         return [port for port in self.ports.values() if self.is_unbound(port.name)]
 
-    def dead_end_port(self, port: str, address: str) -> str:
-        """Return the router port behind which nothing can have ``address``: no port there does, and none is open.
+    def gateway(self, port: str, name: str) -> PortBinding | None:
+        """Return the router port ``name``, or else the first router port on the switch of ``port``."""
+        if name in self.ports:
+            return self.ports[name]
+        switch = self._datapath_of(port)
+        router_ports = (candidate for candidate in self.ports.values() if candidate.is_router_port)
+        return next(
+            (gateway for gateway in router_ports if switch and self._datapath_of(gateway.peer) == switch),
+            None,
+        )
 
-        ``port`` is any port of that router. Returns "" where something may have it, or where that is unknown.
+    def localnet_of(self, name: str) -> str:
+        """Return the localnet port on the switch of a port, or of its peer if it has one; "" if there is none."""
+        port = self.ports.get(name)
+        if port is None:
+            return ""
+        return self._localnets.get(self.ports.get(port.peer, port).datapath, "")
+
+    def localnet_of_external(self, name: str) -> str:
+        """Return the localnet port that leads to an unbound external port; "" for any other port."""
+        port = self.ports.get(name)
+        if port is None or port.type != "external" or port.bound:
+            return ""
+        return self._localnets.get(port.datapath, "")
+
+    def networks_needed(self) -> dict[str, set[str]]:
+        """Return the physical networks on which each chassis has a port or a gateway, by the UUID of the chassis."""
+        network_of = {port.datapath: port.network for port in self.ports.values() if port.network}
+        needed: dict[str, set[str]] = {}
+        for port in self.ports.values():
+            router_port = self.ports.get(port.name.removeprefix("cr-"), port)
+            switch = self.ports.get(router_port.peer, port).datapath
+            if port.chassis and switch in network_of:
+                needed.setdefault(port.chassis, set()).add(network_of[switch])
+        return needed
+
+    def dead_end_port(self, port: str, address: str) -> str:
+        """Return the router port whose network contains ``address``, if nothing behind it can have that address.
+
+        ``port`` is any port of the router. Returns "" if something may have the address, or if that is unknown.
         """
-        router = self.ports[port].datapath if port in self.ports else ""
-        for one in self.ports.values():
-            if one.datapath != router or not any(
-                "/" in own and in_networks(address, own) for own in one.addresses
-            ):
-                continue
-            peer = self.ports.get(one.peer)
-            here = [other for other in self.ports.values() if peer and other.datapath == peer.datapath]
-            is_open = any(other.any_address or other.type not in ("", "patch") for other in here)
-            return "" if is_open or not here or self.owners(one.peer, address) else one.name
+        router = self._datapath_of(port)
+        for candidate in self.ports.values():
+            if candidate.datapath == router and _has_network_of(candidate, address):
+                is_dead_end = self._has_only_known_addresses(candidate.peer) and not self.owners(
+                    candidate.peer, address
+                )
+                return candidate.name if is_dead_end else ""
         return ""
+
+    def _has_only_known_addresses(self, port: str) -> bool:
+        """Return whether the switch of a port delivers packets only to the addresses of its ports."""
+        switch = self._datapath_of(port)
+        return bool(switch) and all(
+            other.type in ("", "patch") and not other.any_address
+            for other in self.ports.values()
+            if other.datapath == switch
+        )
 
     def owners(self, port: str, address: str) -> Sequence[str]:
         """Return the ports that have ``address`` on the switch of ``port``."""
-        found = self.ports.get(port)
-        return self.claimed.get((found.datapath, _canonical(address) or address), ()) if found else ()
+        return self.claimed.get((self._datapath_of(port), _canonical(address) or address), ())
 
     def routed(self, port: str, address: str) -> Sequence[str]:
-        """Return the ports that have ``address`` on a switch whose router also serves the switch of ``port``."""
-        found = self.ports.get(port)
-        switches = self._neighbours.get(found.datapath, ()) if found else ()
-        return [name for one in switches for name in self.claimed.get((one, _canonical(address)), ())]
-
-    @cached_property
-    def _neighbours(self) -> Mapping[str, set[str]]:
-        """Switch -> the switches that share a router with it."""
-        behind: dict[str, set[str]] = {}  # router -> its switches
-        for port in self.ports.values():
-            peer = self.ports.get(port.peer)
-            if peer is not None and any("/" in address for address in peer.addresses):
-                behind.setdefault(peer.datapath, set()).add(port.datapath)
-        neighbours: dict[str, set[str]] = {}
-        for switches in behind.values():
-            for switch in switches:
-                neighbours.setdefault(switch, set()).update(switches)
-        return neighbours
+        """Return the ports that have ``address`` on a switch that shares a router with the switch of ``port``."""
+        switches = self._neighbours.get(self._datapath_of(port), ())
+        return [name for switch in switches for name in self.claimed.get((switch, _canonical(address)), ())]
 
     def virtual(self, port: str, address: str) -> PortBinding | None:
-        """Return the virtual port that has ``address`` on the switch of ``port``, or on another of its router."""
-        found = self.ports.get(port)
-        wanted = _canonical(address)
-        switches = {found.datapath, *self._neighbours.get(found.datapath, ())} if found else ()
-        virtual = (one for one in self.ports.values() if one.type == "virtual" and wanted in one.addresses)
-        return next((one for one in virtual if one.datapath in switches), None)
+        """Return the virtual port with ``address`` on the switch of ``port``, or on another of its router."""
+        switch = self._datapath_of(port)
+        switches = {switch, *self._neighbours.get(switch, ())}
+        address = _canonical(address)
+        for candidate in self.ports.values():
+            if (
+                candidate.type == "virtual"
+                and address in candidate.addresses
+                and candidate.datapath in switches
+            ):
+                return candidate
+        return None
 
     def shared(self) -> dict[str, list[tuple[str, ...]]]:
-        """Return address -> the groups of ports that have it on one switch, for every address with several ports."""
-        groups: dict[str, list[tuple[str, ...]]] = {}
+        """Return each address that several ports of one switch have, with those ports for each such switch."""
+        conflicts: dict[str, list[tuple[str, ...]]] = {}
         for (_, address), names in self.claimed.items():
             if len(names) > 1:
-                groups.setdefault(address, []).append(tuple(names))
-        return groups
+                conflicts.setdefault(address, []).append(tuple(names))
+        return conflicts
 
     @cached_property
     def claimed(self) -> Mapping[tuple[str, str], list[str]]:
-        """Switch and address -> the ports that have it."""
+        """The ports that have an IP or MAC address, by switch and address."""
         owners: dict[tuple[str, str], list[str]] = {}
         for port in self.ports.values():
-            for place in self._claims(port):
-                names = owners.setdefault(place, [])
+            for claim in self._claims(port):
+                names = owners.setdefault(claim, [])
                 if port.name not in names:
                     names.append(port.name)
         return owners
 
     def _claims(self, port: PortBinding) -> Iterator[tuple[str, str]]:
-        """Yield switch and address of everything that answers ARP as this port. A virtual port's parents share its."""
+        """Yield the switch and each address for which a port replies to ARP. A virtual port leaves that to a parent."""
         if port.type == "":
             yield from ((port.datapath, address) for address in (*port.addresses, port.mac) if address)
-        peer = self.ports.get(port.peer)
-        # A router's port answers on its switch.
-        if peer is not None and any("/" in address for address in port.addresses):
-            yield from ((peer.datapath, address.partition("/")[0]) for address in (port.mac, *port.addresses))
+        switch = self._datapath_of(port.peer)
+        if switch and port.is_router_port:
+            yield from ((switch, address.partition("/")[0]) for address in (port.mac, *port.addresses))
+
+    @cached_property
+    def _neighbours(self) -> Mapping[str, set[str]]:
+        """The switches that share a router with each switch."""
+        switches_of_router: dict[str, set[str]] = {}
+        for port in self.ports.values():
+            peer = self.ports.get(port.peer)
+            if peer is not None and peer.is_router_port:
+                switches_of_router.setdefault(peer.datapath, set()).add(port.datapath)
+        neighbours: dict[str, set[str]] = {}
+        for switches in switches_of_router.values():
+            for switch in switches:
+                neighbours.setdefault(switch, set()).update(switches)
+        return neighbours
+
+    def _datapath_of(self, name: str) -> str:
+        """Return the switch or router of a port; "" for an unknown port."""
+        port = self.ports.get(name)
+        return "" if port is None else port.datapath
+
+
+def _has_network_of(port: PortBinding, address: str) -> bool:
+    return any("/" in network and in_networks(address, network) for network in port.addresses)
 
 
 def port_bindings(
     cluster: Cluster, *, max_age: float = MAX_AGE, contents: Database | None = None
 ) -> PortBindings:
-    """Return the logical ports of a cluster, or of its southbound ``contents``. Raises ClusterError kinds."""
+    """Return the logical ports of a cluster, or of its southbound ``contents``. Raises ClusterError."""
 
-    def ask() -> PortBindings:
+    def fetch() -> PortBindings:
         if contents is not None or not cluster.live:
             rows = (contents or cluster.saved_southbound()).find("Port_Binding", _COLUMNS)
         else:
             rows = cluster.rows("sb", "Port_Binding", _COLUMNS, max_age=max_age).value
-        newer = {} if cluster.live else _northbound_addresses(cluster)
-        ports = (_binding(_with_chassis(cluster, row), newer) for row in rows)
-        return PortBindings({port.name: port for port in ports})
+        return PortBindings(_bindings(cluster, rows, {} if cluster.live else _northbound_addresses(cluster)))
 
-    age = 0.0 if contents is not None else max_age if cluster.live else float("inf")
-    return cluster.cache.get("port-bindings", ask, max_age=age).value
+    cached_age = max_age if cluster.live else inf
+    return cluster.cache.get("port-bindings", fetch, max_age=cached_age if contents is None else 0.0).value
 
 
 def current_bindings(cluster: Cluster, names: Iterable[str]) -> PortBindings:
-    """Return the logical ports of a cluster, those called ``names`` as they are now. Raises ClusterError kinds."""
-    known = port_bindings(cluster)
-    answer = cluster.cache.peek("port-bindings")
-    if not cluster.live or answer is None or answer.age < _CURRENT:
-        return known
-    ports = dict(known.ports)
+    """Return the logical ports of a cluster, with the ports ``names`` up to date. Raises ClusterError."""
+    bindings = port_bindings(cluster)
+    cached = cluster.cache.peek("port-bindings")
+    if not cluster.live or cached is None or cached.age < SINGLE_PORT_AGE:
+        return bindings
+    ports = dict(bindings.ports)
     for name in filter(None, names):
-        where = (f'logical_port="{name}"',)
-        rows = cluster.rows("sb", "Port_Binding", _COLUMNS, where=where, max_age=_CURRENT).value
         ports.pop(name, None)
-        ports |= {port.name: port for port in (_binding(_with_chassis(cluster, row), {}) for row in rows)}
+        ports |= _bindings(cluster, _rows_of_port(cluster, name, _COLUMNS), {})
     return PortBindings(ports)
 
 
-def _with_chassis(cluster: Cluster, row: Row) -> Row:
-    """Return the row of a port; of a VM that is migrated, with all nodes that have its interface, the old one first.
+def _rows_of_port(cluster: Cluster, name: str, columns: Sequence[str]) -> list[Row]:
+    where = (f'logical_port="{name}"',)
+    return cluster.rows("sb", "Port_Binding", columns, where=where, max_age=SINGLE_PORT_AGE).value
 
-    ``additional_chassis`` exists since OVN 22.06, so only the few rows that need it are read with all columns.
+
+def _bindings(
+    cluster: Cluster, rows: Iterable[Row], newer_addresses: Mapping[str, tuple[str, ...]]
+) -> dict[str, PortBinding]:
+    ports = (_binding(_with_migration(cluster, row), newer_addresses) for row in rows)
+    return {port.name: port for port in ports}
+
+
+def _with_migration(cluster: Cluster, row: Row) -> Row:
+    """Return the row of a port. For a migrating VM, add its new chassis after the old one, and ``awaits``.
+
+    The column ``additional_chassis`` exists only since OVN 22.06, so just these few rows are read with all columns.
     """
-    if "," not in str((row["options"] or {}).get("requested-chassis", "")):
-        return row
-    where = (f'logical_port="{row["logical_port"]}"',)
-    whole = cluster.rows("sb", "Port_Binding", where=where, max_age=_CURRENT).value
-    further = [one for found in whole for one in many(found.get("additional_chassis"))]
     options = row["options"] or {}
+    if "," not in str(options.get("requested-chassis", "")):
+        return row
+    full_rows = _rows_of_port(cluster, row["logical_port"], ())
+    additional = [chassis for full_row in full_rows for chassis in many(full_row.get("additional_chassis"))]
     is_active = many(row["chassis"]) or options.get("additional-chassis-activated")
-    awaits = options.get("activation-strategy", "") if further and not is_active else ""
-    return row | {"chassis": (*many(row["chassis"]), *further), "awaits": awaits}
+    awaits = options.get("activation-strategy", "") if additional and not is_active else ""
+    return row | {"chassis": (*many(row["chassis"]), *additional), "awaits": awaits}
 
 
-def _binding(row: Row, newer: Mapping[str, tuple[str, ...]]) -> PortBinding:
+def _binding(row: Row, newer_addresses: Mapping[str, tuple[str, ...]]) -> PortBinding:
     name = str(row["logical_port"])
     options = row["options"] or {}
-    texts = [str(text) for text in many(row["mac"])]
-    wanted = str(options.get("requested-chassis", ""))
-    chassis = [str(one) for one in many(row["chassis"])]
-    virtual = tuple(filter(None, map(_canonical, str(options.get("virtual-ip", "")).split(","))))
+    entries = [str(entry) for entry in many(row["mac"])]
+    chassis = [str(uuid) for uuid in many(row["chassis"])]
+    virtual_ips = tuple(filter(None, map(_canonical, _list_option(options, "virtual-ip"))))
     return PortBinding(
-        name,
-        str(row["type"] or ""),
-        str(row["datapath"]),
-        bool(chassis),
-        virtual or newer.get(name) or _addresses(texts),
-        next((text.split()[0] for text in texts if text.count(":") >= 5), ""),
-        str(options.get("peer", "")),
-        tuple(filter(None, str(options.get("virtual-parents", "")).split(","))),
-        next((str(parent) for parent in many(row["virtual_parent"])), ""),
-        tuple(filter(None, wanted.split(","))),
+        name=name,
+        type=str(row["type"] or ""),
+        datapath=str(row["datapath"]),
+        bound=bool(chassis),
+        addresses=virtual_ips or newer_addresses.get(name) or _ip_addresses(entries),
+        mac=next((entry.split()[0] for entry in entries if entry.count(":") >= 5), ""),
+        peer=str(options.get("peer", "")),
+        parents=_list_option(options, "virtual-parents"),
+        parent=next(map(str, many(row["virtual_parent"])), ""),
+        hosts=_list_option(options, "requested-chassis"),
         chassis=next(iter(chassis), ""),
         copied_to=tuple(chassis[1:]),
         awaits=str(row.get("awaits", "")),
         network=str(options.get("network_name", "")),
         tag=next(map(int, many(row["tag"])), 0),
-        any_address="unknown" in texts,
+        any_address="unknown" in entries,
     )
 
 
+def _list_option(options: Mapping[str, str], name: str) -> tuple[str, ...]:
+    return tuple(filter(None, options.get(name, "").split(",")))
+
+
 def _northbound_addresses(cluster: Cluster) -> dict[str, tuple[str, ...]]:
-    """Return port -> addresses as a saved northbound database has them: ovn-northd may not have copied them yet."""
+    """Return the addresses of each port in a saved northbound database, which ovn-northd may not have copied yet."""
     try:
         rows = cluster.rows("nb", "Logical_Switch_Port", ("name", "addresses", "dynamic_addresses")).value
-    except KoError:
+    except KoError:  # optional: a southbound file comes without a northbound database
         return {}
     return {
-        str(row["name"]): _addresses((*many(row["addresses"]), *many(row["dynamic_addresses"])))
+        str(row["name"]): _ip_addresses((*many(row["addresses"]), *many(row["dynamic_addresses"])))
         for row in rows
     }
 
 
-def _addresses(texts: Sequence[object]) -> tuple[str, ...]:
-    """Return the IP addresses of ``MAC IP IP ...``, with their prefix lengths where they have some."""
-    words = [word for text in texts for word in str(text).split()[1:]]
-    return tuple(address for word in words if (address := _canonical(word)))
+def _ip_addresses(entries: Sequence[object]) -> tuple[str, ...]:
+    """Return the IP addresses in entries of the form ``MAC IP IP ...``, with any prefix lengths."""
+    words = [word for entry in entries for word in str(entry).split()[1:]]
+    return tuple(filter(None, map(_canonical, words)))
 
 
 @lru_cache(10_000)
 def _canonical(text: str) -> str:
+    """Return an IP address in its canonical form, with any prefix length; "" for other text."""
     address, slash, length = text.partition("/")
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
-    with suppress(OSError, ValueError):
+    try:
         return f"{socket.inet_ntop(family, socket.inet_pton(family, address))}{slash}{length}"
-    return ""
+    except (OSError, ValueError):
+        return ""

@@ -52,7 +52,13 @@ def in_netns(netns: str, *argv: str) -> tuple[str, ...]:
 
 
 def route_to(
-    cluster: Cluster, pod: PodRef, target: str, *, source: str = "", netns: str = "", cancel: Cancel | None = None
+    cluster: Cluster,
+    pod: PodRef,
+    target: str,
+    *,
+    source: str = "",
+    netns: str = "",
+    cancel: Cancel | None = None,
 ) -> KernelRoute:
     """Return the route to an address in the network of a container, or in ``netns``. Raises ClusterError.
 
@@ -65,4 +71,6 @@ def route_to(
     if any(message in run.stderr for message in NO_ROUTE) or not require_success(run).stdout.strip():
         return KernelRoute()
     route = json.loads(run.stdout)[0]
-    return KernelRoute(str(route.get("gateway", target)), str(route.get("dev", "")), str(route.get("prefsrc", "")))
+    return KernelRoute(
+        str(route.get("gateway", target)), str(route.get("dev", "")), str(route.get("prefsrc", ""))
+    )

@@ -1,4 +1,4 @@
-"""Runs commands in pods: the one place where policy, time limits and the audit log meet the source."""
+"""Run commands in pods. Every command passes the guard and is written to the audit log here."""
 
 from __future__ import annotations
 
@@ -14,8 +14,8 @@ from ko_tui.backend.guard.modes import ALLOW_WRITE, READ_ONLY, Mode
 from ko_tui.backend.source import ExecError, ExecOptions, PodRef, Source, program_name
 from ko_tui.errors import KoError, PolicyRefusal
 
-MAX_OUTPUT = 256 << 20  # bytes of a command's output that is held in memory
-MAX_FILE_OUTPUT = 16 << 30  # and of one that is written to the disk as it arrives
+MAX_OUTPUT = 256 << 20  # bytes of output that is kept in memory
+MAX_FILE_OUTPUT = 16 << 30  # bytes of output that is streamed to a file
 
 
 class RunOptions(ExecOptions, total=False):
@@ -25,10 +25,7 @@ class RunOptions(ExecOptions, total=False):
 
 
 class CommandRun(Struct, frozen=True):
-    """One exec with its evidence. ``exit_code`` is None when it never ended; ``error`` then says why.
-
-    ``stdout`` and ``stderr`` are text (undecodable bytes shown as U+FFFD); ``duration_ms`` in milliseconds.
-    """
+    """A command and its output, as text. ``exit_code`` is None if it did not end, and ``error`` is then the reason."""
 
     argv: tuple[str, ...]
     pod: PodRef
@@ -37,42 +34,40 @@ class CommandRun(Struct, frozen=True):
     exit_code: int | None = None
     duration_ms: float = 0.0
     error: str = ""
-    context: str = ""  # named where it is not that of the open cluster
+    context: str = ""  # set if it is not that of the open cluster
 
     @property
     def tool(self) -> str:
-        """The program: the first word of the command, or the one behind ``timeout``."""
+        """The name of the program, without wrappers such as ``timeout``."""
         return program_name(self.argv)
 
     def kubectl(self) -> str:
         """Return the command as a line for a shell."""
         line = kubectl_line(self.pod, self.argv)
-        return f"kubectl --context {shlex.quote(self.context)}{line[7:]}" if self.context else line
+        if self.context and self.pod.namespace:
+            return line.replace("kubectl", f"kubectl --context {shlex.quote(self.context)}", 1)
+        return line
+
+
+RunInPod = Callable[[PodRef, Sequence[str]], CommandRun]
+AuditSink = Callable[[CommandRun, bool, str], None]
+"""Gets a run, whether it was allowed, and the reason for a refusal."""
 
 
 def kubectl_line(pod: PodRef, argv: tuple[str, ...]) -> str:
-    """Return ``kubectl exec -n NS POD -c CONTAINER -- argv``, quoted for a shell; of a saved cluster ``argv`` alone."""
+    """Return ``kubectl exec -n NS POD -c CONTAINER -- ARGV`` for a shell; only ARGV for a saved database."""
     if not pod.namespace:
         return shlex.join(argv)
-    words = ["kubectl", "exec", "-n", pod.namespace, pod.name]
-    if pod.container:
-        words += ["-c", pod.container]
-    return shlex.join([*words, "--", *argv])
+    container = ["-c", pod.container] if pod.container else []
+    return shlex.join(["kubectl", "exec", "-n", pod.namespace, pod.name, *container, "--", *argv])
 
 
-AuditSink = Callable[[CommandRun, bool, str], None]  # run, allowed, reason
-
-
-def decode(output: bytes) -> str:
-    """Return a command's output as text; what is not UTF-8 becomes U+FFFD."""
+def _decode(output: bytes) -> str:
     return output.decode("utf-8", "replace")
 
 
 class CommandRunner:
-    """Runs commands in pods under the policy, and writes each to the audit log.
-
-    A live source always has a guard: by default that of ``mode``. A saved one runs no command, and needs none.
-    """
+    """Runs commands through a guard, by default that of ``mode``. A saved cluster runs nothing and needs none."""
 
     def __init__(
         self,
@@ -86,48 +81,58 @@ class CommandRunner:
         self._mode = mode
         self._audit = audit
 
-    def over(self, source: Source) -> CommandRunner:
+    def with_source(self, source: Source) -> CommandRunner:
         """Return a runner with the same guard and audit log, for another source of the same cluster."""
         return CommandRunner(source, self._guard, self._audit, self._mode)
 
+    def read_only(self) -> CommandRunner:
+        """Return a runner with the same audit log that cannot write, whatever the mode of this one."""
+        return (
+            CommandRunner(self._source, None, self._audit, READ_ONLY) if self._mode == ALLOW_WRITE else self
+        )
+
     @property
     def audit_problem(self) -> str:
-        """Why the audit log cannot be written, "" when it can."""
+        """Why the audit log cannot be written, or ""."""
         return str(getattr(self._audit, "problem", ""))
 
     def run(
         self, pod: PodRef, argv: Sequence[str], *, writes: bool = False, **options: Unpack[ExecOptions]
     ) -> CommandRun:
-        """Run ``argv`` in ``pod``, and note it in the audit log; see RunOptions.
+        """Run a command in a pod and record it in the audit log; see RunOptions.
 
-        Raises PolicyRefusal before anything is sent, and the typed errors of the source.
+        A non-zero exit code is a result. Raises PolicyRefusal before anything is sent, and the errors of the source.
         """
-        words = tuple(argv)
-        permitted = writes and self._mode == ALLOW_WRITE
-        if self._source.info.kind == "live" and not permitted:
-            try:
-                self._guard(words)
-            except KoError as refusal:
-                self._note(CommandRun(words, pod, error=refusal.what), allowed=False, reason=refusal.what)
-                if isinstance(refusal, PolicyRefusal):
-                    refusal.audited = True
-                raise
+        argv = tuple(argv)
+        is_confirmed_write = writes and self._mode == ALLOW_WRITE
+        if self._source.info.kind == "live" and not is_confirmed_write:
+            self._check(pod, argv)
         options.setdefault("max_output", MAX_OUTPUT)
         started = time.monotonic()
         try:
-            result = self._source.exec(pod, words, **options)
+            result = self._source.exec(pod, argv, **options)
         except KoError as error:
-            out, err = (error.stdout, error.stderr) if isinstance(error, ExecError) else (b"", b"")
-            seconds = time.monotonic() - started
-            why = f"{error.title}: {error.what}"
-            self._note(CommandRun(words, pod, decode(out), decode(err), None, seconds * 1000, why))
+            stdout, stderr = (error.stdout, error.stderr) if isinstance(error, ExecError) else (b"", b"")
+            duration_ms = (time.monotonic() - started) * 1000
+            problem = f"{error.title}: {error.what}"
+            self._record(CommandRun(argv, pod, _decode(stdout), _decode(stderr), None, duration_ms, problem))
             raise
         run = CommandRun(
-            words, pod, decode(result.stdout), decode(result.stderr), result.exit_code, result.duration_ms
+            argv, pod, _decode(result.stdout), _decode(result.stderr), result.exit_code, result.duration_ms
         )
-        self._note(run)
+        self._record(run)
         return run
 
-    def _note(self, run: CommandRun, *, allowed: bool = True, reason: str = "") -> None:
+    def _check(self, pod: PodRef, argv: tuple[str, ...]) -> None:
+        """Call the guard, and record a refusal."""
+        try:
+            self._guard(argv)
+        except KoError as refusal:
+            self._record(CommandRun(argv, pod, error=refusal.what), allowed=False, reason=refusal.what)
+            if isinstance(refusal, PolicyRefusal):
+                refusal.audited = True
+            raise
+
+    def _record(self, run: CommandRun, *, allowed: bool = True, reason: str = "") -> None:
         if self._audit is not None:
             self._audit(run, allowed, reason)

@@ -1,58 +1,87 @@
-"""Saved lflows."""
+"""``lflow-list`` of ovn-sbctl(8) for a saved database."""
 
 from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from operator import itemgetter
+from typing import NamedTuple
 
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.file import Database, datapath_groups, datapaths_of
+from ko_tui.ovn.ovsdb.rows import Row
 
-# -- lflow-list --
+_NAME_KEYS = ("name", "name2", "logical-switch", "logical-router")
 
 
-def lflow_list(database: Database, words: Sequence[str], *, uuids: bool = False) -> Iterator[str]:
-    """Yield the lines of ``lflow-list [DATAPATH] [FLOW...]``; a flow is given by the beginning of its UUID.
+class _FlowPosition(NamedTuple):
+    """Where a flow is in one datapath. ovn-sbctl sorts by these fields."""
 
-    Raises UsageError for a word that is neither.
+    datapath_name: str
+    datapath: str
+    is_egress: bool
+    table: int
+    stage: str
+    negated_priority: int
+    match: str
+
+
+def lflow_list(database: Database, operands: Sequence[str], *, uuids: bool = False) -> Iterator[str]:
+    """Yield the lines of ``lflow-list [DATAPATH] [FLOW...]`` with their newlines. FLOW is the start of a UUID.
+
+    Raises UsageError for an operand that is neither.
     """
-    rows = {str(row["_uuid"]): row["external_ids"] for row in database.table("Datapath_Binding").rows()}
-    datapaths = _datapaths_named(words[0], rows) if words else list(rows)
-    flows = [word.removeprefix("0x") for word in (words[1:] if datapaths else words)]
-    for word in flows:
-        if not re.fullmatch(r"[0-9a-f][0-9a-f-]{0,35}", word):
+    names, flow_prefixes = _parse_operands(database, operands)
+    pipeline = None
+    for position, flow in sorted(_flows(database, names, flow_prefixes), key=itemgetter(0)):
+        name, datapath, is_egress, table, stage, negated_priority, match = position
+        if (datapath, is_egress) != pipeline:
+            pipeline = (datapath, is_egress)
+            yield f'Datapath: "{name}" ({datapath})  Pipeline: {"egress" if is_egress else "ingress"}\n'
+        uuid = f"uuid=0x{str(flow['_uuid'])[:8]}, " if uuids else ""
+        head = f"  {uuid}table={table:<2}({stage:<19}), priority={-negated_priority:<5}"
+        yield f"{head}, match=({match}), action=({flow['actions']})\n"
+
+
+def _parse_operands(database: Database, operands: Sequence[str]) -> tuple[dict[str, str], tuple[str, ...]]:
+    """Return the names of the selected datapaths by UUID, and the UUID prefixes of the selected flows."""
+    external_ids = {
+        str(row["_uuid"]): row["external_ids"] for row in database.table("Datapath_Binding").rows()
+    }
+    names = {uuid: str(ids.get("name", uuid)) for uuid, ids in external_ids.items()}
+    selected = _find_datapaths(operands[0], external_ids) if operands else []
+    prefixes = tuple(operand.removeprefix("0x") for operand in operands[1 if selected else 0 :])
+    for prefix in prefixes:
+        if not re.fullmatch(r"[0-9a-f][0-9a-f-]{0,35}", prefix):
             raise UsageError(
-                tr("No datapath is called {name!r}.", name=word),
-                tr(
-                    "They are {datapaths}.",
-                    datapaths=", ".join(sorted(str(ids.get("name", uuid)) for uuid, ids in rows.items()))
-                    or "-",
-                ),
+                tr("No datapath is called {name!r}.", name=prefix),
+                tr("They are {datapaths}.", datapaths=", ".join(sorted(names.values())) or "-"),
             )
-    names = {uuid: str(rows[uuid].get("name", uuid)) for uuid in datapaths or rows}
+    return {uuid: names[uuid] for uuid in selected or names}, prefixes
+
+
+def _find_datapaths(name: str, external_ids: Mapping[str, Mapping[str, str]]) -> list[str]:
+    """Return the UUIDs of the datapaths with this name, UUID or northbound UUID, or else with this UUID prefix."""
+    exact = [uuid for uuid, ids in external_ids.items() if name == uuid or name in map(ids.get, _NAME_KEYS)]
+    return exact or [uuid for uuid in external_ids if len(name) >= 4 and uuid.startswith(name)]
+
+
+def _flows(
+    database: Database, names: Mapping[str, str], prefixes: tuple[str, ...]
+) -> Iterator[tuple[_FlowPosition, Row]]:
+    """Yield each selected flow once for each of its datapaths that is in ``names``."""
     groups = datapath_groups(database)
-    found = []
-    for row in database.table("Logical_Flow").rows():
-        if flows and not str(row["_uuid"]).startswith(tuple(flows)):
+    for flow in database.table("Logical_Flow").rows():
+        if prefixes and not str(flow["_uuid"]).startswith(prefixes):
             continue
-        stage = str(row["external_ids"].get("stage-name", ""))
-        is_egress = row["pipeline"] == "egress"
-        order = (is_egress, int(row["table_id"]), stage, -int(row["priority"]), str(row["match"]))
-        found += [((names[uuid], uuid, *order), row) for uuid in datapaths_of(row, groups) if uuid in names]
-    pipeline = ("", False)
-    for (name, uuid, egress, table, stage, priority, match), row in sorted(found, key=itemgetter(0)):
-        if (uuid, egress) != pipeline:
-            pipeline = (uuid, egress)
-            yield f'Datapath: "{name}" ({uuid})  Pipeline: {"egress" if egress else "ingress"}\n'
-        shown = f"uuid=0x{str(row['_uuid'])[:8]}, " if uuids else ""
-        head = f"  {shown}table={table:<2}({stage:<19}), priority={-priority:<5}"
-        yield f"{head}, match=({match}), action=({row['actions']})\n"
-
-
-def _datapaths_named(word: str, datapaths: Mapping[str, Mapping[str, str]]) -> list[str]:
-    """Return the UUIDs of the datapaths with this name or UUID, also its northbound one or the beginning of its own."""
-    keys = ("name", "name2", "logical-switch", "logical-router")
-    named = [u for u, ids in datapaths.items() if word == u or word in (ids.get(key) for key in keys)]
-    return named or [u for u in datapaths if len(word) >= 4 and u.startswith(word)]
+        in_datapath = (
+            flow["pipeline"] == "egress",
+            int(flow["table_id"]),
+            str(flow["external_ids"].get("stage-name", "")),
+            -int(flow["priority"]),
+            str(flow["match"]),
+        )
+        for datapath in datapaths_of(flow, groups):
+            if datapath in names:
+                yield _FlowPosition(names[datapath], datapath, *in_datapath), flow

@@ -67,7 +67,9 @@ def _backends(cluster: Cluster, service: Endpoint) -> list[Mapping[str, Any]]:
     return [backend for endpoint_slice in slices for backend in endpoint_slice.endpoints or ()]
 
 
-def current_endpoints(cluster: Cluster, namespace: str, name: str, max_age: float = SLICES_AGE) -> set[tuple[str, str]]:
+def current_endpoints(
+    cluster: Cluster, namespace: str, name: str, max_age: float = SLICES_AGE
+) -> set[tuple[str, str]]:
     """Return the address and port of each backend of a Service; none if they cannot be read.
 
     Each address also appears with the port "", which matches a backend without a port.

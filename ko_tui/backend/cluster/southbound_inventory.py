@@ -25,7 +25,9 @@ class _Gateway(NamedTuple):
 
 def southbound_inventory(database: Database) -> Inventory:
     """Return the pods and nodes that have a port in a southbound database."""
-    endpoints = sorted(_endpoints(database), key=lambda port: (port.kind == "node", port.namespace, port.name))
+    endpoints = sorted(
+        _endpoints(database), key=lambda port: (port.kind == "node", port.namespace, port.name)
+    )
     problem = tr("The file holds no Kubernetes objects; these are the ports in its Port_Bindings.")
     return Inventory(tuple(endpoints), now(), complete=False, problems=(problem,))
 

@@ -1,4 +1,4 @@
-"""Southbound monitor."""
+"""Follow the changes to a live southbound database, so that a local simulator stays current."""
 
 from __future__ import annotations
 
@@ -14,18 +14,25 @@ from ko_tui.errors import KoError
 from ko_tui.ovn.ovsdb.rows import Change, UpdateLines
 
 MONITOR = (
-    "ovsdb-client", "-f", "json", "-vjsonrpc:console:dbg",
-    "monitor", SOCKETS["sb"], SCHEMA["sb"], "ALL", "!initial",
-)  # fmt: skip
+    "ovsdb-client",
+    "-f",
+    "json",
+    "-vjsonrpc:console:dbg",
+    "monitor",
+    SOCKETS["sb"],
+    SCHEMA["sb"],
+    "ALL",
+    "!initial",
+)
 FOLLOW_SECONDS = 4 * 3600
-IDLE_SECONDS = 900.0  # without a trace for so long, following ends
-MAX_PENDING = 300_000  # changes; beyond that, fetching the contents again is cheaper
+IDLE_SECONDS = 900.0  # the monitor stops after this long without a trace
+MAX_PENDING = 300_000  # changes; beyond this, fetching the whole database is cheaper
 _REQUEST = b'method="monitor"'
 _REPLY = b"received reply"
 
 
 class SouthboundMonitor:
-    """The changes to a cluster's southbound database since :meth:`start`. Safe for several threads."""
+    """Collects the changes to a cluster's southbound database since :meth:`start`. Thread-safe."""
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
@@ -35,7 +42,7 @@ class SouthboundMonitor:
         self._pending: list[Change] = []
         self._last_taken = time.monotonic()
         self._log = b""
-        self._ready = threading.Event()  # also set when following has ended
+        self._ready = threading.Event()  # also set when the monitor has ended
         self._ended = False
         self._thread: threading.Thread | None = None
         self.error: KoError | None = None
@@ -46,7 +53,7 @@ class SouthboundMonitor:
         return self._ready.is_set() and not self._ended
 
     def start(self, seconds: float) -> bool:
-        """Begin to follow; return False when the server has not accepted that within ``seconds``."""
+        """Start the monitor. Return False if the server does not accept it within ``seconds``."""
         self._thread = threading.Thread(target=self._run, name="ko-southbound", daemon=True)
         self._thread.start()
         if not self._ready.wait(seconds):
@@ -62,7 +69,7 @@ class SouthboundMonitor:
             self._thread.join(wait)
 
     def take(self) -> list[Change] | None:
-        """Return the changes since the last call, in their order; None when some may be missing."""
+        """Return the changes since the last call, in order; None if some may be missing."""
         with self._lock:
             changes = self._pending
             self._pending = []
@@ -85,20 +92,20 @@ class SouthboundMonitor:
             self._ended = True
             self._ready.set()
 
-    def _receive(self, part: bytes) -> None:
-        changes = self._lines.feed(part)
+    def _receive(self, chunk: bytes) -> None:
+        changes = self._lines.feed(chunk)
         with self._lock:
             self._pending += changes
-            idle = time.monotonic() - self._last_taken > IDLE_SECONDS
-            if idle or len(self._pending) > MAX_PENDING:
+            is_idle = time.monotonic() - self._last_taken > IDLE_SECONDS
+            if is_idle or len(self._pending) > MAX_PENDING:
                 self._pending = []
                 self.stop()
 
-    def _read_log(self, part: bytes) -> None:
-        """Wait in the client's debug log for the reply to its monitor request: no change is missed after that."""
+    def _read_log(self, chunk: bytes) -> None:
+        """Search the client's debug log for the reply to its monitor request. No change is missed after that."""
         if self._ready.is_set():
             return
-        self._log += part
+        self._log += chunk
         request = self._log.find(_REQUEST)
         if request >= 0 and self._log.find(_REPLY, request) >= 0:
             self._log = b""

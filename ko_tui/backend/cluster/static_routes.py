@@ -43,7 +43,9 @@ class UnusedRoute(NamedTuple):
         terms = [(self.by, self.prefix)]
         if self.why == "policy":
             terms = re.findall(r"ip[46]\.(src|dst) == ([\da-f.:/]+)", self.prefix)
-        return bool(terms) and all(in_networks(addresses[side], prefix) for side, prefix in terms if side in addresses)
+        return bool(terms) and all(
+            in_networks(addresses[side], prefix) for side, prefix in terms if side in addresses
+        )
 
     def text(self) -> str:
         """Return why it has no effect."""
@@ -71,7 +73,9 @@ def _find_unused(cluster: Cluster) -> Iterator[UnusedRoute]:
     routes = _by_uuid(cluster, "Logical_Router_Static_Route", _ROUTE_COLUMNS)
     policies = _by_uuid(cluster, "Logical_Router_Policy", ("_uuid", "match", "priority", "nexthops"))
     ports = _by_uuid(cluster, "Logical_Router_Port", ("_uuid", "name", "networks", "peer"))
-    peers = cluster.rows("nb", "Logical_Switch_Port", ("options",), where=("type=router",), max_age=MAX_AGE).value
+    peers = cluster.rows(
+        "nb", "Logical_Switch_Port", ("options",), where=("type=router",), max_age=MAX_AGE
+    ).value
     attached_ports = {(row["options"] or {}).get("router-port") for row in peers}
     sessions = _by_uuid(cluster, "BFD", ("_uuid", "status"))
     sessions_up = {uuid for uuid, row in sessions.items() if row["status"] == "up"}
@@ -90,7 +94,7 @@ def _referenced(rows: Mapping[str, Row], uuids: object) -> list[Row]:
     return [rows[uuid] for uuid in many(uuids) if uuid in rows]
 
 
-def _router(name: str, ports: Sequence[Row], attached_ports: Container[str]) -> _Router:
+def _router(name: str, ports: Sequence[Row], attached_ports: Container[object]) -> _Router:
     networks = [LINK_LOCAL]
     detached_networks: list[str] = []
     for port in ports:
@@ -100,7 +104,9 @@ def _router(name: str, ports: Sequence[Row], attached_ports: Container[str]) -> 
     return _Router(name, bool(ports), ",".join(networks), ",".join(detached_networks))
 
 
-def _unused_static_routes(router: _Router, routes: Iterable[Row], sessions_up: set[str]) -> Iterator[UnusedRoute]:
+def _unused_static_routes(
+    router: _Router, routes: Iterable[Row], sessions_up: set[str]
+) -> Iterator[UnusedRoute]:
     for route in routes:
         if why := _why_unused(router, route, sessions_up):
             prefix = str(route["ip_prefix"])
@@ -147,7 +153,11 @@ def ignored_routes(cluster: Cluster, stages: Sequence[ExplainedStage], **address
         elif step.stage.name == "lr_in_policy":
             policy_ranks[step.datapath] = step.stage.priority or 0
     if route_ranks:
-        yield from (route.text() for route in _outranking(cluster, route_ranks, policy_ranks) if route.matches(**addresses))
+        yield from (
+            route.text()
+            for route in _outranking(cluster, route_ranks, policy_ranks)
+            if route.matches(**addresses)
+        )
 
 
 def _outranking(

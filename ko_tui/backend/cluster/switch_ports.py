@@ -76,11 +76,15 @@ class SwitchPorts(Struct, frozen=True):
 
     def tunnel_from(self, address: str) -> SwitchPort | None:
         """Return the port on which packets from ``address`` arrive. One with ``remote_ip=flow`` accepts any address."""
-        tunnels = {port.remote: port for port in reversed(self.ports) if port.kind in TUNNELS and port.number > 0}
+        tunnels = {
+            port.remote: port for port in reversed(self.ports) if port.kind in TUNNELS and port.number > 0
+        }
         return tunnels.get(address) or tunnels.get("flow")
 
 
-def switch_ports(cluster: Cluster, node: str, *, seconds: int = 20, cancel: Cancel | None = None) -> SwitchPorts:
+def switch_ports(
+    cluster: Cluster, node: str, *, seconds: int = 20, cancel: Cancel | None = None
+) -> SwitchPorts:
     """Return the ports of a node's br-int, cached for PORTS_AGE. ``seconds`` limits ovs-vsctl. Raises ClusterError."""
 
     def fetch() -> SwitchPorts:
@@ -111,4 +115,6 @@ def _switch_port(interface: Row) -> SwitchPort:
 def interface_of(cluster: Cluster, endpoint: Endpoint) -> list[Row]:
     """Return the Interface rows on an endpoint's node that have its logical port. Raises ClusterError."""
     run = require_success(cluster.run(cluster.ovs(endpoint.node), LIST_INTERFACES, timeout=15))
-    return [row for row in parse_table(run.stdout) if (row["external_ids"] or {}).get("iface-id") == endpoint.lsp]
+    return [
+        row for row in parse_table(run.stdout) if (row["external_ids"] or {}).get("iface-id") == endpoint.lsp
+    ]

@@ -1,8 +1,6 @@
-"""Tool errors."""
+"""Failures of the OVN and OVS tools."""
 
 from __future__ import annotations
-
-from typing import TYPE_CHECKING
 
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.errors import ClusterError
@@ -10,19 +8,17 @@ from ko_tui.i18n import N_, tr
 from ko_tui.ovn.output.cluster_status import STUCK, daemon_of, gave_up
 from ko_tui.util.regex import regex
 
-if TYPE_CHECKING:
-    pass
 _NOT_LEADER = regex(r"database connection failed|not cluster leader|connection to database lost")
 
 
 class ToolFailedError(ClusterError):
-    """An OVN or OVS tool ended with an error."""
+    """An OVN or OVS tool exited with an error."""
 
     title = N_("The command failed in the pod")
 
 
 def refused_by_follower(run: CommandRun) -> bool:
-    """Return whether an OVN tool failed because its server does not lead, or went away."""
+    """Return whether an OVN tool failed because its server is not the leader, or has stopped."""
     return run.exit_code not in (0, None) and _NOT_LEADER.search(run.stderr) is not None
 
 
@@ -31,14 +27,16 @@ def require_success(run: CommandRun) -> CommandRun:
     if run.exit_code == 0:
         return run
     if gave_up(run.stderr):
-        tool = "ovs-ofctl" if run.tool == "sh" else run.tool  # the only script runs that one (DROPPING)
+        tool = (
+            "ovs-ofctl" if run.tool == "sh" else run.tool
+        )  # the only script is DROPPING, which runs that tool
         raise ToolFailedError(
             tr(
                 "{daemon} did not respond to {tool} in {pod}: {stuck}.",
                 daemon=daemon_of(tool),
                 tool=tool,
                 pod=run.pod,
-                stuck=STUCK,
+                stuck=tr(STUCK),
             ),
             tr("See ko-tui status and the log of that pod. To retry by hand: {run}", run=run.kubectl()),
             title=tr("No response in time"),
@@ -46,11 +44,11 @@ def require_success(run: CommandRun) -> CommandRun:
     lines = (run.stderr.strip() or run.stdout.strip()).splitlines()
     raise ToolFailedError(
         tr(
-            "{tool} in {pod} ended with status {status}: {lines}",
+            "{tool} in {pod} ended with status {status}: {message}",
             tool=run.tool,
             pod=run.pod,
             status=run.exit_code,
-            lines=lines[-1] if lines else tr("no message"),
+            message=lines[-1] if lines else tr("no message"),
         ),
         tr("Try it by hand: {run}", run=run.kubectl()),
     )

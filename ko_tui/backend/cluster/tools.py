@@ -1,98 +1,94 @@
-"""The tools of ``kubectl ko`` by their words: which program, in which pod, for which node.
-
-``nbctl`` and ``sbctl`` go to the server that leads its database, ``icnbctl`` and ``icsbctl`` to the interconnection
-database's leader, the others to the Open vSwitch container of a node (kube-ovn dist/images/kubectl-ko).
-"""
+"""Run a prepared call of a ``kubectl ko`` tool in the right pod, or on a saved database."""
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Unpack
+from typing import Unpack
 
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.databases import DatabaseName
+from ko_tui.backend.cluster.pods import ComponentNotFoundError, tool_container
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.cluster.tool_calls import ToolCall, appctl_target
 from ko_tui.backend.guard.arguments import RefusedError
 from ko_tui.backend.source import ExecError, ExecOptions, PodRef
+from ko_tui.backend.views import Pod
 from ko_tui.i18n import tr
 from ko_tui.util.regex import regex
 
-if TYPE_CHECKING:
-    from ko_tui.backend.cluster.connection import Cluster
-    from ko_tui.backend.cluster.databases import DatabaseName
 TOOL_SECONDS = 120.0
-# These run in ovn-central's pod, where their process IDs mean something.
-_OF_CENTRAL = regex(r"^ovn-northd$|/run/ovn/ovn(-northd|nb_db|sb_db)")
-
-
-def container_of(cluster: Cluster, call: ToolCall) -> PodRef:
-    """Return the container that a call runs in. Raises ComponentNotFoundError."""
-    from ko_tui.backend.cluster.pods import (
-        ComponentNotFoundError,
-        is_ready,
-        tool_container,  # a refusal comes before any cluster
-    )
-
-    place = call.tool.place
-    if place == "nb" or place == "sb":
-        return cluster.leader(place).pod
-    if place == "node":
-        if call.tool.word == "appctl" and _OF_CENTRAL.search(appctl_target(call.argv)):
-            return cluster.central(call.node)
-        return cluster.ovs(call.node)
-    label = f"ovn-{place}-leader"
-    pods = [p for p in cluster.app_pods("ovn-ic-server") if is_ready(p)]
-    leading = [p for p in pods if p.labels.get(label) == "true"] or pods
-    if not leading:
-        raise ComponentNotFoundError(
-            tr("No ovn-ic-server pod is ready."),
-            tr("This cluster may not use OVN interconnection; see kubectl get pods."),
-        )
-    return tool_container(leading[0])
+# These targets run in the ovn-central pod, and their process IDs are valid only there.
+_CENTRAL_TARGET = regex(r"^ovn-northd$|/run/ovn/ovn(-northd|nb_db|sb_db)")
 
 
 def run_tool(cluster: Cluster, call: ToolCall, **options: Unpack[ExecOptions]) -> CommandRun:
-    """Run a prepared call; a non-zero exit status is a result. Raises the typed errors of the source.
+    """Run a prepared call. A non-zero exit code is a result. Raises the errors of the source.
 
-    When the leader of a database changes meanwhile, a call that only reads is repeated on the new one.
+    If the leader of a database changes meanwhile, a call that only reads is repeated on the new leader.
     """
     options.setdefault("timeout", TOOL_SECONDS)
     place = call.tool.place
     if place == "nb" or place == "sb":
-        if not cluster.live and (saved := _run_saved(cluster, place, call)) is not None:
+        if not cluster.live and (run := _run_on_saved(cluster, place, call)) is not None:
             if on_stdout := options.get("on_stdout"):
-                on_stdout(saved.stdout.encode())
-            return saved
+                on_stdout(run.stdout.encode())
+            return run
         if not call.decision.writes:
             return _run_on_leader(cluster, place, call, options)
-        cluster.forget_leader(place)  # what writes is never run twice, so it goes to who leads at this moment
+        cluster.forget_leader(place)  # a write is never repeated, so it needs the current leader
     return cluster.run(container_of(cluster, call), call.argv, writes=call.decision.writes, **options)
+
+
+def container_of(cluster: Cluster, call: ToolCall) -> PodRef:
+    """Return the container in which a call runs. Raises ComponentNotFoundError."""
+    place = call.tool.place
+    if place == "nb" or place == "sb":
+        return cluster.leader(place).pod
+    if place != "node":
+        return _interconnection_leader(cluster, place)
+    if call.tool.word == "appctl" and _CENTRAL_TARGET.search(appctl_target(call.argv)):
+        return cluster.central(call.node)
+    return cluster.ovs(call.node)
+
+
+def _interconnection_leader(cluster: Cluster, database: str) -> PodRef:
+    """Return the ovn-ic-server pod that is labelled as leader of a database, or else any ready one."""
+    ready = [pod for pod in cluster.app_pods("ovn-ic-server") if Pod(pod).is_ready]
+    if not ready:
+        raise ComponentNotFoundError(
+            tr("No ovn-ic-server pod is ready."),
+            tr("This cluster may not use OVN interconnection; see kubectl get pods."),
+        )
+    labelled = (pod for pod in ready if pod.labels.get(f"ovn-{database}-leader") == "true")
+    return tool_container(next(labelled, ready[0]))
 
 
 def _run_on_leader(
     cluster: Cluster, database: DatabaseName, call: ToolCall, options: ExecOptions
 ) -> CommandRun:
-    """Run a call on the leader. Only the last run's stderr is passed on: a former leader's refusal is no error."""
+    """Run a call on the leader. Pass on only the stderr of the last run, since earlier ones were repeated."""
     on_stderr = options.pop("on_stderr", None) or (lambda _: None)
     try:
         run, _ = cluster.run_on_leader(database, lambda _: call.argv, **options)
-    except ExecError as failed:
-        on_stderr(failed.stderr)
+    except ExecError as error:
+        on_stderr(error.stderr)
         raise
     on_stderr(run.stderr.encode())
     return run
 
 
-def _run_saved(cluster: Cluster, database: DatabaseName, call: ToolCall) -> CommandRun | None:
-    """Return what the tool would print of a saved database; None when that takes more than reading rows.
+def _run_on_saved(cluster: Cluster, database: DatabaseName, call: ToolCall) -> CommandRun | None:
+    """Return what the tool would print for a saved database; None if that command or option is not supported.
 
-    Raises NotInSnapshotError when the file does not hold that database, UsageError as ``tool_output`` does.
+    Raises NotInSnapshotError if the file lacks that database, and UsageError as ``tool_output`` does.
     """
-    from ko_tui.backend.cluster.saved_tools import tool_output
+    from ko_tui.backend.cluster.saved_tools import (
+        tool_output,  # slow to import, and a live cluster does not need it
+    )
 
-    saved = cluster.source.database(database)  # type: ignore[attr-defined]  # only saved clusters have it
     try:
-        stdout = tool_output(saved, call.argv[1:])
-    except RefusedError:  # an option that reading rows has no use for
-        stdout = None
+        stdout = tool_output(cluster.saved_database(database), call.argv[1:])
+    except RefusedError:
+        return None
     return (
         None if stdout is None else CommandRun(call.argv, PodRef("", cluster.info.label), stdout, exit_code=0)
     )

@@ -8,7 +8,13 @@ from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.explain.objects import ObjectNames
 
-_OBJECT_KINDS = {"attachment": "Pod", "node": "Node", "pod": "Pod", "service": "Service", "vm": "VirtualMachine"}
+_OBJECT_KINDS = {
+    "attachment": "Pod",
+    "node": "Node",
+    "pod": "Pod",
+    "service": "Service",
+    "vm": "VirtualMachine",
+}
 
 
 def trace_names(endpoints: Sequence[Endpoint], vpc: str = "") -> ObjectNames:

@@ -117,11 +117,11 @@ class _Collector:
 
     def _collect_part(self, node: str, part: str) -> list[MissingLog]:
         if part == "linux":
-            return self._silent_nodes.ask(node, lambda: self._run_commands(node))
+            return self._silent_nodes.call(node, lambda: self._run_commands(node))
         pod = (self._cni if part == "kube-ovn" else self._ovs).get(node)
         if pod is None:
             return [MissingLog(node, part, tr("no ready pod there"))]
-        return self._silent_nodes.ask(node, lambda: self._copy_directory(pod, node, part))
+        return self._silent_nodes.call(node, lambda: self._copy_directory(pod, node, part))
 
     def _copy_directory(self, pod: PodRef, node: str, part: str) -> list[MissingLog]:
         """Stream a log directory into a temporary file, and then its files into the archive."""

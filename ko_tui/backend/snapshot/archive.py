@@ -1,4 +1,8 @@
-"""Archive."""
+"""The .kosnap file: a zip archive with a manifest that has the name, size and checksum of every member.
+
+The reader trusts nothing. It checks names, sizes and checksums against the manifest and against limits, and writes
+nothing to disk.
+"""
 
 from __future__ import annotations
 
@@ -22,36 +26,29 @@ from ko_tui.ovn.ovsdb.file import UNREADABLE
 from ko_tui.util.files import NewFile
 from ko_tui.util.regex import regex
 
-LOGS = ("kubectl", "logs")
-"""The command under which the log of a container is saved."""
-
-
-# -- The .kosnap file: a zip archive with a manifest that names, measures and checks every member --
-#
-# Reading trusts nothing: names, sizes and checksums are checked against the manifest and against limits, and nothing is
-# written to disk.
-
-
 FORMAT = "kosnap/1"
 MANIFEST = "manifest.json"
+LOGS = ("kubectl", "logs")
+"""The command under which the log of a container is saved."""
+NO_SUCH_KIND = "this cluster has no such kind"
+"""``SavedObjects.reason`` for a kind that the cluster lacks. This is chunk of the file format, and is not translated."""
+
 MAX_MEMBERS = 20_000
-MAX_MANIFEST = 64 << 20
-MAX_TOTAL = 16 << 30
-MAX_RATIO = 400
-"""A member that grows more than this by unpacking is refused: text of OVN grows ten- to thirtyfold."""
-RATIO_FROM = 1 << 20
-_NAME = regex(r"(?:db/(?:nb|sb)\.db|objects/\d{1,6}\.json|exec/\d{1,6}\.(?:out|err))")
-IN_MEMORY = 4 << 20
-"""Bytes of a member that is still arriving which are kept in memory; more wait in a temporary file."""
+MAX_MANIFEST_BYTES = 64 << 20
+MAX_TOTAL_BYTES = 16 << 30
+MAX_RATIO = 400  # of compression; the text of OVN compresses by 10 to 30
+RATIO_FROM_BYTES = 1 << 20  # smaller members may have any ratio
+SPOOL_BYTES = 4 << 20  # a larger member is kept in a temporary file until it is complete
 CHUNK = 1 << 20
-NO_SUCH_KIND = tr("this cluster has no such kind")  # why no objects of a kind are saved
-DAMAGED = (OSError, zipfile.BadZipFile, zlib.error, EOFError, NotImplementedError, RuntimeError)
-"""What zipfile raises for an archive that is not whole."""
+_MEMBER_NAME = regex(r"(?:db/(?:nb|sb)\.db|objects/\d{1,6}\.json|exec/\d{1,6}\.(?:out|err))")
+_ZIP_ERRORS = (OSError, zipfile.BadZipFile, zlib.error, EOFError, NotImplementedError, RuntimeError)
+
 Rewrite = Callable[[str, IO[bytes]], Iterator[bytes]]
+"""Gets the name and content of a member, and yields its new content."""
 
 
 class SnapshotError(KoError):
-    """A snapshot that cannot be read: not one, damaged, or not to be trusted."""
+    """The file is not a snapshot, is damaged, or fails a safety check."""
 
     title = N_("The snapshot cannot be read")
 
@@ -66,7 +63,7 @@ class ArchiveMember(msgspec.Struct, frozen=True):
 
 
 class SavedObjects(msgspec.Struct, frozen=True):
-    """One kind of Kubernetes object: a member holding the items, or why there is none."""
+    """One kind of Kubernetes object: the member with its items, or the reason why it has none."""
 
     group: str
     version: str
@@ -78,7 +75,7 @@ class SavedObjects(msgspec.Struct, frozen=True):
 
 
 class SavedRun(msgspec.Struct, frozen=True):
-    """The recorded end of one command in one pod."""
+    """The result of a command in a pod. ``out`` and ``err`` are members, or "" without output."""
 
     namespace: str
     pod: str
@@ -98,7 +95,7 @@ class SaveFailure(msgspec.Struct, frozen=True):
 
 
 class SnapshotManifest(msgspec.Struct, frozen=True):
-    """What a snapshot is and holds. ``taken_at`` is ISO 8601 in UTC."""
+    """The origin and contents of a snapshot. ``taken_at`` is ISO 8601 in UTC."""
 
     format: str
     taken_at: str
@@ -113,9 +110,14 @@ class SnapshotManifest(msgspec.Struct, frozen=True):
     runs: tuple[SavedRun, ...] = ()
     failed: tuple[SaveFailure, ...] = ()
 
+    def referenced_members(self) -> set[str]:
+        """Return the members that ``objects`` and ``runs`` refer to."""
+        outputs = {member for run in self.runs for member in (run.out, run.err)}
+        return ({kind.member for kind in self.objects} | outputs) - {""}
+
 
 class Archive:
-    """An open .kosnap file. Every method raises SnapshotError when the file is not what it should be."""
+    """An open .kosnap file. Every method raises SnapshotError if the file is invalid."""
 
     def __init__(self, path: Path) -> None:
         self.name = path.name
@@ -123,15 +125,15 @@ class Archive:
             self._zip = zipfile.ZipFile(path)
             self._infos = self._checked_infos()
             self.manifest = self._read_manifest()
-        except DAMAGED as error:
-            raise self._bad(f"{error}") from None
+        except _ZIP_ERRORS as error:
+            raise self._incomplete(f"{error}") from None
         self._check_members()
 
     def close(self) -> None:
         self._zip.close()
 
     def read(self, member: str) -> bytes:
-        """Return a member's checked content; b"" for no member."""
+        """Return a member's checked content; b"" for the name ""."""
         if not member:
             return b""
         with self.open(member) as stream:
@@ -143,12 +145,12 @@ class Archive:
         expected = self.manifest.members.get(member)
         name = f"{self.name}: {member}"
         if expected is None:
-            raise self._bad(tr("it has no member {member}", member=member))
+            raise self._incomplete(tr("it has no member {member}", member=member))
         try:
             inner = self._zip.open(self._infos[member])
-        except DAMAGED as error:
-            raise self._bad(f"{member}: {error}") from None
-        with inner, _Hashed(inner, name) as hashed, io.BufferedReader(hashed, CHUNK) as stream:
+        except _ZIP_ERRORS as error:
+            raise self._incomplete(f"{member}: {error}") from None
+        with inner, _HashingReader(inner, name) as hashed, io.BufferedReader(hashed, CHUNK) as stream:
             yield stream
             while stream.read(CHUNK):
                 pass
@@ -161,44 +163,49 @@ class Archive:
     def _checked_infos(self) -> dict[str, zipfile.ZipInfo]:
         infos = self._zip.infolist()
         if len(infos) > MAX_MEMBERS:
-            raise self._bad(tr("it has {count} members", count=len(infos)))
-        named: dict[str, zipfile.ZipInfo] = {}
+            raise self._incomplete(tr("it has {count} members", count=len(infos)))
+        by_name: dict[str, zipfile.ZipInfo] = {}
         for info in infos:
-            if info.filename != MANIFEST and not _NAME.fullmatch(info.filename):
-                raise self._bad(tr("it has a member whose name does not belong in a snapshot"))
-            if info.filename in named:
-                raise self._bad(tr("it has two members {filename}", filename=info.filename))
-            if info.compress_type not in (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED):
-                # Such a member is unpacked whole, however large.
-                raise self._bad(tr("it is compressed in another way than snapshots"))
-            if info.file_size > RATIO_FROM and info.file_size > MAX_RATIO * max(info.compress_size, 1):
-                raise self._bad(
-                    tr("its member {filename} is too large when unpacked", filename=info.filename)
-                )
-            named[info.filename] = info
-        if sum(info.file_size for info in infos) > MAX_TOTAL:
-            raise self._bad(tr("its members are too large together"))
-        return named
+            if info.filename in by_name:
+                raise self._incomplete(tr("it has two members {filename}", filename=info.filename))
+            self._check_info(info)
+            by_name[info.filename] = info
+        if sum(info.file_size for info in infos) > MAX_TOTAL_BYTES:
+            raise self._incomplete(tr("its members are too large together"))
+        return by_name
+
+    def _check_info(self, info: zipfile.ZipInfo) -> None:
+        if info.filename != MANIFEST and not _MEMBER_NAME.fullmatch(info.filename):
+            raise self._incomplete(tr("it has a member whose name does not belong in a snapshot"))
+        # With other methods, zipfile unpacks a member at once, however large it is.
+        if info.compress_type not in (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED):
+            raise self._incomplete(tr("it is compressed in another way than snapshots"))
+        if info.file_size > max(RATIO_FROM_BYTES, MAX_RATIO * max(info.compress_size, 1)):
+            raise self._incomplete(
+                tr("its member {filename} is too large when unpacked", filename=info.filename)
+            )
 
     def _read_manifest(self) -> SnapshotManifest:
         info = self._infos.get(MANIFEST)
         if info is None:
-            raise self._bad(tr("it has no manifest"))
-        if info.file_size > MAX_MANIFEST:
-            raise self._bad(tr("its manifest is too large"))
+            raise self._incomplete(tr("it has no manifest"))
+        if info.file_size > MAX_MANIFEST_BYTES:
+            raise self._incomplete(tr("its manifest is too large"))
         with self._zip.open(info) as stream:
-            content = stream.read(MAX_MANIFEST + 1)
+            content = stream.read(MAX_MANIFEST_BYTES + 1)
         try:
             manifest = msgspec.json.decode(content, type=SnapshotManifest)
         except UNREADABLE as error:
-            raise self._bad(tr("its manifest is invalid: {problem}", problem=reason_of(error))) from None
+            raise self._incomplete(
+                tr("its manifest is invalid: {problem}", problem=reason_of(error))
+            ) from None
         if manifest.format != FORMAT:
             raise SnapshotError(
                 tr(
-                    "{name} has format {format!r}; this ko-tui reads {format2}.",
+                    "{name} has format {format!r}; this ko-tui reads {supported}.",
                     name=self.name,
                     format=manifest.format[:40],
-                    format2=FORMAT,
+                    supported=FORMAT,
                 ),
                 tr("Use the ko-tui that saved it, or a newer one."),
             )
@@ -207,28 +214,26 @@ class Archive:
     def _check_members(self) -> None:
         listed = self.manifest.members
         if missing := set(listed) - set(self._infos):
-            raise self._bad(tr("its member {member} is missing", member=min(missing)))
+            raise self._incomplete(tr("its member {member} is missing", member=min(missing)))
         if set(self._infos) - set(listed) - {MANIFEST}:
-            raise self._bad(tr("it has a member that its manifest does not name"))
+            raise self._incomplete(tr("it has a member that its manifest does not name"))
         for name, member in listed.items():
             if self._infos[name].file_size != member.size:
-                raise self._bad(tr("its member {name} has the wrong size", name=name))
-        named = [o.member for o in self.manifest.objects] + [r.out for r in self.manifest.runs]
-        named += [r.err for r in self.manifest.runs]
-        if unknown := {n for n in named if n and n not in listed}:
-            raise self._bad(
+                raise self._incomplete(tr("its member {name} has the wrong size", name=name))
+        if unknown := self.manifest.referenced_members() - set(listed):
+            raise self._incomplete(
                 tr("its manifest refers to {member}, which it does not list", member=min(unknown))
             )
 
-    def _bad(self, what: str) -> SnapshotError:
+    def _incomplete(self, problem: str) -> SnapshotError:
         return SnapshotError(
-            tr("{name} is not a complete snapshot: {problem}.", name=self.name, problem=what),
+            tr("{name} is not a complete snapshot: {problem}.", name=self.name, problem=problem),
             tr("Save or copy it again."),
         )
 
 
-class _Hashed(io.RawIOBase):
-    """The bytes of a member, with their checksum so far. Raises SnapshotError when they cannot be unpacked."""
+class _HashingReader(io.RawIOBase):
+    """Reads a member and computes its checksum. Raises SnapshotError if it cannot be unpacked."""
 
     def __init__(self, inner: IO[bytes], name: str) -> None:
         self._inner = inner
@@ -240,21 +245,23 @@ class _Hashed(io.RawIOBase):
 
     def readinto(self, buffer: Any) -> int:
         try:
-            part = self._inner.read(len(buffer))
-        except DAMAGED as error:
+            chunk = self._inner.read(len(buffer))
+        except _ZIP_ERRORS as error:
             raise SnapshotError(
                 tr("{name} is damaged: {error}.", name=self._name, error=error), tr("Save or copy it again.")
             ) from None
-        self.sha256.update(part)
-        buffer[: len(part)] = part
-        return len(part)
+        self.sha256.update(chunk)
+        buffer[: len(chunk)] = chunk
+        return len(chunk)
 
 
 class ArchiveWriter:
-    """Collects members from several threads; ``rewrite`` changes each member's content on its way in."""
+    """Collects members from several threads; ``rewrite`` transforms the content of each."""
 
-    def __init__(self, stream: IO[bytes], rewrite: Rewrite | None = None, beside: str | None = None) -> None:
-        self._beside = beside  # where members wait that are large: /tmp may be memory
+    def __init__(
+        self, stream: IO[bytes], rewrite: Rewrite | None = None, spool_directory: str | None = None
+    ) -> None:
+        self._spool_directory = spool_directory  # not /tmp, which can be in memory
         self._zip = zipfile.ZipFile(stream, "w", zipfile.ZIP_DEFLATED, compresslevel=6)
         self._rewrite = rewrite
         self._lock = threading.Lock()
@@ -268,23 +275,23 @@ class ArchiveWriter:
     @contextmanager
     def member(self, name: str) -> Iterator[IO[bytes]]:
         """Yield a file for a member's content; it is added when the block ends without an error."""
-        with tempfile.SpooledTemporaryFile(IN_MEMORY, dir=self._beside) as waiting:
-            yield waiting
-            waiting.seek(0)
-            parts = self._rewrite(name, waiting) if self._rewrite else iter(lambda: waiting.read(CHUNK), b"")
+        with tempfile.SpooledTemporaryFile(SPOOL_BYTES, dir=self._spool_directory) as spool:
+            yield spool
+            spool.seek(0)
+            chunks = self._rewrite(name, spool) if self._rewrite else iter(lambda: spool.read(CHUNK), b"")
             digest = hashlib.sha256()
             size = 0
             info = zipfile.ZipInfo(name)
             info.compress_type = zipfile.ZIP_DEFLATED
             with self._lock, self._zip.open(info, "w", force_zip64=True) as target:
-                for part in parts:
-                    digest.update(part)
-                    size += len(part)
-                    target.write(part)
+                for chunk in chunks:
+                    digest.update(chunk)
+                    size += len(chunk)
+                    target.write(chunk)
             self._members[name] = ArchiveMember(size, digest.hexdigest())
 
     def add(self, name: str, content: bytes) -> str:
-        """Add a member from bytes and return its name; "" for no bytes."""
+        """Add a member from bytes and return its name; "" if the content is empty."""
         if not content:
             return ""
         with self.member(name) as stream:
@@ -296,8 +303,8 @@ class ArchiveWriter:
         self._zip.close()
 
     def finish(self, manifest: SnapshotManifest) -> SnapshotManifest:
-        """Write the manifest and close the archive; gives the manifest as written."""
-        whole = msgspec.structs.replace(
+        """Complete and write the manifest, close the archive, and return that manifest."""
+        complete_manifest = msgspec.structs.replace(
             manifest,
             members=dict(sorted(self._members.items())),
             objects=tuple(self.objects),
@@ -305,10 +312,12 @@ class ArchiveWriter:
             failed=tuple(self.failed),
         )
         self._zip.writestr(
-            MANIFEST, msgspec.json.encode(whole, enc_hook=encode_phrase), compress_type=zipfile.ZIP_DEFLATED
+            MANIFEST,
+            msgspec.json.encode(complete_manifest, enc_hook=encode_phrase),
+            compress_type=zipfile.ZIP_DEFLATED,
         )
         self._zip.close()
-        return whole
+        return complete_manifest
 
 
 @contextmanager
@@ -324,7 +333,7 @@ def write_archive(path: Path, rewrite: Rewrite | None = None) -> Iterator[Archiv
             new.finish()
     except OSError as error:
         raise SnapshotError(
-            tr("{path} cannot be written: {strerror}.", path=path, strerror=error.strerror or error),
+            tr("{path} cannot be written: {reason}.", path=path, reason=error.strerror or error),
             tr("Free disk space or choose another path."),
             title=tr("Not saved"),
         ) from None

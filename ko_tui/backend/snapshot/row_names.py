@@ -1,52 +1,73 @@
-"""The names in rows of OVN's databases. The same rules hold for live rows and for every old transaction."""
+"""Find the names to redact in OVN's databases. The same rules apply to live rows and to old transactions."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from typing import Any, Literal
+from typing import Any
 
 import msgspec
 from msgspec import Struct, field
 
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.databases import DatabaseName
 from ko_tui.errors import KoError
 from ko_tui.ovn.ovsdb.rows import many, value
 
-COLUMNS: tuple[tuple[Literal["nb", "sb"], str, tuple[str, ...]], ...] = (
-    *(
-        ("nb", table, ("name",))
-        for table in (
-            "Logical_Switch", "Logical_Switch_Port", "Logical_Router", "Logical_Router_Port", "Load_Balancer",
-            "Load_Balancer_Group", "Port_Group", "Address_Set", "ACL", "Meter", "Mirror", "Copp", "HA_Chassis_Group",
-            "Forwarding_Group",
-        )
-    ),
+_NAMED_TABLES = (
+    "Logical_Switch",
+    "Logical_Switch_Port",
+    "Logical_Router",
+    "Logical_Router_Port",
+    "Load_Balancer",
+    "Load_Balancer_Group",
+    "Port_Group",
+    "Address_Set",
+    "ACL",
+    "Meter",
+    "Mirror",
+    "Copp",
+    "HA_Chassis_Group",
+    "Forwarding_Group",
+)
+COLUMNS: tuple[tuple[DatabaseName, str, tuple[str, ...]], ...] = (
+    *(("nb", table, ("name",)) for table in _NAMED_TABLES),
     ("nb", "DNS", ("records",)),
     ("nb", "DHCP_Options", ("options",)),
     ("sb", "Chassis", ("name", "hostname")),
-)  # fmt: skip
-"""What is read of live databases (ovn-nb(5), ovn-sb(5))."""
+)
+"""The columns that are read from live databases (ovn-nb(5), ovn-sb(5))."""
 _NAME_KEYS = ("name", "logical_port", "hostname")  # of columns, and in maps
 _OBJECT_KEYS = (
-    "pod", "vm", "node", "np", "anp", "banp", "sg", "security_groups", "subnet", "vpc", "ls", "lr",
+    "pod",
+    "vm",
+    "node",
+    "np",
+    "anp",
+    "banp",
+    "sg",
+    "security_groups",
+    "subnet",
+    "vpc",
+    "ls",
+    "lr",
     "vpc-egress-gateway",
-)  # fmt: skip
+)
 """The keys of ``external_ids`` under which Kube-OVN names Kubernetes objects, as NAME or NAMESPACE/NAME."""
 _WITHOUT_NAMES = ("Logical_Flow", "Multicast_Group", "DHCPv6_Options", "RBAC_Role", "RBAC_Permission")
-"""Tables that only repeat names of other tables, or have OVN's own words."""
+"""Tables that only repeat names of other tables, or contain only OVN's keywords."""
 _tables = msgspec.json.Decoder(dict[str, msgspec.Raw] | None)
 _rows = msgspec.json.Decoder(dict[str, dict[str, Any] | None])
 
 
 class PrivateNames(Struct):
-    """``objects`` are names and namespaces of Kubernetes objects. ``ovn`` are OVN's own, often composed of those."""
+    """``objects`` are names and namespaces of Kubernetes objects. ``ovn`` are names in OVN, often composed of those."""
 
     objects: set[str] = field(default_factory=set)
     ovn: set[str] = field(default_factory=set)
 
     def add_row(self, table: str, row: Mapping[str, Any]) -> None:
         """Add the names of a row, or of some of its columns."""
-        if table == "DHCP_Options":  # in the southbound database its names are those of the options
+        if table == "DHCP_Options":  # in the southbound database, its names are those of DHCP options
             self.ovn.update(_option_values(row.get("options") or {}))
         else:
             self.ovn.update(str(name) for key in _NAME_KEYS for name in many(row.get(key)))
@@ -77,14 +98,14 @@ def _object_names(pairs: Mapping[str, str]) -> Iterator[str]:
 
 
 def live_names(cluster: Cluster) -> PrivateNames:
-    """Return the names in OVN's databases, skipping tables that a release lacks. Raises ClusterError."""
+    """Return the names in OVN's databases. Tables that a release lacks are skipped. Raises ClusterError."""
     names = PrivateNames()
     for database, table, columns in COLUMNS:
         try:
             rows = cluster.rows(database, table, columns).value
         except KoError:
             if table in ("Logical_Switch", "Logical_Switch_Port"):
-                raise  # these every release has: without them nothing may be said to be redacted
+                raise  # every release has these tables, and redaction is incomplete without them
             continue
         for row in rows:
             names.add_row(table, row)

@@ -1,4 +1,4 @@
-"""Saving a live cluster: databases, Kubernetes objects and the state of the nodes' Open vSwitch.
+"""Save a live cluster: its databases, Kubernetes objects and the state of the nodes' Open vSwitch.
 
 Secrets, ConfigMap contents and container environments are never saved.
 """
@@ -7,9 +7,8 @@ from __future__ import annotations
 
 import gzip
 import io
-import threading
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from math import inf
@@ -19,14 +18,13 @@ from typing import Any, cast
 import msgspec
 from msgspec import Struct, field
 from msgspec.structs import replace
-from msgspec.structs import replace as replace_struct
 
 from ko_tui import __version__
 from ko_tui.backend.cluster.all_nodes import UnresponsiveNodes
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName
-from ko_tui.backend.cluster.kinds import CLUSTER_POLICY_KINDS
-from ko_tui.backend.cluster.pods import OVS_LABELS, is_ready, node_of
+from ko_tui.backend.cluster.kinds import CLUSTER_POLICY_KINDS, LAST_APPLIED
+from ko_tui.backend.cluster.pods import OVS_LABELS
 from ko_tui.backend.cluster.southbound import back_up
 from ko_tui.backend.cluster.switch_ports import LIST_INTERFACES
 from ko_tui.backend.cluster.tool_calls import prepare_call
@@ -38,15 +36,14 @@ from ko_tui.backend.operations.daemon_logs import read_daemon_logs
 from ko_tui.backend.operations.members import describe_unreached
 from ko_tui.backend.snapshot.archive import (
     FORMAT,
-    LOGS,
     NO_SUCH_KIND,
     ArchiveWriter,
     SavedObjects,
-    SavedRun,
     SaveFailure,
     SnapshotManifest,
     write_archive,
 )
+from ko_tui.backend.snapshot.recording import RecordingSource
 from ko_tui.backend.snapshot.redaction import Redactor
 from ko_tui.backend.snapshot.row_names import live_names
 from ko_tui.backend.source import (
@@ -56,28 +53,24 @@ from ko_tui.backend.source import (
     LEASES,
     PODS,
     Cancel,
-    ExecResult,
     NotFoundError,
-    OnBytes,
-    PodRef,
     Resource,
     Source,
 )
 from ko_tui.backend.status.collect import collect_health
+from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import tr
 from ko_tui.util.escaping import utc_time
 
-LARGEST = 256 << 20
-"""A command's output beyond this is not saved."""
-PARALLEL = 6
-"""Requests to the cluster at a time."""
-KINDS: tuple[Resource, ...] = (
+PARALLEL = 6  # requests to the cluster
+SAVED_KINDS: tuple[Resource, ...] = (
     *KUBERNETES_KINDS,
-    *(kind for _, kind in CLUSTER_POLICY_KINDS),
+    *(resource for _, resource in CLUSTER_POLICY_KINDS),
     *KUBE_OVN_KINDS.values(),
 )
-LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
+DATABASES: tuple[DatabaseName, ...] = ("sb", "nb")
+# The calls that people try first, as they are typed after "ko-tui". Those of _NODE_TOOLS run on every node.
 _TOOLS = (("nbctl", "show"), ("sbctl", "show"))
 _NODE_TOOLS: tuple[tuple[str, tuple[str, ...]], ...] = (
     ("vsctl", ("show",)),
@@ -87,268 +80,210 @@ _NODE_TOOLS: tuple[tuple[str, tuple[str, ...]], ...] = (
     ("appctl", ("-t", "ovn-controller", "connection-status")),
     ("appctl", ("dpif/show",)),
 )
-"""Calls of the tools that people look at first; the words are those of ``ko-tui vsctl NODE ...``."""
-_Job = tuple[str, Callable[[], object]]  # what is saved, and how
-Progress = Callable[[str, int, int], None]  # what was done last, how many of how many
-DATABASES: tuple[DatabaseName, ...] = ("sb", "nb")
 _SECRET_KEYS = frozenset({"env", "envFrom", "args", "command", "userData", "userDataBase64"})
+
+OnSaved = Callable[[str, int, int], None]
+"""Gets the name of the last finished job, the number of finished jobs, and the number of all jobs."""
+_Job = tuple[str, Callable[[], object]]  # its name in progress and failures, and its function
 
 
 def save_snapshot(
-    cluster: Cluster, path: Path, *, redact: bool = False, on_progress: Progress | None = None
+    cluster: Cluster, path: Path, *, redact: bool = False, on_progress: OnSaved | None = None
 ) -> SnapshotManifest:
-    """Save what ``cluster`` can see to ``path``; gives the manifest, which says what could not be had.
+    """Save a cluster to ``path``. Return the manifest, whose ``failed`` lists what could not be read.
 
-    Raises UsageError on a saved cluster, SnapshotError when the file cannot be written, and the error of the pods'
-    list when not even that can be had.
+    Raises UsageError for a saved cluster, SnapshotError if the file cannot be written, and ClusterError if the pods
+    cannot be listed.
     """
     if not cluster.live:
         raise UsageError(tr("This is already a snapshot."), tr("Copy its file."))
-    began = time.time()
-    redactor = None
-    unread = None
-    if redact:
-        redactor = Redactor(_named(cluster))
-        try:
-            _learn_logs(cluster, redactor)
-        except KoError as error:
-            unread = error  # without the names of what is gone the logs are not saved
-        redactor.learn(live_names(cluster))
+    started = time.time()
+    redactor, log_error = _prepare_redaction(cluster) if redact else (None, None)
     with write_archive(path, redactor.rewrite if redactor else None) as writer:
-        recording = RecordingSource(cluster.source, writer)
-        inner = Cluster(cast(Any, recording), cluster.options)
-        inner.runner = cluster.runner.over(cast(Any, recording))
+        recorded = _recording_cluster(cluster, writer)
         try:
-            stop = Cancel()
-            saver = _Saver(cluster, inner, writer, stop, with_logs=redactor is None, unread=unread)
-            _run(saver.jobs(), writer, stop, on_progress)
+            _Saver(cluster, recorded, writer, with_pod_logs=not redact, log_error=log_error).run(on_progress)
         finally:
-            inner.pool.shutdown(wait=False, cancel_futures=True)
-        info = cluster.info
+            recorded.pool.shutdown(wait=False, cancel_futures=True)
         manifest = SnapshotManifest(
             FORMAT,
-            utc_time(began + cluster.source.clock_ahead),
+            utc_time(started + cluster.source.clock_ahead),
             program=f"ko-tui {__version__}",
-            cluster=info.cluster if not redact else "redacted",
-            server=info.server if not redact else "",
-            user=info.user if not redact else "",
+            cluster=cluster.info.cluster,
+            server=cluster.info.server,
+            user=cluster.info.user,
             namespace=cluster.namespace,
-            redacted=redact,
         )
         if redactor:
-            writer.runs = [redactor.run(saved) for saved in writer.runs]
-            writer.failed = [
-                SaveFailure(redactor.text(f.what), redactor.text(f.reason)) for f in writer.failed
-            ]
-            writer.objects = [replace_struct(o, reason=redactor.text(o.reason)) for o in writer.objects]
+            _redact_entries(writer, redactor)
+            manifest = replace(manifest, cluster="redacted", server="", user="", redacted=True)
         return writer.finish(manifest)
 
 
-def _learn_logs(cluster: Cluster, redactor: Redactor) -> None:
-    """Teach a redactor the names in the logs of OVN's databases, also of what is gone. Raises as ``fetch_log`` does."""
-    for database in ("nb", "sb"):  # the northbound one tells which parts of a name are objects
-        packed = fetch_log(cluster, database, limit=inf)[1]
-        redactor.learn_file(database_path(database), io.BytesIO(gzip.decompress(packed)))
+def _recording_cluster(cluster: Cluster, writer: ArchiveWriter) -> Cluster:
+    """Return a view of a cluster with its own cache, whose commands are also written to the archive."""
+    source = cast(Source, RecordingSource(cluster.source, writer))
+    recorded = Cluster(source, cluster.options)
+    recorded.runner = cluster.runner.with_source(source)
+    return recorded
 
 
-def _named(cluster: Cluster) -> list[KubeObject]:
-    """Return the objects whose names are to be replaced. Pods must be readable, other kinds are optional."""
+def _prepare_redaction(cluster: Cluster) -> tuple[Redactor, KoError | None]:
+    """Return a redactor for all names in a cluster, and the error if the logs of its databases cannot be read.
+
+    The logs have the names of deleted objects. Without these names, the logs must not be saved.
+    """
+    redactor = Redactor(_named_objects(cluster))
+    log_error = None
+    try:
+        for database in ("nb", "sb"):  # the northbound log shows which parts of a name are objects
+            _, compressed = fetch_log(cluster, database, limit=inf)
+            redactor.learn_file(database_path(database), io.BytesIO(gzip.decompress(compressed)))
+    except KoError as error:
+        log_error = error
+    redactor.learn(live_names(cluster))
+    return redactor, log_error
+
+
+def _named_objects(cluster: Cluster) -> list[KubeObject]:
+    """Return the objects whose names are redacted. Raises ClusterError if the pods cannot be listed."""
     objects = list(cluster.source.list(PODS).items)
-    for kind in KINDS:
+    for kind in SAVED_KINDS:
         if kind not in (PODS, EVENTS, LEASES):
             try:
                 objects += cluster.source.list(kind).items
             except KoError:
-                continue
+                continue  # the job that saves this kind records the failure
     return objects
 
 
-def _run(jobs: Sequence[_Job], writer: ArchiveWriter, stop: Cancel, on_progress: Progress | None) -> None:
-    with ThreadPoolExecutor(PARALLEL, thread_name_prefix="ko-save") as pool:
-        waiting = [(what, pool.submit(run)) for what, run in jobs]
-        try:
-            for done, (what, future) in enumerate(waiting, 1):
-                try:
-                    future.result()
-                except KoError as error:
-                    writer.failed.append(SaveFailure(what, f"{error.title}: {error.what}"))
-                if on_progress:
-                    on_progress(what, done, len(waiting))
-        except BaseException:
-            stop.cancel()  # the disk is full, or somebody has had enough: what is under way is of no use
-            pool.shutdown(wait=False, cancel_futures=True)
-            raise
+def _redact_entries(writer: ArchiveWriter, redactor: Redactor) -> None:
+    """Redact the entries of the manifest."""
+    writer.runs = [redactor.run(run) for run in writer.runs]
+    writer.failed = [
+        SaveFailure(redactor.text(failure.what), redactor.text(failure.reason)) for failure in writer.failed
+    ]
+    writer.objects = [replace(kind, reason=redactor.text(kind.reason)) for kind in writer.objects]
 
 
 class _Saver(Struct):
+    """The jobs of one snapshot. Most only run commands on ``recorded``, which saves their output."""
+
     cluster: Cluster
-    inner: Cluster
+    recorded: Cluster
     writer: ArchiveWriter
-    cancel: Cancel
-    with_logs: bool  # a log names pods that no longer exist, which redaction cannot know
-    unread: KoError | None = None  # why the databases' logs are not saved
-    silent: UnresponsiveNodes = field(default_factory=UnresponsiveNodes)
+    with_pod_logs: bool  # these can name deleted pods, which redaction would miss
+    log_error: KoError | None  # why the logs of the databases must not be saved
+    cancel: Cancel = field(default_factory=Cancel)
+    unresponsive: UnresponsiveNodes = field(default_factory=UnresponsiveNodes)
 
-    def jobs(self) -> list[_Job]:
-        """Return everything to save, databases first since they take longest."""
-        inner = self.inner
-        cancel = self.cancel
-        jobs: list[_Job] = [(f"db/{name}.db", partial(self._save_database, name)) for name in DATABASES]
-        jobs += [(f"log of {name}", partial(self._save_log, name)) for name in DATABASES]
-        jobs += [(kind.plural, partial(self._save_objects, kind)) for kind in KINDS]
-        jobs += [(f"leader of {name}", partial(inner.leader, name)) for name in DATABASES]
-        jobs.append(("health", self._save_health))
-        jobs += [self._tool_job(words) for words in _TOOLS]
-        jobs.append(("OVN version", partial(self._ask_version, "ovn-nbctl")))
-        # One question to all nodes after the other, so that a silent node is known before the second.
-        pods = inner.app_pods(*OVS_LABELS)
-        nodes = sorted({node_of(p) for p in pods if is_ready(p)})
-        for node in sorted({node_of(p) for p in pods} - {"", *nodes}):
-            # It fails with the reason, so that the snapshot is not taken for complete.
-            jobs.append((f"Open vSwitch of {node}", partial(inner.ovs, node)))
-        jobs += [self._of(n, f"version of {n}", partial(self._ask_version, "ovs-vsctl", n)) for n in nodes]
-        for tool, words in _NODE_TOOLS:
-            for node in nodes:
-                jobs.append(self._of(node, *self._tool_job((tool, node, *words))))
-        jobs += [self._of(n, f"interfaces of {n}", partial(self._ask_interfaces, n)) for n in nodes]
-        if self.with_logs:
-            jobs += [self._of(n, f"logs of {n}", partial(read_daemon_logs, inner, n)) for n in nodes]
-        jobs += [self._of(n, f"OpenFlow of {n}", partial(dump_flows, inner, n, cancel=cancel)) for n in nodes]
-        return jobs
+    def run(self, on_progress: OnSaved | None) -> None:
+        """Run all jobs, and record those that fail."""
+        jobs = [*self._cluster_jobs(), *self._node_jobs()]
+        with ThreadPoolExecutor(PARALLEL, thread_name_prefix="ko-save") as pool:
+            futures = [(name, pool.submit(function)) for name, function in jobs]
+            try:
+                for finished, (name, future) in enumerate(futures, 1):
+                    try:
+                        future.result()
+                    except KoError as error:
+                        self.writer.failed.append(SaveFailure(name, f"{error.title}: {error.what}"))
+                    if on_progress:
+                        on_progress(name, finished, len(futures))
+            except BaseException:  # such as a full disk or Ctrl-C
+                self.cancel.cancel()
+                pool.shutdown(wait=False, cancel_futures=True)
+                raise
 
-    def _save_health(self) -> None:
-        health = collect_health(self.inner, logs=self.with_logs, cancel=self.cancel)
-        for database, members in health.members.items():
-            if silent := describe_unreached(members):
-                self.writer.failed.append(SaveFailure(f"status of {SCHEMA[database]}", silent))
+    def _cluster_jobs(self) -> Iterator[_Job]:
+        """Yield the jobs that concern no single node. The databases come first, since they take longest."""
+        yield from ((f"db/{name}.db", partial(self._save_database, name)) for name in DATABASES)
+        yield from ((f"log of {name}", partial(self._save_log, name)) for name in DATABASES)
+        yield from ((kind.plural, partial(self._save_objects, kind)) for kind in SAVED_KINDS)
+        yield from ((f"leader of {name}", partial(self.recorded.leader, name)) for name in DATABASES)
+        yield "health", self._save_health
+        yield from map(self._tool_job, _TOOLS)
+        yield "OVN version", self._save_ovn_version
 
-    def _of(self, node: str, what: str, run: Callable[[], object]) -> _Job:
-        return what, lambda: self.silent.ask(node, run)
+    def _node_jobs(self) -> Iterator[_Job]:
+        """Yield each job for all nodes before the next one, so that an unresponsive node is noticed early."""
+        pods = [Pod(pod) for pod in self.recorded.app_pods(*OVS_LABELS)]
+        ready_nodes = sorted({pod.node for pod in pods if pod.is_ready})
+        for node in sorted({pod.node for pod in pods} - {"", *ready_nodes}):
+            # This job fails with the reason, so that the snapshot does not appear complete.
+            yield f"Open vSwitch of {node}", partial(self.recorded.ovs, node)
+        for jobs in zip(*map(self._jobs_of_node, ready_nodes), strict=True):
+            for node, (name, function) in zip(ready_nodes, jobs, strict=True):
+                yield name, partial(self.unresponsive.call, node, function)
+
+    def _jobs_of_node(self, node: str) -> Iterator[_Job]:
+        yield f"version of {node}", partial(self._run_on_node, node, ("ovs-vsctl", "--version"))
+        for tool, arguments in _NODE_TOOLS:
+            yield self._tool_job((tool, node, *arguments))
+        yield f"interfaces of {node}", partial(self._run_on_node, node, LIST_INTERFACES)
+        if self.with_pod_logs:
+            yield f"logs of {node}", partial(read_daemon_logs, self.recorded, node)
+        yield f"OpenFlow of {node}", partial(dump_flows, self.recorded, node, cancel=self.cancel)
 
     def _tool_job(self, words: Sequence[str]) -> _Job:
         return " ".join(words), lambda: run_tool(
-            self.inner, prepare_call(words), timeout=60, cancel=self.cancel
+            self.recorded, prepare_call(words), timeout=60, cancel=self.cancel
         )
 
-    def _ask_version(self, program: str, node: str = "") -> None:
-        pod = self.inner.ovs(node) if node else self.inner.leader("nb").pod
-        self.inner.run(pod, (program, "--version"), cancel=self.cancel)
+    def _run_on_node(self, node: str, argv: Sequence[str]) -> None:
+        self.recorded.run(self.recorded.ovs(node), argv, cancel=self.cancel)
 
-    def _ask_interfaces(self, node: str) -> None:
-        self.inner.run(self.inner.ovs(node), LIST_INTERFACES, cancel=self.cancel)
+    def _save_ovn_version(self) -> None:
+        self.recorded.run(self.recorded.leader("nb").pod, ("ovn-nbctl", "--version"), cancel=self.cancel)
+
+    def _save_health(self) -> None:
+        health = collect_health(self.recorded, logs=self.with_pod_logs, cancel=self.cancel)
+        for database, members in health.members.items():
+            if unreached := describe_unreached(members):
+                self.writer.failed.append(SaveFailure(f"status of {SCHEMA[database]}", unreached))
 
     def _save_database(self, name: DatabaseName) -> None:
         with self.writer.member(f"db/{name}.db") as stream:
             back_up(self.cluster, name, stream, cancel=self.cancel)
 
     def _save_log(self, name: DatabaseName) -> None:
-        if self.unread is not None:
-            raise self.unread
-        fetch_log(self.inner, name, limit=inf, cancel=self.cancel)
+        if self.log_error is not None:
+            raise self.log_error
+        fetch_log(self.recorded, name, limit=inf, cancel=self.cancel)
 
     def _save_objects(self, kind: Resource) -> None:
         entry = SavedObjects(kind.group, kind.version, kind.plural, kind.namespaced)
         try:
-            # Of leases only Kube-OVN's own say something; the printed RBAC grants no more.
-            where = self.cluster.namespace if kind is LEASES else None
-            listing = self.cluster.source.list(kind, namespace=where, cancel=self.cancel)
+            # Only the leases of Kube-OVN matter, and the roles of "ko-tui rbac" allow no others.
+            namespace = self.cluster.namespace if kind is LEASES else None
+            listing = self.cluster.source.list(kind, namespace=namespace, cancel=self.cancel)
         except NotFoundError:
-            self.writer.objects.append(replace_struct(entry, reason=NO_SUCH_KIND))
+            self.writer.objects.append(replace(entry, reason=NO_SUCH_KIND))
             return
         except KoError as error:
-            self.writer.objects.append(replace_struct(entry, complete=False, reason=error.what))
+            self.writer.objects.append(replace(entry, complete=False, reason=error.what))
             raise
-        name = f"objects/{next(self.writer.numbers)}.json"
-        with self.writer.member(name) as stream:
+        member = f"objects/{next(self.writer.numbers)}.json"
+        with self.writer.member(member) as stream:
             stream.write(b"[")
-            for number, item in enumerate(listing.items):
-                stream.write((b",\n" if number else b"") + msgspec.json.encode(without_secrets(item)))
+            for index, item in enumerate(listing.items):
+                stream.write((b",\n" if index else b"") + msgspec.json.encode(without_secrets(item)))
             stream.write(b"]")
-        saved = replace_struct(entry, member=name, complete=listing.complete, reason=listing.reason)
-        self.writer.objects.append(saved)
+        self.writer.objects.append(
+            replace(entry, member=member, complete=listing.complete, reason=listing.reason)
+        )
 
 
 def without_secrets(item: KubeObject) -> KubeObject:
-    """Return the object without environments, arguments, kubectl's last applied configuration and texts of events."""
-    annotations = {k: v for k, v in item.metadata.annotations.items() if k != LAST_APPLIED}
-    metadata = replace_struct(item.metadata, annotations=annotations)
-    return replace_struct(item, metadata=metadata, spec=_pruned(item.spec), data=None, message="")
+    """Return an object without environments, arguments, its last applied configuration, data or event message."""
+    annotations = {key: value for key, value in item.annotations.items() if key != LAST_APPLIED}
+    metadata = replace(item.metadata, annotations=annotations)
+    return replace(item, metadata=metadata, spec=_without_secret_keys(item.spec), data=None, message="")
 
 
-def _pruned(value: Any) -> Any:
+def _without_secret_keys(value: Any) -> Any:
     if isinstance(value, dict):
-        return {k: _pruned(v) for k, v in value.items() if k not in _SECRET_KEYS}
+        return {key: _without_secret_keys(child) for key, child in value.items() if key not in _SECRET_KEYS}
     if isinstance(value, list):
-        return [_pruned(v) for v in value]
+        return [_without_secret_keys(child) for child in value]
     return value
-
-
-class RecordingSource:
-    """Everything as ``source`` does it; commands that end are written to ``writer``, each question once."""
-
-    def __init__(self, source: Source, writer: ArchiveWriter) -> None:
-        self._source = source
-        self._writer = writer
-        self._seen: set[tuple[PodRef, tuple[str, ...]]] = set()
-        self._lock = threading.Lock()
-
-    def __getattr__(self, name: str) -> Any:
-        return getattr(self._source, name)
-
-    def exec(
-        self,
-        pod: PodRef,
-        argv: Sequence[str],
-        *,
-        on_stdout: OnBytes | None = None,
-        on_stderr: OnBytes | None = None,
-        **options: Any,
-    ) -> ExecResult:
-        """See Source.exec."""
-        words = tuple(argv)
-        out = bytearray()
-        err = bytearray()
-        options = {"max_output": LARGEST, **options}
-        result = self._source.exec(
-            pod, words, on_stdout=_tee(out, on_stdout), on_stderr=_tee(err, on_stderr), **options
-        )
-        whole = replace(result, stdout=bytes(out), stderr=bytes(err))
-        with self._lock:
-            new = (pod, words) not in self._seen and not options.get("stdin") and not in_the_databases(words)
-            self._seen.add((pod, words))
-        if new and len(out) <= LARGEST:
-            self._save(pod, words, whole)
-        return replace(
-            whole, stdout=b"" if on_stdout else whole.stdout, stderr=b"" if on_stderr else whole.stderr
-        )
-
-    def logs(self, pod: PodRef, **options: Any) -> bytes:
-        """See Source.logs."""
-        printed = self._source.logs(pod, **options)
-        self._save(pod, LOGS, ExecResult(printed, b"", 0, 0.0))
-        return printed
-
-    def _save(self, pod: PodRef, argv: tuple[str, ...], result: ExecResult) -> None:
-        number = next(self._writer.numbers)
-        seconds = round(result.duration_ms, 3)
-        out = self._writer.add(f"exec/{number}.out", result.stdout)
-        err = self._writer.add(f"exec/{number}.err", result.stderr)
-        where = (pod.namespace, pod.name, pod.container)
-        self._writer.runs.append(SavedRun(*where, argv, result.exit_code, out, err, seconds))
-
-
-def in_the_databases(argv: tuple[str, ...]) -> bool:
-    """Return whether a command prints rows that the saved databases hold anyway."""
-    if argv[0] not in ("ovn-nbctl", "ovn-sbctl"):
-        return False
-    return any(word in ("--format=json", "lflow-list", "count-flows", "dump-flows") for word in argv)
-
-
-def _tee(kept: bytearray, callback: OnBytes | None) -> OnBytes:
-    def take(part: bytes) -> None:
-        if len(kept) <= LARGEST:
-            kept.extend(part)
-        if callback is not None:
-            callback(part)
-
-    return take

@@ -1,4 +1,4 @@
-"""A saved cluster as a source: a .kosnap file, or a database file alone."""
+"""A saved cluster as a source: a .kosnap file, or a single database file."""
 
 from __future__ import annotations
 
@@ -23,6 +23,7 @@ from ko_tui.backend.source import (
     Listing,
     NotFoundError,
     NotInSnapshotError,
+    OnBytes,
     PodRef,
     Resource,
     SourceInfo,
@@ -32,10 +33,11 @@ from ko_tui.errors import UsageError, reason_of
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.file import DEMO, UNREADABLE, Database, load, missing_end, read
 
+_LONG_NAMES = {"nb": "northbound", "sb": "southbound"}
 _SCHEMAS: dict[str, DatabaseName] = {"OVN_Northbound": "nb", "OVN_Southbound": "sb"}
-READING = frozenset({"get", "list", "watch"})
-_objects = msgspec.json.Decoder(list[msgspec.Raw])
-_object = msgspec.json.Decoder(KubeObject)
+_READ_VERBS = frozenset({"get", "list", "watch"})
+_RAW_OBJECTS = msgspec.json.Decoder(list[msgspec.Raw])
+_OBJECT = msgspec.json.Decoder(KubeObject)
 
 
 def demo_path() -> str:
@@ -46,10 +48,10 @@ def demo_path() -> str:
 def open_snapshot(path: str | Path) -> SnapshotSource:
     """Open a .kosnap file, a backup of the northbound or southbound database, or a server's clustered file.
 
-    Raises SnapshotError or DatabaseFileError; the databases themselves are read when they are first asked for.
+    Raises SnapshotError or DatabaseFileError. The databases are read on first use.
     """
     file = Path(path)
-    if file.is_fifo() or file.is_socket():  # the first would be waited for
+    if file.is_fifo() or file.is_socket():  # opening a FIFO would block
         raise SnapshotError(
             tr("{path} is a pipe, and a snapshot is read more than once.", path=path),
             tr("Write it to a file first."),
@@ -59,7 +61,7 @@ def open_snapshot(path: str | Path) -> SnapshotSource:
             head = stream.read(8)
     except OSError as error:
         raise SnapshotError(
-            tr("{path} cannot be opened: {strerror}.", path=path, strerror=error.strerror),
+            tr("{path} cannot be opened: {reason}.", path=path, reason=error.strerror),
             tr("Check its name."),
         ) from None
     if head.startswith(b"PK"):
@@ -72,14 +74,14 @@ def open_snapshot(path: str | Path) -> SnapshotSource:
     )
 
 
-def _essential(argv: tuple[str, ...]) -> tuple[str, ...]:
-    """Return a command without the options that leave its output as it is; --no-names is the default in a pipe."""
-    without = ("--timeout=", "--read-only", "--dry-run", "--no-names")
-    return tuple(word for word in argv if not word.startswith(without))
+def _without_neutral_options(argv: tuple[str, ...]) -> tuple[str, ...]:
+    """Return a command without the options that do not affect its output. --no-names is the default in a pipe."""
+    ignored = ("--timeout=", "--read-only", "--dry-run", "--no-names")
+    return tuple(argument for argument in argv if not argument.startswith(ignored))
 
 
 class SnapshotSource:
-    """Implements ko_tui.backend.source.interface.Source from what was saved; what was not is NotInSnapshotError."""
+    """Implements :class:`~ko_tui.backend.source.Source` from saved data. Anything else raises NotInSnapshotError."""
 
     clock_ahead = 0.0
     silent_for = 0.0
@@ -90,16 +92,16 @@ class SnapshotSource:
         self._missing_end = missing_end(path) if archive is None else ""
         self._lock = threading.RLock()
         self._databases: dict[str, Database] = {}
-        # As they were saved: decoded, they take several times as much.
+        # Kept as JSON, since decoded objects take several times as much memory.
         self._items: dict[str, list[msgspec.Raw]] = {}
         self._kinds: dict[tuple[str, str], SavedObjects] = {}
-        self._runs: dict[tuple[str, str, str, tuple[str, ...]], SavedRun] = {}
+        self._runs: dict[tuple[PodRef, tuple[str, ...]], SavedRun] = {}
         if archive is not None:
-            manifest = archive.manifest
-            self._kinds = {(kind.group, kind.plural): kind for kind in manifest.objects}
-            self._runs = {(r.namespace, r.pod, r.container, r.argv): r for r in manifest.runs}
-            for run in manifest.runs:
-                self._runs.setdefault((run.namespace, run.pod, run.container, _essential(run.argv)), run)
+            self._kinds = {(kind.group, kind.plural): kind for kind in archive.manifest.objects}
+            runs = [(PodRef(run.namespace, run.pod, run.container), run) for run in archive.manifest.runs]
+            self._runs = {(pod, run.argv): run for pod, run in runs}
+            for pod, run in runs:
+                self._runs.setdefault((pod, _without_neutral_options(run.argv)), run)
 
     @cached_property
     def info(self) -> SourceInfo:
@@ -120,7 +122,7 @@ class SnapshotSource:
 
     @property
     def log_file(self) -> Path | None:
-        """The database file, which has its own past; None for a snapshot."""
+        """The database file, which contains its own transaction log; None for a .kosnap file."""
         return self.path if self.archive is None else None
 
     def copy_database(self, name: DatabaseName, target: IO[bytes]) -> None:
@@ -130,7 +132,7 @@ class SnapshotSource:
                 tr("{name} is one database, and this needs both.", name=self.path.name),
                 tr("Give a snapshot (.kosnap), which holds both."),
             )
-        self.database(name)  # raises an error that says why it is missing
+        self.database(name)  # raises an error with the reason if it is missing
         with self.archive.open(f"db/{name}.db") as stream:
             shutil.copyfileobj(stream, target)
 
@@ -141,9 +143,9 @@ class SnapshotSource:
         if name is None:
             raise SnapshotError(
                 tr(
-                    "{name} holds {name2}, which is not an OVN database.",
+                    "{name} holds {schema}, which is not an OVN database.",
                     name=self.path.name,
-                    name2=database.name,
+                    schema=database.name,
                 )
             )
         with self._lock:
@@ -156,10 +158,10 @@ class SnapshotSource:
             if _SCHEMAS.get(database.name) != name:
                 raise NotInSnapshotError(
                     tr(
-                        "{name} holds {name2}, not the {name3} database.",
+                        "{name} holds {schema}, not the {database} database.",
                         name=self.path.name,
-                        name2=database.name,
-                        name3=_long(name),
+                        schema=database.name,
+                        database=_LONG_NAMES[name],
                     ),
                     tr("Give a snapshot (.kosnap), which holds both."),
                 )
@@ -167,18 +169,20 @@ class SnapshotSource:
         member = f"db/{name}.db"
         if member not in self.archive.manifest.members:
             raise NotInSnapshotError(
-                tr("{name} does not hold the {name2} database.", name=self.path.name, name2=_long(name)),
-                self._why(member),
+                tr(
+                    "{name} does not hold the {database} database.",
+                    name=self.path.name,
+                    database=_LONG_NAMES[name],
+                ),
+                self._why_missing(self.archive, member),
             )
         with self.archive.open(member) as stream:
             return read(stream, f"{self.path.name}: {member}")
 
-    def _why(self, what: str) -> str:
-        assert self.archive is not None
-        reasons = [f.reason for f in self.archive.manifest.failed if f.what == what]
-        return tr("When it was saved: {reasons}", reasons=reasons[0]) if reasons else ""
-
-    # -- objects ----------------------------------------------------------------------------------------------
+    @staticmethod
+    def _why_missing(archive: Archive, member: str) -> str:
+        reasons = [failure.reason for failure in archive.manifest.failed if failure.what == member]
+        return tr("When it was saved: {reason}", reason=reasons[0]) if reasons else ""
 
     def list(
         self,
@@ -190,40 +194,37 @@ class SnapshotSource:
         on_page: Callable[[Sequence[KubeObject]], None] | None = None,
         **_: Any,
     ) -> Listing:
-        """See Source.list."""
-        # What a field must equal stands in the object's JSON.
-        kind, items = self._saved(
-            resource, field_selector.partition("=")[2] if "," not in field_selector else ""
-        )
-        labels = parse_label_selector(label_selector)
-        fields = parse_field_selector(field_selector)
+        # The value of a single field selector must occur in the JSON, so other objects need no decoding.
+        value = "" if "," in field_selector else field_selector.partition("=")[2]
+        kind, items = self._saved(resource, value)
+        matches_labels = parse_label_selector(label_selector)
+        matches_fields = parse_field_selector(field_selector)
         selected = [
             item
             for item in items
-            if (namespace is None or item.namespace == namespace) and labels(item) and fields(item)
+            if (namespace is None or item.namespace == namespace)
+            and matches_labels(item)
+            and matches_fields(item)
         ]
         if on_page is not None and selected:
             on_page(selected)
         return Listing(selected, complete=kind.complete, reason=kind.reason)
 
     def get(self, resource: Resource, namespace: str, name: str) -> KubeObject:
-        """See Source.get."""
         for item in self._saved(resource, name)[1]:
             if item.name == name and item.namespace == namespace:
                 return item
-        where = f"{namespace}/{name}" if namespace else name
-        raise NotFoundError(
-            tr("The snapshot holds no {plural} {where}.", plural=resource.plural, where=where)
-        )
+        key = f"{namespace}/{name}" if namespace else name
+        raise NotFoundError(tr("The snapshot holds no {plural} {key}.", plural=resource.plural, key=key))
 
     def _saved(self, resource: Resource, text: str = "") -> tuple[SavedObjects, Iterator[KubeObject]]:
-        """Return how a kind was saved, and its objects whose JSON holds ``text``."""
+        """Return how a kind was saved, and its objects whose JSON contains ``text``."""
         kind = self._kinds.get((resource.group, resource.plural))
         if kind is None or not kind.member:
             reason = kind.reason if kind is not None else ""
             if reason == NO_SUCH_KIND:
                 raise NotFoundError(tr("The cluster has no {plural}.", plural=resource.plural))
-            advice = tr("When it was saved: {why}", why=reason) if reason else ""
+            advice = tr("When it was saved: {reason}", reason=reason) if reason else ""
             if self.archive is None:
                 advice = tr(
                     "A database file alone has its rows (nbctl or sbctl: list, find, get, show, acl-list "
@@ -240,8 +241,8 @@ class SnapshotSource:
             with self._lock:
                 if member not in self._items:
                     assert self.archive is not None
-                    self._items[member] = _objects.decode(self.archive.read(member))
-            yield from (_object.decode(item) for item in self._items[member] if text in bytes(item))
+                    self._items[member] = _RAW_OBJECTS.decode(self.archive.read(member))
+            yield from (_OBJECT.decode(item) for item in self._items[member] if text in bytes(item))
         except UNREADABLE as error:
             raise SnapshotError(
                 tr(
@@ -256,56 +257,43 @@ class SnapshotSource:
         """Return no events: a snapshot never changes."""
         return iter(())
 
-    # -- commands ---------------------------------------------------------------------------------------------
-
     def exec(self, pod: PodRef, argv: Sequence[str], **options: Unpack[ExecOptions]) -> ExecResult:
         """Return the recorded result of this command. Raises NotInSnapshotError for any other."""
-        words = tuple(argv)
-        place = (pod.namespace, pod.name, pod.container)
-        saved = self._runs.get((*place, words)) or self._runs.get((*place, _essential(words)))
-        found = None if saved else self._found(place, _essential(words))
-        if self.archive is None or (saved is None and found is None) or options.get("stdin"):
+        result = None if options.get("stdin") else self._saved_result(pod, tuple(argv))
+        if result is None:
             raise NotInSnapshotError(
                 tr(
-                    "{name} does not hold the output of {words} in {pod}.",
+                    "{name} does not hold the output of {command} in {pod}.",
                     name=self.path.name,
-                    words=" ".join(words[:6]),
+                    command=" ".join(argv[:6]),
                     pod=pod,
                 ),
                 tr("Run it on the live cluster."),
             )
-        run = saved or SavedRun(*place, words, exit_code=0)
-        out = found or self.archive.read(run.out)
-        err = self.archive.read(run.err)
-        on_stdout = options.get("on_stdout")
-        on_stderr = options.get("on_stderr")
-        if on_stdout and out:
-            on_stdout(out)
-        if on_stderr and err:
-            on_stderr(err)
-        return ExecResult(
-            b"" if on_stdout else out, b"" if on_stderr else err, run.exit_code, run.duration_ms
-        )
+        stdout = _deliver(result.stdout, options.get("on_stdout"))
+        stderr = _deliver(result.stderr, options.get("on_stderr"))
+        return replace(result, stdout=stdout, stderr=stderr)
 
-    def _found(self, place: tuple[str, str, str], words: tuple[str, ...]) -> bytes | None:
-        """Return what ``ovs-vsctl find TABLE COLUMN:KEY=VALUE`` prints, from a saved ``list TABLE``; else None."""
-        if words[:2] != ("ovs-vsctl", "find") or len(words) != 4:
+    def _saved_result(self, pod: PodRef, argv: tuple[str, ...]) -> ExecResult | None:
+        if self.archive is None:
             return None
-        condition = re.fullmatch(r"(\w+):([\w-]+)=(.+)", words[3])
-        saved = self._runs.get((*place, ("ovs-vsctl", "list", words[2])))
-        if condition is None or saved is None or self.archive is None:
+        plain_argv = _without_neutral_options(argv)
+        if run := self._runs.get((pod, argv)) or self._runs.get((pod, plain_argv)):
+            return ExecResult(
+                self.archive.read(run.out), self.archive.read(run.err), run.exit_code, run.duration_ms
+            )
+        if len(plain_argv) != 4 or plain_argv[:2] != ("ovs-vsctl", "find"):
             return None
-        column, key, value = condition.groups()
-        wanted = re.compile(
-            rf'^{column} *: .*[{{ ]{re.escape(key)}="?{re.escape(value)}"?[,}}]', re.MULTILINE
+        _, _, table, condition = plain_argv
+        listing = self._runs.get((pod, ("ovs-vsctl", "list", table)))
+        records = (
+            None if listing is None else _find_records(self.archive.read(listing.out).decode(), condition)
         )
-        records = self.archive.read(saved.out).decode().rstrip("\n").split("\n\n")
-        found = "\n\n".join(record for record in records if wanted.search(record))
-        return f"{found}\n".encode() if found else b""
+        return None if records is None else ExecResult(records.encode(), b"", 0, 0.0)
 
     def logs(self, pod: PodRef, *, tail: int = 200, **_: Any) -> bytes:
         """Return the last lines of a saved log. Raises NotInSnapshotError for any other."""
-        saved = self._runs.get((pod.namespace, pod.name, pod.container, LOGS))
+        saved = self._runs.get((pod, LOGS))
         if saved is None or self.archive is None:
             raise NotInSnapshotError(
                 tr("Logs of {pod} are not in this snapshot.", pod=pod), tr("Read them on the live cluster.")
@@ -313,21 +301,35 @@ class SnapshotSource:
         lines = self.archive.read(saved.out).splitlines(keepends=True)
         return b"".join(lines[-tail:])
 
-    # -- what needs a live cluster ------------------------------------------------------------------------------
-
     def _read_only(self, *_: Any, **__: Any) -> NoReturn:
         raise UsageError(tr("A snapshot cannot be changed."), tr("Open the live cluster."))
 
     create = patch = check = delete = _read_only
 
     def may(self, verb: str, resource: Resource, *, subresource: str = "", **_: Any) -> bool:
-        """Reading yes, the rest no."""
-        return verb in READING and not subresource
+        """Allow only reading."""
+        return verb in _READ_VERBS and not subresource
 
     def close(self) -> None:
         if self.archive is not None:
             self.archive.close()
 
 
-def _long(name: DatabaseName) -> str:
-    return {"nb": "northbound", "sb": "southbound"}[name]
+def _deliver(output: bytes, callback: OnBytes | None) -> bytes:
+    """Pass output to a callback if there is one. Return what belongs in the result."""
+    if callback is None:
+        return output
+    if output:
+        callback(output)
+    return b""
+
+
+def _find_records(listing: str, condition: str) -> str | None:
+    """Return the output of ``ovs-vsctl find`` from that of ``list``; None unless the condition is COLUMN:KEY=VALUE."""
+    parts = re.fullmatch(r"(\w+):([\w-]+)=(.+)", condition)
+    if parts is None:
+        return None
+    column, key, value = parts.groups()
+    pattern = re.compile(rf'^{column} *: .*[{{ ]{re.escape(key)}="?{re.escape(value)}"?[,}}]', re.MULTILINE)
+    records = listing.rstrip("\n").split("\n\n")
+    return "\n".join(f"{record}\n" for record in records if pattern.search(record))

@@ -115,7 +115,7 @@ def diagnose(
     )
 
     looks = {
-        node: partial(silent.ask, node, partial(check_node, cluster, node, cancel=cancel)) for node in nodes
+        node: partial(silent.call, node, partial(check_node, cluster, node, cancel=cancel)) for node in nodes
     }
     take_all([(tr("Node"), node, look) for node, look in looks.items()])
     if cancel is not None and cancel.cancelled:
@@ -543,7 +543,7 @@ def run_pingers(
     limited = ("timeout", "-k", "2", str(int(PINGER_SECONDS)), *argv)
 
     def one(pod: KubeObject) -> list[Finding]:
-        run = known.ask(
+        run = known.call(
             node_of(pod),
             lambda: cluster.run(tool_container(pod), limited, timeout=PINGER_SECONDS + 10, cancel=cancel),
         )
