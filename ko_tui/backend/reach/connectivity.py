@@ -235,7 +235,7 @@ class _Checker:
                 cluster, request.destination, ""
             )
             plan = plan_between(cluster, check_request(request), source, destination)
-            return allowing_rule(cluster, plan, simulate_verdict(cluster, plan).explained).text
+            return allowing_rule(cluster, simulate_verdict(cluster, plan).traced)
         except KoError:
             return ""  # only the explanation is missing: the path is still reported as broken
 

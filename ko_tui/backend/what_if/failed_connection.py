@@ -6,7 +6,7 @@ from msgspec import Struct
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.diagnosis.cause import Cause
+from ko_tui.backend.diagnosis.cause import Blocker
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.reach.listing import list_objects
@@ -23,7 +23,7 @@ class FailedConnection(Struct, frozen=True):
     source: Endpoint
     destination: Endpoint
     reach: Reach
-    cause: Cause
+    cause: Blocker
     findings: list[Finding]
 
     @property

@@ -16,7 +16,7 @@ from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.inventory import Inventory
 from ko_tui.backend.cluster.lookup import find_destination, find_source
 from ko_tui.backend.cluster.manifests import manifest_of
-from ko_tui.backend.diagnosis.cause import Cause
+from ko_tui.backend.diagnosis.cause import Blocker
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.query import Result
 from ko_tui.backend.reach.comparison import Effect, NetworkComparison, comparable_endpoints, compare
@@ -315,7 +315,7 @@ class _RepairSearch:
         return addresses
 
 
-def _extend(candidate: _Candidate, edits: Sequence[Edit], cause: Cause) -> _Candidate:
+def _extend(candidate: _Candidate, edits: Sequence[Edit], cause: Blocker) -> _Candidate:
     """Return a candidate with more edits. Two edits of the same object become one."""
     extended = dict(candidate)
     for edit in edits:

@@ -8,7 +8,7 @@ from difflib import get_close_matches
 from ko_tui.backend.cluster.addresses import in_networks, parse_networks
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.diagnosis.policy_rules import Spec
+from ko_tui.backend.diagnosis.network_policies import Spec
 from ko_tui.backend.inventory.whois import whose
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.reach.network_state import GATEWAY_NAT_KINDS, Traffic

@@ -10,8 +10,8 @@ from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.kinds import list_optional
 from ko_tui.backend.cluster.services import slice_addresses
-from ko_tui.backend.diagnosis.cause import Cause
-from ko_tui.backend.diagnosis.policy_rules import (
+from ko_tui.backend.diagnosis.cause import Blocker
+from ko_tui.backend.diagnosis.network_policies import (
     NAMESPACE_NAME,
     SIDES,
     Peer,
@@ -49,7 +49,7 @@ _WORKLOAD_LABELS = frozenset(
 )
 
 
-def _repair_network_policy(cluster: Cluster, policy: KubeObject, cause: Cause) -> Iterator[Spec]:
+def _repair_network_policy(cluster: Cluster, policy: KubeObject, cause: Blocker) -> Iterator[Spec]:
     """Add the peer to a rule that has the port, or the port to a rule that has the peer. Then add a new rule."""
     peer = cause.peer
     rules = policy.spec.get(cause.direction) or []
@@ -65,7 +65,7 @@ def _repair_network_policy(cluster: Cluster, policy: KubeObject, cause: Cause) -
 
 
 def _extend_rule(
-    rule: Spec, cause: Cause, namespace: str, new_peer: Spec, new_ports: Sequence[Spec]
+    rule: Spec, cause: Blocker, namespace: str, new_peer: Spec, new_ports: Sequence[Spec]
 ) -> Spec | None:
     """Return a rule with the peer or port that it lacks; None if it lacks both."""
     peers_key = SIDES[cause.direction]
@@ -104,7 +104,7 @@ def _workload_labels(labels: _Labels, pods: Sequence[_Labels]) -> _Labels:
     return naming if naming and is_exact else stable
 
 
-def _repair_admin_policy(cluster: Cluster, policy: KubeObject, cause: Cause) -> Iterator[Spec]:
+def _repair_admin_policy(cluster: Cluster, policy: KubeObject, cause: Blocker) -> Iterator[Spec]:
     """Add a first rule that passes the packet on to NetworkPolicies, or one that allows it."""
     peer = cause.peer
     if peer.labels is None:
@@ -119,7 +119,7 @@ def _repair_admin_policy(cluster: Cluster, policy: KubeObject, cause: Cause) -> 
         yield {cause.direction: [{"action": action, **rule}, *(policy.spec.get(cause.direction) or [])]}
 
 
-def _repair_security_group(_: Cluster, group: KubeObject, cause: Cause) -> Iterator[Spec]:
+def _repair_security_group(_: Cluster, group: KubeObject, cause: Blocker) -> Iterator[Spec]:
     """Add a rule for the peer's address after the existing rules, or before them."""
     peer = cause.peer
     field = f"{cause.direction}Rules"
@@ -139,7 +139,7 @@ def _repair_security_group(_: Cluster, group: KubeObject, cause: Cause) -> Itera
         yield {field: [*rules, rule | ports]}
 
 
-def _repair_subnet(_: Cluster, item: KubeObject, cause: Cause) -> Iterator[Spec]:
+def _repair_subnet(_: Cluster, item: KubeObject, cause: Blocker) -> Iterator[Spec]:
     """Allow the other address into a private subnet, or add an ACL for the packet."""
     subnet = Subnet(item)
     if subnet.private:
@@ -156,7 +156,7 @@ def _repair_subnet(_: Cluster, item: KubeObject, cause: Cause) -> Iterator[Spec]
         yield {"acls": [*acls, acl]}
 
 
-def _repair_vpc(_: Cluster, vpc: KubeObject, cause: Cause) -> Iterator[Spec]:
+def _repair_vpc(_: Cluster, vpc: KubeObject, cause: Blocker) -> Iterator[Spec]:
     """Add a policy route that allows only the packet, or remove one route."""
     policies = vpc.spec.get("policyRoutes") or []
     if cause.peer.address and policies:
@@ -178,7 +178,7 @@ def _priorities(rules: Sequence[Spec]) -> list[int]:
     return [int(rule.get("priority") or 0) for rule in rules]
 
 
-def _packet_match(cause: Cause, *, with_source: bool) -> str:
+def _packet_match(cause: Blocker, *, with_source: bool) -> str:
     """Return a match for the dropped packet. A reply is matched by its source port, since the client's port varies."""
     peer = cause.peer
     ip = ip_field(cause.target)
@@ -191,7 +191,7 @@ def _packet_match(cause: Cause, *, with_source: bool) -> str:
     return " && ".join(terms)
 
 
-def _repair_service(cluster: Cluster, item: KubeObject, cause: Cause) -> Iterator[Spec]:
+def _repair_service(cluster: Cluster, item: KubeObject, cause: Blocker) -> Iterator[Spec]:
     """Correct a selector or a target port that no pod has, or add the port of the packet."""
     service = Service(item)
     pods = [pod.labels for pod in cluster.source.list(PODS, namespace=service.namespace).items]
@@ -262,7 +262,7 @@ def _added_port(ports: Sequence[Spec], peer: Peer) -> Iterator[Spec]:
     yield {"ports": [*named, new_port]}
 
 
-SPEC_REPAIRS: dict[str, Callable[[Cluster, KubeObject, Cause], Iterator[Spec]]] = {
+SPEC_REPAIRS: dict[str, Callable[[Cluster, KubeObject, Blocker], Iterator[Spec]]] = {
     "NetworkPolicy": _repair_network_policy,
     "AdminNetworkPolicy": _repair_admin_policy,
     "BaselineAdminNetworkPolicy": _repair_admin_policy,
