@@ -31,7 +31,7 @@ MANIFEST = "manifest.json"
 LOGS = ("kubectl", "logs")
 """The command under which the log of a container is saved."""
 NO_SUCH_KIND = "this cluster has no such kind"
-"""``SavedObjects.reason`` for a kind that the cluster lacks. This is chunk of the file format, and is not translated."""
+"""``SavedObjects.reason`` for a kind that the cluster lacks. It is part of the file format, so not translated."""
 
 MAX_MEMBERS = 20_000
 MAX_MANIFEST_BYTES = 64 << 20
