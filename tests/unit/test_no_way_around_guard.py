@@ -38,7 +38,7 @@ def test_allow_write_runs_only_what_is_marked() -> None:
 def test_only_the_runner_and_sources_call_exec() -> None:
     root = Path(ko_tui.__file__).parent
     callers = {file.name for file in root.rglob("*.py") if b".exec(" in file.read_bytes()}
-    assert callers == {"runner.py", "remote_central.py", "save.py"}
+    assert callers == {"runner.py", "remote_central.py", "recording.py"}
 
 
 @pytest.mark.parametrize(
