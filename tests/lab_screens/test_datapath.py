@@ -93,12 +93,12 @@ async def test_packets_are_counted_at_each_stage(running: Running, running_lab: 
     async with running((160, 48), open_session=opening(running_lab), settings=START) as driven:
         screen = await driven.traced(SAME_NODE)
         await driven.press("number_sign")
-        await driven.until(lambda: screen.counted is not None, "the first count")
+        await driven.until(lambda: screen.counters.current is not None, "the first count")
         assert [t for t in topics(driven) if t in ("datapath", "counts")] == ["datapath", "counts"]
         number = next(
             i for i, s in enumerate(screen.result.explained.stages) if s.stage.name == "ls_in_l2_lkup"
         )
-        first = screen.counted.stages[number]
+        first = screen.counters.current.stages[number]
         assert first.grown is None
         await driven.sees("Press # again", f"{first.packets:,}")
         assert cluster.ping("default/client", "10.16.0.11", count=3)
@@ -115,11 +115,11 @@ async def test_packets_are_counted_at_each_stage(running: Running, running_lab: 
         until(counted, "the switch's own count")
         await driven.press("number_sign")
         await driven.until(lambda: topics(driven).count("counts") == 2)
-        assert (screen.counted.stages[number].grown or 0) >= 3
-        await driven.sees("see +", f"+{screen.counted.stages[number].grown}")
+        assert (screen.counters.current.stages[number].grown or 0) >= 3
+        await driven.sees("see +", f"+{screen.counters.current.stages[number].grown}")
         assert topics(driven).count("datapath") == 1
         await driven.command("no-counts")
-        assert screen.counted is None and screen.stages.counts is None
+        assert screen.counters.current is None and screen.stages.counts is None
         await driven.press("O")
         await driven.until(lambda: isinstance(driven.app.screen, DatapathScreen))
         await driven.press("number_sign")

@@ -160,14 +160,14 @@ class MapScreen(BaseScreen):
         if entry is not None and entry.sender:
             self.navigator.begin_visit("trace", f"from {entry.sender}")
         else:
-            self.notices.show(tr("No running pod here. Choose a subnet with ports."), "warn")
+            self.notices.warn(tr("No running pod here. Choose a subnet with ports."))
 
     def action_pods(self) -> None:
         entry = self.map.current
         if entry is not None and entry.kind in ("subnet", "vpc"):
             self.navigator.begin_visit("pods", f"/{entry.name}")
         else:
-            self.notices.show(tr("Choose a subnet or VPC."), "warn")
+            self.notices.warn(tr("Choose a subnet or VPC."))
 
     def action_fold(self) -> None:
         self.map.toggle()

@@ -147,9 +147,7 @@ class OperationsScreen(TableScreen[Operation]):
     def _start(self, operation: Operation, argument: str = "") -> None:
         running = self.tasks.get("operation")
         if running is not None and running.cleans_up:
-            self.notices.show(
-                tr("{label} is still running. Press ctrl+c to stop it.", label=running.label), "warn"
-            )
+            self.notices.warn(tr("{label} is still running. Press ctrl+c to stop it.", label=running.label))
             return
         shown = self.table.shown()
         if operation in shown:  # one that a command starts is not selected yet
@@ -263,7 +261,7 @@ class OperationsScreen(TableScreen[Operation]):
             self.texts.insert(0, tr("{name}: {text}", name=tr(outcome.title), text=tr(outcome.summary)))
         self._draw()
         if self._stopped:
-            self.notices.show(tr("Stopped."), "warn")
+            self.notices.warn(tr("Stopped."))
         status = tr("stopped") if self._stopped else tr("done")
         self.mark_loaded(tr("{count} checks", count=len(self.checks)) if self.checks else status)
 
@@ -271,7 +269,7 @@ class OperationsScreen(TableScreen[Operation]):
         if isinstance(error, ExecCancelledError):
             self.texts.append(f"Stopped: {error.what}")
             self._draw()
-            self.notices.show(tr("Stopped."), "warn")
+            self.notices.warn(tr("Stopped."))
             self.mark_loaded(tr("stopped"))
             return
         self.texts.append(str(error))

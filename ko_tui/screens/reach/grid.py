@@ -162,7 +162,7 @@ class GridScreen(BaseScreen):
     async def action_back(self) -> None:
         """Stop tracing. If that has ended, go back as usual."""
         if self.cancel_task("grid"):
-            self.notices.show(tr("Stopped. Press r to start again."), "warn")
+            self.notices.warn(tr("Stopped. Press r to start again."))
         else:
             await super().action_back()
 

@@ -170,9 +170,7 @@ class StatusScreen(OverviewScreen):
         if self.health is not None:
             self.app.push_screen(StatusTablesScreen(self, section, self._show_overview))
         else:
-            self.notices.show(
-                tr("Not recorded for this time.") if self.overview else tr("No result yet."), "warn"
-            )
+            self.notices.warn(tr("Not recorded for this time.") if self.overview else tr("No result yet."))
 
     def action_next_finding(self) -> None:
         if self.board.select_next():

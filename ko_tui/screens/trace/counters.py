@@ -1,68 +1,59 @@
-"""What the screens of a traced packet share: counting the real packets at each of its steps."""
+"""Counting the real packets at each step of a trace."""
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import TYPE_CHECKING
 
+from ko_tui.backend.trace.ofproto_counts import LiveCounts, live_counts
 from ko_tui.i18n import tr
-from ko_tui.screens.base import BaseScreen
+from ko_tui.screens.worker import WorkerScreen
 
 if TYPE_CHECKING:
-    from ko_tui.backend.session import Session
-    from ko_tui.backend.source import Cancel
-    from ko_tui.backend.trace.model import TraceResult
-    from ko_tui.backend.trace.ofproto_counts import LiveCounts
     from ko_tui.backend.trace.ofproto_model import DatapathTrace
 
+MIN_REFRESH_SECONDS = 5
 
-class CountingScreen(BaseScreen):
-    """A screen of one trace that can show the packet counters of its flows."""
 
-    mode = "trace"
+class PacketCounters:
+    """Reads the counters of a trace's OpenFlow flows for a screen, and calls ``on_change`` after each reading."""
 
-    def __init__(self, result: TraceResult) -> None:
-        super().__init__()
-        self.result = result
-        self.counted: LiveCounts | None = None
-
-    def action_counts(self) -> None:
-        """Count the packets at each step, or those since the last count."""
-
-    def count_regularly(self) -> None:
-        """Count again as often as the setting says, once packets were counted."""
-
-        def count() -> None:
-            if self.is_current and self.counted is not None and not self.tasks:
-                self.action_counts()
-
-        if seconds := self.ko.settings.openflow_seconds:
-            self.set_interval(max(5, seconds), count)
+    def __init__(self, screen: WorkerScreen, on_change: Callable[[], None]) -> None:
+        self._screen = screen
+        self._on_change = on_change
+        self.current: LiveCounts | None = None
 
     def count(self, datapath: DatapathTrace) -> None:
-        """Count the packets at each step of a trace through the nodes, or those since the last count."""
-        before = self.counted
+        """Read the counters. From the second time on, the result has the growth since the previous reading."""
+        previous = self.current
+        self._screen.run_task(
+            "counts",
+            lambda session, cancel: live_counts(session, datapath, previous, cancel=cancel),
+            self._show,
+            label=tr("counting packets"),
+        )
 
-        def question(session: Session, cancel: Cancel) -> LiveCounts:
-            from ko_tui.backend.trace.ofproto_counts import live_counts
+    def repeat(self, count: Callable[[], None]) -> None:
+        """Call ``count`` at the configured interval, while counters are shown and the screen is idle."""
+        screen = self._screen
 
-            return live_counts(session, datapath, before, cancel=cancel)
+        def count_if_shown() -> None:
+            if screen.is_current and self.current is not None and not screen.tasks:
+                count()
 
-        def arrived(counted: LiveCounts) -> None:
-            self.counted = counted
-            self.show_counts()
-            nodes = ", ".join(counted.nodes)
-            seconds = counted.seconds
-            if seconds is None:
-                words = tr("Counted on {nodes}. Press # again for the delta.", nodes=nodes)
-            elif counted.grown:
-                words = tr("Delta over {seconds:.0f} s on {nodes}: see +.", seconds=seconds, nodes=nodes)
-            else:
-                words = tr(
-                    "No packets in {seconds:.0f} s (counters update about once a second).", seconds=seconds
-                )
-            self.notices.show(words, "good" if counted.grown else "")
+        if seconds := screen.ko.settings.openflow_seconds:
+            screen.set_interval(max(MIN_REFRESH_SECONDS, seconds), count_if_shown)
 
-        self.run_task("counts", question, arrived, label=tr("counting packets"))
+    def _show(self, counts: LiveCounts) -> None:
+        self.current = counts
+        self._on_change()
+        self._screen.notices.show(_summary(counts), "good" if counts.grown else "")
 
-    def show_counts(self) -> None:
-        """Show what was counted last; None removes it."""
+
+def _summary(counts: LiveCounts) -> str:
+    nodes = ", ".join(counts.nodes)
+    if counts.seconds is None:
+        return tr("Counted on {nodes}. Press # again for the delta.", nodes=nodes)
+    if counts.grown:
+        return tr("Delta over {seconds:.0f} s on {nodes}: see +.", seconds=counts.seconds, nodes=nodes)
+    return tr("No packets in {seconds:.0f} s (counters update about once a second).", seconds=counts.seconds)

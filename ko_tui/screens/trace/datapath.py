@@ -13,9 +13,10 @@ from textual.widgets import Static
 from ko_tui.i18n import N_, tr
 from ko_tui.render.lines import Line, plain
 from ko_tui.render.openflow import datapath_lines, pass_lines, step_lines, summary_lines
+from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.jumps import open_logical_flow
 from ko_tui.screens.links import flow_object
-from ko_tui.screens.trace.counters import CountingScreen
+from ko_tui.screens.trace.counters import PacketCounters
 from ko_tui.widgets.commands import Command, object_command
 from ko_tui.widgets.content import FoldedText
 from ko_tui.widgets.panel import Panel
@@ -24,34 +25,36 @@ from ko_tui.widgets.step_list import StepList
 
 if TYPE_CHECKING:
     from ko_tui.backend.trace.model import TraceResult
-    from ko_tui.backend.trace.ofproto_model import DatapathTrace
+    from ko_tui.backend.trace.ofproto_model import DatapathTrace, TableLookup
     from ko_tui.screens.links import ObjectLookup
 
-NO_LOOKUP = tr("Select a table first.")
+NO_TABLE = N_("Select a table first.")
 
 
-class DatapathScreen(CountingScreen):
-    """The datapath trace of a result. ``stage`` is the stage of the logical trace to begin at."""
+class DatapathScreen(BaseScreen):
+    """The datapath trace of a result. ``stage`` is the index of the logical stage whose table is selected at first."""
 
-    enter_hint = "explain"
+    mode = "trace"
+    enter_hint = N_("explain")
     commands: ClassVar[tuple[Command, ...]] = (
         Command("datapath.counts", "number_sign", N_("Show packet counters (again: delta)"), N_("counts")),
         Command("datapath.logical", "P", N_("Open its logical flow"), N_("flow")),
         object_command("datapath"),
         Command("datapath.flow", "F", N_("This flow among the node's flows, in OpenFlow"), N_("on the node")),
-        Command("datapath.again", "a", N_("Refresh from the nodes"), action="again"),
+        Command("datapath.again", "a", N_("Refresh from the nodes")),
         Command("datapath.pane", "tab", N_("Switch between list and explanation"), action="other_pane"),
         Command(
             "datapath.filter",
             "slash",
             N_("Find in the tables; n next, N previous"),
             N_("/find"),
-            action="filter",
         ),
     )
 
     def __init__(self, result: TraceResult, stage: int = -1) -> None:
-        super().__init__(result)
+        super().__init__()
+        self.result = result
+        self.counters = PacketCounters(self, self._show_counts)
         self._stage = stage
 
     @property
@@ -75,7 +78,7 @@ class DatapathScreen(CountingScreen):
 
     def set_up(self) -> None:
         self._show(self._stage)
-        self.count_regularly()
+        self.counters.repeat(self.action_counts)
 
     def load(self, *, fresh: bool = False) -> None:
         if fresh:
@@ -94,22 +97,28 @@ class DatapathScreen(CountingScreen):
         )
         self.show_details()
 
+    def _selected_step(self) -> TableLookup | None:
+        """Return the selected table lookup; None on the heading of a node."""
+        selected = self.steps.current
+        return selected[1] if selected is not None else None
+
     def explanation(self) -> list[Line]:
-        here = self.steps.current
-        if here is None:
+        """Return the text of the pane."""
+        selected = self.steps.current
+        if selected is None:
             return [[(tr("No flow to explain."), "dim")]]
-        part, step = here
+        part, step = selected
         if step is None:
             return pass_lines(part)
         key = self.steps.rows[self.steps.cursor].key
-        count = self.counted.steps.get(key) if self.counted is not None else None
+        count = self.counters.current.steps.get(key) if self.counters.current is not None else None
         return step_lines(self.trace, part, step, count)
 
     def list_view(self) -> StepList:
         return self.steps
 
     def show_details(self, *, stay: bool = False) -> None:
-        """Show the explanation of the selected table, from its beginning unless to ``stay``."""
+        """Explain the selected table. With ``stay``, the pane keeps its scroll position."""
         self.pane.show(self.explanation(), stay=stay)
 
     def open_line(self) -> None:
@@ -132,62 +141,65 @@ class DatapathScreen(CountingScreen):
         return self.save_text()
 
     def action_counts(self) -> None:
-        self.count(self.trace)
+        self.counters.count(self.trace)
 
-    def show_counts(self) -> None:
-        self.steps.show_counts(self.counted.steps if self.counted is not None else None)
+    def _show_counts(self) -> None:
+        self.steps._show_counts(self.counters.current.steps if self.counters.current is not None else None)
         self.show_details(stay=True)
 
     def action_again(self) -> None:
         result = self.result
 
-        def renewed(trace: DatapathTrace) -> None:
+        def show(trace: DatapathTrace) -> None:
             self.result = replace(result, datapath=trace)
-            self.counted = self.steps.counts = None
+            self.counters.current = self.steps.counts = None
             self._show()
             self.notices.show(tr("Refreshed."), "good")
 
-        self.run_task("datapath", lambda session, cancel: session.datapath(result, cancel=cancel), renewed,
-                 label=tr("tracing on the nodes"))  # fmt: skip
+        self.run_task(
+            "datapath",
+            lambda session, cancel: session.datapath(result, cancel=cancel),
+            show,
+            label=tr("tracing on the nodes"),
+        )
 
     def action_logical(self) -> None:
-        here = self.steps.current
-        step = here[1] if here is not None else None
-        if step is None or not step.logical:
-            self.notices.show(tr("No logical flow for this one.") if step is not None else NO_LOOKUP, "warn")
-            return
-        open_logical_flow(self, step.rule.match, step.stage, step.uuid)
+        step = self._selected_step()
+        if step is None:
+            self.notices.warn(tr(NO_TABLE))
+        elif not step.logical:
+            self.notices.warn(tr("No logical flow for this one."))
+        else:
+            open_logical_flow(self, step.rule.match, step.stage, step.uuid)
 
     def current_object(self) -> ObjectLookup:
-        here = self.steps.current
-        step = here[1] if here is not None else None
+        step = self._selected_step()
         if step is None or not step.uuid:
             return None
-        # A verdict is carried out by another flow than the one that set it, which is the one with an object.
-        decided = {
+        # One flow sets an ACL verdict and another carries it out. Only the first has an object.
+        deciding_flows = {
             outcome.stage.uuid: outcome.decided.uuid
             for outcome in self.result.explained.outcomes
             if outcome.stage is not None and outcome.decided is not None
         }
-        return lambda session: flow_object(session, decided.get(step.uuid) or step.uuid)
+        return lambda session: flow_object(session, deciding_flows.get(step.uuid) or step.uuid)
 
     def action_flow(self) -> None:
-        here = self.steps.current
-        step = here[1] if here is not None else None
-        if here is None or step is None:
-            self.notices.show(NO_LOOKUP, "warn")
+        selected = self.steps.current
+        step = self._selected_step()
+        if selected is None or step is None:
+            self.notices.warn(tr(NO_TABLE))
             return
-        part = here[0]
-        words = f"{part.node} table={step.rule.table}"
+        args = f"{selected[0].node} table={step.rule.table}"
         if step.uuid:
-            words += f" cookie=0x{step.uuid}"
-        self.navigator.begin_visit("openflow", words)
+            args += f" cookie=0x{step.uuid}"
+        self.navigator.begin_visit("openflow", args)
 
     def save_text(self) -> str:
         return "\n".join(plain(line).rstrip() for line in datapath_lines(self.trace)) + "\n"
 
     def exact_commands(self) -> list[str]:
-        runs = self.counted.runs if self.counted is not None else ()
+        runs = self.counters.current.runs if self.counters.current is not None else ()
         return [run.kubectl() for run in (*self.trace.commands, *runs)]
 
     def raw_text(self) -> tuple[str, str]:

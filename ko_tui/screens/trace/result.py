@@ -1,4 +1,4 @@
-"""The trace of a packet through the logical flows: its verdict, its rail, and where to go from there."""
+"""The trace screen: the verdict on a packet, and its stages in the logical flows."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from msgspec.structs import replace
 from textual.widget import Widget
 from textual.widgets import Static
 
+from ko_tui.backend.trace.replay import replay_trace
 from ko_tui.backend.trace.service import with_endpoint
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.model import Weight
@@ -18,11 +19,15 @@ from ko_tui.render.lines import Line, plain
 from ko_tui.render.trace.comparison import describe_retrace
 from ko_tui.render.trace.rail import rail_lines
 from ko_tui.render.trace.stages import stage_lines
+from ko_tui.render.trace.why_not import stage_why_not_lines
 from ko_tui.screens.demo_guide import show_guide
 from ko_tui.screens.flows.datapath_links import datapath_object
 from ko_tui.screens.links import flow_object
-from ko_tui.screens.registry import keys_of, make_screen
-from ko_tui.screens.trace.packet_actions import TracedPacketScreen
+from ko_tui.screens.registry import make_screen
+from ko_tui.screens.trace.counters import PacketCounters
+from ko_tui.screens.trace.packet_commands import PacketCommands
+from ko_tui.screens.trace.verdict import VerdictScreen
+from ko_tui.screens.trace.why_not import WhyNotScreen
 from ko_tui.widgets.commands import Command, logs_command, object_command
 from ko_tui.widgets.rail_view import RailView
 from ko_tui.widgets.trace_view import TraceView
@@ -34,13 +39,12 @@ if TYPE_CHECKING:
     from ko_tui.ovn.object_ref import ObjectRef
     from ko_tui.screens.links import ObjectLookup
 
-COPIED_CELLS = 100
+COPY_WIDTH = 100  # cells
 
 
-class TraceScreen(TracedPacketScreen):
-    """One result. ``kind`` names it in the title line: "", or "reply"."""
+class TraceScreen(VerdictScreen):
+    """The result of one trace. ``is_reply`` marks the trace of a reply, whose own reply is not traced."""
 
-    file_suffixes = (".txt", ".md", ".json", ".html")
     commands: ClassVar[tuple[Command, ...]] = (
         Command("trace.why-not", "w", N_("Show why other flows did not match"), N_("why not")),
         Command(
@@ -85,7 +89,7 @@ class TraceScreen(TracedPacketScreen):
             N_("since"),
             colon=("when",),
         ),
-        Command("trace.again", "a", N_("Repeat the trace"), action="again"),
+        Command("trace.again", "a", N_("Repeat the trace")),
         Command("trace.counts", "number_sign", N_("Show packet counters (again: delta)"), N_("counts")),
         Command("trace.no-counts", "", N_("Hide counters"), colon=("no-counts",)),
         logs_command("trace"),
@@ -95,9 +99,8 @@ class TraceScreen(TracedPacketScreen):
             "slash",
             N_("Find in the stages; n next, N previous"),
             N_("/find"),
-            action="filter",
         ),
-        Command("trace.name", "", N_("Give this trace a name"), action="name", colon=("name",), usage="NAME"),
+        Command("trace.name", "", N_("Give this trace a name"), colon=("name",), usage="NAME"),
         Command(
             "trace.export",
             "",
@@ -109,10 +112,12 @@ class TraceScreen(TracedPacketScreen):
         ),
     )
 
-    def __init__(self, result: TraceResult, kind: str = "") -> None:
+    def __init__(self, result: TraceResult, *, is_reply: bool = False) -> None:
         super().__init__(result)
-        self.kind = kind
-        self._wanted_endpoint: ServiceEndpoint | None = None  # while its trace runs
+        self.is_reply = is_reply
+        self.counters = PacketCounters(self, self._show_counts)
+        self.add_commands(PacketCommands(self))
+        self._pending_endpoint: ServiceEndpoint | None = None  # while its trace runs
 
     def body(self) -> Iterable[Widget]:
         yield Static(id="verdict", markup=False)
@@ -127,19 +132,19 @@ class TraceScreen(TracedPacketScreen):
         return self.trace_view.rail_view
 
     def hints(self) -> Sequence[tuple[str, str]]:
-        keys = {name: shown[0] for name, shown in keys_of(self).items()}
+        keys = self.first_keys()
         registers = f"{keys.get('stages.setter', '')} {keys.get('stages.reader', '')}"
         return ((keys.get("stages.unfold", ""), tr("unfold")), (registers, tr("register")))
 
     def crumbs(self) -> Sequence[str]:
         line = self.result.plan.request.line()
-        return (tr("{name}: {text}", name=tr(self.kind), text=line) if self.kind else line,)
+        return (tr("{name}: {text}", name=tr("reply"), text=line) if self.is_reply else line,)
 
     def set_up(self) -> None:
         self.trace_view.show(self.stages.rail)
-        self.show_head()
+        self.show_verdict()
         show_guide(self, "result", self.result.plan.request.destination)
-        self.count_regularly()
+        self.counters.repeat(self.action_counts)
 
     def load(self, *, fresh: bool = False) -> None:
         if fresh:
@@ -148,44 +153,44 @@ class TraceScreen(TracedPacketScreen):
         self.mark_loaded("", self.taken_at or None)
         self._find_objects()
         if str(self.result.explained.verdict) == "dropped":
-            self.explain_drop()
-        elif not self.kind:
-            self.check_reply()
+            self.add_drop_reason()
+        elif not self.is_reply:
+            self.add_return_path()
 
     def _find_objects(self) -> None:
         """Find the objects behind the flows, once the trace is on the screen."""
         result = self.result
 
-        def question(session: Session, _cancel: Cancel) -> list[dict[str, ObjectRef]]:
+        def find(session: Session, _cancel: Cancel) -> list[dict[str, ObjectRef]]:
             return [
-                where.objects([stage.stage.uuid for stage in part.explained.stages if stage.stage.uuid])
-                for where, part in session.places(result)
+                cluster.objects([stage.stage.uuid for stage in part.explained.stages if stage.stage.uuid])
+                for cluster, part in session.places(result)
             ]
 
-        def arrived(found: list[dict[str, ObjectRef]]) -> None:
-            for part, objects in zip(result.parts, found, strict=True):
+        def attach(objects_by_part: list[dict[str, ObjectRef]]) -> None:
+            for part, objects in zip(result.parts, objects_by_part, strict=True):
                 for stage in part.explained.stages:
-                    if not stage.objects and (thing := objects.get(stage.stage.uuid)) is not None:
-                        stage.objects = [thing]
+                    if not stage.objects and (owner := objects.get(stage.stage.uuid)) is not None:
+                        stage.objects = [owner]
             self.show_details()
 
-        self.run_task("objects", question, arrived)
+        self.run_task("objects", find, attach)
 
-    def _show(self, result: TraceResult) -> None:
+    def _replace_result(self, result: TraceResult) -> None:
         """Show another trace of the same request."""
-        for topic in ("way-back", "why-dropped", "objects", "datapath"):  # of the packet as it went before
+        for topic in ("way-back", "why-dropped", "objects", "datapath"):  # they belong to the old result
             self.cancel_task(topic)
         self.result = result
-        self.counted = self.stages.counts = None
+        self.counters.current = self.stages.counts = None
         self.trace_view.show(make_rail(result.whole))
-        self.show_head()
+        self.show_verdict()
         self.load()
 
     def show_details(self) -> None:
         self.trace_view.show_stage()
 
     def open_line(self) -> None:
-        """Show all that is known of the selected stage."""
+        """Show the selected stage in full."""
         if (stage := self.stages.current) is not None:
             rail = self.stages.rail
             trace = replace(rail.trace, stages=list(rail.stages), outcomes=rail.ending.outcomes)
@@ -199,72 +204,69 @@ class TraceScreen(TracedPacketScreen):
 
     def on_rail_view_endpoint_wanted(self, event: RailView.EndpointWanted) -> None:
         result = self.result
-        choices = self.result.choices
+        choices = result.choices
         if not choices:
             self.notices.show(tr("This trace has no other endpoints to choose from."))
             return
-        current = self._wanted_endpoint if "trace" in self.tasks else result.shown_endpoint(choices)
+        current = self._pending_endpoint if "trace" in self.tasks else result.shown_endpoint(choices)
         position = choices.index(current) + event.step if current in choices else 0
-        self._wanted_endpoint = wanted = choices[position % len(choices)]
+        self._pending_endpoint = endpoint = choices[position % len(choices)]
 
-        def question(session: Session, cancel: Cancel) -> TraceResult:
-            return with_endpoint(session, result, wanted.address, cancel=cancel)
+        def trace(session: Session, cancel: Cancel) -> TraceResult:
+            return with_endpoint(session, result, endpoint.address, cancel=cancel)
 
-        self.run_task("trace", question, self._show, label=tr("tracing"))
+        self.run_task("trace", trace, self._replace_result, label=tr("tracing"))
 
-    def _stage_elsewhere(self) -> bool:
-        """Return whether the current stage is in another cluster than this screen, and say so."""
+    def _check_stage_is_here(self) -> bool:
+        """Return whether the selected stage is in the open cluster. If it is not, show a warning."""
         cluster = self.stages.current.cluster if self.stages.current is not None else ""
         if cluster:
-            self.notices.show(
-                tr("This stage is in cluster {cluster}. Open that cluster with :ctx.", cluster=cluster),
-                "warn",
+            self.notices.warn(
+                tr("This stage is in cluster {cluster}. Open that cluster with :ctx.", cluster=cluster)
             )
-        return bool(cluster)
+        return not cluster
 
     def action_again(self) -> None:
-        if self._began_elsewhere():
+        if not self.check_began_here():
             return
         request = self.result.plan.request
 
-        def question(session: Session, cancel: Cancel) -> TraceResult:
+        def trace(session: Session, cancel: Cancel) -> TraceResult:
             session.cache.renew()
             return session.trace(session.plan(request), cancel=cancel)
 
-        def renewed(result: TraceResult) -> None:
-            self.before = self.result
+        def show(result: TraceResult) -> None:
+            self.previous_result = self.result
             self.taken_at = 0.0
-            self._show(result)
-            self.notices.show(*describe_retrace(self.before, result))
+            self._replace_result(result)
+            self.notices.show(*describe_retrace(self.previous_result, result))
 
-        self.run_task("trace", question, renewed, label=tr("tracing"))
+        self.run_task("trace", trace, show, label=tr("tracing"))
 
     def action_why_not(self) -> None:
-        """Show which flows of a stage came near."""
+        """Show which flows of the selected stage nearly matched."""
         if self.stages.current is None or self.stages.current.assumed:
             self.notices.show(tr("Select a stage that the packet is known to reach."))
             return
         result = self.result
         number = self.stages.current_number
-        found = self.current_object()
+        deciding_object = self.current_object()
         stage = result.whole.stages[number].stage.name
 
-        def question(session: Session, cancel: Cancel) -> list[Line]:
-            from ko_tui.backend.trace.replay import replay_trace
-            from ko_tui.render.trace.why_not import stage_why_not_lines
-
-            where, part = session.places(result)[number >= len(result.explained.stages)]
-            with replay_trace(where, part, cancel=cancel) as replay:
+        def compare(session: Session, cancel: Cancel) -> list[Line]:
+            is_in_second_cluster = number >= len(result.explained.stages)
+            cluster, part = session.places(result)[1 if is_in_second_cluster else 0]
+            with replay_trace(cluster, part, cancel=cancel) as replay:
                 return stage_why_not_lines(replay, stage)
 
-        def arrived(lines: list[Line]) -> None:
+        def show(lines: list[Line]) -> None:
             title = tr("why not: {stage}", stage=stage)
-            self.app.push_screen(make_screen(N_("why not"), self.mode, title, lines, found))
+            self.app.push_screen(WhyNotScreen(self.mode, title, lines, deciding_object))
 
         self.run_task(
             "why-not",
-            question,
-            arrived,
+            compare,
+            show,
             label=tr("comparing with every flow of the stage"),
             opens_screen=True,
         )
@@ -272,36 +274,32 @@ class TraceScreen(TracedPacketScreen):
     async def action_logical(self) -> None:
         stage = self.stages.current
         if stage is None or not stage.stage.uuid:
-            self.notices.show(tr("No flow matched here."), "warn")
-        elif not self._stage_elsewhere():
+            self.notices.warn(tr("No flow matched here."))
+        elif self._check_stage_is_here():
             await self.navigator.visit("pipeline", f"{stage.datapath} {stage.stage.name} /{stage.stage.uuid}")
 
     def action_object(self) -> None:
-        if not self._stage_elsewhere():
+        if self._check_stage_is_here():
             self.inspector.action_object()
 
     def current_object(self) -> ObjectLookup:
         stage = self.stages.current
         if stage is None:
             return None
-        decided = self.result.explained.cause_object
-        if decided is not None and self._is_decisive():
-            return decided
-        named = stage.objects[0] if stage.objects else None
+        cause = self.result.explained.cause_object
+        rail = self.stages.rail
+        if cause is not None and self.stages.current_number in (rail.deciding_stage(), rail.path[-1]):
+            return cause
+        attached = stage.objects[0] if stage.objects else None
         uuid = stage.stage.uuid
         return lambda session: (
             (flow_object(session, uuid) if uuid else None)
-            or named
+            or attached
             or datapath_object(session, stage.datapath)
         )
 
-    def _is_decisive(self) -> bool:
-        """Return whether the selected stage decides on the packet, or ends it."""
-        rail = self.stages.rail
-        return self.stages.current_number in (rail.deciding_stage(), rail.path[-1])
-
     def current_node(self) -> str:
-        """Return the node of the selected stage; if that is not known, the receiver's or the sender's."""
+        """Return the node of the selected stage; if that is unknown, that of the receiver or the sender."""
         plan = self.result.plan
         stage = self.stages.current
         if stage is not None and stage.cluster:
@@ -317,18 +315,21 @@ class TraceScreen(TracedPacketScreen):
 
     def action_openflow(self) -> None:
         stage = self.stages.current_number
+        self.with_datapath(lambda _: self.app.push_screen(make_screen("datapath", self.result, stage)))
 
-        self.with_datapath(lambda result: self.app.push_screen(make_screen("datapath", result, stage)))
+    def action_counts(self) -> None:
+        self.with_datapath(self.counters.count)
 
-    def show_counts(self) -> None:
-        self.stages.counts = self.counted.stages if self.counted is not None else None
+    def _show_counts(self) -> None:
+        counts = self.counters.current
+        self.stages.counts = counts.stages if counts is not None else None
         self.stages.refresh()
 
     def action_no_counts(self) -> None:
-        self.counted = None
-        self.show_counts()
+        self.counters.current = None
+        self._show_counts()
 
     def copy_text(self) -> str:
         """Return the verdict and the folded rail."""
-        rows = rail_lines(self.stages.rail, COPIED_CELLS, Weight.MINOR)
+        rows = rail_lines(self.stages.rail, COPY_WIDTH, Weight.MINOR)
         return "\n".join([*export.head_lines(self.result), *(plain(row).rstrip() for row in rows)]) + "\n"

@@ -1,0 +1,142 @@
+"""The commands of the trace screen that apply to the packet as a whole, not to a stage."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING
+
+from ko_tui.backend.follow.packets import CannotFollowError, require_live_cluster, require_sender_in_cluster
+from ko_tui.backend.trace.request import parse_other
+from ko_tui.i18n import tr
+from ko_tui.render.lines import Line
+from ko_tui.render.trace.comparison import BEFORE, two_traces_lines
+from ko_tui.screens.command_prompt import open_command_prompt
+from ko_tui.screens.confirmation import check_write_mode, confirm_change
+from ko_tui.screens.registry import make_screen
+from ko_tui.screens.trace.recent import remember_trace
+from ko_tui.screens.trace.verdict import VerdictScreen
+
+if TYPE_CHECKING:
+    from ko_tui.backend.session import Session
+    from ko_tui.backend.source import Cancel
+    from ko_tui.backend.trace.model import TraceResult
+
+
+class PacketCommands:
+    """Opens the reply, history, repairs, real packets or a comparison for the result of a screen."""
+
+    def __init__(self, screen: VerdictScreen) -> None:
+        self._screen = screen
+        self._notices = screen.notices
+
+    def action_reply(self) -> None:
+        screen = self._screen
+        result = screen.result
+        if not screen.check_began_here():
+            return
+        if result.return_path is not None:
+            self._open_reply(result.return_path.result)
+            return
+        screen.run_task(
+            "trace",
+            lambda session, cancel: session.trace_reply(result, cancel=cancel),
+            self._open_reply,
+            label=tr("tracing the reply"),
+            opens_screen=True,
+        )
+
+    def _open_reply(self, reply: TraceResult) -> None:
+        self._screen.app.push_screen(make_screen("trace result", reply, is_reply=True))
+
+    def action_since(self) -> None:
+        self._screen.app.push_screen(make_screen("history", self._screen.result.plan.request))
+
+    def action_fix(self) -> None:
+        """Show the repairs for this connection, each tried on a copy of the databases."""
+        request = self._screen.result.plan.request
+
+        def find_repairs(session: Session, cancel: Cancel) -> list[Line]:
+            from ko_tui.screens.what_if import find_repair_lines  # large, and most traces do not need it
+
+            return find_repair_lines(request, session, cancel)
+
+        self._screen.run_task(
+            "fix",
+            find_repairs,
+            lambda lines: self._screen.show_text(tr("Repairs"), lines=lines),
+            label=tr("computing flows"),
+            opens_screen=True,
+        )
+
+    async def action_edit(self) -> None:
+        if self._screen.check_began_here():
+            await self._screen.app.push_screen(make_screen("trace", self._screen.result.plan.request))
+
+    def action_follow(self) -> None:
+        self._follow(probe=False)
+
+    def action_probe(self) -> None:
+        """Send a few packets and follow them, after a confirmation."""
+        screen = self._screen
+        refusal = tr("A probe sends packets, and ko-tui is read-only.")
+        advice = tr("Start ko-tui with --allow-write, or press f to count the packets of the pod itself.")
+        if not (screen.check_began_here() and check_write_mode(screen, refusal, advice)):
+            return
+        try:
+            require_sender_in_cluster(screen.result)
+        except CannotFollowError as error:
+            self._notices.show_error(error)
+            return
+        source = screen.result.plan.source.key
+        effect: Line = [(tr("Sends a few packets as {source}.", source=source), "warn")]
+        confirm_change(screen, [effect], source, partial(self._follow, probe=True))
+
+    def _follow(self, *, probe: bool) -> None:
+        screen = self._screen
+        if not screen.check_began_here():
+            return
+        assert screen.session is not None
+        try:
+            require_live_cluster(screen.session)
+        except CannotFollowError as error:
+            self._notices.show_error(error)
+        else:
+            screen.app.push_screen(make_screen("follow", screen.result, probe=probe))
+
+    def action_compare(self) -> None:
+        open_command_prompt(self._screen, "compare ")
+
+    def take_compare(self, args: str) -> None:
+        """Trace another source or packet with the same settings, and show where the paths diverge."""
+        result = self._screen.result
+        if args == BEFORE:
+            self._compare_with_previous()
+            return
+
+        def trace_other(session: Session, cancel: Cancel) -> TraceResult:
+            return session.trace(session.plan(parse_other(args, result.plan.request)), cancel=cancel)
+
+        self._screen.run_task(
+            "trace",
+            trace_other,
+            partial(self._show_comparison, result),
+            label=tr("tracing the other packet"),
+            opens_screen=True,
+        )
+
+    def _compare_with_previous(self) -> None:
+        if (previous := self._screen.previous_result) is None:
+            self._notices.warn(tr("No earlier trace to compare with. Press a to repeat the trace."))
+        else:
+            self._show_comparison(previous, self._screen.result)
+
+    def _show_comparison(self, first: TraceResult, second: TraceResult) -> None:
+        self._screen.show_text(tr("two packets"), lines=two_traces_lines(first, second))
+
+    def action_name(self) -> None:
+        self._notices.warn(tr("Usage: :name NAME"))
+
+    def take_name(self, name: str) -> None:
+        result = self._screen.result
+        remember_trace(self._screen, result.plan.request, str(result.whole.verdict), name=name)
+        self._notices.show(tr("Saved as {words!r}; the trace form lists it first.", words=name), "good")

@@ -1,0 +1,146 @@
+"""The verdict on a traced packet, and the background work that completes it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from msgspec.structs import replace
+from textual.widgets import Static
+
+from ko_tui.backend.trace.replay import replay_trace
+from ko_tui.backend.trace.simulator_cache import MAX_AGE, southbound_is_cached
+from ko_tui.i18n import N_, tr
+from ko_tui.ovn.explain.verdict import main_outcome
+from ko_tui.ovn.simulate.drop_reason import lost
+from ko_tui.render import export
+from ko_tui.render.trace.commands import shell_commands
+from ko_tui.render.trace.head import head_lines
+from ko_tui.screens.base import BaseScreen
+from ko_tui.screens.registry import keys_of
+from ko_tui.screens.trace.recent import remember_trace
+from ko_tui.util.clock import to_record
+from ko_tui.util.escaping import visible
+from ko_tui.widgets.content import FoldedText
+
+if TYPE_CHECKING:
+    from ko_tui.backend.session import Session
+    from ko_tui.backend.source import Cancel
+    from ko_tui.backend.trace.model import ReturnPath, TraceResult
+    from ko_tui.backend.trace.ofproto_model import DatapathTrace
+
+TALL_TERMINAL_ROWS = 30
+SHORT_VERDICT_ROWS = 3  # that advice and notes may fill, on a terminal with fewer rows
+TALL_VERDICT_ROWS = 8
+
+
+class VerdictScreen(BaseScreen):
+    """A screen that holds a trace result, and shows its verdict in the widget ``#verdict``."""
+
+    mode = "trace"
+    file_suffixes = (".txt", ".md", ".json", ".html")
+
+    def __init__(self, result: TraceResult) -> None:
+        super().__init__()
+        self.result = result
+        self.previous_result: TraceResult | None = None  # before the trace was repeated
+
+    def first_keys(self) -> dict[str, str]:
+        """Return the first key of each command, by its id."""
+        return {name: keys[0] for name, keys in keys_of(self).items()}
+
+    def show_verdict(self) -> None:
+        """Draw the verdict for the size of the terminal."""
+        width, height = self.app.size
+        rows = TALL_VERDICT_ROWS if height >= TALL_TERMINAL_ROWS else SHORT_VERDICT_ROWS
+        lines = head_lines(self.result, width, rows, self.first_keys())
+        self.query_one("#verdict", Static).update(FoldedText(lines))
+
+    def on_resize(self) -> None:
+        if self.is_mounted:
+            self.show_verdict()
+
+    def check_began_here(self) -> bool:
+        """Return whether the packet was sent in the open cluster. If it was not, show a warning."""
+        if cluster := self.result.cluster:
+            self.notices.warn(
+                tr("This trace began in cluster {cluster}. Open that cluster with :ctx.", cluster=cluster)
+            )
+        return not cluster
+
+    def add_return_path(self) -> None:
+        """Trace the reply in the background, if that is quick."""
+        result = self.result
+        if not result.is_cheap:
+            return
+
+        def add(return_path: ReturnPath | None) -> None:
+            self.result = replace(self.result, return_path=return_path)
+            if return_path is not None and return_path.why:
+                remember_trace(self, result.plan.request, N_("reply lost"))
+            self.show_verdict()
+
+        self.run_task("way-back", lambda session, cancel: session.return_path(result, cancel=cancel), add)
+
+    def add_drop_reason(self) -> None:
+        """Find out in the background which flow nearly allowed a dropped packet."""
+
+        def add(sentence: str) -> None:
+            if sentence:
+                self.result = self.result.with_closest_miss(sentence)
+            self.show_verdict()
+
+        self.run_task("why-dropped", partial(_closest_miss, self.result), add)
+
+    def with_datapath(self, then: Callable[[DatapathTrace], object]) -> None:
+        """Call ``then`` once the result has its trace through the nodes' OpenFlow tables."""
+        result = self.result
+        if not self.check_began_here():
+            return
+        if result.datapath is not None:
+            then(result.datapath)
+            return
+
+        def add(datapath: DatapathTrace) -> None:
+            self.result = replace(self.result, datapath=datapath)
+            self.show_verdict()
+            then(datapath)
+
+        self.run_task(
+            "datapath",
+            lambda session, cancel: session.datapath(result, cancel=cancel),
+            add,
+            label=tr("tracing on the nodes"),
+            opens_screen=True,
+        )
+
+    def file_text(self, path: Path) -> str:
+        info = self.session.info if self.session is not None else None
+        return export.export(
+            self.result, export.FORMS.get(path.suffix, "text"), info, to_record(self.taken_at)
+        )
+
+    def save_text(self) -> str:
+        return export.as_text(self.result)
+
+    def exact_commands(self) -> list[str]:
+        notes = [f"# {visible(note)}" for note in self.result.whole.notes]
+        notes += [f"# > {visible(step)}" for step in self.result.whole.next_steps]
+        return [*shell_commands(self.result), *notes]
+
+    def raw_text(self) -> tuple[str, str]:
+        return "\n".join(part.explained.trace.text for part in self.result.parts), "trace"
+
+
+def _closest_miss(result: TraceResult, session: Session, cancel: Cancel) -> str:
+    """Return a sentence on why the deciding stage dropped the packet; "" if the southbound data is not cached."""
+    outcome = main_outcome(result.explained.trace)
+    if outcome is None or outcome.stage is None or not southbound_is_cached(session):
+        return ""
+    with replay_trace(session, result, cancel=cancel, max_age=MAX_AGE) as replay:
+        for drop in lost(replay.simulation):
+            if drop.end.visited.name == outcome.stage.name:
+                return replay.explain(drop).sentence
+    return ""
