@@ -52,7 +52,7 @@ class Session(Cluster):
 
     @background_work()
     def preview(self, request: TraceRequest) -> TracePlan:
-        """Return :meth:`plan` without sending an ARP request. Raises ProbeNotAllowed where it would take one."""
+        """Return :meth:`plan` without sending an ARP request. Raises ProbeNotAllowedError where it would take one."""
         return self.plan(request)
 
     def trace(

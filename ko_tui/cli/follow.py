@@ -34,11 +34,11 @@ def trace_to_follow(session: Session, request: TraceRequest, cancel: Cancel) -> 
     """Return the trace of the packets to follow; without stages where they cannot be traced."""
     from ko_tui.backend.follow.model import ANY_MAC
     from ko_tui.backend.trace.model import TraceResult
-    from ko_tui.backend.trace.next_hop import NoDestinationMac
+    from ko_tui.backend.trace.next_hop import NoDestinationMacError
 
     try:
         plan = session.plan(request)
-    except NoDestinationMac:  # real packets have one
+    except NoDestinationMacError:  # real packets have one
         plan = session.plan(replace(request, dst_mac=ANY_MAC))
     try:
         return session.trace(plan, cancel=cancel)

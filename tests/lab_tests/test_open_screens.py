@@ -9,7 +9,7 @@ import pytest
 
 from ko_tui.backend.inventory.port_states import read_states
 from ko_tui.backend.session import Session
-from ko_tui.backend.trace.next_hop import ProbeNotAllowed
+from ko_tui.backend.trace.next_hop import ProbeNotAllowedError
 from ko_tui.backend.trace.request import parse_line
 from tests.integration.source_lab import opened
 from tests.lab.running import RunningLab
@@ -47,7 +47,7 @@ def test_network_tests(watched: Watched, tmp_path: Path) -> None:
 def test_the_trace_form_probes_only_when_the_trace_is_run(watched: Watched) -> None:
     session, words = watched
     request = parse_line("default/underlay 198.51.100.7 icmp")
-    with pytest.raises(ProbeNotAllowed):
+    with pytest.raises(ProbeNotAllowedError):
         session.preview(request)
     assert "arping" not in words
     session.plan(request)

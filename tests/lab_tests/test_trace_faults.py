@@ -11,7 +11,7 @@ from ko_tui.backend.cluster import southbound
 from ko_tui.backend.cluster.southbound import read_ahead
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.trace import ovn_trace
-from ko_tui.backend.trace.model import TraceFailed
+from ko_tui.backend.trace.model import TraceFailedError
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.cli import main
 from ko_tui.errors import KoError
@@ -79,7 +79,7 @@ def test_a_frozen_ovn_trace_is_ended(
         pytest.raises(KoError) as caught,
     ):
         trace(session)
-    assert isinstance(caught.value, (TraceFailed, interface.ExecTimeoutError))
+    assert isinstance(caught.value, (TraceFailedError, interface.ExecTimeoutError))
     assert caught.value.next_step
 
 

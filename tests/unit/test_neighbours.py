@@ -11,7 +11,7 @@ import pytest
 from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.snapshot.source import demo_path
-from ko_tui.backend.trace.next_hop import NoDestinationMac
+from ko_tui.backend.trace.next_hop import NoDestinationMacError
 from ko_tui.backend.trace.request import parse_line, parse_words
 from tests.changed_demo import changed_demo
 
@@ -34,7 +34,7 @@ def test_a_packet_to_a_virtual_address_goes_to_the_port_that_has_claimed_it() ->
 
 
 def test_a_virtual_address_that_no_port_has_claimed_names_those_that_may() -> None:
-    with pytest.raises(NoDestinationMac) as caught:
+    with pytest.raises(NoDestinationMacError) as caught:
         with_vip(["set", []]).plan(parse_line(VIP))
     assert caught.value.what == "No port has claimed the virtual address 10.16.0.50 (hostile.default)."
     assert "web-0.default, web-1.default" in caught.value.next_step
@@ -78,7 +78,7 @@ def test_a_southbound_database_alone_has_the_neighbours(tmp_path: Path) -> None:
 def test_a_pod_whose_gateway_has_changed_cannot_leave_its_subnet() -> None:
     router = {"mac": "00:00:00:63:d8:e3 10.17.0.254/16"}
     session = changed_demo(("sb", "Port_Binding", "ovn-cluster-dhcp-net", router))
-    with pytest.raises(NoDestinationMac) as caught:
+    with pytest.raises(NoDestinationMacError) as caught:
         session.plan(parse_line("default/dhcp-pod default/client tcp 80"))
     assert caught.value.what == (
         "default/dhcp-pod uses gateway 10.17.0.1, but the gateway of subnet dhcp-net is 10.17.0.254."

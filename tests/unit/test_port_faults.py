@@ -29,7 +29,7 @@ from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.status.diagnose import diagnose
 from ko_tui.backend.status.ports import interface_faults
 from ko_tui.backend.trace.model import TraceResult
-from ko_tui.backend.trace.next_hop import NoDestinationMac, ProbeNotAllowed
+from ko_tui.backend.trace.next_hop import NoDestinationMacError, ProbeNotAllowedError
 from ko_tui.backend.trace.request import parse_line, parse_words
 from ko_tui.backend.trace.to_json import trace_json
 from ko_tui.ovn.explain.trace import explain_trace
@@ -703,13 +703,13 @@ def test_a_vlan_that_is_another_in_ovn_is_told() -> None:
         "OVN has VLAN 101 for subnet vlan100, but its Vlan object has",
     )
     session = changed_demo(("sb", "Port_Binding", "localnet.vlan100", {"tag": 101}))
-    with pytest.raises(NoDestinationMac, match=told) as raised:
+    with pytest.raises(NoDestinationMacError, match=told) as raised:
         session.plan(parse_line(line))
     (one,) = reach(
         session, parse_words(["all", *line.split()[1:]]), is_source=lambda end: end.name == "underlay"
     )
     assert (raised.value.exit_code, one.reached, str(one.why)) == (1, False, raised.value.what)
-    with pytest.raises(ProbeNotAllowed) as unknown:
+    with pytest.raises(ProbeNotAllowedError) as unknown:
         changed_demo().plan(parse_line(line))
     assert unknown.value.exit_code == 3
 

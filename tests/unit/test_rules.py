@@ -1,112 +1,233 @@
-"""Logical flows as rules: twins, effects, rows and details of the pipeline browser."""
+"""The rules of a diagnosis, each with plain facts and without a cluster."""
 
 from __future__ import annotations
 
+from typing import Any
+
 import pytest
-from rich.cells import cell_len
+from msgspec.structs import replace
 
-from ko_tui.backend.flows.pipeline import FlowOwners, Pipelines, RuleTable, build_pipelines, cached_endpoints
-from ko_tui.backend.flows.subjects import find_subjects
-from ko_tui.backend.session import Session, SessionOptions, open_session
-from ko_tui.ovn.explain.objects import ObjectNames
-from ko_tui.ovn.explain.rules import effect_of, merge_twins
-from ko_tui.ovn.versions import DEFAULT
-from ko_tui.render.flows.pipeline import flows_of, rule_columns, rule_details, rule_row
-from ko_tui.render.lines import plain
-from ko_tui.screens.flows.logical_filter import field_filter, flow_test, matching_tables
-
-
-@pytest.fixture(scope="module")
-def demo() -> Session:
-    return open_session(SessionOptions(demo=True))
-
-
-@pytest.fixture(scope="module")
-def switch(demo: Session) -> Pipelines:
-    return build_pipelines(demo.flows("ovn-default").value.stages("ovn-default"), cached_endpoints(demo))
-
-
-def table_of(pipelines: Pipelines, stage: str) -> RuleTable:
-    return next(table for table in pipelines.tables if table.stage == stage)
+from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.packet_findings import packet_finding
+from ko_tui.backend.cluster.port_bindings import PortBinding
+from ko_tui.backend.diagnosis import endpoint_rules, facts, node_rules, port_rules, route_rules, service_rules
+from ko_tui.backend.diagnosis.details import TUNNEL_NOT_SHOWN
+from ko_tui.backend.diagnosis.facts import ClusterFacts
+from ko_tui.backend.diagnosis.model import flow_notes
+from ko_tui.backend.diagnosis.rules import RULES, apply_rules, diagnose, logical_flows
+from ko_tui.backend.diagnosis.traced_packet import EcmpSplit, Observations, TracedPacket
+from ko_tui.backend.finding import Severity
+from ko_tui.backend.source import ForbiddenError, NotFoundError
+from ko_tui.backend.trace.request import parse_line
+from ko_tui.ovn.explain.model import ExplainedTrace
+from ko_tui.ovn.explain.trace import explain_trace
+from ko_tui.ovn.output.trace_model import Outcome, Trace, Verdict
+from ko_tui.ovn.packet import Packet, Protocol
+from tests.changed_demo import changed_demo
+from tests.plain_facts import PlainFacts
 
 
-def line(match: str, actions: str, priority: int = 3001) -> bytes:
-    return f"  table=4 (ls_out_acl_eval), priority={priority}, match=({match}), action=({actions})".encode()
+def pod(name: str, number: int, node: str) -> Endpoint:
+    return Endpoint(
+        "pod",
+        name,
+        "default",
+        ips=(f"10.16.0.{number}",),
+        mac=f"00:00:00:00:00:0{number}",
+        lsp=f"{name}.default",
+        node=node,
+        switch="net",
+        cidr="10.16.0.0/16",
+        vpc="ovn-cluster",
+        ready=True,
+    )
 
 
-@pytest.mark.parametrize(
-    ("stage", "actions", "kind"),
-    [
-        ("ls_out_acl", "/* drop */", "drop"),
-        ("ls_out_acl", "ct_commit { ct_mark.blocked = 1; }; /* drop */", "drop"),
-        ("ls_out_acl", "reg0[1] = 1; next;", "allow"),
-        ("ls_out_acl_eval", "reg8[17] = 1; ct_commit { ct_mark.blocked = 1; }; next;", "drop"),
-        ("ls_out_acl_eval", "reg8[18] = 1; next;", "reject"),
-        ("ls_out_acl_eval", "reg8[16] = 1; next;", "allow"),
-        ("ls_out_acl_eval", "next;", "next"),
-        ("ls_out_acl_action", "reg8[16] = 0; reg8[17] = 0; /* drop */", "drop"),
-        ("ls_in_lb", "ct_lb_mark(backends=10.16.0.4:53);", "balance"),
-        ("ls_in_pre_stateful", "ct_next;", "track"),
-        ("ls_in_l2_lkup", 'outport = "web-0.default"; output;', "output"),
-        ("ls_in_hairpin", "outport = inport; output;", "reply"),
-        ("lr_out_snat", "ct_snat(203.0.113.10);", "snat"),
-        ("lr_in_arp_resolve", "eth.dst = 00:00:00:00:00:01; next;", "rewrite"),
-        ("ls_out_acl", "a_later_action(1);", "unknown"),
-    ],
-)
-def test_the_effect_of_a_flow(stage: str, actions: str, kind: str) -> None:
-    assert effect_of(stage, actions, DEFAULT).kind == kind
+def port_of(endpoint: Endpoint, **changes: Any) -> PortBinding:
+    port = PortBinding(
+        endpoint.lsp, "", "net", True, endpoint.ips, endpoint.mac, chassis=f"uuid-{endpoint.node}"
+    )
+    return replace(port, **changes)
 
 
-TIER = "reg8[30..31] == 2 && "
-ALLOW = "reg8[16] = 1; next;"
+CLIENT = pod("client", 2, "node1")
+SERVER = pod("server", 3, "node2")
+SERVICE = Endpoint("service", "web", "default", ips=("10.96.0.1",), ports=("80/TCP",))
+OUTSIDE = Endpoint("address", "192.0.2.1", ips=("192.0.2.1",))
+PORTS = (port_of(CLIENT), port_of(SERVER))
+NODES = {"uuid-node1": "node1", "uuid-node2": "node2"}
 
 
-@pytest.mark.parametrize(
-    ("other", "rules"),
-    [
-        (line(f"{TIER}reg0[8] == 1 && (ip4.src == $a_ip4 && tcp.dst == 80)", ALLOW), 1),
-        (line(f"{TIER}reg0[7] == 1 && (ip6.src == $a_ip6 && tcp.dst == 80)", ALLOW), 1),
-        (line(f"{TIER}reg0[8] == 1 && (ip4.src == $a_ip4 && tcp.dst == 80)", ALLOW, 3002), 2),
-        (line(f"{TIER}reg0[8] == 1 && (ip4.src == $a_ip4 && tcp.dst == 81)", ALLOW), 2),
-        (line(f"{TIER}reg0[9] == 1 && (ip4.src == $a_ip4 && tcp.dst == 80)", "reg8[17] = 1; next;"), 2),
-        (line("reg8[30..31] == 1 && reg0[8] == 1 && (ip4.src == $a_ip4 && tcp.dst == 80)", ALLOW), 2),
-    ],
-)
-def test_only_twins_are_merged(other: bytes, rules: int) -> None:
-    first = line(f"{TIER}reg0[7] == 1 && (ip4.src == $a_ip4 && tcp.dst == 80)", f"reg0[1] = 1; {ALLOW}")
-    assert len(merge_twins("ls_out_acl_eval", [first, other], DEFAULT, ObjectNames())) == rules
+def delivered(destination: Endpoint = SERVER, to: str = SERVER.lsp, **fields: Any) -> TracedPacket:
+    """Return a packet of the client that the flows deliver to a port. ``fields`` change the packet."""
+    packet = Packet(
+        CLIENT.lsp, "net", CLIENT.mac, SERVER.mac, Protocol.TCP, CLIENT.ips[0], destination.ips[0], 4000, 80
+    )
+    outcomes = [Outcome(Verdict.DELIVERED, "net", port=to, reason="output")]
+    trace = Trace("", outcomes=outcomes, verdict=Verdict.DELIVERED)
+    flows = ExplainedTrace(trace, Verdict.DELIVERED, "Delivered.", outcomes=outcomes)
+    return TracedPacket(replace(packet, **fields), CLIENT, destination, flows, requested=destination.key)
 
 
-def test_no_flow_is_lost(switch: Pipelines) -> None:
-    assert sum(len(twins) for table in switch.tables for twins in table.rules) == 268
+def healthy(**results: Any) -> PlainFacts:
+    return PlainFacts(*PORTS, nodes=NODES, **results)
 
 
-def test_a_policy_has_one_row_for_each_rule(switch: Pipelines) -> None:
-    [table] = matching_tables([table_of(switch, "ls_out_acl")], flow_test("@np1.prod"))
-    rows = [rule_row(twins, switch, FlowOwners()) for twins in table.rules]
-    assert [len(twins) for twins in table.rules] == [4, 2]
-    assert [(row.priority, row.tone) for row in rows] == [("3001", "good"), ("3000", "bad")]
-    assert {row.owner.path for row in rows if row.owner} == {"prod/np1"}
+CASES = {
+    "ended": (
+        endpoint_rules.ended_pod,
+        delivered(replace(SERVER, phase="Failed")),
+        healthy(),
+        Verdict.DROPPED,
+    ),
+    "other_vpc": (
+        endpoint_rules.other_vpc,
+        delivered(replace(SERVER, vpc="vpc2", switch="net2"), to="node-node1"),
+        healthy(),
+        Verdict.DROPPED,
+    ),
+    "other_port": (endpoint_rules.other_port, delivered(to="third.default"), healthy(), Verdict.DROPPED),
+    "to_itself": (endpoint_rules.to_itself, delivered(CLIENT), healthy(), Verdict.DELIVERED),
+    "answer": (endpoint_rules.reply, delivered(ct=("est,rpl",)), healthy(), None),
+    "node_lost": (
+        endpoint_rules.lost_node,
+        delivered(replace(SERVER, ready=False)),
+        healthy(is_node_ready=False),
+        Verdict.UNKNOWN,
+    ),
+    "no_port": (port_rules.missing_port, delivered(), PlainFacts(port_of(CLIENT)), Verdict.DROPPED),
+    "other_mac": (
+        port_rules.other_mac,
+        delivered(),
+        PlainFacts(port_of(SERVER, mac="00:00:00:00:00:09")),
+        Verdict.DROPPED,
+    ),
+    "not_activated": (
+        port_rules.not_activated,
+        delivered(),
+        PlainFacts(port_of(SERVER, awaits="rarp")),
+        Verdict.DROPPED,
+    ),
+    "shared_address": (
+        port_rules.shared_address,
+        delivered(),
+        PlainFacts(*PORTS, port_of(pod("twin", 3, "node1"))),
+        Verdict.UNKNOWN,
+    ),
+    "interface_down": (
+        node_rules.interface_down,
+        delivered(),
+        healthy(interfaces_down={"veth1": SERVER.lsp}),
+        Verdict.DROPPED,
+    ),
+    "other_node": (
+        node_rules.claimed_by_other_node,
+        delivered(),
+        PlainFacts(port_of(SERVER, chassis="uuid-node1"), nodes=NODES),
+        Verdict.UNKNOWN,
+    ),
+    "no_ovn0": (
+        node_rules.receiver_without_ovn0,
+        delivered(OUTSIDE, to="node-node1"),
+        healthy(lacks_ovn0=True),
+        Verdict.DROPPED,
+    ),
+    "leaves": (route_rules.leaves_ovn, delivered(OUTSIDE, to="node-node1"), healthy(), Verdict.LEFT),
+    "next_hops": (
+        route_rules.unequal_next_hops,
+        replace(delivered(), observed=Observations(ecmp=EcmpSplit(1, 2, Verdict.DROPPED, "no route"))),
+        healthy(),
+        Verdict.PARTLY,
+    ),
+    "not_served": (
+        service_rules.port_not_served,
+        delivered(SERVICE, dst_port=81),
+        healthy(),
+        Verdict.DROPPED,
+    ),
+    "stale_endpoint": (
+        service_rules.stale_endpoint,
+        replace(delivered(SERVICE), backend="10.16.0.3:80"),
+        healthy(is_stale_endpoint=True),
+        Verdict.DROPPED,
+    ),
+    "service_ping": (
+        service_rules.ping,
+        delivered(SERVICE, "node-node1", protocol=Protocol.ICMP),
+        healthy(),
+        Verdict.LEFT,
+    ),
+    "first_connection": (
+        service_rules.first_connection_lost,
+        replace(delivered(), observed=Observations(is_affinity_repeat=True)),
+        healthy(in_userspace=True),
+        Verdict.PARTLY,
+    ),
+}
 
 
-def test_the_details_have_the_whole_match(switch: Pipelines) -> None:
-    for twins in table_of(switch, "ls_out_acl").rules:
-        box = " ".join(map(plain, rule_details(twins, switch, FlowOwners(), 76)[:6]))
-        assert " ".join(flows_of(twins)[0].match.split()) in " ".join(box.split())
+@pytest.mark.parametrize("key", CASES)
+def test_a_rule_finds_its_fault(key: str) -> None:
+    rule, trace, plain_facts, verdict = CASES[key]
+    finding = rule(trace, plain_facts)
+    assert (finding.key, finding.verdict) == (key, verdict)
+    assert "{" not in finding.title + finding.next_step
+    assert diagnose(trace, plain_facts).findings[0] == finding
 
 
-@pytest.mark.parametrize("width", [40, 54, 105])
-def test_rows_fit_their_panel(switch: Pipelines, width: int) -> None:
-    for table in switch.tables:
-        rows = [rule_row(twins, switch, FlowOwners()) for twins in table.rules]
-        columns = rule_columns(rows, width)
-        lines = [part for row in rows for part in columns.lines(row, wrap=True)]
-        assert max(cell_len(plain(part).rstrip()) for part in lines) <= width, table.stage
+def test_no_rule_applies_to_a_healthy_packet() -> None:
+    diagnosis = diagnose(delivered(), healthy())
+    assert [finding.key for finding in diagnosis.findings] == ["output"]
+    assert diagnosis.is_by_flows
+    assert diagnosis.reason_key == ""
 
 
-@pytest.mark.parametrize("text", ["api", "prod/api", "api-6b9f7", "prod/api-6b9f7"])
-def test_a_part_of_its_name_finds_the_flows_of_a_pod(demo: Session, switch: Pipelines, text: str) -> None:
-    test = flow_test(field_filter(text, find_subjects(demo, text).names))
-    counts = {table.stage: table.count for table in matching_tables(switch.tables, test)}
-    assert counts == {"ls_in_acl_after_lb": 2, "ls_in_arp_rsp": 4, "ls_in_l2_lkup": 1, "ls_out_acl": 8}
+def test_the_flows_decide_last() -> None:
+    assert RULES[-1] is logical_flows
+    assert len(set(RULES)) == len(RULES)
+
+
+def test_rules_after_the_first_verdict_do_not_run() -> None:
+    rules = (endpoint_rules.reply, endpoint_rules.ended_pod, lambda *_: pytest.fail("it ran"))
+    trace = delivered(replace(SERVER, phase="Succeeded"), ct=("est,rpl",))
+    assert [finding.key for finding in apply_rules(rules, trace, healthy())] == ["answer", "ended"]
+
+
+def test_a_faulty_node_takes_precedence_over_leaving_ovn() -> None:
+    fault = packet_finding("no_switch", Verdict.DROPPED, node="node1")
+    assert diagnose(delivered(OUTSIDE, to="node-node1"), healthy(node_fault=fault)).deciding == fault
+    assert diagnose(delivered(CLIENT), healthy(node_fault=fault)).deciding.key == "to_itself"
+
+
+def raising(error: Exception) -> Any:
+    def fail(*_: object, **__: object) -> None:
+        raise error
+
+    return fail
+
+
+def test_an_unreadable_fact_differs_from_an_absent_one() -> None:
+    cluster_facts = ClusterFacts(None)
+    assert cluster_facts.read("Node", raising(NotFoundError("gone"))) is None
+    assert not cluster_facts.unread
+    assert cluster_facts.read("Node", raising(ForbiddenError("denied"))) is None
+    (finding,) = cluster_facts.unread.values()
+    assert (finding.key, finding.severity, finding.facts) == ("unread", Severity.UNKNOWN, {"name": "Node"})
+
+
+def test_unreadable_port_bindings_give_no_good_verdict(monkeypatch: pytest.MonkeyPatch) -> None:
+    session = changed_demo()
+    allowed = session.plan(parse_line("default/client default/server tcp 80"))
+    refused = session.plan(parse_line("default/server prod/api tcp 80"))
+    monkeypatch.setattr(facts, "port_bindings", raising(ForbiddenError("denied")))
+    result = session.trace(allowed)
+    assert (result.works, result.diagnosis.reason_key) == (None, "unread_bindings")
+    assert result.diagnosis.find({"unread"}).facts == {"name": "Port_Binding"}
+    assert session.trace(refused).diagnosis.reason_key == "acl"
+
+
+def test_the_note_on_a_gateway_has_its_key() -> None:
+    session = changed_demo()
+    result = session.trace(session.plan(parse_line("default/dhcp-pod 8.8.8.8 icmp")))
+    assert TUNNEL_NOT_SHOWN in {note.key for note in flow_notes(explain_trace(result.flows.trace))}
+    assert result.diagnosis.find({TUNNEL_NOT_SHOWN}) is None

@@ -8,7 +8,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from ko_tui.backend.cluster.lookup import NotTraceable
+from ko_tui.backend.cluster.lookup import NotTraceableError
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.source import Resource
@@ -80,6 +80,6 @@ def test_an_endpoint_may_be_chosen_without_its_port(demo: Session) -> None:
     ],
 )
 def test_a_port_without_a_rule(demo: Session, port: int, step: str) -> None:
-    with pytest.raises(NotTraceable, match=f"has no DNAT rule for {EIP} and this port") as raised:
+    with pytest.raises(NotTraceableError, match=f"has no DNAT rule for {EIP} and this port") as raised:
         demo.plan(parse_line(f"203.0.113.1 {EIP} tcp {port}"))
     assert raised.value.next_step == step

@@ -6,7 +6,7 @@ import pytest
 
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.source import PodRef, program_name
-from ko_tui.backend.trace.model import TraceFailed
+from ko_tui.backend.trace.model import TraceFailedError
 from ko_tui.backend.trace.ovn_trace import TRACE_SECONDS, check_trace
 from ko_tui.ovn.output.ovn_trace import parse
 
@@ -25,7 +25,7 @@ POD = PodRef("kube-system", "ovn-central-0")
 )
 def test_the_end_of_a_run(exit_code: int, seconds: float, said: str) -> None:
     run = CommandRun(("ovn-trace",), POD, "", "no room\n", exit_code, seconds * 1000)
-    with pytest.raises(TraceFailed) as caught:
+    with pytest.raises(TraceFailedError) as caught:
         check_trace(parse(""), run)
     assert said in caught.value.what
     assert caught.value.next_step

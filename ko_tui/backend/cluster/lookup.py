@@ -1,4 +1,4 @@
-"""Find the endpoint that a name or an address means, as people type it."""
+"""Find the endpoint for a name, an address or a logical port."""
 
 from __future__ import annotations
 
@@ -16,6 +16,7 @@ from ko_tui.backend.cluster.port_bindings import port_bindings
 from ko_tui.backend.cluster.trace_names import trace_names
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import NODES, PODS, SERVICES, NotFoundError, NotInSnapshotError, Resource
+from ko_tui.backend.views import Pod
 from ko_tui.errors import ClusterError, KoError, UsageError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.objects import ObjectNames, port_object
@@ -23,7 +24,7 @@ from ko_tui.ovn.ovsdb.rows import many
 from ko_tui.ovn.packet import Protocol, is_address
 from ko_tui.util.regex import regex
 
-# Meant as an address, though it is none: no pod is called so.
+# Looks like a mistyped address: no pod has such a name.
 _LIKE_ADDRESS = regex(r"\d+(\.\d+){3}(/\d+)?|[0-9A-Za-z:]*:[0-9A-Za-z:.]*")
 _UNKNOWN_PORT = regex(r'unknown port "([^"]*)"')
 _TO_GROUP = regex(r"outport == @([\w.]+)")
@@ -31,7 +32,7 @@ _ALLOWED = regex(r"(?:(?P<low>\d+) <= )?(?P<protocol>tcp|udp|sctp)\.dst (?:==|<=
 AllowedPorts = Mapping[str, Sequence[tuple[Protocol, int]]]
 
 
-class NotTraceable(ClusterError):
+class NotTraceableError(ClusterError):
     """The endpoint exists but no packet can start there or go there."""
 
     title = N_("Cannot trace")
@@ -39,8 +40,8 @@ class NotTraceable(ClusterError):
     reason = "no_port"
 
 
-class ServicePort(NamedTuple):
-    """A port of a Service; ``target`` is "" where it is the same."""
+class ServedPort(NamedTuple):
+    """A port of a Service. ``target`` is "" if it is the same."""
 
     number: int
     protocol: Protocol
@@ -48,48 +49,48 @@ class ServicePort(NamedTuple):
     name: str
 
 
-_SERVICE_PORT = regex(r"(\d+)/(\w+)(?: -> (\S+))?(?: \((.*)\))?")
+_SERVED_PORT = regex(r"(\d+)/(\w+)(?: -> (\S+))?(?: \((.*)\))?")
 
 
-def service_ports(service: Endpoint) -> list[ServicePort]:
+def service_ports(service: Endpoint) -> list[ServedPort]:
     """Return the ports of a Service, which an Endpoint has as ``80/TCP -> 8080 (http)``."""
-    found = (match.groups("") for text in service.ports if (match := _SERVICE_PORT.fullmatch(text)))
-    return [ServicePort(int(number), Protocol(kind.lower()), *rest) for number, kind, *rest in found]
+    ports = (match.groups("") for text in service.ports if (match := _SERVED_PORT.fullmatch(text)))
+    return [ServedPort(int(number), Protocol(kind.lower()), *rest) for number, kind, *rest in ports]
 
 
 def allowed_ports(cluster: Cluster) -> AllowedPorts:
-    """Return the ports that policies allow to each logical port, at most a minute old. Empty if they cannot be read."""
-
-    def ask() -> dict[str, list[tuple[Protocol, int]]]:
-        groups: dict[str, list[tuple[Protocol, int]]] = {}
-        for row in cluster.rows("nb", "ACL", ("match", "action")).value:
-            group = _TO_GROUP.search(str(row["match"]))
-            port = _ALLOWED.search(str(row["match"]))
-            if group and port and str(row["action"]).startswith("allow"):
-                groups.setdefault(group[1], []).append(
-                    (Protocol(port["protocol"]), int(port["low"] or port["port"]))
-                )
-        found: dict[str, list[tuple[Protocol, int]]] = {}
-        for row in cluster.rows("sb", "Port_Group", ("name", "ports")).value:
-            # There the name begins with the key of the datapath.
-            ports = groups.get(str(row["name"]).partition("_")[2], ())
-            for port in many(row["ports"]) if ports else ():
-                found.setdefault(port, []).extend(ports)
-        return found
-
-    with suppress(KoError):
-        return cluster.cache.get("allowed ports", ask, max_age=60.0).value
+    """Return the ports that policies allow to each logical port, at most a minute old."""
+    with suppress(KoError):  # they are only suggestions
+        return cluster.cache.get("allowed ports", lambda: _read_allowed_ports(cluster), max_age=60.0).value
     return {}
 
 
-def first_port(end: Endpoint, allowed: AllowedPorts) -> tuple[Protocol, int] | None:
-    """Return the first port that a Service or pod serves, else the first that a policy allows to it."""
-    served = [(port.protocol, port.number) for port in service_ports(end)]
-    return next(iter(served or allowed.get(end.lsp, ())), None)
+def _read_allowed_ports(cluster: Cluster) -> AllowedPorts:
+    by_group: dict[str, list[tuple[Protocol, int]]] = {}
+    for acl in cluster.rows("nb", "ACL", ("match", "action")).value:
+        group = _TO_GROUP.search(str(acl["match"]))
+        port = _ALLOWED.search(str(acl["match"]))
+        if group and port and str(acl["action"]).startswith("allow"):
+            by_group.setdefault(group[1], []).append(
+                (Protocol(port["protocol"]), int(port["low"] or port["port"]))
+            )
+    by_port: dict[str, list[tuple[Protocol, int]]] = {}
+    for row in cluster.rows("sb", "Port_Group", ("name", "ports")).value:
+        # In the southbound database, the name begins with the key of the datapath.
+        if allowed := by_group.get(str(row["name"]).partition("_")[2]):
+            for name in many(row["ports"]):
+                by_port.setdefault(name, []).extend(allowed)
+    return by_port
+
+
+def first_port(endpoint: Endpoint, allowed: AllowedPorts) -> tuple[Protocol, int] | None:
+    """Return the first port that a Service or pod serves, or else the first that a policy allows to it."""
+    served = [(port.protocol, port.number) for port in service_ports(endpoint)]
+    return next(iter(served or allowed.get(endpoint.lsp, ())), None)
 
 
 def check_port(printed: str) -> None:
-    """Raise NotTraceable when a trace could not begin because its port does not exist."""
+    """Raise NotTraceableError when a trace could not begin because its port does not exist."""
     if (port := _UNKNOWN_PORT.search(printed)) is not None:
         raise missing_port(port[1])
 
@@ -99,55 +100,64 @@ def pods_of(cluster: Cluster, namespace: str) -> list[Endpoint]:
     pods = cluster.cache.get(
         ("pods of", namespace), lambda: list_or_empty(cluster, PODS, namespace=namespace or None)
     )
-    return [end for pod in pods.value for end in pod_endpoints(pod) if end.lsp]
+    return [nic for pod in pods.value for nic in pod_endpoints(pod) if nic.lsp]
 
 
-def missing_port(port: str) -> NotTraceable:
+def missing_port(port: str) -> NotTraceableError:
     """Return the error for a sender without a logical port."""
-    return NotTraceable(
+    return NotTraceableError(
         tr("Port {port} is not in the southbound database.", port=port),
         tr("A new pod gets its port within seconds. If it stays without: ko-tui why NAMESPACE/POD"),
     )
 
 
 def known_names(cluster: Cluster, source: Endpoint, destination: Endpoint) -> ObjectNames:
-    """Return the names of ports and addresses for explanations: of the inventory if it is cached, and of both ends."""
+    """Return the names of ports and addresses for explanations: those of both endpoints, and of a cached inventory."""
     inventory = cluster.cache.peek("inventory")
     if inventory is None:
         return trace_names((source, destination), vpc=source.vpc)
     endpoints = inventory.value.endpoints
-    # Made once for an inventory: reachability traces thousands of packets.
+    # Cached with the inventory, because reach traces thousands of packets.
     names: ObjectNames = cluster.cache.get(
         ("names", source.vpc), lambda: trace_names(endpoints, vpc=source.vpc), max_age=inventory.age
     ).value
-    ends = [end for end in (source, destination) if end.kind != "address"]
-    if all(end.lsp in names.ports if end.lsp else names.addresses.keys() & {*end.ips} for end in ends):
+    if _is_named(source, names) and _is_named(destination, names):
         return names
     return trace_names([*endpoints, source, destination], vpc=source.vpc)
 
 
+def _is_named(endpoint: Endpoint, names: ObjectNames) -> bool:
+    if endpoint.kind == "address":
+        return True
+    return endpoint.lsp in names.ports if endpoint.lsp else any(ip in names.addresses for ip in endpoint.ips)
+
+
 def known_port(cluster: Cluster, port: str) -> Endpoint | None:
-    """Return the endpoint of a logical port, of the inventory if it is cached."""
+    """Return the endpoint of a logical port if the cached inventory has it."""
     inventory = cluster.cache.peek("inventory")
     if inventory is None:
         return None
-    by_port = lambda: {end.lsp: end for end in inventory.value.endpoints if end.lsp}  # noqa: E731
-    known: Mapping[str, Endpoint] = cluster.cache.get("by port", by_port, max_age=inventory.age).value
-    return known.get(port)
+
+    def by_port() -> dict[str, Endpoint]:
+        return {endpoint.lsp: endpoint for endpoint in inventory.value.endpoints if endpoint.lsp}
+
+    return cluster.cache.get("by port", by_port, max_age=inventory.age).value.get(port)
 
 
 def endpoint_of_port(cluster: Cluster, port: str) -> Endpoint | None:
-    """Return the pod or VM of a logical port; None of another port, and of one whose pod cannot be read."""
-    known = known_port(cluster, port)
+    """Return the pod or VM of a logical port; None for other ports, and if the pod cannot be read."""
+    if endpoint := known_port(cluster, port):
+        return endpoint
     owner = port_object(port)
-    with suppress(KoError):
-        if known is None and owner is not None and owner.kind == "Pod":
-            return find_endpoint(cluster, "@".join(filter(None, (owner.path, owner.detail))), "")
-    return known
+    if owner is None or owner.kind != "Pod":
+        return None
+    with suppress(KoError):  # the owner is only a guess from the port's name
+        return find_endpoint(cluster, "@".join(filter(None, (owner.path, owner.detail))), "")
+    return None
 
 
 def find_source(cluster: Cluster, text: str, namespace: str) -> Endpoint:
-    """Return a pod, an attachment NIC, a VM or a node by its key. Raises UsageError, NotFoundError or NotTraceable."""
+    """Return a pod, an attachment NIC, a VM or a node by its key. Raises UsageError and ClusterError."""
     if is_address(text):
         return owner_of_address(cluster, text.strip("[]")) or find_endpoint(cluster, text, namespace)
     if text.startswith(("svc/", "service/")):
@@ -156,16 +166,10 @@ def find_source(cluster: Cluster, text: str, namespace: str) -> Endpoint:
     if endpoint.host_network and endpoint.node:
         return _node(cluster, endpoint.node)
     if endpoint.traceable:
-        waits = endpoint.phase == "Pending"
-        raise NotTraceable(
-            "{key}: {traceable}",
-            tr(
-                "Find the reason: ko-tui why {key}" if waits else "Choose a running pod, VM or node.",
-                key=endpoint.key,
-            ),
-            key=endpoint.key,
-            traceable=endpoint.traceable,
-        )
+        advice = tr("Choose a running pod, VM or node.")
+        if endpoint.phase == "Pending":
+            advice = tr("Find the reason: ko-tui why {key}", key=endpoint.key)
+        raise NotTraceableError(tr("{key}: {why}", key=endpoint.key, why=endpoint.traceable), advice)
     return endpoint
 
 
@@ -190,21 +194,20 @@ def find_endpoint(cluster: Cluster, text: str, namespace: str) -> Endpoint:
 
 def find_destination(cluster: Cluster, text: str, namespace: str) -> Endpoint:
     """Return an endpoint as find_endpoint does; an address gives the running pod or the Service that has it."""
-    found = find_endpoint(cluster, text, namespace)
-    if found.kind != "address":
-        return found
-    owner = owner_of_address(cluster, found.name)
-    if owner is not None:
-        return found if owner.host_network else replace(owner, ips=found.ips)
+    endpoint = find_endpoint(cluster, text, namespace)
+    if endpoint.kind != "address":
+        return endpoint
+    if pod := owner_of_address(cluster, endpoint.name):
+        return endpoint if pod.host_network else replace(pod, ips=endpoint.ips)
     services = map(service_endpoint, list_or_empty(cluster, SERVICES))
-    service = next((service for service in services if found.name in service.ips), found)
-    return replace(service, ips=found.ips)
+    service = next((service for service in services if endpoint.name in service.ips), endpoint)
+    return replace(service, ips=endpoint.ips)
 
 
 def _bound_endpoint(cluster: Cluster, text: str, namespace: str) -> Endpoint:
     """Return the endpoint of a port in a southbound database without Kubernetes objects, also by the port's name."""
     keys = (text, f"{namespace}/{text}")
-    endpoints = [e for e in cluster.inventory().endpoints if e.key in keys or e.lsp == text]
+    endpoints = [port for port in cluster.inventory().endpoints if port.key in keys or port.lsp == text]
     if not endpoints:
         raise NotFoundError(
             tr("No port of this database belongs to {text!r}.", text=text),
@@ -239,7 +242,7 @@ def _service(cluster: Cluster, text: str, namespace: str) -> Endpoint:
             tr("Write svc/NAMESPACE/NAME; see kubectl get services -A."),
         ) from error
     if not service.ips:
-        raise NotTraceable(
+        raise NotTraceableError(
             tr("{key} has no cluster IP: it is headless, or of type ExternalName.", key=service.key),
             tr("Trace to one of its pods instead; see kubectl get endpointslices."),
         )
@@ -247,35 +250,42 @@ def _service(cluster: Cluster, text: str, namespace: str) -> Endpoint:
 
 
 def _pod(cluster: Cluster, text: str, namespace: str) -> Endpoint:
-    text, _, provider = text.partition("@")
-    given, _, name = text.rpartition("/")
+    """Return the NIC for ``[NAMESPACE/]NAME[@PROVIDER]``. NAME may be that of a VM, or of the owner of one pod."""
+    path, _, provider = text.partition("@")
+    given, _, name = path.rpartition("/")
     namespace = given or namespace
     try:
-        nics = list(pod_endpoints(cluster.source.get(PODS, namespace, name)))
+        nics = pod_endpoints(cluster.source.get(PODS, namespace, name))
     except NotFoundError as error:
-        found = _pod_of_vm(cluster, namespace, name) or _pod_of_owner(cluster, namespace, name)
-        if found is None:
-            like_address = _LIKE_ADDRESS.fullmatch(f"{text}@{provider}" if provider else text)
-            what = tr("Pod {name!r} not found in namespace {namespace!r}.{address}")
-            address = tr(" It is not an IP address either.") if like_address else ""
-            what = tr(what, name=name, namespace=namespace, address=address)
-            raise NotFoundError(what, _suggestion(cluster, namespace, name)) from error
-        nics = found
-    if provider:
-        chosen = [n for n in nics if n.provider == provider or n.provider.split(".")[0] == provider]
-        if not chosen:
-            known = ", ".join(n.provider for n in nics if n.lsp) or tr("none")
-            raise UsageError(
-                tr(
-                    "{namespace}/{name} has no NIC of {provider!r}.",
-                    namespace=namespace,
-                    name=name,
-                    provider=provider,
-                ),
-                tr("Its Kube-OVN NICs: {known}.", known=known),
+        nics = _pod_of_vm(cluster, namespace, name) or _pod_of_owner(cluster, namespace, name)
+        if not nics:
+            address = tr(" It is not an IP address either.") if _LIKE_ADDRESS.fullmatch(text) else ""
+            problem = tr(
+                "Pod {name!r} not found in namespace {namespace!r}.{address}",
+                name=name,
+                namespace=namespace,
+                address=address,
             )
-        return chosen[0]
-    return _main_nic(nics)
+            raise NotFoundError(problem, _suggestion(cluster, namespace, name)) from error
+    return _nic_of_provider(nics, provider, namespace, name) if provider else _main_nic(nics)
+
+
+def _nic_of_provider(nics: Sequence[Endpoint], provider: str, namespace: str, name: str) -> Endpoint:
+    for nic in nics:
+        if provider in (nic.provider, nic.provider.split(".")[0]):
+            return nic
+    raise UsageError(
+        tr(
+            "{namespace}/{name} has no NIC of {provider!r}.",
+            namespace=namespace,
+            name=name,
+            provider=provider,
+        ),
+        tr(
+            "Its Kube-OVN NICs: {known}.",
+            known=", ".join(nic.provider for nic in nics if nic.lsp) or tr("none"),
+        ),
+    )
 
 
 def _main_nic(nics: Sequence[Endpoint]) -> Endpoint:
@@ -284,71 +294,72 @@ def _main_nic(nics: Sequence[Endpoint]) -> Endpoint:
     return first if first.lsp or first.host_network else next((nic for nic in nics if nic.lsp), first)
 
 
-def _pod_of_owner(cluster: Cluster, namespace: str, name: str) -> list[Endpoint] | None:
-    """Return the NICs of the one pod that a Deployment or other owner of this name has; None without one.
-
-    Raises UsageError when there are several.
-    """
+def _pod_of_owner(cluster: Cluster, namespace: str, name: str) -> list[Endpoint]:
+    """Return the main NIC of the one running pod of a Deployment or other owner. Raises UsageError for several."""
     pods = (
         pod for pod in list_or_empty(cluster, PODS, namespace=namespace) if pod.name.startswith(f"{name}-")
     )
-    ends = (_main_nic(nics) for pod in pods if (nics := list(pod_endpoints(pod))))
-    running = [end for end in ends if not end.traceable]
-    if len(running) > 1:
-        count = len(running)
-        with suppress(KoError):
-            cluster.source.get(SERVICES, namespace, name)
-            running.insert(0, Endpoint("service", name, namespace))
-        raise UsageError(
-            tr("{count} pods begin with {name}.", count=count, name=f"{namespace}/{name}-"),
-            tr(
-                "Name one: {keys}.",
-                keys=", ".join(end.key for end in running[:5]) + (", …" if len(running) > 5 else ""),
-            ),
-        )
-    return running or None
+    running = [nic for nic in map(_main_nic, map(pod_endpoints, pods)) if not nic.traceable]
+    if len(running) < 2:
+        return running
+    keys = [nic.key for nic in running]
+    if _exists(cluster, SERVICES, namespace, name):
+        keys.insert(0, f"svc/{namespace}/{name}")
+    raise UsageError(
+        tr("{count} pods begin with {name}.", count=len(running), name=f"{namespace}/{name}-"),
+        tr("Name one: {keys}.", keys=", ".join(keys[:5]) + (", …" if len(keys) > 5 else "")),
+    )
+
+
+def _exists(cluster: Cluster, resource: Resource, namespace: str, name: str) -> bool:
+    with suppress(KoError):  # it is only for a suggestion
+        cluster.source.get(resource, namespace, name)
+        return True
+    return False
 
 
 def _suggestion(cluster: Cluster, namespace: str, name: str) -> str:
-    """Return what to write instead of a name that is no pod's."""
-    of_service = tr("There is a Service of that name: write {written}.")
-    with suppress(KoError):
-        cluster.source.get(SERVICES, namespace, name)
-        return tr(of_service, written=f"svc/{namespace}/{name}")
-    with suppress(KoError):
-        cluster.source.get(NODES, "", name)
+    """Return what to write in place of a name that no pod has."""
+    if _exists(cluster, SERVICES, namespace, name):
+        return tr("There is a Service of that name: write {written}.", written=f"svc/{namespace}/{name}")
+    if _exists(cluster, NODES, "", name):
         return tr("There is a node of that name: write {written}.", written=f"node//{name}")
-    elsewhere = [each for each in list_or_empty(cluster, SERVICES) if each.name == name]
-    if len(elsewhere) == 1:
-        return tr(of_service, written=f"svc/{elsewhere[0].key}")
-    if named := list_or_empty(cluster, PODS, field_selector=f"metadata.name={name}"):
-        return tr("Did you mean {near}?", near=named[0].key)
-    pods = [pod.name for pod in list_or_empty(cluster, PODS, namespace=namespace)]
-    import difflib  # seldom needed
-
-    # A pod of a Deployment is also found by the name without its random ending.
-    stems = {stem: pod for pod in pods if (stem := pod.rpartition("-")[0])}
-    if near := difflib.get_close_matches(name, [*pods, *stems], n=1, cutoff=0.65):
-        found = near[0] if near[0] in pods else stems[near[0]]
-        return tr("Did you mean {near}?", near=f"{namespace}/{found}")
+    services = [service for service in list_or_empty(cluster, SERVICES) if service.name == name]
+    if len(services) == 1:
+        return tr("There is a Service of that name: write {written}.", written=f"svc/{services[0].key}")
+    if similar := _similar_pod(cluster, namespace, name):
+        return tr("Did you mean {near}?", near=similar)
     if "." in name:
         return tr("Host names are not resolved. Write an IP address, or svc/NAMESPACE/NAME for a Service.")
     return tr("Write NAMESPACE/POD; a node is node//NAME, a Service svc/NAMESPACE/NAME.")
 
 
-def _pod_of_vm(cluster: Cluster, namespace: str, name: str) -> list[Endpoint] | None:
-    """Return the NICs of a KubeVirt VM, those of its virt-launcher pod that runs, or else starts; None without one."""
+def _similar_pod(cluster: Cluster, namespace: str, name: str) -> str:
+    """Return the key of a pod with this name in another namespace, or with a similar name in this one; or ""."""
+    import difflib  # only a mistyped name needs it
+
+    if elsewhere := list_or_empty(cluster, PODS, field_selector=f"metadata.name={name}"):
+        return elsewhere[0].key
+    names = [pod.name for pod in list_or_empty(cluster, PODS, namespace=namespace)]
+    # The pod of a Deployment also matches without the random end of its name.
+    pods = {pod.rpartition("-")[0]: pod for pod in names if "-" in pod} | {pod: pod for pod in names}
+    matches = difflib.get_close_matches(name, pods, n=1, cutoff=0.65)
+    return f"{namespace}/{pods[matches[0]]}" if matches else ""
+
+
+def _pod_of_vm(cluster: Cluster, namespace: str, name: str) -> list[Endpoint]:
+    """Return the NICs of a KubeVirt VM: those of its virt-launcher pod that runs, or else of one that starts."""
     pods = list_or_empty(cluster, PODS, namespace=namespace, label_selector=f"vm.kubevirt.io/name={name}")
-    those = (pod for phase in ("Running", "Pending") for pod in pods if pod.status.get("phase") == phase)
-    return next((list(pod_endpoints(pod)) for pod in those), None)
+    launchers = (pod for phase in ("Running", "Pending") for pod in pods if Pod(pod).phase == phase)
+    return next(map(pod_endpoints, launchers), [])
 
 
 def receiver(cluster: Cluster, destination: Endpoint, address: str) -> Endpoint:
-    """Return the pod to which a packet for ``address`` goes: of a Service the endpoint. At most 10 s old."""
+    """Return the pod that gets a packet for ``address``, such as a Service's endpoint. At most 10 s old."""
     if destination.lsp or not address:
         return destination
-    ask = partial(owner_of_address, cluster, address)
-    return cluster.cache.get(("owner", address), ask, max_age=10.0).value or destination
+    find_owner = partial(owner_of_address, cluster, address)
+    return cluster.cache.get(("owner", address), find_owner, max_age=10.0).value or destination
 
 
 def owner_of_address(cluster: Cluster, address: str) -> Endpoint | None:
@@ -357,16 +368,22 @@ def owner_of_address(cluster: Cluster, address: str) -> Endpoint | None:
     The field selector ``status.podIP`` finds pods by their first address only, which is an IPv4 address as a rule.
     """
     pods = list_or_empty(cluster, PODS, field_selector=f"status.podIP={address}")
-    ends = [end for pod in pods for end in pod_endpoints(pod)]
-    if not ends and ":" in address:
-        with suppress(KoError):
-            ports = [port.name for port in port_bindings(cluster).ports.values() if address in port.addresses]
-            ends = [end for port in ports if (end := endpoint_of_port(cluster, port)) is not None]
-    return next((end for end in ends if address in end.ips and not end.traceable), None)
+    nics = [nic for pod in pods for nic in pod_endpoints(pod)]
+    if not nics and ":" in address:
+        nics = _nics_by_port_binding(cluster, address)
+    return next((nic for nic in nics if address in nic.ips and not nic.traceable), None)
+
+
+def _nics_by_port_binding(cluster: Cluster, address: str) -> list[Endpoint]:
+    try:
+        ports = [port.name for port in port_bindings(cluster).ports.values() if address in port.addresses]
+    except KoError:
+        return []  # the address then has no name, and a trace reports the unread bindings itself
+    return [nic for port in ports if (nic := endpoint_of_port(cluster, port)) is not None]
 
 
 def list_or_empty(cluster: Cluster, resource: Resource, **selectors: Any) -> Sequence[KubeObject]:
-    """Return the objects of a kind; none when they cannot be listed."""
+    """Return the objects of a kind; none if they cannot be listed. Use it only where they are an optional extra."""
     with suppress(KoError):
         return cluster.source.list(resource, **selectors).items
     return ()

@@ -22,7 +22,7 @@ from ko_tui.backend.diagnosis.model import Diagnosis
 from ko_tui.backend.diagnosis.traced_packet import TracedPacket
 from ko_tui.backend.finding import Finding
 
-Rule = Callable[[TracedPacket, ClusterFacts], Finding | None]
+DiagnosisRule = Callable[[TracedPacket, ClusterFacts], Finding | None]
 
 
 def logical_flows(trace: TracedPacket, facts: ClusterFacts) -> Finding:
@@ -31,7 +31,7 @@ def logical_flows(trace: TracedPacket, facts: ClusterFacts) -> Finding:
     return verdict_finding(trace.reason or "no_outcome", flows.verdict, flows.headline, decided_by="flows")
 
 
-RULES: tuple[Rule, ...] = (
+RULES: tuple[DiagnosisRule, ...] = (
     # Results of tracing further than this one packet.
     gateway_rules.gateway_note,
     gateway_rules.lost_at_gateway,
@@ -93,7 +93,7 @@ RULES: tuple[Rule, ...] = (
 )
 """All rules, in order of precedence. The last one always gives a verdict."""
 
-_RULES_WITHOUT_FLOWS: tuple[Rule, ...] = (
+_RULES_WITHOUT_FLOWS: tuple[DiagnosisRule, ...] = (
     endpoint_rules.ended_pod,
     service_rules.port_not_served,
     endpoint_rules.other_vpc,
@@ -108,7 +108,9 @@ def diagnose(trace: TracedPacket, facts: ClusterFacts) -> Diagnosis:
     return Diagnosis((*findings, *trace.observed.notes, *facts.unread.values()))
 
 
-def apply_rules(rules: Iterable[Rule], trace: TracedPacket, facts: ClusterFacts) -> Iterator[Finding]:
+def apply_rules(
+    rules: Iterable[DiagnosisRule], trace: TracedPacket, facts: ClusterFacts
+) -> Iterator[Finding]:
     """Yield the findings of the rules up to the first with a verdict. Later rules do not run, so they read nothing."""
     for rule in rules:
         finding = rule(trace, facts)

@@ -29,7 +29,7 @@ from ko_tui.backend.follow.segments import is_stalled, missing_packets
 from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.status.model import Health, UnreadyObject
 from ko_tui.backend.trace.model import TraceResult
-from ko_tui.backend.trace.next_hop import NoDestinationMac
+from ko_tui.backend.trace.next_hop import NoDestinationMacError
 from ko_tui.backend.trace.ofproto import trace_datapath
 from ko_tui.backend.trace.plan import make_plan
 from ko_tui.backend.trace.return_path import trace_return_path
@@ -65,7 +65,7 @@ def predicted(cluster: Cluster, way: PathCapture) -> Cause | None:
     if plan.request.dst_mac == ANY_MAC and not plan.source.vlan:
         try:
             make_plan(cluster, replace(plan.request, dst_mac=""))
-        except NoDestinationMac as error:
+        except NoDestinationMacError as error:
             return error.what, tr(
                 "If a pod has that address besides its own, reserve it as a virtual IP (Vip) for that pod."
             )

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint, by_address
-from ko_tui.backend.cluster.lookup import NotTraceable, find_destination
+from ko_tui.backend.cluster.lookup import NotTraceableError, find_destination
 from ko_tui.backend.cluster.node_state import (
     interfaces_down,
     node_fault,
@@ -30,8 +30,8 @@ from ko_tui.backend.diagnosis.nat_gateway import treats_alike
 from ko_tui.backend.diagnosis.network_policies import Peer
 from ko_tui.backend.source import Cancel, ExecTimeoutError, PodUnreachableError
 from ko_tui.backend.trace.connection_check import BackendCheck, ConnectionCheck, for_any_source, went_to
-from ko_tui.backend.trace.model import TraceFailed, TracePlan, TraceResult
-from ko_tui.backend.trace.next_hop import NoDestinationMac, ProbeNotAllowed
+from ko_tui.backend.trace.model import TraceFailedError, TracePlan, TraceResult
+from ko_tui.backend.trace.next_hop import NoDestinationMacError, ProbeNotAllowedError
 from ko_tui.backend.trace.plan import plan_between
 from ko_tui.backend.trace.request import TraceRequest, check_request
 from ko_tui.backend.trace.simulator_cache import lock_simulator
@@ -377,9 +377,9 @@ class Tracer(Struct):
             if found.reached and (partial := self.check.partial):
                 return replace(found, reached=False, why=partial.title, key=partial.key)
             return found
-        except NotTraceable as error:  # a new pod, or one that is leaving
+        except NotTraceableError as error:  # a new pod, or one that is leaving
             return Reach(source, None, tr("Its port is not in the southbound database."), key=error.reason)
-        except TraceFailed as error:
+        except TraceFailedError as error:
             return Reach(source, None, error.what)
 
     def _reach_from(self, source: Endpoint) -> Reach:
@@ -390,12 +390,16 @@ class Tracer(Struct):
             return Reach(source, None, self.silent[place])
         try:
             plan = self._plan(source)
-        except ProbeNotAllowed as error:
+        except ProbeNotAllowedError as error:
             return Reach(source, None, error.what, key=error.reason)
         except (ComponentNotFoundError, PodUnreachableError, ExecTimeoutError) as error:
             self.silent[place] = error.what
             return Reach(source, None, error.what)
-        except (NoDestinationMac, NotTraceable, UsageError) as error:  # no such family, or another network
+        except (
+            NoDestinationMacError,
+            NotTraceableError,
+            UsageError,
+        ) as error:  # no such family, or another network
             return Reach(source, False, error.what, key=error.reason)
         self.planned = True
         result = self.check.simulate(plan)
@@ -455,7 +459,7 @@ class Tracer(Struct):
         request = replace(self.request, source=source.key, dst_mac=mac or "")
         try:
             plan = plan_between(self.cluster, request, source, self.destination)
-        except NoDestinationMac as error:
+        except NoDestinationMacError as error:
             self.macs[way_out] = error
             raise
         self.macs[way_out] = plan.packet.eth_dst

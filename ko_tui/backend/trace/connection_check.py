@@ -23,7 +23,7 @@ from ko_tui.backend.trace.deciding_packet import trace_deciding_packet, trace_wo
 from ko_tui.backend.trace.gateway import pass_gateway, requests_sent_back
 from ko_tui.backend.trace.local import simulate_verdict
 from ko_tui.backend.trace.model import TracePlan, TraceResult
-from ko_tui.backend.trace.next_hop import NoDestinationMac
+from ko_tui.backend.trace.next_hop import NoDestinationMacError
 from ko_tui.backend.trace.return_path import plan_reply, trace_return_path
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.output.trace_model import Verdict
@@ -109,7 +109,7 @@ class ConnectionCheck:
         for request in requests_sent_back(result):
             try:
                 plan = plan_reply(self._cluster, request, result.plan.source, self._known)
-            except NoDestinationMac as error:  # no pod has the address of the DNAT rule
+            except NoDestinationMacError as error:  # no pod has the address of the DNAT rule
                 return verdict_finding("gateway_no_backend", Verdict.DROPPED, error.what)
             if problem := self._why_not_delivered(self.simulate(plan)):
                 return problem

@@ -12,15 +12,17 @@ from ko_tui.i18n import tr
 
 
 class EngineProposal(NamedTuple):
+    """An engine, an upper bound of the number of logical flows (None if unknown), and the reason as a sentence."""
+
     engine: Engine
-    flows: int | None  # rows of Logical_Flow at most, None when that is not known
-    why: str  # a sentence
+    flows: int | None
+    why: str
 
 
 def propose_engine(cluster: Cluster, threshold: int) -> EngineProposal:
-    """Return the engine that suits the size of the cluster: ovn-trace reads the whole southbound database each time.
+    """Return the engine that suits the size of the cluster. ovn-trace reads the whole southbound database each time.
 
-    ``threshold`` in logical flows, 0 for ovn-trace always. Never raises.
+    Above ``threshold`` logical flows it is the simulator; 0 means always ovn-trace. Never raises.
     """
     if not cluster.live:
         return EngineProposal("local", None, tr("Snapshots are always traced by ko-tui."))

@@ -15,7 +15,7 @@ from ko_tui.backend.diagnosis.bindings import stop_at_unbound_ports, stop_where_
 from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.source import Cancel
-from ko_tui.backend.trace.model import TraceFailed, TracePlan, TraceResult
+from ko_tui.backend.trace.model import TraceFailedError, TracePlan, TraceResult
 from ko_tui.backend.trace.simulator_cache import SIMULATOR_LOCK, load_simulator
 from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
@@ -43,7 +43,7 @@ def run_local(
     real: Callable[[], str] | None = None,
     facts: ClusterFacts | None = None,
 ) -> TraceResult:
-    """Simulate a plan and explain the trace. Raises UsageError for an invalid packet, and TraceFailed.
+    """Simulate a plan and explain the trace. Raises UsageError for an invalid packet, and TraceFailedError.
 
     A reply meets the ``connections`` of its request. ``real`` waits for the output of ovn-trace for the same plan;
     random choices are then made as there.
@@ -169,10 +169,10 @@ def simulator_options(plan: TracePlan, connections: Tracker | None = None) -> Op
 
 
 def check_simulation(simulation: Simulation) -> None:
-    """Raise NotTraceable or TraceFailed if a simulation could not begin."""
+    """Raise NotTraceableError or TraceFailedError if a simulation could not begin."""
     if simulation.failed:
         check_port(simulation.text)
-        raise TraceFailed(
+        raise TraceFailedError(
             simulation.text.strip(), tr("The datapath or the port is not in these southbound contents.")
         )
 

@@ -32,7 +32,7 @@ from ko_tui.ovn.simulate.packet_state import Tracker
 QUICK_MS = 3000.0  # after a longer run of ovn-trace, related packets are traced only on request
 
 
-class TraceFailed(ClusterError):
+class TraceFailedError(ClusterError):
     """Neither ovn-trace nor the simulator gave a trace."""
 
     title = N_("ovn-trace gave no trace")

@@ -1,31 +1,30 @@
-"""The destination MAC address of the first packet, and why.
+"""The destination MAC address of the first packet, and the reason for it.
 
-The order is that of a real sender: what was given; the group's own MAC for broadcast and multicast; a neighbour of
-the same subnet through the port on *that* switch; the gateway of an underlay subnet; else the router port of the
-subnet (kube-ovn dist/images/kubectl-ko).
+The order is that of a real sender: the requested address; the group's address for broadcast and multicast; a
+neighbour in the same subnet, by its port on *that* switch; the gateway of an underlay subnet; and otherwise the
+subnet's router port (kube-ovn dist/images/kubectl-ko).
 """
 
 from __future__ import annotations
 
 import ipaddress
-from collections.abc import Mapping
-from typing import Any
+from collections.abc import Iterable
 
 from msgspec import Struct
 
 from ko_tui.backend.cluster.addresses import in_networks, parse_networks
 from ko_tui.backend.cluster.background import is_background_work
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.endpoints import Endpoint, is_routed
+from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.lookup import owner_of_address
-from ko_tui.backend.cluster.port_bindings import current_bindings, port_bindings
+from ko_tui.backend.cluster.port_bindings import PortBinding, PortBindings, current_bindings, port_bindings
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.cluster.switch_ports import switch_ports
 from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.diagnosis.node_rules import check_physical_network
 from ko_tui.backend.source import SUBNETS, NotInSnapshotError
 from ko_tui.backend.trace.request import TraceRequest
-from ko_tui.catalog import text_for
+from ko_tui.backend.views import Subnet
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.packet import BROADCAST, Protocol, link_local_mac, multicast_mac, solicited_mac
@@ -34,84 +33,144 @@ from ko_tui.util.regex import regex
 _MAC = regex(r"(?:[0-9a-fA-F]{2}:){5}[0-9a-fA-F]{2}")
 
 
-class NoDestinationMac(ClusterError):
+class NoDestinationMacError(ClusterError):
     """The destination's MAC address cannot be found, so the sender sends no packet."""
 
     title = N_("The destination MAC address is not known")
-
     exit_code = 1
     reason = "no_mac"
 
 
-class ProbeNotAllowed(NoDestinationMac):
-    """Only ARP on the physical network could find it, and this session sends none."""
+class ProbeNotAllowedError(NoDestinationMacError):
+    """Only an ARP request on the physical network could find the address, and none may be sent."""
 
     exit_code = 3
 
 
-class WrongGateway(NoDestinationMac):
+class WrongGatewayError(NoDestinationMacError):
     """The sender's gateway is an address that no port has."""
 
     title = N_("Wrong gateway")
 
 
 class ChosenMac(Struct, frozen=True):
+    """A MAC address in lower case, a sentence on why it was chosen, and the commands that found it."""
+
     mac: str
-    why: str  # a sentence
+    why: str
     commands: tuple[CommandRun, ...] = ()
 
 
 def choose_mac(
     cluster: Cluster, request: TraceRequest, source: Endpoint, destination: Endpoint, address: str
 ) -> ChosenMac:
-    """Return the destination MAC for a packet from ``source`` to ``address``. Raises NoDestinationMac."""
+    """Return the destination MAC address of a packet from ``source`` to ``address``.
+
+    Raises NoDestinationMacError, and other kinds of ClusterError if the port bindings cannot be read.
+    """
     if request.dst_mac:
-        return _chosen(request.dst_mac, "tracing.set_by_request")
-    if request.protocol is Protocol.ARP_REQUEST:
-        return _chosen(BROADCAST, "tracing.arp_requests_broadcast")
-    if request.protocol is Protocol.ND_NS:
-        why = "tracing.neighbour_solicitation_goes_to_targets"
-        return _chosen(solicited_mac(address), why)
+        return _chosen(request.dst_mac, tr("Set by the request."))
+    if derived := _derived_mac(request.protocol, source, address):
+        return derived
+    is_on_link = in_networks(address, source.cidr)
+    if destination.mac and destination.switch == source.switch and (is_on_link or not source.cidr):
+        why = tr(
+            "{key} is on the same switch, {switch}: its own MAC address.",
+            key=destination.key,
+            switch=source.switch,
+        )
+        return _chosen(destination.mac, why)
+    if is_on_link and address not in source.gateway.split(","):
+        return _neighbour_mac(cluster, source, address)
+    if source.kind == "node" or _has_router(cluster, source):
+        return _router_mac(cluster, source, address)
+    return _physical_gateway_mac(cluster, source, _gateway_for(source, address) or source.gateway)
+
+
+def _chosen(mac: str, why: str, *commands: CommandRun) -> ChosenMac:
+    return ChosenMac(mac.lower(), why, commands)
+
+
+def _derived_mac(protocol: Protocol, source: Endpoint, address: str) -> ChosenMac | None:
+    """Return the MAC address if it follows from the protocol or the IP address alone."""
+    if protocol is Protocol.ARP_REQUEST:
+        return _chosen(BROADCAST, tr("ARP requests are broadcast."))
+    if protocol is Protocol.ND_NS:
+        return _chosen(
+            solicited_mac(address), tr("A neighbour solicitation goes to the target's multicast group.")
+        )
     if ipaddress.ip_address(address).is_multicast:
-        why = "tracing.multicast_group_own_mac"
-        return _chosen(multicast_mac(address), why, address=address)
-    # The last address of an IPv4 subnet, which no host has (RFC 919, RFC 3021).
-    subnets = (net for net in parse_networks(source.cidr) if net.version == 4 and net.prefixlen < 31)
-    if address in ("255.255.255.255", *(str(net.broadcast_address) for net in subnets)):
-        why = "tracing.broadcast_address_all_of_subnet"
-        return _chosen(BROADCAST, why, address=address)
+        return _chosen(
+            multicast_mac(address),
+            tr("{address} is a multicast group: its own MAC address.", address=address),
+        )
+    if address in _broadcast_addresses(source):
+        return _chosen(BROADCAST, tr("{address} is a broadcast address: all of the subnet.", address=address))
     if mac := link_local_mac(address):
-        return _chosen(mac, "tracing.link_local_address_made", address=address)
-    same_switch = bool(destination.mac) and destination.switch == source.switch
-    if same_switch and (not source.cidr or in_networks(address, source.cidr)):
-        why = "tracing.on_same_switch_own"
-        return _chosen(destination.mac, why, key=destination.key, switch=source.switch)
-    if not in_networks(address, source.cidr) or address in source.gateway.split(","):
-        return _gateway(cluster, source, address)
-    return _neighbour(cluster, source, address)
+        return _chosen(mac, tr("The link-local address {address} is made from it.", address=address))
+    return None
 
 
-def _chosen(mac: str, why: str, /, *commands: CommandRun, **values: object) -> ChosenMac:
-    return ChosenMac(mac.lower(), text_for(why, **values), commands)
+def _broadcast_addresses(source: Endpoint) -> list[str]:
+    """Return the broadcast addresses of a sender (RFC 919). A /31 or /32 has none of its own (RFC 3021)."""
+    networks = (
+        network for network in parse_networks(source.cidr) if network.version == 4 and network.prefixlen < 31
+    )
+    return ["255.255.255.255", *(str(network.broadcast_address) for network in networks)]
 
 
-def _neighbour(cluster: Cluster, source: Endpoint, address: str) -> ChosenMac:
-    """Return the MAC of an address in the sender's subnet."""
+def _neighbour_mac(cluster: Cluster, source: Endpoint, address: str) -> ChosenMac:
+    """Return the MAC address for an address in the sender's subnet."""
+    switch = source.switch
+    pod = owner_of_address(cluster, address)
+    if pod and pod.switch == switch and pod.mac:  # a switch of another VPC may have the same address
+        return _chosen(
+            pod.mac,
+            tr(
+                "{key} has {address} on the same switch, {switch}.",
+                key=pod.key,
+                address=address,
+                switch=switch,
+            ),
+        )
     bindings = port_bindings(cluster)
-    owner = owner_of_address(cluster, address)
-    where: dict[str, Any] = {"address": address, "switch": source.switch, "cidr": source.cidr}
-    if owner and owner.switch == source.switch and owner.mac:
-        return _chosen(owner.mac, "tracing.on_same_switch", key=owner.key, **where)
-    # The same address may exist on a switch of another VPC too.
-    name = next(iter(bindings.owners(source.lsp, address)), "")
-    if name and (mac := bindings.ports[name].mac):
-        return _chosen(mac, "tracing.port_on_switch", name=name, **where)
-    if (virtual := bindings.virtual(source.lsp, address)) is not None:
-        parent = bindings.ports.get(virtual.parent)
-        if parent is not None:
-            why = "tracing.virtual_address_now"
-            return _chosen(parent.mac, why, port=parent.name, **where)
-        raise NoDestinationMac(
+    if port := _port_with(bindings, source, address):
+        return _chosen(
+            port.mac,
+            tr(
+                "Port {name} on switch {switch} has {address}.",
+                name=port.name,
+                switch=switch,
+                address=address,
+            ),
+        )
+    if virtual := bindings.virtual(source.lsp, address):
+        return _virtual_mac(bindings, virtual, address)
+    if mac := _learned_mac(cluster, address):
+        return _chosen(mac, tr("OVN has learned it for {address} (MAC_Binding).", address=address))
+    if _has_vlan_tag(source):
+        return _probe(cluster, source, address)
+    raise NoDestinationMacError(
+        tr(
+            "No port on subnet {switch} ({cidr}) has address {address}.",
+            switch=switch,
+            cidr=source.cidr,
+            address=address,
+        ),
+        tr("To trace the packet anyway, add a MAC address after the destination."),
+    )
+
+
+def _port_with(bindings: PortBindings, source: Endpoint, address: str) -> PortBinding | None:
+    """Return the port on the sender's switch that has an address, if it has a MAC address."""
+    owners = bindings.owners(source.lsp, address)
+    return bindings.ports[owners[0]] if owners and bindings.ports[owners[0]].mac else None
+
+
+def _virtual_mac(bindings: PortBindings, virtual: PortBinding, address: str) -> ChosenMac:
+    parent = bindings.ports.get(virtual.parent)
+    if parent is None:
+        raise NoDestinationMacError(
             tr(
                 "No port has claimed the virtual address {address} ({name}).",
                 address=address,
@@ -122,34 +181,30 @@ def _neighbour(cluster: Cluster, source: Endpoint, address: str) -> ChosenMac:
                 parents=", ".join(virtual.parents) or "none",
             ),
         )
-    if mac := _learned_mac(cluster, address):
-        return _chosen(mac, "tracing.ovn_learned_for_mac", **where)
-    if source.vlan and source.vlan != "0":
-        return _probe(cluster, source, address)
-    raise NoDestinationMac(
-        tr("No port on subnet {switch} ({cidr}) has address {address}.", **where),
-        tr("To trace the packet anyway, add a MAC address after the destination."),
+    return _chosen(
+        parent.mac,
+        tr("{address} is a virtual address; {port} has it now.", address=address, port=parent.name),
     )
 
 
-def _gateway(cluster: Cluster, source: Endpoint, address: str) -> ChosenMac:
-    """Return the MAC of the gateway by which a packet leaves the sender's subnet."""
-    spec = _spec(cluster, source) if source.kind != "node" else {}
-    # A VLAN with a physical gateway (Subnet spec of kubeovn.io/v1).
-    if not is_routed(spec):
-        gateway = _own_gateway(source, address) or source.gateway
-        bindings = port_bindings(cluster)
-        port = next(iter(bindings.owners(source.lsp, gateway)), "")
-        if port and (mac := bindings.ports[port].mac):
-            return _chosen(mac, "tracing.underlay_gateway_port", gateway=gateway, port=port)
-        if mac := _learned_mac(cluster, gateway):
-            why = "tracing.ovn_learned_for_underlay"
-            return _chosen(mac, why, gateway=gateway)
-        return _probe(cluster, source, gateway)
+def _physical_gateway_mac(cluster: Cluster, source: Endpoint, gateway: str) -> ChosenMac:
+    """Return the MAC address of the gateway of an underlay subnet."""
+    if port := _port_with(port_bindings(cluster), source, gateway):
+        return _chosen(
+            port.mac, tr("The underlay gateway {gateway} is port {port}.", gateway=gateway, port=port.name)
+        )
+    if mac := _learned_mac(cluster, gateway):
+        return _chosen(
+            mac, tr("OVN has learned it for the underlay gateway {gateway} (MAC_Binding).", gateway=gateway)
+        )
+    return _probe(cluster, source, gateway)
+
+
+def _router_mac(cluster: Cluster, source: Endpoint, address: str) -> ChosenMac:
     name = f"{source.vpc}-{source.switch}"
     router = port_bindings(cluster).gateway(source.lsp, name)
     if router is None:
-        raise NoDestinationMac(
+        raise NoDestinationMacError(
             tr(
                 "The subnet {switch} has no router port {name}, so packets cannot leave it.",
                 switch=source.switch,
@@ -157,53 +212,65 @@ def _gateway(cluster: Cluster, source: Endpoint, address: str) -> ChosenMac:
             ),
             tr("Check the Subnet's VPC and kubectl ko nbctl show; or give the gateway's MAC address."),
         )
-    check_gateway(cluster, source, address)
-    return _chosen(router.mac, "tracing.another_subnet_packet_goes", name=router.name)
+    if source.kind != "node" and router.name == name:
+        _check_gateway(cluster, source, _gateway_for(source, address), name)
+    return _chosen(
+        router.mac, tr("Another subnet: the packet goes to the router port {name}.", name=router.name)
+    )
 
 
-def _own_gateway(source: Endpoint, address: str) -> str:
-    """Return the gateway by which a sender reaches ``address``: the one of its family."""
-    return next((one for one in source.gateway.split(",") if one and (":" in one) == (":" in address)), "")
-
-
-def check_gateway(cluster: Cluster, source: Endpoint, address: str) -> None:
-    """Raise WrongGateway when no port has the gateway by which a pod sends to ``address``.
-
-    That is so after a change of the subnet's gateway: a pod keeps the one that it started with.
-    """
-    gateway = _own_gateway(source, address)
-    name = f"{source.vpc}-{source.switch}"
-    bindings = port_bindings(cluster)
-    if source.kind == "node" or not gateway or name not in bindings.ports:
+def _check_gateway(cluster: Cluster, pod: Endpoint, gateway: str, router_port: str) -> None:
+    """Raise WrongGatewayError if no port has a pod's gateway. A pod keeps the one that it started with."""
+    if not gateway or port_bindings(cluster).owners(pod.lsp, gateway):
         return
-    if bindings.owners(source.lsp, gateway):
-        return
-    router = current_bindings(cluster, [name]).ports.get(name)  # it may have changed back
-    present = [one.partition("/")[0] for one in router.addresses] if router is not None else []
-    current = next((one for one in present if (":" in one) == (":" in address)), "")
-    if current and gateway not in present and not _spec(cluster, source).get("vlan"):
-        raise WrongGateway(
+    router = current_bindings(cluster, [router_port]).ports.get(router_port)  # it may have changed back
+    addresses = [address.partition("/")[0] for address in router.addresses] if router is not None else []
+    current = _of_same_family(addresses, gateway)
+    if current and gateway not in addresses and not _is_underlay(cluster, pod):
+        raise WrongGatewayError(
             tr(
                 "{source} uses gateway {gateway}, but the gateway of subnet {switch} is {current}.",
-                source=source.key,
+                source=pod.key,
                 gateway=gateway,
-                switch=source.switch,
+                switch=pod.switch,
                 current=current,
             ),
             tr("Recreate the pod: it gets the gateway when it starts."),
         )
 
 
-def _spec(cluster: Cluster, source: Endpoint) -> Mapping[str, Any]:
-    """Return the spec of the sender's Subnet; where it cannot be read, the VLAN alone."""
+def _gateway_for(source: Endpoint, address: str) -> str:
+    return _of_same_family(filter(None, source.gateway.split(",")), address)
+
+
+def _of_same_family(candidates: Iterable[str], address: str) -> str:
+    return next((candidate for candidate in candidates if (":" in candidate) == (":" in address)), "")
+
+
+def _has_router(cluster: Cluster, pod: Endpoint) -> bool:
+    """Return whether the gateway of a pod's subnet is a logical router, and not a physical one."""
+    subnet = _subnet_of(cluster, pod)
+    return subnet.is_routed if subnet is not None else not _has_vlan_tag(pod)
+
+
+def _is_underlay(cluster: Cluster, pod: Endpoint) -> bool:
+    subnet = _subnet_of(cluster, pod)
+    return bool(subnet.vlan) if subnet is not None else _has_vlan_tag(pod)
+
+
+def _has_vlan_tag(pod: Endpoint) -> bool:
+    return pod.vlan not in ("", "0")
+
+
+def _subnet_of(cluster: Cluster, pod: Endpoint) -> Subnet | None:
     try:
-        return cluster.source.get(SUBNETS, "", source.switch).spec
+        return Subnet(cluster.source.get(SUBNETS, "", pod.switch))
     except KoError:
-        return {"vlan": source.vlan if source.vlan != "0" else ""}
+        return None  # the pod's own VLAN annotation then has to do
 
 
 def _learned_mac(cluster: Cluster, address: str) -> str:
-    """Return the MAC that OVN has learned for an address, or "". Raises ClusterError if the table cannot be read."""
+    """Return the MAC address that OVN has learned for an address, or ""."""
     try:
         rows = cluster.rows("sb", "MAC_Binding", ("ip", "mac"), where=(f'ip="{address}"',)).value
     except NotInSnapshotError:
@@ -212,50 +279,57 @@ def _learned_mac(cluster: Cluster, address: str) -> str:
 
 
 def _probe(cluster: Cluster, source: Endpoint, address: str) -> ChosenMac:
-    """Find a MAC by ARP or neighbour discovery from the sender's own network namespace, as it would itself."""
+    """Find a MAC address by ARP or neighbour discovery from the sender's network namespace, as the sender would."""
     facts = ClusterFacts(cluster)
     if fault := check_physical_network(source, source.node, facts.bindings.localnet_of(source.lsp), facts):
-        raise NoDestinationMac(fault.title, fault.next_step)
-    if not cluster.live or cluster.options.mode == "strict":
-        raise ProbeNotAllowed(
-            tr(
-                "{address} is on a physical network and OVN has not learned its MAC address.", address=address
-            ),
-            tr(
-                "ko-tui sends no ARP request to the physical network. Write the MAC address behind the "
-                "destination: {address} MAC",
-                address=address,
-            ),
-        )
-    if is_background_work():
-        raise ProbeNotAllowed(
-            tr(
-                "{address} is on a physical network and OVN has not learned its MAC address.", address=address
-            ),
-            tr("Run the trace to send an ARP request, or write the MAC address behind the destination."),
-        )
+        raise NoDestinationMacError(fault.title, fault.next_step)
+    _check_probe_allowed(cluster, address)
     ports = switch_ports(cluster, source.node)
     netns = next((port.netns for port in ports.ports if port.lsp == source.lsp), "")
-    ends: dict[str, Any] = {"key": source.key, "node": source.node, "address": address}
     if not netns:
-        raise NoDestinationMac(
-            tr("The network namespace of {key} was not found on node {node}.", **ends),
+        raise NoDestinationMacError(
+            tr(
+                "The network namespace of {key} was not found on node {node}.",
+                key=source.key,
+                node=source.node,
+            ),
             tr("Give the MAC address of the gateway."),
         )
-    probe = (
-        ("arping", "-c", "3", "-C", "1", "-i", "eth0", address)
-        if ":" not in address
-        else ("ndisc6", "-q", "-n", "-r", "3", "-1", address, "eth0")
-    )
-    run = cluster.run(
-        cluster.cni(source.node), ("timeout", "-k", "2", "8", "nsenter", f"--net={netns}", *probe), timeout=12
-    )
-    macs = list(dict.fromkeys(m.lower() for m in _MAC.findall(run.stdout)))
+    argv = ("timeout", "-k", "2", "8", "nsenter", f"--net={netns}", *_probe_command(address))
+    run = cluster.run(cluster.cni(source.node), argv, timeout=12)
+    macs = list(dict.fromkeys(mac.lower() for mac in _MAC.findall(run.stdout)))
     if not macs:
-        raise NoDestinationMac(
-            tr("{address} did not reply to {key} on the physical network.", **ends),
+        raise NoDestinationMacError(
+            tr("{address} did not reply to {key} on the physical network.", address=address, key=source.key),
             tr("Check the physical gateway and the VLAN. To trace anyway, add the gateway's MAC address."),
         )
     also = tr(" ({count} replied; the first is used)", count=len(macs)) if len(macs) > 1 else ""
-    why = "tracing.replied_to_on_physical"
-    return _chosen(macs[0], why, ports.run, run, also=also, **ends)
+    why = tr(
+        "{address} replied to {key} on the physical network{also}.",
+        address=address,
+        key=source.key,
+        also=also,
+    )
+    return _chosen(macs[0], why, ports.run, run)
+
+
+def _probe_command(address: str) -> tuple[str, ...]:
+    if ":" in address:
+        return ("ndisc6", "-q", "-n", "-r", "3", "-1", address, "eth0")
+    return ("arping", "-c", "3", "-C", "1", "-i", "eth0", address)
+
+
+def _check_probe_allowed(cluster: Cluster, address: str) -> None:
+    problem = tr(
+        "{address} is on a physical network and OVN has not learned its MAC address.", address=address
+    )
+    if not cluster.live or cluster.options.mode == "strict":
+        advice = tr(
+            "ko-tui sends no ARP request to the physical network. Write the MAC address behind the "
+            "destination: {address} MAC",
+            address=address,
+        )
+        raise ProbeNotAllowedError(problem, advice)
+    if is_background_work():
+        advice = tr("Run the trace to send an ARP request, or write the MAC address behind the destination.")
+        raise ProbeNotAllowedError(problem, advice)

@@ -15,7 +15,7 @@ from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.diagnosis.service_rules import STATELESS_ACTION
 from ko_tui.backend.diagnosis.traced_packet import translates_destination
 from ko_tui.backend.source import Cancel
-from ko_tui.backend.trace.model import TraceFailed, TracePlan
+from ko_tui.backend.trace.model import TraceFailedError, TracePlan
 from ko_tui.backend.trace.request import OUTPUT_FORMS, OutputForm
 from ko_tui.i18n import tr
 from ko_tui.ovn.output.trace_model import Trace, Verdict
@@ -72,7 +72,7 @@ def _split_forms(output: str, forms: Sequence[OutputForm]) -> tuple[str, str]:
 
 
 def check_trace(trace: Trace, run: CommandRun) -> None:
-    """Raise TraceFailed or NotTraceable unless the run gave a trace.
+    """Raise TraceFailedError or NotTraceableError unless the run gave a trace.
 
     ovn-trace reports errors on standard output with status 0, and may abort on a signal.
     """
@@ -89,17 +89,17 @@ def check_trace(trace: Trace, run: CommandRun) -> None:
             pod=run.pod,
             stderr_=stderr,
         )
-        raise TraceFailed(problem, by_hand)
+        raise TraceFailedError(problem, by_hand)
     if next(trace.stages(), None) is None:
         message = "; ".join(trace.errors) or stderr or tr("it printed nothing")
         check_port(message)
-        raise TraceFailed(tr("ovn-trace in {pod}: {words}", pod=run.pod, words=message), by_hand)
+        raise TraceFailedError(tr("ovn-trace in {pod}: {words}", pod=run.pod, words=message), by_hand)
 
 
-def _killed(run: CommandRun) -> TraceFailed:
+def _killed(run: CommandRun) -> TraceFailedError:
     seconds = run.duration_ms / 1000
     if run.exit_code == _KILLED and seconds < TRACE_SECONDS:
-        return TraceFailed(
+        return TraceFailedError(
             tr(
                 "ovn-trace was killed (signal 9) after {seconds:.0f} s in {pod}, most "
                 "likely by the container's memory limit.",
@@ -111,7 +111,7 @@ def _killed(run: CommandRun) -> TraceFailed:
                 "limit in a routing loop. --engine local traces in ko-tui and stops at a loop."
             ),
         )
-    return TraceFailed(
+    return TraceFailedError(
         tr(
             "ovn-trace did not finish within {trace_seconds} s in {pod}.",
             trace_seconds=TRACE_SECONDS,

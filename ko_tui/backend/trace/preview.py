@@ -46,7 +46,7 @@ def adapt_plan(cluster: Cluster, plan: TracePlan, request: TraceRequest) -> Trac
 def trace_by_flows(cluster: Cluster, plan: TracePlan) -> TraceResult | None:
     """Return the verdict by the flows and the two endpoints alone; None unless a current simulator is loaded.
 
-    Raises UsageError for an invalid packet, and TraceFailed.
+    Raises UsageError for an invalid packet, and TraceFailedError.
     """
     if not has_current_simulator(cluster):
         return None

@@ -1,7 +1,7 @@
-"""What a person asks to be traced, and the same in one line, as kubectl ko has it and as experts write it.
+"""A request for a trace, and its form in one line, which extends that of kubectl ko trace.
 
-``default/client 10.96.0.10 udp 53``, ``default/client 10.16.0.9 00:00:00:1b:3e:8b tcp 80``,
-``node//worker 10.16.0.1 arp request``, ``default/client -> svc/web:80 tcp``. What else a packet may have is set by
+Examples: ``default/client 10.96.0.10 udp 53``, ``default/client 10.16.0.9 00:00:00:1b:3e:8b tcp 80``,
+``node//worker 10.16.0.1 arp request``, ``default/client -> svc/web:80 tcp``. Other fields of the packet are set by
 name: ``default/client svc/web tcp 80 ttl=1 tcp-flags=syn,ack``.
 """
 
@@ -14,9 +14,9 @@ from typing import Any, Literal, get_args
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.catalog import has_text, text_for
+from ko_tui.catalog import find_text, text_for
 from ko_tui.errors import UsageError
-from ko_tui.i18n import tr
+from ko_tui.i18n import N_, tr
 from ko_tui.ovn.packet import (
     DEFAULT_TTL,
     MAC,
@@ -34,12 +34,12 @@ ENGINES: tuple[Engine, ...] = get_args(Engine)
 OutputForm = Literal["detailed", "summary", "minimal"]  # the forms in which ovn-trace(8) prints a trace
 OUTPUT_FORMS: tuple[OutputForm, ...] = get_args(OutputForm)
 GRAMMAR = "SOURCE [->] DESTINATION[:PORT] [MAC] [icmp|tcp|udp|sctp|nd|arp request|arp reply] [PORT] [SETTING=VALUE ...]"
-_EXAMPLE = tr("For example: default/client svc/kube-system/kube-dns udp 53.")
+_EXAMPLE = N_("For example: default/client svc/kube-system/kube-dns udp 53.")
 _PROTOCOL_ALIASES = {"icmp6": "icmp", "ping": "icmp", "nd": "nd-ns", "nd_ns": "nd-ns", "ns": "nd-ns"}
 
 
 class TraceRequest(Struct, frozen=True):
-    """A packet to trace. Empty means "choose for me"; the plan says what was chosen and why.
+    """A packet to trace. The plan chooses a value for each field that is empty.
 
     ``source``: ``ns/pod``, ``ns/pod@provider``, ``node//name``. ``destination``: an address, ``ns/pod``,
     ``svc/ns/name``, ``node//name``. ``backend`` is ``ip[:port]``, one of a Service's endpoints.
@@ -61,15 +61,16 @@ class TraceRequest(Struct, frozen=True):
     src_mac: str = ""
     namespace: str = "default"  # for names without one
     engine: Engine = "ovn-trace"
-    select_id: int = 0  # the member that select() takes (ECMP); 0: as ovn-trace chooses
-    views: tuple[OutputForm, ...] = ()  # the forms in which ovn-trace prints it; none: detailed
-    any_protocol: bool = False  # none was named: a Service's first port decides
+    select_id: int = 0  # the ECMP member that select() takes; 0 leaves the choice to ovn-trace
+    views: tuple[OutputForm, ...] = ()  # the forms in which ovn-trace prints it; empty for the detailed one
+    any_protocol: bool = False  # no protocol was named, so the first port of a Service decides
 
     def line(self) -> str:
         """Return the packet in one line, ``default/client -> svc/web:80 tcp ttl=1``, as ``parse_line`` reads it."""
-        port = f":{self.dst_port or self.port_name}" if (self.dst_port or self.port_name) else ""
-        destination = f"[{self.destination}]" if port and ":" in self.destination else self.destination
-        words = [self.source, "->", f"{destination}{port}", self.dst_mac, str(self.protocol)]
+        port = self.dst_port or self.port_name
+        host = f"[{self.destination}]" if ":" in self.destination else self.destination
+        destination = f"{host}:{port}" if port else self.destination
+        words = [self.source, "->", destination, self.dst_mac, str(self.protocol)]
         for setting in SETTINGS:
             value = setting.text(self)
             if value and setting.name not in ("dst_mac", "engine"):
@@ -77,15 +78,10 @@ class TraceRequest(Struct, frozen=True):
         return " ".join(filter(None, words))
 
 
-# -- What a packet may have beside its ends, protocol and port --
-
-
 class PacketSetting(Struct, frozen=True):
-    """A part of a request that has a name: ``ttl=1`` in a line, ``--ttl 1``, and a field of the form.
+    """A named field of a request: ``ttl=1`` in a line, ``--ttl 1`` on the command line, and a field of the form.
 
-    Its texts are ``tracing.setting.NAME``: ``label``, ``hint`` (what an empty field stands for) and ``help`` of the
-    command line. A value is one of ``choices``, one of ``numbers``, or what ``read``
-    takes; ``write`` is the reverse of ``read``.
+    A value is one of ``choices``, one of ``numbers``, or any text that ``read`` accepts. ``write`` reverses ``read``.
     """
 
     name: str  # of the field of TraceRequest
@@ -94,14 +90,21 @@ class PacketSetting(Struct, frozen=True):
     read: Callable[[str], Any] = str
     write: Callable[[Any], str] = str
 
+    @property
+    def label(self) -> str:
+        return text_for(f"tracing.setting.{self.name}.label")
+
+    @property
+    def hint(self) -> str:
+        """What an empty field of the form stands for; may be ""."""
+        return find_text(f"tracing.setting.{self.name}.hint") or ""
+
     def words(self, part: str) -> str:
-        """Return its ``label``, ``hint`` or ``help``; "" for none."""
-        key = f"tracing.setting.{self.name}.{part}"
-        return text_for(key) if has_text(key) else ""
+        return find_text(f"tracing.setting.{self.name}.{part}") or ""
 
     @property
     def option(self) -> str:
-        """Return the name on the command line."""
+        """The name on the command line."""
         return self.name.replace("_", "-")
 
     def text(self, request: TraceRequest) -> str:
@@ -113,7 +116,7 @@ class PacketSetting(Struct, frozen=True):
         """Return the value that a text stands for. Raises UsageError."""
         if self.choices and text not in self.choices:
             raise UsageError(
-                tr("{label}: {text!r} is not possible.", label=self.words("label"), text=text),
+                tr("{label}: {text!r} is not possible.", label=self.label, text=text),
                 tr("Use one of {choices}.", choices=", ".join(self.choices)),
             )
         if self.numbers is None:
@@ -122,7 +125,7 @@ class PacketSetting(Struct, frozen=True):
             raise UsageError(
                 tr(
                     "{label}: {text!r} is not a number from {low} to {high}.",
-                    label=self.words("label"),
+                    label=self.label,
                     text=text,
                     low=self.numbers[0],
                     high=self.numbers[-1],
@@ -154,8 +157,8 @@ SETTINGS = (
 
 def check_request(request: TraceRequest) -> TraceRequest:
     """Return the request with MAC addresses and conntrack states normalised. Raises UsageError for bad values."""
-    unnamed = request.protocol in PORT_PROTOCOLS and not request.dst_port and not request.port_name
-    if unnamed and not request.destination.startswith("svc/"):  # a Service brings its own
+    lacks_port = request.protocol in PORT_PROTOCOLS and not request.dst_port and not request.port_name
+    if lacks_port and not request.destination.startswith("svc/"):  # a Service has a first port
         raise UsageError(
             tr("{protocol} needs a destination port.", protocol=request.protocol), tr("For example: tcp 80.")
         )
@@ -167,7 +170,7 @@ def check_request(request: TraceRequest) -> TraceRequest:
 
 
 def with_settings(request: TraceRequest, texts: Mapping[str, str]) -> TraceRequest:
-    """Return the request with values as they are written; "" leaves what it has. Raises UsageError."""
+    """Return the request with the settings in ``texts``, by name; "" keeps a value. Raises UsageError."""
     given = {setting.name: setting.value(text) for setting in SETTINGS if (text := texts.get(setting.name))}
     return replace(request, **given)
 
@@ -177,95 +180,90 @@ def parse_line(text: str, *, namespace: str = "default") -> TraceRequest:
     try:
         words = shlex.split(text)
     except ValueError as error:
-        raise UsageError(tr("The line cannot be split into words: {error}."), _EXAMPLE, error=error) from None
+        problem = tr("The line cannot be split into words: {error}.", error=error)
+        raise UsageError(problem, tr(_EXAMPLE)) from None
     return parse_words(words, namespace=namespace)
 
 
-def parse_other(text: str, own: TraceRequest) -> TraceRequest:
-    """Return the packet to compare ``own`` with: that of a line, or ``own`` from another source. Raises UsageError."""
+def parse_other(text: str, first: TraceRequest) -> TraceRequest:
+    """Return the packet to compare ``first`` with. ``text`` is a line, or only another source. Raises UsageError."""
     if len(text.split()) == 1:
-        return replace(own, source=text.strip())
-    return replace(parse_line(text, namespace=own.namespace), engine=own.engine)
+        return replace(first, source=text.strip())
+    return replace(parse_line(text, namespace=first.namespace), engine=first.engine)
 
 
 def parse_words(words: Sequence[str], *, namespace: str = "default") -> TraceRequest:
     """Return the request that the words of a line describe. Raises UsageError."""
-    rest = [w for w in words if w not in ("->", "to", "→")]
-    settings = {name: value for name, sign, value in (w.partition("=") for w in rest) if sign}
-    rest = [w for w in rest if "=" not in w]
-    if len(rest) == 1 and rest[0].startswith("svc/"):
-        raise UsageError(
+    positional = [word for word in words if "=" not in word and word not in ("->", "to", "→")]
+    if len(positional) < 2:
+        raise _missing_endpoint(positional)
+    source, target, *rest = positional
+    destination, port = split_port(target)  # an IPv6 address has a port only if it is in brackets
+    request = _with_port(TraceRequest(source, destination, namespace=namespace), port)
+    if rest and MAC.fullmatch(rest[0]):
+        request = replace(request, dst_mac=parse_mac(rest.pop(0)))
+    settings = (_parse_setting(word) for word in words if "=" in word)
+    return with_settings(_with_protocol(request, rest), dict(settings))
+
+
+def _missing_endpoint(given: Sequence[str]) -> UsageError:
+    if given and given[0].startswith("svc/"):
+        return UsageError(
             tr("Missing source."),
-            tr("Put it before the destination, such as: default/client {given}", given=rest[0]),
+            tr("Put it before the destination, such as: default/client {given}", given=given[0]),
         )
-    if len(rest) < 2:
-        raise UsageError(tr("Missing destination. Usage: {grammar}", grammar=GRAMMAR), _EXAMPLE)
-    source, target, *rest = rest
-    destination, given = split_port(target)  # an IPv6 address has a port only when it is in brackets
-    port, port_name = (int(given), "") if given.isdigit() else (0, given)
-    dst_mac = parse_mac(rest.pop(0)) if rest and MAC.fullmatch(rest[0]) else ""
-    protocol = Protocol.TCP if port or port_name else Protocol.ICMP
-    any_protocol = not rest and protocol is Protocol.ICMP
-    if rest:
-        protocol, rest = _protocol(rest)
+    return UsageError(tr("Missing destination. Usage: {grammar}", grammar=GRAMMAR), tr(_EXAMPLE))
+
+
+def _with_port(request: TraceRequest, port: str) -> TraceRequest:
+    """Return a request with a destination port that is a number or a name."""
+    return replace(request, dst_port=int(port)) if port.isdigit() else replace(request, port_name=port)
+
+
+def _with_protocol(request: TraceRequest, words: list[str]) -> TraceRequest:
+    """Return a request with the protocol and port in ``words``. The default is TCP with a port, and otherwise ping."""
+    if not words:
+        has_port = request.dst_port or request.port_name
+        return replace(request, protocol=Protocol.TCP) if has_port else replace(request, any_protocol=True)
+    protocol, rest = _parse_protocol(words)
     if rest and protocol in PORT_PROTOCOLS:
-        word = rest.pop(0)
-        if word.isdigit():
-            port = int(word)
-        else:
-            port_name = word
+        request = _with_port(request, rest.pop(0))
     if rest:
-        raise UsageError(
-            tr("Unexpected argument: {rest}. Usage: {grammar}", rest=" ".join(rest), grammar=GRAMMAR),
-            _EXAMPLE,
-        )
-    request = TraceRequest(
-        source=source,
-        destination=destination,
-        protocol=protocol,
-        any_protocol=any_protocol,
-        dst_port=port,
-        port_name=port_name,
-        dst_mac=dst_mac,
-        namespace=namespace,
-    )
-    return with_settings(request, dict(_setting(name, value) for name, value in settings.items()))
+        problem = tr("Unexpected argument: {rest}. Usage: {grammar}", rest=" ".join(rest), grammar=GRAMMAR)
+        raise UsageError(problem, tr(_EXAMPLE))
+    return replace(request, protocol=protocol)
 
 
-def _setting(name: str, value: str) -> tuple[str, str]:
-    """Return the field of TraceRequest that a word of a line sets, and its value. Raises UsageError."""
+def _parse_setting(word: str) -> tuple[str, str]:
+    """Return the field of TraceRequest that ``NAME=VALUE`` sets, and the value. Raises UsageError."""
+    name, _, value = word.partition("=")
     field_name = name.removeprefix("--").replace("-", "_")
-    known = {setting.name: setting.option for setting in SETTINGS}
-    if field_name in known and value:
+    options = {setting.name: setting.option for setting in SETTINGS}
+    if field_name in options and value:
         return field_name, value
-    raise UsageError(
-        tr("{name}= is given no value.") if field_name in known else tr("Unknown option: {name}."),
-        tr("Known are {settings}."),
-        name=name,
-        settings=", ".join(known.values()),
-    )
+    advice = tr("Known are {settings}.", settings=", ".join(options.values()))
+    if field_name in options:
+        raise UsageError(tr("{name}= is given no value.", name=name), advice)
+    raise UsageError(tr("Unknown option: {name}.", name=name), advice)
 
 
-def _protocol(words: list[str]) -> tuple[Protocol, list[str]]:
+def _parse_protocol(words: list[str]) -> tuple[Protocol, list[str]]:
     """Return the protocol that the first words name, and the words after it."""
     name, *rest = words
     name = _PROTOCOL_ALIASES.get(name.lower(), name.lower())
     if name == "arp":
-        kind = rest.pop(0).lower() if rest else "request"
-        if kind not in ("request", "reply"):
+        operation = rest.pop(0).lower() if rest else "request"
+        if operation not in ("request", "reply"):
             raise UsageError(
-                tr("Unknown ARP operation: {kind!r}.", kind=kind), tr("Write arp request or arp reply.")
+                tr("Unknown ARP operation: {kind!r}.", kind=operation), tr("Write arp request or arp reply.")
             )
-        name = f"arp-{kind}"
+        name = f"arp-{operation}"
+    if name.isdecimal():
+        raise UsageError(
+            tr("Port {port} needs a protocol.", port=name), tr("Write tcp {port} or udp {port}.", port=name)
+        )
     try:
         return Protocol(name), rest
     except ValueError:
-        if name.isdecimal():
-            raise UsageError(
-                tr("Port {port} needs a protocol.", port=name),
-                tr("Write tcp {port} or udp {port}.", port=name),
-            ) from None
-        known = "icmp, tcp, udp, sctp, arp request, arp reply, nd"
-        raise UsageError(
-            tr("Unknown protocol: {name!r}.", name=name), tr("Use one of {known}.", known=known)
-        ) from None
+        advice = tr("Use one of {known}.", known="icmp, tcp, udp, sctp, arp request, arp reply, nd")
+        raise UsageError(tr("Unknown protocol: {name!r}.", name=name), advice) from None

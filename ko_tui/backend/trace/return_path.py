@@ -20,7 +20,7 @@ from ko_tui.backend.diagnosis.model import NextStep
 from ko_tui.backend.diagnosis.next_steps import delivered_step
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.model import ReturnPath, TracePlan, TraceResult
-from ko_tui.backend.trace.next_hop import WrongGateway
+from ko_tui.backend.trace.next_hop import WrongGatewayError
 from ko_tui.backend.trace.plan import plan_between
 from ko_tui.backend.trace.request import TraceRequest, check_request
 from ko_tui.backend.trace.run import run_trace
@@ -50,7 +50,7 @@ def trace_return_path(
         return None
     try:
         plan = _plan_traceable_reply(cluster, result, known)
-    except WrongGateway as error:
+    except WrongGatewayError as error:
         steps = (NextStep("wrong_gateway", error.next_step),)
         advised = replace(result, packet_diagnosis=replace(result.packet_diagnosis, next_steps=steps))
         return ReturnPath(advised, error.what, steps)

@@ -16,7 +16,7 @@ from ko_tui.backend.trace.deciding_packet import trace_deciding_packet, trace_wo
 from ko_tui.backend.trace.gateway import pass_gateway, requests_sent_back
 from ko_tui.backend.trace.local import simulate_verdict
 from ko_tui.backend.trace.model import Continuation, FieldReason, TracePlan, TraceResult
-from ko_tui.backend.trace.next_hop import NoDestinationMac
+from ko_tui.backend.trace.next_hop import NoDestinationMacError
 from ko_tui.backend.trace.plan import plan_between, prefetch_nodes
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.backend.trace.single_packet import trace_packet
@@ -30,7 +30,7 @@ def run_trace(
 ) -> TraceResult:
     """Trace a plan, and return its result with cause, notes and next steps.
 
-    A reply meets the ``connections`` of its request. Raises TraceFailed and other kinds of ClusterError; a dropped
+    A reply meets the ``connections`` of its request. Raises TraceFailedError and other kinds of ClusterError; a dropped
     packet is a result.
     """
 
@@ -69,7 +69,7 @@ def _plan_behind_gateway(cluster: Cluster, result: TraceResult) -> tuple[TraceRe
     backend = find_endpoint(cluster, request.destination, "")
     try:
         plan = plan_between(cluster, replace(request, src_ip=""), sender, backend)
-    except NoDestinationMac as error:
+    except NoDestinationMacError as error:
         return result.with_observations(gateway=replace(gateway, backend_problem=error.what)), None
     entrance = FieldReason(N_("way in"), sender.lsp, describe_dnat(gateway, gateway.dnat))
     return result, replace(plan, reasons=(entrance, *plan.reasons))

@@ -50,8 +50,8 @@ FIELDS: tuple[FieldSpec, ...] = (
     *(
         FieldSpec(
             setting.name,
-            setting.words("label"),
-            setting.words("hint"),
+            setting.label,
+            setting.hint,
             ("auto", *setting.choices) if setting.choices else SUGGESTED_VALUES.get(setting.name, ()),
             "auto" if setting.choices else "",
             main=setting.name in ("ct", "backend"),
