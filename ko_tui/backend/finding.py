@@ -146,15 +146,6 @@ class Report(Struct):
             ", ", (tr("{count} {level}", count=counts[level], level=tr(str(level))) for level in levels)
         )
 
-    def to_json(self) -> dict[str, Any]:
-        return {
-            "title": self.title,
-            "worst": str(self.worst),
-            "summary": self.summary,
-            "partial": self.partial,
-            "checks": [to_builtins(check, enc_hook=encode_phrase) for check in self.checks],
-        }
-
 
 OnFindings = Callable[[list[Finding]], None]
 OnText = Callable[[str], None]

@@ -1,4 +1,4 @@
-"""The map of the network as a tree: a line for each thing, and below it what is wrong with it."""
+"""Render the map of the network as a tree: a line for each entry, with its problems below it."""
 
 from __future__ import annotations
 
@@ -7,165 +7,193 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from rich.cells import cell_len
 
-from ko_tui.i18n import plural, tr
-from ko_tui.render.lines import BLANK, LEAST, Line, Piece, cut, fold, glyphs, padded
+from ko_tui.backend.inventory.network_map import MapEntry, MapResult, NetworkMap, all_problems, is_serious
+from ko_tui.i18n import N_, plural, tr
+from ko_tui.render.lines import BLANK, LEAST, Line, Piece, Tone, cut, fold, glyphs, padded
 from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.inventory.network_map import MapEntry
+    from ko_tui.render.page import Page
 
-MOST_NAME = 30
-WIDE = 110  # columns from which on both addresses of a dual-stack subnet are shown
+MAX_NAME_WIDTH = 30
+DUAL_STACK_WIDTH = 110  # from this width on, both networks of a dual-stack subnet are shown
+_TITLES = {
+    "vpc": N_("VPC {name}"),
+    "gateway": N_("gateway {name}"),
+    "peering": N_("peering {name}"),
+    "provider": N_("physical network {name}"),
+}
+
+_Filter = Callable[[str], object] | None
 
 
 class MapRow(NamedTuple):
-    """A line of the map and the entry that it is about; None for an empty line."""
+    """A line of the map and the entry that it belongs to; None for an empty line."""
 
     line: Line
     entry: MapEntry | None
 
 
+class _TreeNode(NamedTuple):
+    """An entry with the branches that are drawn before it ("" on the first level), and before its problems."""
+
+    entry: MapEntry
+    branch: str
+    problem_indent: str
+    is_closed: bool = False
+
+
+class _SubnetColumns(NamedTuple):
+    name: int
+    address: int
+    ports: int
+
+
+def render_map(result: MapResult, query: NetworkMap, page: Page) -> list[Line]:
+    """Render ``ko-tui map``."""
+    return map_lines(result.entries, page.width)
+
+
+def map_lines(entries: Sequence[MapEntry], width: int) -> list[Line]:
+    """Return the whole map, followed by the number of problems."""
+    problems = all_problems(entries)
+    tone: Tone = "good"
+    if problems:
+        tone = "bad" if any(map(is_serious, problems)) else "warn"
+    summary = plural(len(problems), "{count} problem", "{count} problems", none="No problems.")
+    return [*(row.line for row in map_rows(entries, width)), BLANK, [(summary, tone)]]
+
+
 def map_rows(
-    entries: Sequence[MapEntry],
-    width: int,
-    *,
-    closed: Collection[str] = (),
-    test: Callable[[str], object] | None = None,
+    entries: Sequence[MapEntry], width: int, *, closed: Collection[str] = (), test: _Filter = None
 ) -> list[MapRow]:
     """Return the map for ``width`` cells.
 
-    ``closed`` are keys (``entry_key``) of first-level entries that show one line. ``test`` selects by the words of an
-    entry; what is around it stays, and everything below it.
+    ``closed`` has the :func:`entry_key` of each first-level entry that hides those below it. ``test`` is a filter
+    that gets the text of an entry; a match is shown with the entries above and below it, even if they are closed.
     """
-    shown = [entry for entry in entries if test is None or _fits(entry, test)]
-    every: list[tuple[str, MapEntry, str]] = []
-    for entry in shown:
-        inside = [] if test is None and entry_key(entry) in closed else entry.entries
-        every += [("", entry, "  "), *_branches(inside, "", _for_entries(entry, test))]
-    subnets = [(prefix, entry) for prefix, entry, _ in every if entry.kind == "subnet"]
-    widths = (
-        min(MOST_NAME, max((cell_len(f"{prefix}{_title(entry)}") for prefix, entry in subnets), default=0)),
-        max((cell_len(_address(entry, width)) for _, entry in subnets), default=0),
-        max((cell_len(_ports(entry)) for _, entry in subnets), default=0),
-    )
+    nodes = list(_tree(entries, closed, test))
+    columns = _subnet_columns([node for node in nodes if node.entry.kind == "subnet"], width)
     rows: list[MapRow] = []
-    for prefix, entry, below in every:
-        is_closed = not prefix and test is None and entry_key(entry) in closed
-        if not prefix and rows and not is_closed:
+    for node in nodes:
+        if rows and not node.branch and not node.is_closed:
             rows.append(MapRow(BLANK, None))
-        line = _subnet(prefix, entry, widths, width) if entry.kind == "subnet" else _line(prefix, entry)
-        if is_closed:
-            line.append(_hidden(entry))
-        rows.append(MapRow(line, entry))
-        for problem in entry.problems:
-            if is_closed and not problem.serious:
-                continue
-            sign, tone = (glyphs().bad, "bad") if problem.serious else (glyphs().warn, "warn")
-            pieces: list[Piece] = [(below, "dim"), (f"{sign} {visible(tr(problem.text))}", tone)]  # type: ignore[list-item]
-            rows.append(MapRow(pieces, entry))
+        line = _subnet_line(node, columns, width) if node.entry.kind == "subnet" else _entry_line(node)
+        rows.append(MapRow(line, node.entry))
+        rows += _problem_rows(node)
     return rows
 
 
 def wrapped_rows(rows: Sequence[MapRow], width: int) -> list[MapRow]:
-    """Return the rows with long lines wrapped to ``width`` cells; the branches of the tree go on beside them."""
-    g = glyphs()
-    below = str.maketrans({g.tee: g.down, g.corner: " "})
+    """Return the rows with long lines wrapped to ``width`` cells. The branches of the tree continue beside them."""
+    signs = glyphs()
+    continued = str.maketrans({signs.tee: signs.down, signs.corner: " "})
     wrapped = []
-    for (branches, *rest), entry in rows:
-        first, *more = fold(rest, max(LEAST, width - cell_len(branches[0])))
-        wrapped.append(MapRow([branches, *first], entry))
-        wrapped += [MapRow([(branches[0].translate(below), "dim"), *line], entry) for line in more]
+    for (branch, *content), entry in rows:
+        first, *others = fold(content, max(LEAST, width - cell_len(branch[0])))
+        wrapped.append(MapRow([branch, *first], entry))
+        wrapped += [MapRow([(branch[0].translate(continued), "dim"), *line], entry) for line in others]
     return wrapped
 
 
-def map_lines(entries: Sequence[MapEntry], width: int) -> list[Line]:
-    """Return the whole map, and how many problems it shows."""
-    problems = [problem.serious for entry in entries for each in entry.walk() for problem in each.problems]
-    last = plural(len(problems), "{count} problem", "{count} problems", none="No problems.")
-    rows = (row.line for row in map_rows(entries, width))
-    return [*rows, BLANK, [(tr(last), "bad" if any(problems) else "warn" if problems else "good")]]
-
-
 def entry_key(entry: MapEntry) -> str:
-    """Return what tells an entry of the first level apart."""
+    """Return what identifies an entry of the first level."""
     return f"{entry.kind} {entry.name}"
 
 
-def _fits(entry: MapEntry, test: Callable[[str], object]) -> bool:
-    return any(test(_words(each)) for each in entry.walk())
+def _tree(entries: Sequence[MapEntry], closed: Collection[str], test: _Filter) -> Iterator[_TreeNode]:
+    for entry in _matching(entries, test):
+        is_closed = test is None and entry_key(entry) in closed
+        yield _TreeNode(entry, "", "  ", is_closed)
+        if not is_closed:
+            yield from _subtree(entry, "", test)
 
 
-def _words(entry: MapEntry) -> str:
-    texts = (*entry.details, *(problem.text for problem in entry.problems))
-    return " ".join((_title(entry), entry.name, entry.address, *map(tr, texts)))
+def _subtree(parent: MapEntry, indent: str, test: _Filter) -> Iterator[_TreeNode]:
+    if test is not None and test(_search_text(parent)):
+        test = None  # everything below a match is shown
+    signs = glyphs()
+    children = _matching(parent.entries, test)
+    for entry in children:
+        is_last = entry is children[-1]
+        branch = f"{indent}{signs.corner if is_last else signs.tee} "
+        child_indent = f"{indent}{' ' if is_last else signs.down} "
+        yield _TreeNode(entry, branch, f"{child_indent}{signs.down if entry.entries else ' '} ")
+        yield from _subtree(entry, child_indent, test)
 
 
-def _branches(
-    entries: Sequence[MapEntry], indent: str, test: Callable[[str], object] | None
-) -> Iterator[tuple[str, MapEntry, str]]:
-    """Yield each entry with what is drawn before it, and before its problems."""
-    g = glyphs()
-    shown = [entry for entry in entries if test is None or _fits(entry, test)]
-    for entry in shown:
-        last = entry is shown[-1]
-        further = f"{indent}{' ' if last else g.down} "
-        below = f"{further}{g.down if entry.entries else ' '} "
-        yield f"{indent}{g.corner if last else g.tee} ", entry, below
-        yield from _branches(entry.entries, further, _for_entries(entry, test))
+def _matching(entries: Sequence[MapEntry], test: _Filter) -> Sequence[MapEntry]:
+    """Return the entries that match, or have a match below them."""
+    if test is None:
+        return entries
+    return [entry for entry in entries if any(test(_search_text(below)) for below in entry.walk())]
 
 
-def _for_entries(entry: MapEntry, test: Callable[[str], object] | None) -> Callable[[str], object] | None:
-    """Return the test for what is below an entry: none where the entry itself was meant."""
-    return None if test is None or test(_words(entry)) else test
+def _search_text(entry: MapEntry) -> str:
+    problems = (problem.title for problem in entry.problems)
+    return " ".join((_title(entry), entry.name, entry.address, *entry.details, *problems))
 
 
 def _title(entry: MapEntry) -> str:
-    titles = {
-        "vpc": tr("VPC {name}", name=entry.name),
-        "gateway": tr("gateway {name}", name=entry.name),
-        "peering": tr("peering {name}", name=entry.name),
-        "provider": tr("physical network {name}", name=entry.name),
-    }
-    return visible(tr(titles.get(entry.kind, entry.name)))
+    return visible(tr(_TITLES[entry.kind], name=entry.name) if entry.kind in _TITLES else entry.name)
 
 
 def _address(entry: MapEntry, width: int) -> str:
-    first, _, more = entry.address.partition(",")
-    return entry.address.replace(",", " ") if width >= WIDE or not more else f"{first} +IPv6"
+    first, _, second = entry.address.partition(",")
+    return f"{first} +IPv6" if second and width < DUAL_STACK_WIDTH else entry.address.replace(",", " ")
 
 
 def _ports(entry: MapEntry) -> str:
-    return "" if entry.ports is None else tr(plural(entry.ports, "{count:,} port", "{count:,} ports"))
+    return "" if entry.ports is None else plural(entry.ports, "{count:,} port", "{count:,} ports")
 
 
 def _details(entry: MapEntry) -> str:
-    return ", ".join(visible(tr(detail)) for detail in entry.details)
+    return ", ".join(map(visible, entry.details))
 
 
-def _subnet(prefix: str, entry: MapEntry, widths: tuple[int, int, int], width: int) -> list[Piece]:
-    """Return a subnet's line, with its parts in columns."""
-    name, address, ports = widths
-    room = name - cell_len(prefix)
+def _subnet_columns(subnets: Sequence[_TreeNode], width: int) -> _SubnetColumns:
+    name_width = max((cell_len(node.branch + _title(node.entry)) for node in subnets), default=0)
+    return _SubnetColumns(
+        name=min(MAX_NAME_WIDTH, name_width),
+        address=max((cell_len(_address(node.entry, width)) for node in subnets), default=0),
+        ports=max((cell_len(_ports(node.entry)) for node in subnets), default=0),
+    )
+
+
+def _subnet_line(node: _TreeNode, columns: _SubnetColumns, width: int) -> Line:
+    entry = node.entry
+    name_width = columns.name - cell_len(node.branch)
     return [
-        (prefix, "dim"),
-        (padded(cut(_title(entry), room, middle=True), room), "name"),
-        (f"  {padded(visible(_address(entry, width)), address)}", ""),
-        (f"  {_ports(entry):>{ports}}", "" if entry.ports else "dim"),
-        (f"  {details}" if (details := _details(entry)) else "", ""),
+        (node.branch, "dim"),
+        (padded(cut(_title(entry), name_width, middle=True), name_width), "name"),
+        (f"  {padded(visible(_address(entry, width)), columns.address)}", ""),
+        (f"  {_ports(entry):>{columns.ports}}", "" if entry.ports else "dim"),
+        (f"  {_details(entry)}" if entry.details else "", ""),
     ]
 
 
-def _line(prefix: str, entry: MapEntry) -> list[Piece]:
-    """Return the line of anything else: its name, address and details one after the other."""
+def _entry_line(node: _TreeNode) -> Line:
+    entry = node.entry
     if entry.kind == "nat":
-        return [(prefix, "dim"), (visible(entry.address), "name"), (f"  {_details(entry)}", "")]
-    words = ", ".join(filter(None, (visible(entry.address), _ports(entry), _details(entry))))
-    title: Piece = (_title(entry), "name" if prefix else "head")
-    return [(prefix, "dim"), title, (f"  {words}" if words else "", "")]
+        return [(node.branch, "dim"), (visible(entry.address), "name"), (f"  {_details(entry)}", "")]
+    facts = ", ".join(filter(None, (visible(entry.address), _ports(entry), _details(entry))))
+    title: Piece = (_title(entry), "name" if node.branch else "head")
+    line: list[Piece] = [(node.branch, "dim"), title, (f"  {facts}" if facts else "", "")]
+    return [*line, _closed_mark(entry)] if node.is_closed else line
 
 
-def _hidden(entry: MapEntry) -> Piece:
-    """Return what a closed entry tells of those below it."""
-    problems = sum(p.serious for below in entry.entries for each in below.walk() for p in each.problems)
-    g = glyphs()
-    return (f"  {g.closed} {g.bad} {problems}", "bad") if problems else (f"  {g.closed}", "dim")
+def _closed_mark(entry: MapEntry) -> Piece:
+    """Return the sign of a closed entry, with the number of serious problems that it hides."""
+    signs = glyphs()
+    if hidden := sum(map(is_serious, all_problems(entry.entries))):
+        return f"  {signs.closed} {signs.bad} {hidden}", "bad"
+    return f"  {signs.closed}", "dim"
+
+
+def _problem_rows(node: _TreeNode) -> Iterator[MapRow]:
+    for problem in node.entry.problems:
+        text = visible(problem.title)
+        if is_serious(problem):
+            yield MapRow([(node.problem_indent, "dim"), (f"{glyphs().bad} {text}", "bad")], node.entry)
+        elif not node.is_closed:
+            yield MapRow([(node.problem_indent, "dim"), (f"{glyphs().warn} {text}", "warn")], node.entry)

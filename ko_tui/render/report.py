@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
@@ -10,9 +11,36 @@ from ko_tui.backend.finding import PASSED, RANK, Finding, Severity
 from ko_tui.i18n import tr
 from ko_tui.render.finding import finding_lines
 from ko_tui.render.lines import Line, Tone, glyphs, padded
+from ko_tui.render.page import Block, Page, Unfolded
 from ko_tui.util.escaping import visible
 
+if TYPE_CHECKING:
+    from ko_tui.backend.inventory.why import Why
+    from ko_tui.backend.operations.env_check import EnvCheck
+    from ko_tui.backend.operations.tuning import Tuning
+    from ko_tui.backend.report_result import ReportResult
+    from ko_tui.backend.status.diagnose_query import Diagnose
+
 MAX_LISTED = 5  # if more objects have the same result, it is shown only once
+
+
+def render_report(result: ReportResult, query: Diagnose | EnvCheck | Tuning, page: Page) -> list[Line]:
+    """Render ``ko-tui diagnose`` and ``env-check``: the number of checks by severity, then the checks."""
+    heading = tr("{name}: {text}", name=result.title, text=result.summary or tr("no checks ran"))
+    return [[(heading, "strong")], *report_lines(result.checks, page.text_width, show_passed=query.all)]
+
+
+def render_tuning(result: ReportResult | str, query: Tuning, page: Page) -> Sequence[Block]:
+    """Render ``ko-tui tuning``: the checks, or one line that an action for kernel modules has emitted."""
+    if isinstance(result, str):
+        return [Unfolded([[(visible(result), "")]])]
+    return render_report(result, query, page)
+
+
+def render_why(result: ReportResult, query: Why, page: Page) -> list[Line]:
+    """Render ``ko-tui why``: the verdict, then all steps in order."""
+    steps = report_lines(result.checks, page.text_width, show_passed=True, in_order=True)
+    return [[(result.title, "strong")], *steps]
 
 
 def report_lines(

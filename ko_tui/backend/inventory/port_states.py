@@ -1,415 +1,348 @@
-"""The state of each endpoint's network in a few words: from port bindings, the findings of Status, missing steps and
-reachability.
+"""The state of each endpoint's network in a few words, for ``pods``, ``why`` and the Pods screen.
 
-What Status finds wrong with a port, a node or a subnet counts for each endpoint that it concerns, if the list of checks
-has words for that: those of ``network.KEY``.
+The facts are read in three parts, from the cheapest to the most expensive: :func:`read_ports`, :func:`read_findings`
+and :func:`read_connections`. Each adds to a :class:`NetworkFacts`, and yields the states whenever they have changed.
+A fault of a port, node or subnet applies to each endpoint there if texts/checks.toml has the key ``network.KEY``.
 """
 
 from __future__ import annotations
 
 import time
-from collections import Counter, defaultdict
-from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from operator import is_
 
 from msgspec import Struct
-from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Connection
 from ko_tui.backend.cluster.database_size import is_large
 from ko_tui.backend.cluster.endpoints import NODE_PORT, Endpoint
 from ko_tui.backend.cluster.port_bindings import MAX_AGE, PortBindings, port_bindings
 from ko_tui.backend.cluster.unasked import unasked
-from ko_tui.backend.finding import PASSED, RANK, Finding, Report, Severity, make_finding
-from ko_tui.backend.reach.reachability import Reach, Reachability, place_of, senders
+from ko_tui.backend.finding import PASSED, RANK, Finding, make_finding
+from ko_tui.backend.inventory.connection_checks import blocked_endpoints, check_dns
+from ko_tui.backend.reach.reachability import Reachability
 from ko_tui.backend.source import PODS, Cancel
+from ko_tui.backend.status.clock import scheduled_seconds
 from ko_tui.backend.status.collect import collect_health
-from ko_tui.backend.status.components import scheduled_seconds
 from ko_tui.backend.status.dns_check import DnsCheck, keep_dns_check, last_dns_check
-from ko_tui.backend.status.model import Health
+from ko_tui.backend.status.faults import fault_name
+from ko_tui.backend.status.model import PORTS, Health
 from ko_tui.backend.status.pod_network import pod_network
-from ko_tui.backend.status.ports import ENDED
+from ko_tui.backend.status.ports import ENDED_PHASES
 from ko_tui.backend.trace.local import at_hand, is_followed, simulator
-from ko_tui.backend.trace.lookup import allowed_ports, first_port
-from ko_tui.backend.trace.request import TraceRequest
+from ko_tui.backend.views import Pod
 from ko_tui.catalog import has_text
-from ko_tui.errors import KoError, UsageError
-from ko_tui.i18n import tr
-from ko_tui.ovn.explain.model import ObjectRef
+from ko_tui.errors import KoError
 from ko_tui.ovn.ovsdb.file import Table
-from ko_tui.ovn.packet import Protocol
 from ko_tui.util.clock import now
-from ko_tui.util.regex import regex
 
-HEALTH_AGE = 60.0  # seconds for which the findings of Status are used again
-STEP_AGE = 20.0  # seconds for which the missing step of an endpoint is used again
-EXPLAINED = 20  # endpoints without a network whose missing step is looked for
-STARTING = 10.0  # seconds that a pod on its node may lack a network
-MOST_PORTS = 10_000  # of a cluster whose connections are traced
-PAUSE = 9  # times the processor time of the connections, until they are traced again
+HEALTH_MAX_AGE = 60.0  # seconds for which the findings of the status are cached
+STEP_MAX_AGE = 20.0  # seconds for which the missing step of an endpoint is cached
+LARGE_MAX_AGE = 60.0  # seconds for which the port bindings of a large cluster are cached
+GRACE_SECONDS = 10.0  # the time that a pod may be on its node without a network
 RETRY_SECONDS = 60.0  # until connections are traced again after an error
-LARGE_AGE = 60.0  # seconds for which the port bindings of a large cluster are used again
-UNEXPLAINED = frozenset({"network.starting", "network.port.missing", "network.port.unbound"})
-_GROUP = regex(r"[@$][A-Za-z_][\w.]*")
-ELSEWHERE = frozenset({"other_vpc", "not_balanced", "nic_sends"})  # why packets are not meant to arrive
+MAX_EXPLAINED = 20  # endpoints without a network whose missing step is looked up
+MAX_TRACED_PORTS = 10_000  # connections are not traced in a larger cluster
+PAUSE_FACTOR = 9  # after tracing, wait this many times its CPU time, so that it takes a tenth of a core
+
+_NO_NETWORK = frozenset({"network.starting", "network.port.missing", "network.port.unbound"})
+"""The states that a missing step can explain."""
+
+NetworkStates = dict[str, Finding]
+"""By the key of the endpoint."""
+_FaultsByObject = Mapping[tuple[str, str], Finding]
+"""By the family of the fault, such as ``port`` or ``node``, and the name of the object."""
 
 
 class NetworkFacts(Struct):
-    """What the states are judged by. What is None was not read yet, or with ``complete`` could not be read."""
+    """What the states are derived from. None means "not read yet", or "could not be read" once ``complete`` is set."""
 
     bindings: PortBindings | None = None
     health: Health | None = None
-    steps: Mapping[str, Finding] = {}  # endpoint -> the first missing step to its network
+    missing_steps: Mapping[str, Finding] = {}  # endpoint -> the first missing step to its network
     dns: DnsCheck = DnsCheck()
-    blocked: Mapping[str, Finding] = {}  # endpoint -> which policy keeps it from others
+    blocked: Mapping[str, Finding] = {}  # endpoint -> the policy that blocks connections to it
     complete: bool = False
-    judged: bool = False  # the connections were traced, or are not going to be
-    trace_failed: bool = False  # the last attempt to trace the connections could not read the cluster
-    ends: Sequence[Endpoint] = ()  # that were judged last
-    lacking: bool = False  # some of them lack a network
-    basis: Sequence[object] = ()  # what the connections were traced on
-    pause_until: float = 0.0  # time.monotonic() until which they are not traced again
-    table: Table | None = None  # of the followed database, which the bindings are from
-    started: frozenset[str] | None = None  # endpoints that ran when the bindings were read, if cached
-    is_past: bool = False  # only OVN's databases are of that time
-    is_saved: bool = False  # a node without an answer was not recorded
-    read_at: dict[str, float] = {}  # "ports", "findings", "connections" -> when last confirmed, by clock.now
+    tracing_done: bool = False  # the connections were traced, or will not be
+    trace_failed: bool = False  # the last attempt to trace them could not read the cluster
+    traced_on: Sequence[object] = ()  # the endpoints and tables of the last trace
+    pause_until: float = 0.0  # time.monotonic() before which they are not traced again
+    endpoints: Sequence[Endpoint] = ()
+    only: str = ""  # the key of the only endpoint whose state is needed; "" for all
+    some_lack_network: bool = False
+    bindings_table: Table | None = None  # the source of the bindings, if the database is followed
+    started: frozenset[str] | None = None  # if the bindings are cached: the endpoints that ran when they were read
+    is_past: bool = False  # an earlier time, of which only OVN's databases are known
+    is_saved: bool = False
+    read_at: dict[str, float] = {}  # "ports", "findings" or "connections" -> when it was last confirmed (clock.now)
 
 
-def port_states(ends: Iterable[Endpoint], known: NetworkFacts) -> dict[str, Finding]:
-    """Return the state of each endpoint with a network, by its key; none for those whose state is not known yet."""
-    wrong = dict(_faults(known))
-    bindings = known.bindings
-    usual = _state_without_faults(known)
-    unrecorded = dict.fromkeys(_unrecorded_nodes(known), make_finding("network.unrecorded"))
-    states: dict[str, Finding] = {}
-    for end in ends:
-        if end.kind == "service" and (state := wrong.get(("service", f"{end.namespace}/{end.name}"))):
-            states[end.key] = state
-        if end.kind in ("service", "address") or end.phase in ENDED:
-            continue
-        port = f"{NODE_PORT}{end.node}" if end.host_network else end.lsp
-        places = (
-            ("port", end.key), ("port", port), ("port", f"{end.namespace}/{end.vm}"),
-            ("node", end.node), ("chassis", end.node), ("subnet", end.switch),
-        )  # fmt: skip
-        causes = [wrong[place] for place in places if place in wrong]
-        if end.phase == "Pending" and not known.is_past:
-            causes = [make_finding("network.starting")]
-        elif bindings is not None and port not in bindings.ports:
-            causes = [_without_port(end, known)]
-        if end.key in known.steps and causes and causes[0].key in UNEXPLAINED:
-            causes = [known.steps[end.key]]
-        causes += [of[end.key] for of in (known.dns.failures, known.blocked) if end.key in of]
-        state = min(causes, key=lambda check: RANK[check.severity], default=unrecorded.get(end.node, usual))
-        if state is not None:
-            states[end.key] = state
+def read_states(cluster: Connection, cancel: Cancel | None = None, *, only: str = "") -> NetworkStates:
+    """Read all facts, and return the states. ``only`` is an endpoint's key, and skips work that others alone need."""
+    facts = NetworkFacts(only=only)
+    states: NetworkStates = {}
+    for read in (read_ports, read_findings, read_connections):
+        for update in read(cluster, facts, cancel):
+            states = update
     return states
 
 
-def _state_without_faults(known: NetworkFacts) -> Finding | None:
-    """Return the state of an endpoint for which no fault was found; None while the first reads are under way."""
-    if known.is_past and known.bindings is not None:
-        return make_finding("network.unrecorded")
-    is_read = known.bindings is not None and known.health is not None and "ports" not in known.health.unread
-    if not is_read or known.trace_failed:
-        return make_finding("network.unread") if known.complete else None
-    if not known.judged:
-        return make_finding("network.checking")
-    return make_finding("network.well" if known.basis else "network.untraced")
+def port_states(endpoints: Iterable[Endpoint], facts: NetworkFacts) -> NetworkStates:
+    """Return the state of each endpoint that has a network, or should have one, unless it is not known yet."""
+    faults = _faults_by_object(facts)
+    default = _state_without_faults(facts)
+    defaults_by_node = dict.fromkeys(_unrecorded_nodes(facts), make_finding("network.unrecorded"))
+    states: NetworkStates = {}
+    for endpoint in endpoints:
+        if endpoint.kind == "service":
+            state = faults.get(("service", f"{endpoint.namespace}/{endpoint.name}"))
+        elif endpoint.kind == "address" or endpoint.phase in ENDED_PHASES:
+            continue
+        else:
+            state = _worst_problem(endpoint, facts, faults) or defaults_by_node.get(endpoint.node, default)
+        if state is not None:
+            states[endpoint.key] = state
+    return states
 
 
-def _unrecorded_nodes(known: NetworkFacts) -> set[str]:
-    """Return the nodes of a saved cluster whose answers are not in its file."""
-    if not known.is_saved or known.health is None or known.bindings is None:
-        return set()
-    return {node.node for node in known.health.chassis if node.unreached}
-
-
-def with_age(states: Mapping[str, Finding], age: str) -> dict[str, Finding]:
-    """Return the states with ``age`` in place of "no known problem", which may not be true any more."""
+def with_age(states: Mapping[str, Finding], age: str) -> NetworkStates:
+    """Return the states with their ``age`` in place of "no known problem", which may no longer be true."""
     old = make_finding("connection.old", age=age)
     return {key: old if state.key == "network.well" else state for key, state in states.items()}
 
 
-def _without_port(end: Endpoint, known: NetworkFacts) -> Finding:
-    """Return the state of an endpoint whose port is not in the bindings: it may be newer than they are."""
-    if known.is_past:
+def _worst_problem(endpoint: Endpoint, facts: NetworkFacts, faults: _FaultsByObject) -> Finding | None:
+    problems = _port_problems(endpoint, facts, faults)
+    if problems and problems[0].key in _NO_NETWORK and endpoint.key in facts.missing_steps:
+        problems = [facts.missing_steps[endpoint.key]]
+    problems += filter(None, (facts.dns.failures.get(endpoint.key), facts.blocked.get(endpoint.key)))
+    return min(problems, key=lambda problem: RANK[problem.severity], default=None)
+
+
+def _port_problems(endpoint: Endpoint, facts: NetworkFacts, faults: _FaultsByObject) -> list[Finding]:
+    """Return what is wrong with an endpoint's port, its node and its subnet."""
+    if endpoint.phase == "Pending" and not facts.is_past:
+        return [make_finding("network.starting")]
+    port = f"{NODE_PORT}{endpoint.node}" if endpoint.host_network else endpoint.lsp
+    if facts.bindings is not None and port not in facts.bindings.ports:
+        return [_state_without_port(endpoint, facts)]
+    objects = (
+        ("port", endpoint.key),
+        ("port", port),
+        ("port", f"{endpoint.namespace}/{endpoint.vm}"),
+        ("node", endpoint.node),
+        ("chassis", endpoint.node),
+        ("subnet", endpoint.switch),
+    )
+    return [faults[key] for key in objects if key in faults]
+
+
+def _state_without_port(endpoint: Endpoint, facts: NetworkFacts) -> Finding:
+    if facts.is_past:
         return make_finding("network.port.absent")
-    is_new = known.started is not None and end.key not in known.started
-    return make_finding("network.unread" if is_new else "network.port.missing")
+    is_newer_than_bindings = facts.started is not None and endpoint.key not in facts.started
+    return make_finding("network.unread" if is_newer_than_bindings else "network.port.missing")
 
 
-def _faults(known: NetworkFacts) -> Iterator[tuple[tuple[str, str], Finding]]:
-    """Yield what is wrong, with the kind and the name of what it concerns."""
-    bindings = known.bindings or PortBindings({})
-    health = known.health or Health(0.0)
-    faults = [("port.unbound", port.name) for port in bindings.unbound()]
-    shared = (port for groups in bindings.shared().values() for group in groups for port in group)
-    faults += [("port.shared_address", port) for port in shared]
-    # Where ports are bound is newer than the findings.
-    faults += [(one.key, one.name) for one in health.faults if f"network.{one.key}" not in UNEXPLAINED]
-    faults += [("node.not_ready", node) for node in health.not_ready]
-    silent = {node.node for node in health.chassis if not node.well} - _unrecorded_nodes(known)
-    faults += [("chassis.silent", node) for node in silent]
-    for key, name in faults:
-        if has_text(f"checks.network.{key}.title"):
-            yield (key.partition(".")[0], name), make_finding(f"network.{key}")
+def _state_without_faults(facts: NetworkFacts) -> Finding | None:
+    """Return the state of an endpoint for which no fault was found; None while the first reads are under way."""
+    if facts.is_past and facts.bindings is not None:
+        return make_finding("network.unrecorded")
+    is_read = facts.bindings is not None and facts.health is not None and PORTS not in facts.health.unread
+    if not is_read or facts.trace_failed:
+        return make_finding("network.unread") if facts.complete else None
+    if not facts.tracing_done:
+        return make_finding("network.checking")
+    return make_finding("network.well" if facts.traced_on else "network.untraced")
 
 
-def read_ports(
-    cluster: Connection, known: NetworkFacts, cancel: Cancel | None = None
-) -> Iterator[dict[str, Finding]]:
-    """Read where the ports are bound, then what endpoints without a network lack; yield the states that have changed.
+def _unrecorded_nodes(facts: NetworkFacts) -> set[str]:
+    """Return the nodes for which a snapshot has no output."""
+    if not facts.is_saved or facts.health is None or facts.bindings is None:
+        return set()
+    return {chassis.node for chassis in facts.health.chassis if chassis.unreached}
 
-    Where the southbound database is followed, only its size is read. On a large cluster no missing step is looked
-    for: each takes a scan of two tables.
-    """
-    ends = cluster.inventory(cancel=cancel).endpoints
-    before = (known.ends, known.bindings)
-    large = is_large(cluster)
-    known.is_past = cluster.is_past
-    known.is_saved = not cluster.live
-    with suppress(KoError):
-        _read_bindings(cluster, known, ends, large=large)
-        known.read_at["ports"] = now()
-    known.ends = ends
-    if before[0] is ends and before[1] is known.bindings and not known.lacking:
+
+def _faults_by_object(facts: NetworkFacts) -> _FaultsByObject:
+    return {
+        (key.partition(".")[0], name): make_finding(f"network.{key}")
+        for key, name in (*_binding_faults(facts), *_status_faults(facts))
+        if has_text(f"checks.network.{key}.title")
+    }
+
+
+def _binding_faults(facts: NetworkFacts) -> Iterator[tuple[str, str]]:
+    """Yield the key of each fault that the bindings show, and the name of the port."""
+    if facts.bindings is None:
         return
-    yield port_states(ends, known)
-    plain = port_states(ends, NetworkFacts(known.bindings, is_past=known.is_past))
-    without = [end for end in ends if end.key in plain and plain[end.key].key in UNEXPLAINED]
-    known.lacking = bool(without)
-    steps = known.steps
-    known.steps = {} if large else dict(_steps(cluster, without[:EXPLAINED]))
-    if known.steps != steps:
-        yield port_states(ends, known)
+    for port in facts.bindings.unbound():
+        yield "port.unbound", port.name
+    for groups in facts.bindings.shared().values():
+        for group in groups:
+            yield from (("port.shared_address", name) for name in group)
+
+
+def _status_faults(facts: NetworkFacts) -> Iterator[tuple[str, str]]:
+    """Yield the key of each fault that the status shows, and the name of the object."""
+    if facts.health is None:
+        return
+    for fault in facts.health.faults:
+        if f"network.{fault.key}" not in _NO_NETWORK:  # for these, the bindings are more recent
+            yield fault.key, fault_name(fault)
+    for node in facts.health.not_ready:
+        yield "node.not_ready", node
+    unrecorded = _unrecorded_nodes(facts)
+    for chassis in facts.health.chassis:
+        if not chassis.is_healthy and chassis.node not in unrecorded:
+            yield "chassis.silent", chassis.node
+
+
+def read_ports(cluster: Connection, facts: NetworkFacts, cancel: Cancel | None = None) -> Iterator[NetworkStates]:
+    """Read where the ports are bound, then which step the endpoints without a network lack.
+
+    If the southbound database is followed, only its size is read. On a large cluster no step is looked up, since each
+    takes a scan of two tables.
+    """
+    endpoints = cluster.inventory(cancel=cancel).endpoints
+    large = is_large(cluster)
+    facts.is_past = cluster.is_past
+    facts.is_saved = not cluster.live
+    bindings_changed = _update_bindings(cluster, facts, endpoints, large=large)
+    if not bindings_changed and endpoints is facts.endpoints and not facts.some_lack_network:
+        return
+    facts.endpoints = endpoints
+    yield port_states(endpoints, facts)
+    without_network = _without_network(facts)
+    facts.some_lack_network = bool(without_network)
+    # The steps are read on the nodes, so an earlier time has none.
+    steps = {} if large or cluster.is_past else _missing_steps(cluster, without_network[:MAX_EXPLAINED])
+    if steps != facts.missing_steps:
+        facts.missing_steps = steps
+        yield port_states(endpoints, facts)
 
 
 @unasked()
-def _read_bindings(
-    cluster: Connection, known: NetworkFacts, ends: Sequence[Endpoint], *, large: bool
-) -> None:
-    contents = simulator(cluster).value.southbound.database if is_followed(cluster) else None
-    table = contents.table("Port_Binding") if contents is not None else None
-    if table is not None and table is known.table:
-        return
-    bindings = port_bindings(cluster, contents=contents, max_age=LARGE_AGE if large else MAX_AGE)
-    if bindings is not known.bindings:
-        known.started = frozenset(end.key for end in ends if end.phase != "Pending") if large else None
-    known.bindings = bindings
-    known.table = table
-
-
-def _steps(cluster: Connection, ends: Iterable[Endpoint]) -> Iterator[tuple[str, Finding]]:
-    """Yield the first missing step to the network of each endpoint that has lacked one for a while."""
-
-    @unasked()
-    def ask(end: Endpoint) -> Finding | None:
-        pod = cluster.source.get(PODS, end.namespace, end.name)
-        if end.node and cluster.live and scheduled_seconds(cluster, pod) < STARTING:
-            return None
-        steps = (step for step in pod_network(cluster, end).checks if step.severity not in PASSED)
-        step = next(steps, None)
-        short = step is not None and has_text(f"checks.network.{step.key}.title")
-        return make_finding(f"network.{step.key}") if step is not None and short else step
-
-    if cluster.is_past:  # the steps are read on the nodes
-        return
-    for end in ends:
-        with suppress(KoError):
-            if step := cluster.answers.get(("step", end), partial(ask, end), max_age=STEP_AGE).value:
-                yield end.key, step
-
-
-def read_findings(
-    cluster: Connection, known: NetworkFacts, cancel: Cancel | None = None
-) -> Iterator[dict[str, Finding]]:
-    """Read the findings of Status, which an earlier time does not have; yield the states."""
-    if not cluster.is_past:
-        with suppress(KoError):
-            ask = partial(collect_health, cluster, cancel=cancel)
-            answer = cluster.answers.get("health", ask, max_age=HEALTH_AGE)
-            known.health = answer.value
-            known.read_at["findings"] = answer.taken_at
-    known.complete = True
-    yield port_states(known.ends, known)
-
-
-def read_connections(
-    cluster: Connection, known: NetworkFacts, cancel: Cancel | None = None
-) -> Iterator[dict[str, Finding]]:
-    """Trace who resolves names, then whom policies keep from others, if something has changed; yield the states.
-
-    That takes a tenth of a processor at most. Clusters with more than MOST_PORTS are left out, and those whose
-    southbound database is large and not at hand. No ARP request is sent.
-    """
-    failed_before = known.trace_failed
+def _update_bindings(cluster: Connection, facts: NetworkFacts, endpoints: Sequence[Endpoint], *, large: bool) -> bool:
+    """Read the bindings, and return whether they have changed."""
+    before = facts.bindings
     try:
-        if _is_due(cluster, known):
-            yield from _read_connections(cluster, known, cancel)
-            known.trace_failed = False
+        contents = simulator(cluster).value.southbound.database if is_followed(cluster) else None
+        table = contents.table("Port_Binding") if contents is not None else None
+        if table is None or table is not facts.bindings_table:
+            facts.bindings = port_bindings(cluster, contents=contents, max_age=LARGE_MAX_AGE if large else MAX_AGE)
+            facts.bindings_table = table
     except KoError:
-        known.trace_failed = True
-        known.pause_until = time.monotonic() + RETRY_SECONDS
-    if not known.judged or known.trace_failed != failed_before:
-        known.judged = True
-        yield port_states(known.ends, known)
+        return False  # the states become "could not be read", or show their age
+    facts.read_at["ports"] = now()
+    if facts.bindings is before:
+        return False
+    facts.started = _started(endpoints) if large else None
+    return True
 
 
-def _is_due(cluster: Connection, known: NetworkFacts) -> bool:
-    count = len(known.bindings.ports) if known.bindings is not None else 0
-    if not 0 < count <= MOST_PORTS or time.monotonic() < known.pause_until:
+def _started(endpoints: Sequence[Endpoint]) -> frozenset[str]:
+    return frozenset(endpoint.key for endpoint in endpoints if endpoint.phase != "Pending")
+
+
+def _without_network(facts: NetworkFacts) -> list[Endpoint]:
+    states = port_states(facts.endpoints, NetworkFacts(facts.bindings, is_past=facts.is_past))
+    keys = {key for key, state in states.items() if state.key in _NO_NETWORK and facts.only in ("", key)}
+    return [endpoint for endpoint in facts.endpoints if endpoint.key in keys]
+
+
+def _missing_steps(cluster: Connection, endpoints: Iterable[Endpoint]) -> dict[str, Finding]:
+    steps = {}
+    for endpoint in endpoints:
+        read = partial(_first_missing_step, cluster, endpoint)
+        try:
+            step = cluster.answers.get(("step", endpoint), read, max_age=STEP_MAX_AGE).value
+        except KoError:
+            continue  # the endpoint keeps its less specific state, which is already a problem
+        if step is not None:
+            steps[endpoint.key] = step
+    return steps
+
+
+@unasked()
+def _first_missing_step(cluster: Connection, endpoint: Endpoint) -> Finding | None:
+    """Return the first missing step to an endpoint's network, in its short form if it has one; None for a new pod."""
+    pod = Pod(cluster.source.get(PODS, endpoint.namespace, endpoint.name))
+    if endpoint.node and cluster.live and scheduled_seconds(cluster, pod) < GRACE_SECONDS:
+        return None
+    step = next((step for step in pod_network(cluster, endpoint).checks if step.severity not in PASSED), None)
+    if step is not None and has_text(f"checks.network.{step.key}.title"):
+        return make_finding(f"network.{step.key}")
+    return step
+
+
+def read_findings(cluster: Connection, facts: NetworkFacts, cancel: Cancel | None = None) -> Iterator[NetworkStates]:
+    """Read the findings of the status. An earlier time has none."""
+    if not cluster.is_past:
+        read = partial(collect_health, cluster, cancel=cancel)
+        try:
+            health = cluster.answers.get("health", read, max_age=HEALTH_MAX_AGE)
+        except KoError:
+            pass  # the states become "could not be read", or show their age
+        else:
+            facts.health = health.value
+            facts.read_at["findings"] = health.taken_at
+    facts.complete = True
+    yield port_states(facts.endpoints, facts)
+
+
+def read_connections(cluster: Connection, facts: NetworkFacts, cancel: Cancel | None = None) -> Iterator[NetworkStates]:
+    """Trace which endpoints reach DNS, then which are blocked by a policy, unless nothing has changed.
+
+    This is skipped for more than MAX_TRACED_PORTS, and for a large southbound database that is not cached. No ARP
+    request is sent.
+    """
+    failed_before = facts.trace_failed
+    try:
+        if _should_trace(cluster, facts):
+            yield from _trace_connections(cluster, facts, cancel)
+            facts.trace_failed = False
+    except KoError:
+        facts.trace_failed = True
+        facts.pause_until = time.monotonic() + RETRY_SECONDS
+    if not facts.tracing_done or facts.trace_failed != failed_before:
+        facts.tracing_done = True
+        yield port_states(facts.endpoints, facts)
+
+
+def _should_trace(cluster: Connection, facts: NetworkFacts) -> bool:
+    ports = len(facts.bindings.ports) if facts.bindings is not None else 0
+    if not 0 < ports <= MAX_TRACED_PORTS or time.monotonic() < facts.pause_until:
         return False
     return at_hand(cluster) or not is_large(cluster)
 
 
-def _read_connections(
-    cluster: Connection, known: NetworkFacts, cancel: Cancel | None
-) -> Iterator[dict[str, Finding]]:
+def _trace_connections(cluster: Connection, facts: NetworkFacts, cancel: Cancel | None) -> Iterator[NetworkStates]:
     with unasked():
         flows = simulator(cluster, cancel=cancel)
-    contents = flows.value.southbound.database
-    basis = (known.ends, *map(contents.table, ("Logical_Flow", "Port_Group", "Address_Set")))
-    if known.basis and all(map(is_, basis, known.basis)):
-        known.read_at["connections"] = flows.taken_at
-        keep_dns_check(cluster, known.dns, flows.taken_at)
+    tables = map(flows.value.southbound.database.table, ("Logical_Flow", "Port_Group", "Address_Set"))
+    inputs = (facts.endpoints, *tables)
+    if facts.traced_on and all(map(is_, inputs, facts.traced_on)):
+        facts.read_at["connections"] = flows.taken_at
+        keep_dns_check(cluster, facts.dns, flows.taken_at)
         return
-    started = time.thread_time()
+    cpu_before = time.thread_time()
     tracer = Reachability(cluster, cancel=cancel, reasons=False)
-    with unasked():
-        known.dns = _check_dns(tracer, known.ends)
-    keep_dns_check(cluster, known.dns, flows.taken_at)
-    yield port_states(known.ends, known)
-    with unasked():
-        known.blocked = dict(_blocked(cluster, tracer, known.ends))
-    known.basis = basis
-    known.read_at["connections"] = flows.taken_at
-    known.judged = True
-    known.pause_until = time.monotonic() + PAUSE * (time.thread_time() - started)
-    yield port_states(known.ends, known)
+    facts.dns = check_dns(tracer, facts.endpoints)
+    keep_dns_check(cluster, facts.dns, flows.taken_at)
+    yield port_states(facts.endpoints, facts)
+    facts.blocked = blocked_endpoints(cluster, tracer, facts.endpoints, only=facts.only)
+    facts.traced_on = inputs
+    facts.read_at["connections"] = flows.taken_at
+    facts.tracing_done = True
+    facts.pause_until = time.monotonic() + PAUSE_FACTOR * (time.thread_time() - cpu_before)
+    yield port_states(facts.endpoints, facts)
 
 
+@unasked()
 def trace_dns(cluster: Connection, cancel: Cancel | None = None) -> None:
-    """Trace who resolves names on a saved cluster, for :func:`last_dns_check`. Raises KoError kinds."""
-    ends = cluster.inventory(cancel=cancel).endpoints
-    if last_dns_check(cluster) is None and len(ends) <= MOST_PORTS:
-        with unasked():
-            keep_dns_check(
-                cluster, _check_dns(Reachability(cluster, cancel=cancel, reasons=False), ends), now()
-            )
-
-
-def _check_dns(tracer: Reachability, ends: Sequence[Endpoint]) -> DnsCheck:
-    """Return which endpoints cannot resolve names, where their VPC has the Service for that."""
-    services = (end for end in ends if end.kind == "service" and end.ips and end.ports)
-    dns = next((service.key for service in services if service.ports[0].startswith("53/UDP")), "")
-    if not dns:
-        return DnsCheck()
-    results = tracer.to(TraceRequest("everybody", dns, Protocol.UDP, dst_port=53))
-    return _judge_dns(dns, results)
-
-
-def _judge_dns(dns: str, results: Iterable[Reach]) -> DnsCheck:
-    judged = [result for result in results if result.reached is not None and result.key not in ELSEWHERE]
-    failures = {result.source.key: _dns_failure(dns, result) for result in judged if not result.reached}
-    return DnsCheck(dns, len(judged), failures)
-
-
-def _dns_failure(dns: str, result: Reach) -> Finding:
-    thing = result.thing or ObjectRef("", "")
-    hop = thing.detail.rpartition(" via ")[2] if result.key == "misrouted" else ""
-    case = "policy" if result.key == "acl" and thing.name else ""
-    facts = {"hop": hop, "name": thing.path, "pod": result.source.key, "dns": dns}
-    return make_finding("connection.dns", "route" if hop else case, why=result.why, **facts)
-
-
-def _blocked(
-    cluster: Connection, tracer: Reachability, ends: Sequence[Endpoint]
-) -> Iterator[tuple[str, Finding]]:
-    """Yield the endpoints that a policy keeps from others, by a port that they serve or it allows, else by ping.
-
-    Of those that the flows treat alike, one is traced for all.
-    """
-    likeness = tracer.current_likeness()
-    groups = dict[Hashable, list[Endpoint]]()
-    acls = cluster.rows("nb", "ACL", ("match",)).value
-    named = {name for row in acls for name in _GROUP.findall(str(row["match"]))}
-    for end in senders(ends, Endpoint("pod", "")):
-        common = likeness.signature(end.lsp)
-        stance = likeness.stance(end.lsp, named)
-        groups.setdefault((common, place_of(cluster, end), stance) if common else end.key, []).append(end)
-    counts = {group[0].key: len(group) for group in groups.values()}
-    allowed = allowed_ports(cluster)
-    for group in groups.values():
-        packet = first_port(group[-1], allowed) or (Protocol.ICMP, 0)
-        request = TraceRequest("everybody", group[-1].key, packet[0], dst_port=packet[1])
-        blocked = Counter[str]()
-        total = 0
-        for one in tracer.to(request, is_source=lambda end: end.key in counts):
-            total += counts[one.source.key]
-            if one.key in ("acl", "nic_sends") and one.thing is not None:
-                blocked[one.thing.path] += counts[one.source.key]
-        for name, count in blocked.most_common(1):
-            check = make_finding("connection.blocked", name=name, blocked=count, total=total)
-            yield from ((end.key, check) for end in group)
-
-
-def read_states(cluster: Connection, cancel: Cancel | None = None) -> dict[str, Finding]:
-    """Return the state of each endpoint, judged by all that can be read."""
-    known = NetworkFacts()
-    states = dict[str, Finding]()
-    for read in (read_ports, read_findings, read_connections):
-        *_, states = states, *read(cluster, known, cancel)
-    return states
-
-
-def explain_network(cluster: Connection, end: Endpoint, cancel: Cancel | None = None) -> Report:
-    """Return the steps to the network of a pod; where all are done, also its problem. Raises UsageError.
-
-    The problem only of a saved cluster: to judge a live one takes seconds.
-    """
-    if end.kind in ("service", "node", "address"):
-        raise UsageError(
-            tr("{name} is not a pod.", name=end.key),
-            tr(
-                "This command takes a pod. To see who can connect to {name}: ko-tui reach {name}",
-                name=end.key,
-            ),
-        )
-    report = pod_network(cluster, end, *end.attached)
-    if not cluster.live and report.worst in PASSED | {Severity.INFO}:
-        state = read_states(cluster, cancel).get(end.key)
-        if state is not None and state.severity not in PASSED:
-            report.title = tr("{pod} has a network. Problem: {cause}", pod=end.key, cause=state.title)
-            report.checks.append(state)
-    aimed = cluster.options.aimed_within
-    report.checks = [replace(one, next_step=aimed(one.next_step)) for one in report.checks]
-    return report
-
-
-class PodGroup(Struct, frozen=True):
-    """The pods of a workload, or of a namespace: how many, how many have a problem, and the worst state."""
-
-    namespace: str
-    workload: str
-    pods: int
-    problems: int
-    worst: Finding
-
-
-def group_pods(states: Iterable[tuple[Endpoint, Finding]], *, by_workload: bool) -> list[PodGroup]:
-    """Return the groups of all endpoints but nodes, the worst first."""
-    members = defaultdict[tuple[str, str], list[tuple[Endpoint, Finding]]](list)
-    for end, state in states:
-        if end.namespace:
-            members[end.namespace, (end.workload or end.name) * by_workload].append((end, state))
-    groups = []
-    for name, pairs in members.items():
-        pods = {end.name for end, _ in pairs if end.kind != "service"}  # one with several NICs counts once
-        problems = {end.name for end, state in pairs if RANK[state.severity] <= RANK[Severity.WARNING]}
-        worst = min((state for _, state in pairs), key=lambda state: RANK[state.severity])
-        groups.append(PodGroup(*name, len(pods), len(problems), worst))
-    return sorted(groups, key=lambda group: (RANK[group.worst.severity], group.namespace, group.workload))
+    """Trace once which endpoints of a snapshot reach DNS, for :func:`last_dns_check`. Raises KoError."""
+    endpoints = cluster.inventory(cancel=cancel).endpoints
+    if last_dns_check(cluster) is None and len(endpoints) <= MAX_TRACED_PORTS:
+        tracer = Reachability(cluster, cancel=cancel, reasons=False)
+        keep_dns_check(cluster, check_dns(tracer, endpoints), now())

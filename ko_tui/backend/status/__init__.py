@@ -1,0 +1,1 @@
+"""The health of a cluster: ``collect.py`` reads it, ``rules.py`` finds its problems, ``diagnose.py`` checks more."""

@@ -1,35 +1,40 @@
-"""Groups of checks that run at once."""
+"""Run groups of checks in parallel."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from typing import NamedTuple
 
 from ko_tui.backend.cluster.all_nodes import ask_all
 from ko_tui.backend.finding import Finding, OnFindings, unread
 from ko_tui.backend.source import Cancel, NotInSnapshot
 from ko_tui.errors import KoError
 
-CheckGroup = tuple[str, str, Callable[[], list[Finding]]]
-"""A name, the node or "", and the function that makes the checks."""
+
+class CheckGroup(NamedTuple):
+    """Checks that are read together. ``node`` is "" if they are about the whole cluster."""
+
+    name: str
+    run: Callable[[], list[Finding]]
+    node: str = ""
 
 
 def run_groups(
-    groups: Sequence[CheckGroup], on_checks: OnFindings, not_saved: list[str], cancel: Cancel | None
-) -> list[Finding]:
-    """Return the checks in the order of their groups; ``on_checks`` gets each group's as soon as it has finished.
+    groups: Sequence[CheckGroup], on_checks: OnFindings, cancel: Cancel | None
+) -> tuple[list[Finding], list[str]]:
+    """Return the checks in the order of their groups, and the names of the groups that a snapshot has no data for.
 
-    An error becomes a check. The names of groups that a snapshot lacks are added to ``not_saved``.
+    ``on_checks`` gets the checks of each group as soon as it has finished. Any other error becomes a check.
     """
     checks: dict[CheckGroup, list[Finding]] = {}
-    missing: set[str] = set()
-    for group, answer in ask_all(groups, lambda group: group[2](), cancel=cancel):
-        name, node, _ = group
-        if isinstance(answer, NotInSnapshot):
-            missing.add(name)
+    not_saved: set[str] = set()
+    for group, outcome in ask_all(groups, lambda group: group.run(), cancel=cancel):
+        if isinstance(outcome, NotInSnapshot):
+            not_saved.add(group.name)
             continue
-        if isinstance(answer, KoError):
-            answer = [unread(name, answer.what, answer.next_step, about=node)]
-        checks[group] = answer
-        on_checks(list(answer))
-    not_saved += dict.fromkeys(name for name, _, _ in groups if name in missing)
-    return [check for group in groups for check in checks.get(group, ())]
+        if isinstance(outcome, KoError):
+            outcome = [unread(group.name, outcome.what, outcome.next_step, about=group.node)]
+        checks[group] = outcome
+        on_checks(list(outcome))
+    names = dict.fromkeys(group.name for group in groups if group.name in not_saved)
+    return [check for group in groups for check in checks.get(group, ())], list(names)

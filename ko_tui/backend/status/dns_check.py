@@ -1,4 +1,4 @@
-"""The last trace from all pods to DNS. Pods makes it, and Status shows it without a read of its own."""
+"""The last trace from all pods to DNS. The Pods screen makes it, and Status shows it without reading anything."""
 
 from __future__ import annotations
 
@@ -10,11 +10,11 @@ from ko_tui.backend.cluster.cache import Answer
 from ko_tui.backend.cluster.connection import Connection
 from ko_tui.backend.finding import Finding
 
-_KEY = "dns check"
+_CACHE_KEY = "dns check"
 
 
 class DnsCheck(Struct, frozen=True):
-    """The trace from ``traced`` endpoints to the DNS ``service``, "" for none; ``failures`` by endpoint."""
+    """A trace from ``traced`` endpoints to the DNS ``service`` ("" if there is none). ``failures`` is by endpoint."""
 
     service: str = ""
     traced: int = 0
@@ -22,11 +22,11 @@ class DnsCheck(Struct, frozen=True):
 
 
 def keep_dns_check(cluster: Connection, check: DnsCheck, taken_at: float) -> None:
-    """Keep a trace on flows that were current at ``taken_at``, by ``clock.now``."""
-    cluster.answers.put(_KEY, Answer(check, taken_at))
+    """Store a trace on flows that were current at ``taken_at``, by ``clock.now``."""
+    cluster.answers.put(_CACHE_KEY, Answer(check, taken_at))
 
 
 def last_dns_check(cluster: Connection) -> Answer[DnsCheck] | None:
-    """Return the last trace, with the time of its flows; None when there was none."""
-    kept = cluster.answers.peek(_KEY)
-    return kept.value if kept is not None else None
+    """Return the last trace with the time of its flows; None if there was none."""
+    cached = cluster.answers.peek(_CACHE_KEY)
+    return cached.value if cached is not None else None

@@ -1,43 +1,47 @@
-"""The state of the control plane as data."""
+"""The collected state of the control plane and the nodes."""
 
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping, Sequence
-from typing import Any, Literal
+from typing import ClassVar, Literal
 
-import msgspec
 from msgspec import Struct, field
-from msgspec.structs import replace
 
 from ko_tui.backend.cluster.pods import Database
 from ko_tui.backend.finding import RANK, Finding, Severity
 from ko_tui.backend.operations.members import Member, silent_members
-from ko_tui.i18n import encode_phrase, join, tr
-from ko_tui.util.escaping import utc_time
+from ko_tui.i18n import N_, join, tr
 
-NAMED = 10  # things that a finding names
-NOT_READ = tr("the databases could not be read")
-CONNECTED = "connected"  # ovn-controller's word for a southbound database that it hears
-# The status of a monitoring plugin, as Nagios and its kin read it.
-EXIT = {Severity.CRITICAL: 2, Severity.WARNING: 1, Severity.UNKNOWN: 3, Severity.INFO: 0}
+CONNECTED = "connected"  # ovn-controller's connection-status while it has the southbound database
 
+# The parts of the state that other code looks up in Health.unread.
+CHASSIS = "chassis"
+NODE_CONDITIONS = "nodes"
+PORTS = "ports"
+LOAD_BALANCERS = N_("load balancers")
 
-def listed(texts: Sequence[str], between: str = "; ") -> str:
-    return join(between, texts[:NAMED]) + (" ..." if len(texts) > NAMED else "")
+_EXIT_CODES = {Severity.CRITICAL: 2, Severity.WARNING: 1, Severity.UNKNOWN: 3}  # as Nagios plugins have them
+_ALWAYS_NEEDED = ("ovn-central", "kube-ovn-controller", "kube-ovn-cni")
 
 
 class NorthdHealth(Struct, frozen=True):
-    """``state``: active, standby, paused, or "" when it did not answer (then ``problem`` says why)."""
+    """One ovn-northd. ``state`` is active, standby or paused, or "" if it did not respond; ``problem`` is why.
+
+    If no command reached its pod, ``unreached`` is the advice for that, and ``error`` is the error without its title.
+    """
 
     pod: str
     node: str
     state: str
     problem: str = ""
-    unreached: str = ""  # nothing is known of it: what to do about that
+    unreached: str = ""
+    error: str = ""
+
+    not_in_json: ClassVar = ("error",)
 
 
 class ComponentHealth(Struct, frozen=True):
-    """A workload of Kube-OVN's. ``kind`` is its kind in Kubernetes; ``images`` what its pods run."""
+    """A workload of Kube-OVN. ``kind`` is Deployment or DaemonSet, or "" if the workload does not exist."""
 
     name: str
     kind: str
@@ -46,77 +50,77 @@ class ComponentHealth(Struct, frozen=True):
     updated: int
     restarts: int
     images: tuple[str, ...] = ()
-    down: tuple[str, str] | None = None  # a pod whose container does not run, and why
+    down: tuple[str, str] | None = None  # a pod whose container is not running, and why
 
     @property
-    def short(self) -> bool:
-        """Return whether pods are missing. Some components need one even when scaled to 0, or selected by no node."""
-        needed = self.name in ("ovn-central", "kube-ovn-controller", "kube-ovn-cni")
-        return self.available < (self.wanted or int(needed))
+    def lacks_pods(self) -> bool:
+        """Whether pods are missing. Some components need one even if they are scaled to 0 or match no node."""
+        return self.available < (self.wanted or int(self.name in _ALWAYS_NEEDED))
+
+    @property
+    def versions(self) -> list[str]:
+        """The tag of each image."""
+        return [image.rpartition(":")[2] for image in self.images]
 
 
 class LeaseHealth(Struct, frozen=True):
-    """A leader election of a controller; ``age`` in seconds since it was renewed, None when unknown."""
+    """The leader election of a controller. ``age`` is the seconds since the lease was renewed, or None if unknown."""
 
     name: str
     holder: str
     age: float | None
     duration: int = 15
-    behind: float = 0.0  # seconds that its holder's clock is behind the API server's
+    behind: float = 0.0  # seconds by which the holder's clock is behind the API server's
+
+
+NodeFailure = Literal["", "no_pod", "not_running", "stuck"]
+"""The node has no ready Open vSwitch pod, or its ovn-controller is not running, or is stuck."""
 
 
 class ChassisHealth(Struct, frozen=True):
-    """A node as OVN sees it. ``lag`` is how many configurations it is behind; ``controller`` is ovn-controller's own
-    word (connected), ``flows`` the number of flows in br-int; None or "" when it was not asked. ``pod`` is the one
-    that was asked: Open vSwitch and ovn-controller run in it."""
+    """A node as OVN sees it. ``controller``, ``flows`` and ``pod`` are empty if the node was not queried."""
 
     node: str
-    registered: bool
+    registered: bool  # it has a Chassis row
     tunnel_ip: str = ""
-    lag: int | None = None
-    controller: str = ""
-    flows: int | None = None
+    lag: int | None = None  # configurations (nb_cfg) that it is behind
+    controller: str = ""  # the connection-status of ovn-controller, or why it did not respond
+    flows: int | None = None  # in br-int
     problem: str = ""
-    pod: str = ""
-    unreached: str = ""  # no command came to the node, which may be well: what to do about that
-    stuck: float = 0.0  # seconds for which other nodes have a configuration that this one has not
+    pod: str = ""  # where Open vSwitch and ovn-controller run
+    unreached: str = ""  # the advice if no command reached the node, which may still be healthy
+    stuck: float = 0.0  # seconds for which other nodes have had a configuration that this one lacks
+    failure: NodeFailure = ""
 
     @property
-    def well(self) -> bool:
-        """Return whether the node is registered and connected."""
-        return self.registered and not self.problem and self.controller in ("", CONNECTED)
+    def is_disconnected(self) -> bool:
+        """Whether ovn-controller was queried, and is not connected to the southbound database."""
+        return self.controller not in ("", CONNECTED)
+
+    @property
+    def is_healthy(self) -> bool:
+        """Whether the node is registered and, if it was queried, responds and is connected."""
+        return self.registered and not self.problem and not self.is_disconnected
 
     @property
     def controller_state(self) -> str:
-        """Return ``controller`` without the reason, which the findings give."""
-        return self.controller.partition(":")[0].removesuffix(" in time")
-
-
-class Fault(msgspec.Struct, frozen=True):
-    """An object that the check ``key`` finds wrong. ``seen`` is the evidence, with ``name`` where several are wrong.
-
-    ``case`` and ``facts`` choose and fill the other texts.
-    """
-
-    key: str
-    name: str
-    seen: str
-    case: str = ""
-    facts: dict[str, Any] = {}
-
-    @property
-    def places(self) -> set[str]:
-        """Return the object, and the nodes that it concerns."""
-        return {self.name, *(str(self.facts[one]) for one in ("node", "other") if one in self.facts)}
+        """``controller`` without the details, which are in the findings."""
+        if self.failure == "not_running":
+            return tr("not running")
+        if self.failure == "stuck":
+            return tr("no answer")
+        return self.controller.partition(":")[0]
 
 
 class LeaderEndpoint(Struct, frozen=True):
+    """The ready addresses of ovn-nb, ovn-sb or ovn-northd: the Services that point to a leader."""
+
     service: str
     addresses: tuple[str, ...]
 
 
 class WaitingPod(Struct, frozen=True):
-    """A pod that is on a node and has no address yet; ``seconds`` since it was put there, ``cause`` by its events."""
+    """A pod that has been on a node for ``seconds`` and has no address yet. ``cause`` is from its events."""
 
     pod: str
     node: str
@@ -124,30 +128,27 @@ class WaitingPod(Struct, frozen=True):
     cause: str = ""
 
 
-class UnreadyObject(msgspec.Struct, frozen=True):
-    """An object of Kube-OVN that is not ready, or whose last change failed; ``reason`` is "" when none is known.
-
-    ``refers_to`` names the EIP or gateway that it uses, which is ``missing`` when it does not exist.
-    """
+class UnreadyObject(Struct, frozen=True):
+    """An object of Kube-OVN that is not ready, or whose last change failed. ``reason`` is "" if none is known."""
 
     kind: str
     name: str
     reason: str = ""
-    refers_to: str = ""
+    refers_to: str = ""  # the EIP or gateway that it uses
     nodes: tuple[str, ...] = ()  # where it is not ready
-    missing: bool = False
+    missing: bool = False  # the object that it refers to does not exist
     serves: str = ""  # what a NAT rule translates: an address, a network or a subnet's name
 
 
 class RestoreHealth(Struct, frozen=True):
-    """A restore of the northbound database that has not ended.
+    """An unfinished restore of the northbound database.
 
-    ``state``: "here" (a ko-tui of this machine is at it), "stopped" (it was begun on this machine, and nothing is at
-    it) or "elsewhere" (only its ``pods`` in the cluster are seen). ``way`` is how to go on.
+    ``state`` is "here" if a process on this machine is running it, "stopped" if it was started on this machine and
+    is no longer running, and "elsewhere" if only its ``pods`` in the cluster were found.
     """
 
     state: Literal["here", "stopped", "elsewhere"]
-    way: str
+    next_step: str
     step: str = ""
     began: str = ""
     progress: str = ""
@@ -155,16 +156,16 @@ class RestoreHealth(Struct, frozen=True):
     pods: tuple[str, ...] = ()
 
 
-class LeaderTerm(msgspec.Struct, frozen=True, array_like=True):
-    """The leader of a database from ``since`` (time.time() seconds) on, in a Raft ``term``; no ``pod``: none led."""
+class LeaderTerm(Struct, frozen=True, array_like=True):
+    """The leader of a database from ``since`` (Unix time) on. ``pod`` is "" for a time without a leader."""
 
     since: float
     pod: str
     term: int
 
 
-class LagPeriod(msgspec.Struct, frozen=True, array_like=True):
-    """The largest ``nb_cfg`` lag of all nodes from ``since`` to ``until``, and the node that has it; "" for none."""
+class LagPeriod(Struct, frozen=True, array_like=True):
+    """The largest ``nb_cfg`` lag of all nodes in a period (Unix time). ``node`` has that lag; it is "" for 0."""
 
     since: float
     until: float
@@ -172,138 +173,121 @@ class LagPeriod(msgspec.Struct, frozen=True, array_like=True):
     node: str
 
 
-class Timeline(msgspec.Struct, frozen=True):
-    """The history of one cluster, oldest first. ``began`` is its first query within the last day."""
+class Timeline(Struct, frozen=True):
+    """The history of one cluster, oldest first. ``began`` is the time of its first query within the last day."""
 
     began: float
     leaders: Mapping[Database, Sequence[LeaderTerm]] = {}
     lags: Sequence[LagPeriod] = ()
 
-    def to_json(self) -> dict[str, Any]:
-        """Return it with UTC times."""
-        leaders = {
-            database: [{"since": utc_time(one.since), "pod": one.pod, "term": one.term} for one in of]
-            for database, of in self.leaders.items()
-        }
-        lags = [
-            {"since": utc_time(one.since), "until": utc_time(one.until), "lag": one.lag, "node": one.node}
-            for one in self.lags
-        ]
-        return {"began": utc_time(self.began), "leaders": leaders, "nb_cfg_lag": lags}
-
 
 class Health(Struct):
-    """Everything at one moment (time.time() seconds)."""
+    """The state of a cluster at ``taken_at`` (Unix time). ``collect_health`` fills it; nothing changes it later.
+
+    ``faults`` has one finding for each affected object (see ``faults.py``). ``findings`` is the verdict of all rules,
+    the most serious first, with equal faults merged and without those that follow from another.
+    """
 
     taken_at: float
-    namespace: str = "kube-system"  # Kube-OVN's own
-    central_namespace: str = ""  # another one only when ovn-central runs in another cluster
+    namespace: str = "kube-system"  # of Kube-OVN
+    central_namespace: str = ""  # differs only if ovn-central runs in another cluster
     members: dict[Database, list[Member]] = field(default_factory=dict)
-    labels: dict[str, list[tuple[str, bool]]] = field(default_factory=dict)  # label -> (pod, ready)
+    labels: dict[str, list[tuple[str, bool]]] = field(default_factory=dict)  # leader label -> (pod, ready)
+    crashing: list[str] = field(default_factory=list)  # ovn-central pods that are down after a restart
     northd: list[NorthdHealth] = field(default_factory=list)
     components: list[ComponentHealth] = field(default_factory=list)
     leases: list[LeaseHealth] = field(default_factory=list)
     chassis: list[ChassisHealth] = field(default_factory=list)
-    faults: list[Fault] = field(default_factory=list)
+    faults: list[Finding] = field(default_factory=list)
     endpoints: list[LeaderEndpoint] = field(default_factory=list)
     waiting: list[WaitingPod] = field(default_factory=list)
     unready: list[UnreadyObject] = field(default_factory=list)
-    not_ready: dict[str, str] = field(default_factory=dict)  # nodes by Kubernetes' own word, and why
-    node_pressure: dict[str, list[str]] = field(default_factory=dict)  # DiskPressure and its kind -> nodes
+    not_ready: dict[str, str] = field(default_factory=dict)  # node -> the message of its Ready condition
+    node_pressure: dict[str, list[str]] = field(default_factory=dict)  # a condition like DiskPressure -> nodes
     restore: RestoreHealth | None = None
     mac_bindings: int | None = None
     logical_flows: int | None = None
-    flows_estimated: bool = False  # logical_flows is an upper bound for the rows of Logical_Flow
+    flows_estimated: bool = False  # logical_flows is an upper bound
     findings: list[Finding] = field(default_factory=list)
-    unread: dict[str, str] = field(default_factory=dict)  # what could not be read, and why
-    not_asked: str = ""  # what a large cluster is not asked for
-    blind: bool = False  # the databases could not be read: their state is unknown
-    timeline: Timeline | None = None  # of a live cluster
-    series: dict[str, tuple[float, ...]] = field(default_factory=dict)  # what was counted at the last looks
-    commands: list[str] = field(default_factory=list)  # what was run for it, as lines for a shell
+    unread: dict[str, str] = field(default_factory=dict)  # the English name of a part -> why it was not read
+    skipped: str = ""  # what was left out because the cluster is large
+    databases_unknown: bool = False
+    timeline: Timeline | None = None  # only for a live cluster
+    series: dict[str, tuple[float, ...]] = field(default_factory=dict)  # see HealthTrends
+    commands: list[str] = field(default_factory=list)  # shell commands that read the same state
 
     def __post_init__(self) -> None:
         self.central_namespace = self.central_namespace or self.namespace
 
     @property
     def severity(self) -> Severity | None:
-        """Return the worst severity of the findings; None for none."""
-        return min((f.severity for f in self.findings), key=RANK.__getitem__, default=None)
+        """The highest severity of the findings; None if there are none."""
+        return min((finding.severity for finding in self.findings), key=RANK.__getitem__, default=None)
 
     @property
-    def unknown(self) -> bool:
-        """Return whether something unread may be worse than the findings."""
-        worst = self.severity
-        return worst is not Severity.CRITICAL and (
-            self.blind or (bool(self.unread) and worst is not Severity.WARNING)
-        )
+    def is_unknown(self) -> bool:
+        """Whether something that could not be read may be worse than the findings."""
+        if self.severity is Severity.CRITICAL:
+            return False
+        return self.databases_unknown or (bool(self.unread) and self.severity is not Severity.WARNING)
 
     @property
     def not_read(self) -> list[tuple[str, str]]:
-        """Return what could not be read, and why; one reason often stands for several things."""
-        whys = dict.fromkeys(self.unread.values())
-        return sorted(
-            (", ".join(n for n in sorted(self.unread) if self.unread[n] == why), why) for why in whys
-        )
+        """The names of the parts that could not be read, joined for each distinct reason, with that reason."""
+        parts_by_reason: dict[str, list[str]] = {}
+        for part, reason in sorted(self.unread.items()):
+            parts_by_reason.setdefault(reason, []).append(tr(part))
+        return sorted((join(", ", parts), reason) for reason, parts in parts_by_reason.items())
 
     @property
     def partial(self) -> list[str]:
-        """Return what was not read, with the reason."""
-        parts = [f"{names}: {why}" for names, why in self.not_read]
-        return sorted([*parts, self.not_asked] if self.not_asked else parts)
+        """A sentence for everything that could not be read or was skipped."""
+        sentences = [join(": ", pair) for pair in self.not_read]
+        return sorted([*sentences, self.skipped] if self.skipped else sentences)
 
     @property
     def exit_code(self) -> int:
-        """Return 0 healthy, 1 warning, 2 critical, 3 unknown."""
-        return 3 if self.unknown else EXIT[self.severity] if self.severity else 0
+        """0 for healthy, 1 for a warning, 2 for critical, 3 for unknown."""
+        return 3 if self.is_unknown else _EXIT_CODES.get(self.severity or Severity.OK, 0)
 
     @property
     def headline(self) -> str:
-        """Return the state in one line: the first finding, or that there is none."""
-        if self.unknown:
-            silent = filter(None, map(silent_members, self.members.values()))
-            return tr("unknown: {why}", why=next(silent, "") or next(iter(self.partial), NOT_READ))
-        if self.findings:
-            worst = self.findings[0]
-            more = len(self.findings) - 1
-            first = tr("{severity}: {finding}", severity=tr(worst.severity), finding=worst.title)
-            return tr("{first} (and {count} more)", first=first, count=more) if more else first
-        return tr("healthy")
+        """The state in one line: why it is unknown, the first finding, or "healthy"."""
+        if self.is_unknown:
+            reasons = [*map(silent_members, self.members.values()), *self.partial]
+            why = next(filter(None, reasons), tr("the databases could not be read"))
+            return tr("unknown: {why}", why=why)
+        if not self.findings:
+            return tr("healthy")
+        worst, *others = self.findings
+        first = tr("{severity}: {finding}", severity=tr(worst.severity), finding=worst.title)
+        return tr("{first} (and {count} more)", first=first, count=len(others)) if others else first
 
-    def central(self) -> list[Member | NorthdHealth]:
-        """Return the databases and ovn-northd of every pod."""
-        return [*self.northd, *(member for members in self.members.values() for member in members)]
-
-    def keep(self, names: Collection[str], subnet: str) -> None:
-        """Forget what concerns other nodes alone, and with ``subnet`` other subnets."""
-        self.not_ready = {node: why for node, why in self.not_ready.items() if node in names}
-        self.faults = [one for one in self.faults if one.facts.get("node", "") in ("", *names)]
-        pressure = {kind: [n for n in nodes if n in names] for kind, nodes in self.node_pressure.items()}
-        self.node_pressure = {kind: nodes for kind, nodes in pressure.items() if nodes}
-        if subnet:
-            self.faults = [one for one in self.faults if one.key != "subnet.full" or one.name == subnet]
-            self.unready = [one for one in self.unready if one.kind != "Subnet" or one.name == subnet]
+    @property
+    def all_members(self) -> list[Member]:
+        """The members of both databases."""
+        return [member for members in self.members.values() for member in members]
 
     def ovs_pod(self, node: str) -> str:
-        """Return the pod where Open vSwitch and ovn-controller of a node run; "" when it is not known."""
-        return next((c.pod for c in self.chassis if c.node == node), "")
+        """Return the pod in which Open vSwitch and ovn-controller of a node run; "" if it is not known."""
+        return next((chassis.pod for chassis in self.chassis if chassis.node == node), "")
 
-    def put_in_order(self) -> None:
+    def keep_nodes(self, nodes: Collection[str]) -> None:
+        """Remove what concerns only other nodes."""
+        self.not_ready = {node: why for node, why in self.not_ready.items() if node in nodes}
+        self.faults = [fault for fault in self.faults if fault.facts.get("node", "") in ("", *nodes)]
+        for condition, affected in list(self.node_pressure.items()):
+            self.node_pressure[condition] = [node for node in affected if node in nodes]
+            if not self.node_pressure[condition]:
+                del self.node_pressure[condition]
+
+    def keep_subnet(self, subnet: str) -> None:
+        """Remove other subnets that are full or not ready."""
+        self.faults = [fault for fault in self.faults if fault.key != "subnet.full" or fault.object == subnet]
+        self.unready = [item for item in self.unready if item.kind != "Subnet" or item.name == subnet]
+
+    def sort(self) -> None:
         """Sort what parallel reads have added, so that the same state is always shown the same way."""
         self.members = dict(sorted(self.members.items()))
         self.unread = dict(sorted(self.unread.items()))
-        self.faults.sort(key=lambda fault: (fault.key, fault.name))
-
-    def to_json(self) -> dict[str, Any]:
-        """Return all that was collected, without the raw outputs."""
-        plain = msgspec.to_builtins(replace(self, members={}), enc_hook=encode_phrase)
-        own = {"timeline", "series", "commands", "unread", "not_asked", "blind"}
-        return {
-            "severity": "unknown" if self.unknown else str(self.severity or "ok"),
-            "headline": self.headline,
-            "partial": self.partial,
-            **{name: value for name, value in plain.items() if name not in own},
-            "taken_at": utc_time(self.taken_at),
-            "members": {name: [m.facts() for m in members] for name, members in self.members.items()},
-            "history": self.timeline.to_json() if self.timeline else None,
-        }
+        self.faults.sort(key=lambda fault: (fault.key, fault.facts["name"]))

@@ -1,188 +1,255 @@
-"""Why a pod has no network: the steps from the pod to its interface, up to the first that is missing.
+"""Find out why a pod has no network: check each step from the pod to its interface, up to the first that is missing.
 
-Facts: kube-ovn pkg/controller/pod.go (address, port, IP object and annotations, in this order), pkg/daemon/handler.go
-(the interface); ovn-sb(5), Port_Binding.
+Sources: kube-ovn pkg/controller/pod.go (address, port, IP object and annotations, in this order) and
+pkg/daemon/handler.go (the interface); ovn-sb(5), Port_Binding.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
-from contextlib import suppress
+from collections.abc import Iterator, Sequence
 
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.endpoints import PRIMARY, Endpoint, addresses, logical_port
-from ko_tui.backend.cluster.pods import CNI, SwitchNotReady, is_ready, node_is_ready, node_of, ref, why_down
+from ko_tui.backend.cluster.endpoints import Endpoint, addresses, logical_port
+from ko_tui.backend.cluster.pods import CNI, CONTROLLER, SwitchNotReady, ref, why_down
 from ko_tui.backend.cluster.policies import interface_of
 from ko_tui.backend.cluster.port_bindings import node_names
 from ko_tui.backend.finding import Finding, Report, Severity, make_finding
-from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.source import KUBE_OVN_KINDS, NAMESPACES, NODES, PODS, SUBNETS
-from ko_tui.backend.status.collect import last_event
-from ko_tui.backend.status.custom_resources import custom_resources, full_subnet, unready_object
-from ko_tui.backend.status.findings import faults
+from ko_tui.backend.source import KUBE_OVN_KINDS, NAMESPACES, NODES, PODS, SUBNETS, PodRef
+from ko_tui.backend.status.custom_resources import full_subnet, unready_object
+from ko_tui.backend.status.faults import fault_name
 from ko_tui.backend.status.model import Health
-from ko_tui.backend.status.ports import ENDED, disabled_ports
-from ko_tui.catalog import text_for
+from ko_tui.backend.status.object_rules import check_faults, check_unready_objects
+from ko_tui.backend.status.ports import ENDED_PHASES, disabled_ports
+from ko_tui.backend.status.waiting_pods import last_network_event
+from ko_tui.backend.views import DEFAULT_PROVIDER, Node, Pod, Subnet
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
-from ko_tui.ovn.ovsdb.rows import many
+from ko_tui.ovn.ovsdb.rows import Row, many
 from ko_tui.util.regex import regex
 
-CONTROLLER = "kube-ovn-controller"
 IPS = KUBE_OVN_KINDS["IP"]
-LINES = 2000  # of each log that are searched for the pod
-_ERROR = regex(r"[EF]\d{4} ")  # klog: severity, then month and day
+LOG_LINES = 2000  # of each log that is searched for the pod
+_ERROR_LINE = regex(r"[EF]\d{4} ")  # klog: severity, then month and day
 
 
-def pod_network(cluster: Connection, nic: Endpoint, *others: Endpoint) -> Report:
-    """Return the steps to a pod's network that are done, and the first that is not, with the last line about the pod in
-    the log of the component that takes it. ``others`` are more NICs of the pod. Raises ClusterError kinds.
+def pod_network(cluster: Connection, nic: Endpoint, *other_nics: Endpoint) -> Report:
+    """Return the steps to a pod's network that are done, and the first that is not. Raises ClusterError.
+
+    A missing step is followed by the last line about the pod in the log of the component that is responsible for it.
     """
-    pod = cluster.source.get(PODS, nic.namespace, nic.name)
-    if nic.host_network or nic.phase in ENDED or (nic.ips and not nic.lsp):
-        why = tr(
-            "it uses the network of its node (hostNetwork)" if nic.host_network else "it is being deleted"
-        )
-        return Report(nic.key, [make_finding("pod.outside", name=nic.key, why=nic.traceable or why)])
-    vm = (owner.name for owner in pod.metadata.owner_references if owner.kind == "VirtualMachineInstance")
-    port = nic.lsp or logical_port(next(vm, nic.name), nic.namespace, nic.provider)
-    nics = (replace(nic, lsp=port), *others)
-    report = Report(tr("{pod} has a network. All steps are done:", pod=nic.key))
-    for component, steps in (("", _scheduled), (CONTROLLER, _allocated), (CNI, _connected), (CNI, _started)):
-        try:
-            taken = (step for one in nics for step in steps(cluster, pod, one))
-            for step in (
-                step
-                for step in taken
-                if replace(step, facts={}) not in [replace(c, facts={}) for c in report.checks]
-            ):
-                report.checks.append(step)
-                if step.severity is not Severity.OK:
-                    report.checks += _logged(cluster, component, pod) if component else ()
-                    break
-            else:
-                continue
-        except KoError as error:
-            step = _unreadable_step(pod, error)
-            report.checks.append(step)
-        key = "health.network_unknown" if step.severity is Severity.UNKNOWN else "health.no_network"
-        report.title = text_for(key, pod=nic.key, cause=step.title)
-        break
-    return report
+    pod = Pod(cluster.source.get(PODS, nic.namespace, nic.name))
+    if why := _why_not_in_ovn(nic):
+        return Report(nic.key, [make_finding("pod.outside", name=nic.key, why=why)])
+    done: dict[Finding, Finding] = {}  # by the step without its facts: some are the same for every NIC
+    try:
+        for component, step in _steps(cluster, pod, (_with_port(pod, nic), *other_nics)):
+            if step.severity is not Severity.OK:
+                return Report(_title(nic, step), [*done.values(), step, *_component_notes(cluster, component, pod)])
+            done.setdefault(replace(step, facts={}), step)
+    except KoError as error:
+        step = _unreadable_step(pod, error)
+        return Report(_title(nic, step), [*done.values(), step])
+    return Report(tr("{pod} has a network. All steps are done:", pod=nic.key), list(done.values()))
 
 
-def _unreadable_step(pod: KubeObject, error: KoError) -> Finding:
-    """Return the check of a step that could not be read: unknown, unless the error explains a pod without an address.
+def _why_not_in_ovn(nic: Endpoint) -> str:
+    """Return why a NIC is not meant to have a logical port; "" if it is."""
+    if nic.host_network:
+        return nic.traceable or tr("it uses the network of its node (hostNetwork)")
+    if nic.phase in ENDED_PHASES or (nic.ips and not nic.lsp):
+        return nic.traceable or tr("it is being deleted")
+    return ""
+
+
+def _with_port(pod: Pod, nic: Endpoint) -> Endpoint:
+    """Return a NIC with the name that its logical port has, or will get."""
+    if nic.lsp:
+        return nic
+    vms = (owner.name for owner in pod.raw.metadata.owner_references if owner.kind == "VirtualMachineInstance")
+    return replace(nic, lsp=logical_port(next(vms, nic.name), nic.namespace, nic.provider))
+
+
+def _title(nic: Endpoint, failed: Finding) -> str:
+    if failed.severity is Severity.UNKNOWN:
+        return tr("The network of {pod} could not be checked: {cause}", pod=nic.key, cause=failed.title)
+    return tr("{pod} has no network: {cause}", pod=nic.key, cause=failed.title)
+
+
+def _unreadable_step(pod: Pod, error: KoError) -> Finding:
+    """Return a step that could not be read. It is unknown, unless the error explains why the pod has no address.
 
     A running pod keeps its network while the databases, or the container of Open vSwitch, cannot be read.
     """
-    is_cause = isinstance(error, SwitchNotReady) and not pod.status.get("podIP")
+    is_cause = isinstance(error, SwitchNotReady) and not pod.ip
     return make_finding("pod.part", "" if is_cause else "unknown", why=error.what, advice=error.next_step)
 
 
-def _scheduled(cluster: Connection, pod: KubeObject, nic: Endpoint) -> Iterator[Finding]:
-    place = cluster.source.get(NODES, "", nic.node) if nic.node else pod
-    told = {str(one.get("type")): str(one.get("message", "")) for one in place.status.get("conditions") or ()}
-    why = told.get("Ready" if nic.node else "PodScheduled", "")
-    case = "" if not nic.node else "ok" if node_is_ready(place) else "lost"
-    yield make_finding("pod.node", case, name=nic.name, namespace=nic.namespace, node=nic.node, why=why)
+def _steps(cluster: Connection, pod: Pod, nics: Sequence[Endpoint]) -> Iterator[tuple[str, Finding]]:
+    """Yield each step with the component that is responsible for it. A step is read only when it is needed."""
+    yield "", _scheduling_step(cluster, pod, nics[0])
+    for nic in nics:
+        for step in _controller_steps(cluster, pod, nic):
+            yield CONTROLLER, step
+    for nic in nics:
+        yield CNI, _interface_step(cluster, nic)
+        yield CNI, _binding_step(cluster, nic)
+    yield CNI, make_finding("pod.started", "ok" if pod.ip else "", node=nics[0].node, address=pod.ip)
 
 
-def _allocated(cluster: Connection, pod: KubeObject, nic: Endpoint) -> Iterator[Finding]:
-    """Yield the steps of kube-ovn-controller."""
-    prefix = f"{nic.provider}.kubernetes.io/"
+def _scheduling_step(cluster: Connection, pod: Pod, nic: Endpoint) -> Finding:
+    if not nic.node:
+        scheduled = pod.condition("PodScheduled")
+        return make_finding("pod.node", name=nic.name, namespace=nic.namespace, why=scheduled.message if scheduled else "")
+    node = Node(cluster.source.get(NODES, "", nic.node))
+    if node.is_ready:
+        return make_finding("pod.node", "ok", node=nic.node)
+    ready = node.condition("Ready")
+    return make_finding("pod.node", "lost", node=nic.node, why=ready.message if ready else "")
+
+
+def _controller_steps(cluster: Connection, pod: Pod, nic: Endpoint) -> Iterator[Finding]:
+    subnets, step = _find_subnets(cluster, nic)
+    yield step
+    ports = cluster.rows("nb", "Logical_Switch_Port", ("name",), where=(f'name="{nic.lsp}"',)).value
+    annotations = {
+        f"{nic.provider}.kubernetes.io/{name}": pod.ovn_annotation(name, nic.provider) for name in ("allocated", "routed")
+    }
+    if not ports and not any(annotations.values()):
+        yield from _subnet_problems(cluster, subnets)
+        yield from _address_conflicts(cluster, subnets, nic)
+    yield make_finding("port.missing", "ok" if ports else "", name=nic.key, seen=nic.lsp)
+    yield from (fault for fault in disabled_ports(cluster) if fault_name(fault) == nic.lsp)
+    ip_objects = cluster.source.list(IPS, field_selector=f"metadata.name={nic.lsp}").items
+    yield _written_step(cluster, nic, f"ips.kubeovn.io/{nic.lsp}", exists=bool(ip_objects))
+    for name, value in annotations.items():
+        yield _written_step(cluster, nic, name, exists=bool(value))
+
+
+def _written_step(cluster: Connection, nic: Endpoint, name: str, *, exists: bool) -> Finding:
+    return make_finding("pod.written", "ok" if exists else "", name=name, pod=nic.key, namespace=cluster.namespace)
+
+
+def _find_subnets(cluster: Connection, nic: Endpoint) -> tuple[list[Subnet], Finding]:
+    """Return the subnets that a NIC may get its address from, and the step that checks that there is one."""
     namespace = cluster.source.get(NAMESPACES, "", nic.namespace)
-    names = nic.switch or namespace.annotations.get(f"{prefix}logical_switch", "")
-    subnets = [
-        one
-        for one in cluster.source.list(SUBNETS).items
-        if one.name in names.split(",") or (not names and one.spec.get("provider") == nic.provider != PRIMARY)
-    ]
-    names = names or ", ".join(one.name for one in subnets)
-    case = "ok" if subnets else "missing" if names else ""
-    yield make_finding("pod.subnet", case, name=names, namespace=nic.namespace)
-    rows = cluster.rows("nb", "Logical_Switch_Port", ("name",), where=(f'name="{nic.lsp}"',)).value
-    notes = {f"{prefix}{key}": pod.annotations.get(f"{prefix}{key}") for key in ("allocated", "routed")}
-    if not rows and not any(notes.values()):
-        yield from _free_address(cluster, subnets, nic)
-    yield make_finding("port.missing", "ok" if rows else "", name=nic.key, seen=nic.lsp)
-    health = Health(0.0, cluster.namespace)
-    health.faults = [fault for fault in disabled_ports(cluster) if fault.name == nic.lsp]
-    yield from faults(health)
-    written = cluster.source.list(IPS, field_selector=f"metadata.name={nic.lsp}").items
-    for name, value in {f"ips.kubeovn.io/{nic.lsp}": written, **notes}.items():
-        yield make_finding(
-            "pod.written", "ok" if value else "", name=name, pod=nic.key, namespace=cluster.namespace
-        )
+    names = nic.switch or namespace.annotations.get(f"{nic.provider}.kubernetes.io/logical_switch", "")
+    all_subnets = map(Subnet, cluster.source.list(SUBNETS).items)
+    if names:
+        subnets = [subnet for subnet in all_subnets if subnet.name in names.split(",")]
+        return subnets, make_finding("pod.subnet", "ok" if subnets else "missing", name=names)
+    subnets = [subnet for subnet in all_subnets if subnet.provider == nic.provider != DEFAULT_PROVIDER]
+    return subnets, _attachment_subnet_step(nic, subnets)
 
 
-def _free_address(cluster: Connection, subnets: list[KubeObject], nic: Endpoint) -> Iterator[Finding]:
-    """Yield why a pod cannot have an address of these subnets, or the one that its annotation asks for."""
-    unready = filter(None, (unready_object(cluster, "Subnet", one) for one in subnets))
+def _attachment_subnet_step(nic: Endpoint, subnets: Sequence[Subnet]) -> Finding:
+    if not subnets:
+        return make_finding("pod.subnet", namespace=nic.namespace)
+    return make_finding("pod.subnet", "ok", name=", ".join(subnet.name for subnet in subnets))
+
+
+def _subnet_problems(cluster: Connection, subnets: Sequence[Subnet]) -> Iterator[Finding]:
+    """Yield the subnets that are not ready, and a finding if all of them are full."""
+    unready = list(filter(None, (unready_object(cluster, "Subnet", subnet.raw) for subnet in subnets)))
     full = list(filter(None, map(full_subnet, subnets)))
-    health = Health(0.0, cluster.namespace, unready=list(unready))
-    health.faults = full if len(full) == len(subnets) else []
-    yield from (*custom_resources(health), *faults(health))
-    names = [one.name for one in subnets]
-    for one in cluster.source.list(IPS).items if nic.ips else ():
-        taken = {*nic.ips} & {*addresses(str(one.spec.get("ipAddress")))}
-        if taken and one.spec.get("subnet") in names and one.name != nic.lsp:
-            owner = f"{one.spec.get('namespace')}/{one.spec.get('podName')}"
-            yield make_finding("pod.address", name=taken.pop(), owner=owner, ip=one.name)
+    health = Health(0.0, cluster.namespace, unready=unready, faults=full if len(full) == len(subnets) else [])
+    yield from check_unready_objects(health)
+    yield from check_faults(health)
 
 
-def _connected(cluster: Connection, pod: KubeObject, nic: Endpoint) -> Iterator[Finding]:
-    """Yield the steps of kube-ovn-cni, and of ovn-controller on the same node."""
-    rows = sorted(interface_of(cluster, nic), key=lambda row: bool(row["error"]))
-    row = rows[0] if rows else {"name": "", "error": ""}
-    down = row.get("link_state") == "down" and row["type"] != "internal"
-    since = _released(cluster, nic) if not rows else ""
-    case = "released" if since else "" if not rows else "error" if row["error"] else "down" if down else "ok"
-    facts = {"port": nic.lsp, "node": nic.node, "time": since}
-    yield make_finding("pod.interface", case, name=row["name"], why=row["error"], **facts)
-    bound = cluster.rows("sb", "Port_Binding", where=(f'logical_port="{nic.lsp}"',)).value
-    chassis = [node_names(cluster).get(str(one), "") for row in bound for one in many(row["chassis"])]
-    kept = ",".join(str((row["options"] or {}).get("requested-chassis", "")) for row in bound)
-    case = "requested" if kept and nic.node not in kept.split(",") else "" if bound else "absent"
-    if chassis:
-        case = "other" if nic.node not in chassis else "late" if bound[0].get("up") is False else "ok"
-    facts = {"port": nic.lsp, "node": nic.node, "there": ", ".join(chassis), "kept": kept}
-    yield make_finding("pod.binding", case, **facts)
+def _address_conflicts(cluster: Connection, subnets: Sequence[Subnet], nic: Endpoint) -> Iterator[Finding]:
+    """Yield the other pods that have the address which the NIC's annotation requests."""
+    if not nic.ips:
+        return
+    names = {subnet.name for subnet in subnets}
+    for ip in cluster.source.list(IPS).items:
+        taken = set(nic.ips).intersection(addresses(str(ip.spec.get("ipAddress"))))
+        if taken and ip.spec.get("subnet") in names and ip.name != nic.lsp:
+            owner = f"{ip.spec.get('namespace')}/{ip.spec.get('podName')}"
+            yield make_finding("pod.address", name=min(taken), owner=owner, ip=ip.name)
 
 
-def _started(_cluster: Connection, pod: KubeObject, nic: Endpoint) -> Iterator[Finding]:
-    address = pod.status.get("podIP")
-    yield make_finding("pod.started", "ok" if address else "", node=nic.node, address=address)
+def _interface_step(cluster: Connection, nic: Endpoint) -> Finding:
+    interface = min(interface_of(cluster, nic), key=lambda row: bool(row["error"]), default=None)
+    if interface is None:
+        released = _release_time(cluster, nic)
+        return make_finding("pod.interface", "released" if released else "", port=nic.lsp, node=nic.node, time=released)
+    case = "ok"
+    if interface["error"]:
+        case = "error"
+    elif interface.get("link_state") == "down" and interface["type"] != "internal":
+        case = "down"
+    return make_finding("pod.interface", case, name=interface["name"], why=interface["error"], port=nic.lsp, node=nic.node)
 
 
-def _released(cluster: Connection, nic: Endpoint) -> str:
-    """Return when ovn-controller released the port of a NIC for good, by its log; "" when unknown."""
-    log = b""
-    with suppress(KoError):
-        log = cluster.source.logs(cluster.ovs(nic.node), tail=LINES)
+def _release_time(cluster: Connection, nic: Endpoint) -> str:
+    """Return when ovn-controller logged that it released a NIC's port, if it has not claimed it since; otherwise ""."""
     event = rf"(\S+)T([\d:]+)\S*Z\|.*\|(Claiming|Releasing) lport {re.escape(nic.lsp)} "
-    *_, (day, time, last) = ("", "", ""), *re.findall(event, log.decode("utf-8", "replace"))
-    return f"{day} {time}" if last == "Releasing" else ""
+    events = re.findall(event, _log_tail(cluster, cluster.ovs(nic.node)))
+    if not events:
+        return ""
+    day, time, action = events[-1]
+    return f"{day} {time}" if action == "Releasing" else ""
 
 
-def _logged(cluster: Connection, component: str, pod: KubeObject) -> Iterator[Finding]:
-    """Yield that a component does not run, and the last line about a pod in its logs, an error rather than others."""
-    pods = [one for one in cluster.app_pods(component) if component != CNI or node_of(one) == node_of(pod)]
-    if not any(map(is_ready, pods)):
-        why = next(filter(None, map(why_down, pods)), "")
-        yield make_finding("pod.component", name=component, why=why, namespace=cluster.namespace)
-    names = "|".join(map(re.escape, (pod.key, f"{pod.name}.{pod.namespace}")))
-    about = re.compile(rf"(?<![\w-])({names})(?![\w-])")
-    lines = list[tuple[str, str, str]]()
-    for one in pods:
-        with suppress(KoError):
-            log = cluster.source.logs(ref(one, component), tail=LINES, timestamps=True).decode(
-                "utf-8", "replace"
-            )
-            lines += [line.partition(" ") for line in log.splitlines() if about.search(line)]
-    *_, line = max([one for one in lines if _ERROR.match(one[2])] or lines, default=[""])
-    if line := line or last_event(cluster, pod.key):
+def _binding_step(cluster: Connection, nic: Endpoint) -> Finding:
+    bindings = cluster.rows("sb", "Port_Binding", where=(f'logical_port="{nic.lsp}"',)).value
+    if not bindings:
+        return make_finding("pod.binding", "absent", port=nic.lsp, node=nic.node)
+    binding = bindings[0]
+    nodes = [node_names(cluster).get(str(chassis), "") for chassis in many(binding["chassis"])]
+    requested = str((binding["options"] or {}).get("requested-chassis", ""))
+    case = _binding_case(binding, nic.node, nodes, requested)
+    return make_finding("pod.binding", case, port=nic.lsp, node=nic.node, there=", ".join(nodes), kept=requested)
+
+
+def _binding_case(binding: Row, node: str, bound_to: Sequence[str], requested: str) -> str:
+    if not bound_to:
+        return "requested" if requested and node not in requested.split(",") else ""
+    if node not in bound_to:
+        return "other"
+    return "late" if binding.get("up") is False else "ok"
+
+
+def _component_notes(cluster: Connection, component: str, pod: Pod) -> Iterator[Finding]:
+    """Yield a finding if a component is not running, and the last line about a pod in its logs or events."""
+    if not component:
+        return
+    try:
+        replicas = [Pod(item) for item in cluster.app_pods(component)]
+    except KoError as error:
+        yield _unreadable_step(pod, error)
+        return
+    if component == CNI:
+        replicas = [replica for replica in replicas if replica.node == pod.node]
+    yield from _component_down(cluster, component, replicas)
+    if line := _last_log_line(cluster, component, replicas, pod) or last_network_event(cluster, pod.key):
         yield make_finding("pod.log", name=component, line=line)
+
+
+def _component_down(cluster: Connection, component: str, replicas: Sequence[Pod]) -> Iterator[Finding]:
+    if not any(replica.is_ready for replica in replicas):
+        why = next(filter(None, (why_down(replica.raw) for replica in replicas)), "")
+        yield make_finding("pod.component", name=component, why=why, namespace=cluster.namespace)
+
+
+def _last_log_line(cluster: Connection, component: str, replicas: Sequence[Pod], pod: Pod) -> str:
+    """Return the last error about a pod in the logs of a component, else the last line about it, else ""."""
+    names = "|".join(map(re.escape, (pod.key, f"{pod.name}.{pod.namespace}")))
+    mentions_pod = re.compile(rf"(?<![\w-])({names})(?![\w-])")
+    lines: list[tuple[bool, str, str]] = []
+    for replica in replicas:
+        for line in _log_tail(cluster, ref(replica.raw, component), timestamps=True).splitlines():
+            if mentions_pod.search(line):
+                timestamp, _, text = line.partition(" ")
+                lines.append((bool(_ERROR_LINE.match(text)), timestamp, text))
+    return max(lines)[2] if lines else ""
+
+
+def _log_tail(cluster: Connection, pod: PodRef, *, timestamps: bool = False) -> str:
+    try:
+        return cluster.source.logs(pod, tail=LOG_LINES, timestamps=timestamps).decode("utf-8", "replace")
+    except KoError:
+        return ""  # a log only adds a detail to a step that has already failed

@@ -1,119 +1,152 @@
-"""Ports on no node, addresses that several ports have, and Services that still name the address of a deleted pod."""
+"""Find logical ports that are disabled, unbound, claimed twice or down, shared addresses, and failed BFD sessions."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from functools import cache
 from typing import TYPE_CHECKING
 
 from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.endpoints import Endpoint, names_of, within
-from ko_tui.backend.cluster.policies import current_endpoints, host_of, stale_endpoints
-from ko_tui.backend.cluster.port_bindings import (
-    PortBinding,
-    PortBindings,
-    networks_of,
-    node_names,
-    port_bindings,
-)
-from ko_tui.backend.source import PODS, SERVICES, VMIS, Cancel
-from ko_tui.backend.status.components import scheduled_seconds, seconds_since
-from ko_tui.backend.status.model import Fault, Health
+from ko_tui.backend.cluster.endpoints import Endpoint, names_of
+from ko_tui.backend.cluster.port_bindings import PortBinding, PortBindings, networks_of, node_names, port_bindings
+from ko_tui.backend.finding import Finding
+from ko_tui.backend.source import VMIS, Cancel
+from ko_tui.backend.status.clock import STARTUP_SECONDS, is_recent, scheduled_seconds
+from ko_tui.backend.status.faults import make_fault
+from ko_tui.backend.status.model import Health
+from ko_tui.backend.status.waiting_pods import pending_pods
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
-from ko_tui.ovn.ovsdb.rows import Row
 
 if TYPE_CHECKING:
-    from ko_tui.ovn.explain.objects import ObjectNames
+    from ko_tui.ovn.explain.objects import Names
 
-AGE = 60.0  # seconds for which the bindings are used again: every port is read
-SETTLING = 3.0  # seconds that kube-ovn-controller may take to copy a change of a Service
-STARTING = 60.0  # seconds that a new pod may take to get its interface
-ENDED = frozenset({"Terminating", "Succeeded", "Failed"})  # phases of pods whose ports go, or have gone
-GATEWAYS = frozenset({"chassisredirect", "l3gateway"})
+BINDINGS_MAX_AGE = 60.0  # seconds for which the bindings are cached: every port is read
+SETTLE_SECONDS = 3.0  # the time that kube-ovn-controller may take to write a change to OVN
+ENDED_PHASES = frozenset({"Terminating", "Succeeded", "Failed"})  # the ports of such pods are being removed
+_GATEWAY_TYPES = ("chassisredirect", "l3gateway")
+_BFD_KEYS = {"down": "bfd.down", "admin_down": "bfd.unused"}
 
 
-def read_ports(cluster: Connection, health: Health, subnet: str = "", cancel: Cancel | None = None) -> None:
-    """Add the unbound ports and the shared addresses, of a ``subnet`` or of all. Pods are listed only when there are
-    some."""
-    bindings = port_bindings(cluster, max_age=AGE)
-    health.faults += _unmapped(cluster, bindings)
+def disabled_ports(cluster: Connection) -> list[Finding]:
+    """Return a fault for each port of a switch or router that was disabled by hand (ovn-nb(5))."""
+    faults = []
+    for command, table in (("lsp-set-enabled", "Logical_Switch_Port"), ("lrp-set-enabled", "Logical_Router_Port")):
+        rows = cluster.rows("nb", table, ("name",), where=("enabled=false",), max_age=BINDINGS_MAX_AGE).value
+        faults += [make_fault("port.disabled", str(row["name"]), "enabled=false", command=command) for row in rows]
+    return faults
+
+
+def bfd_faults(cluster: Connection) -> Iterator[Finding]:
+    """Yield a fault for each BFD session that is down, or that no route uses. The fact ``port`` is its router port."""
+    columns = ("logical_port", "dst_ip", "status")
+    for session in cluster.rows("sb", "BFD", columns, max_age=BINDINGS_MAX_AGE).value:
+        if key := _BFD_KEYS.get(str(session["status"])):
+            port = str(session["logical_port"])
+            yield make_fault(key, str(session["dst_ip"]), port, about="", port=port)
+
+
+def add_port_faults(cluster: Connection, health: Health, subnet: str = "", cancel: Cancel | None = None) -> None:
+    """Add the faults of the port bindings of ``subnet``, or of all. Pods are listed only if a binding is suspect."""
+    bindings = port_bindings(cluster, max_age=BINDINGS_MAX_AGE)
+    health.faults += _missing_bridge_mappings(cluster, bindings)
     unbound = bindings.unbound()
     shared = bindings.shared()
-    doubled = [port for port in bindings.ports.values() if len(port.hosts) > 1]
-    if not unbound and not shared and not doubled:
+    on_two_nodes = [port for port in bindings.ports.values() if len(port.hosts) > 1]
+    if not (unbound or shared or on_two_nodes):
         return
     endpoints = cluster.inventory(cancel=cancel).endpoints
-    ends = {end.lsp: end for end in endpoints if end.lsp and subnet in ("", end.switch)}
-    health.faults += _unbound(cluster, unbound, ends)
+    by_port = _endpoints_by_port(endpoints, subnet)
     names = names_of(endpoints)
+    health.faults += _unbound_ports(cluster, unbound, by_port)
+    health.faults += _shared_addresses(shared, names, by_port if subnet else None)
+    for port in on_two_nodes:
+        if port.name in by_port:
+            health.faults += _stale_migration(cluster, port, names)
+
+
+def _endpoints_by_port(endpoints: Sequence[Endpoint], subnet: str) -> dict[str, Endpoint]:
+    return {endpoint.lsp: endpoint for endpoint in endpoints if endpoint.lsp and subnet in ("", endpoint.switch)}
+
+
+def _missing_bridge_mappings(cluster: Connection, bindings: PortBindings) -> Iterator[Finding]:
+    """Yield the nodes that have ports on a physical network and no bridge to it (ovn-controller(8))."""
+    nodes = node_names(cluster)
+    for chassis, needed in bindings.networks_needed().items():
+        mapped = networks_of(cluster, nodes.get(chassis, ""))
+        if mapped is not None and (missing := sorted(needed - set(mapped))):
+            yield make_fault("chassis.mapping", nodes[chassis], ", ".join(missing), namespace=cluster.namespace)
+
+
+def _unbound_ports(
+    cluster: Connection, ports: Sequence[PortBinding], endpoints: Mapping[str, Endpoint]
+) -> Iterator[Finding]:
+    """Yield the ports that should be on a node: those of gateways, nodes, and pods that run or are slow to start.
+
+    It is normal for the port of a stopped VM, or one that its pod left behind, to be unbound.
+    """
+
+    @cache
+    def pending_seconds() -> dict[str, float]:
+        return {pod.key: scheduled_seconds(cluster, pod) for pod in pending_pods(cluster)}
+
+    def is_starting(endpoint: Endpoint) -> bool:
+        if endpoint.phase != "Pending":
+            return False
+        seconds = pending_seconds().get(f"{endpoint.namespace}/{endpoint.name}", 0.0)
+        return not endpoint.node or seconds <= STARTUP_SECONDS
+
+    for port in ports:
+        endpoint = endpoints.get(port.name)
+        if port.type in _GATEWAY_TYPES:
+            yield make_fault("port.gateway", port.name, about="", router_port=port.name.removeprefix("cr-"))
+        elif endpoint is not None and endpoint.phase not in ENDED_PHASES and not is_starting(endpoint):
+            yield _unbound_fault(port, endpoint)
+
+
+def _unbound_fault(port: PortBinding, endpoint: Endpoint) -> Finding:
+    node = endpoint.node
+    requested = port.kept_for(node)
+    seen = tr("{node}; requested-chassis is {requested}", node=node, requested=requested) if requested else node
+    case = "requested" if requested else ""
+    return make_fault("port.unbound", endpoint.key, seen, case=case, port=port.name, node=node, requested=requested)
+
+
+def _shared_addresses(
+    shared: Mapping[str, Sequence[Sequence[str]]], names: Names, only_ports: Collection[str] | None
+) -> Iterator[Finding]:
+    """Yield each address that several ports of one switch have; with ``only_ports``, if one of these has it."""
     for address, groups in sorted(shared.items()):
         for ports in groups:
-            if not subnet or ends.keys() & set(ports):
-                owners = ", ".join(sorted(_name(port, names) for port in ports))
-                health.faults.append(Fault("port.shared_address", address, owners, facts={"about": ""}))
-    migrated = (_migrated(cluster, port, names) for port in doubled if port.name in ends)
-    health.faults += filter(None, migrated)
+            if only_ports is None or any(port in only_ports for port in ports):
+                owners = sorted(_owner_name(port, names) for port in ports)
+                yield make_fault("port.shared_address", address, ", ".join(owners), about="", owners=owners)
 
 
-def disabled_ports(cluster: Connection) -> list[Fault]:
-    """Return the ports of switches and routers that were disabled by hand (ovn-nb(5))."""
-    return [
-        Fault("port.disabled", str(row["name"]), "enabled=false", facts={"command": f"{kind}-set-enabled"})
-        for kind, table in (("lsp", "Logical_Switch_Port"), ("lrp", "Logical_Router_Port"))
-        for row in cluster.rows("nb", table, ("name",), where=("enabled=false",), max_age=AGE).value
-    ]
+def _owner_name(port: str, names: Names) -> str:
+    """Return the pod or VM behind a port as it is typed in commands; otherwise the name of the port."""
+    owner = names.port(port)
+    if owner is None or owner.kind not in ("Pod", "VirtualMachine"):
+        return port
+    name = f"{owner.namespace}/{owner.name}"
+    return f"{name}@{owner.detail}" if owner.detail else name
 
 
-def _unmapped(cluster: Connection, bindings: PortBindings) -> Iterator[Fault]:
-    """Yield the nodes that have ports on a physical network and no bridge to it (ovn-controller(8))."""
-    names = node_names(cluster)
-    for chassis, needed in bindings.networks_needed().items():
-        connected = networks_of(cluster, names.get(chassis, ""))
-        if connected is not None and (missing := needed - set(connected)):
-            yield Fault("chassis.mapping", names[chassis], ", ".join(sorted(missing)))
-
-
-def _migrated(cluster: Connection, port: PortBinding, names: ObjectNames) -> Fault | None:
-    """Return a port that was left on two nodes; None while its VM is migrated, and when that is not known."""
+def _stale_migration(cluster: Connection, port: PortBinding, names: Names) -> Iterator[Finding]:
+    """Yield a fault if a port on two nodes belongs to a VM that is known not to be migrating."""
     owner = names.port(port.name)
     if owner is None or owner.kind != "VirtualMachine":
-        return None
+        return
     try:
         status = cluster.source.get(VMIS, owner.namespace, owner.name).status
     except KoError:
-        return None
-    migration = status.get("migrationState") or {}
-    ended = str(migration.get("endTimestamp") or "")
-    if migration and (not ended or (cluster.live and seconds_since(cluster, ended) < STARTING)):
-        return None
-    facts = {"port": port.name, "node": str(status.get("nodeName") or "")}
-    return Fault("port.migrated", f"{owner.namespace}/{owner.name}", ", ".join(port.hosts), facts=facts)
-
-
-def _unbound(cluster: Connection, ports: list[PortBinding], ends: dict[str, Endpoint]) -> Iterator[Fault]:
-    """Yield the ports that should be on a node: gateways, nodes, and pods that run or start for too long.
-
-    The port of a stopped VM, or one that its pod left behind, is on no node for good.
-    """
-    pending: dict[str, float] | None = None
-    for port in ports:
-        end = ends.get(port.name)
-        if port.type in GATEWAYS:
-            facts = {"about": "", "router_port": port.name.removeprefix("cr-")}
-            yield Fault("port.gateway", port.name, "", facts=facts)
-            continue
-        if end is None or end.phase in ENDED:
-            continue
-        if end.phase == "Pending":
-            if pending is None:
-                listed = cluster.source.list(PODS, field_selector="status.phase=Pending").items
-                pending = {pod.key: scheduled_seconds(cluster, pod) for pod in listed}
-            if not end.node or pending.get(f"{end.namespace}/{end.name}", 0.0) <= STARTING:
-                continue
-        requested = port.kept_for(end.node)
-        facts = {"port": port.name, "node": end.node, "requested": requested}
-        seen = tr("{node}; requested-chassis is {requested}", **facts) if requested else end.node
-        yield Fault("port.unbound", end.key, seen, "requested" if requested else "", facts)
+        return  # reading KubeVirt's objects is optional, and two nodes are normal during a migration
+    if migration := status.get("migrationState"):
+        ended = str(migration.get("endTimestamp") or "")
+        if not ended or is_recent(cluster, ended):
+            return
+    node = str(status.get("nodeName") or "")
+    yield make_fault("port.migrated", f"{owner.namespace}/{owner.name}", ", ".join(port.hosts), port=port.name, node=node)
 
 
 def interface_faults(
@@ -121,80 +154,35 @@ def interface_faults(
     claims: Mapping[str, Sequence[str]],
     down: Mapping[str, str],
     cancel: Cancel | None = None,
-) -> Iterator[Fault]:
-    """Yield what is wrong with the interfaces of pods and nodes: one that is down, a logical port that OVN lacks, and
-    one port on two nodes, which both claim it. ``claims`` is port -> nodes, ``down`` port -> interface.
+) -> Iterator[Finding]:
+    """Yield the pods and nodes whose interface has no logical port in OVN, exists on two nodes, or is down.
+
+    ``claims`` has the nodes with an interface for each logical port, and ``down`` the interface that is down.
     """
-    unknown = set(claims)
-    for max_age in (AGE, SETTLING):  # the port of a new pod may be newer than the rows
-        if unknown:
-            unknown -= (known := port_bindings(cluster, max_age=max_age).ports).keys()
-    doubled = {port for port, nodes in claims.items() if len(nodes) > 1 and port not in unknown}
-    doubled -= {port for port in doubled if len(known[port].hosts) > 1}  # a VM that is migrated
-    for end in cluster.inventory(cancel=cancel).endpoints if unknown or doubled or down else ():
-        nodes = ", ".join(sorted(claims.get(end.lsp, ())))
-        if end.phase in ENDED:
+    missing, contested = _missing_and_contested(cluster, claims)
+    if not (missing or contested or down):
+        return
+    for endpoint in cluster.inventory(cancel=cancel).endpoints:
+        if endpoint.phase in ENDED_PHASES:
             continue
-        if end.lsp in unknown:
-            yield Fault("port.missing", end.key, tr("its interface is on node {node}", node=nodes))
-        elif end.lsp in doubled:
-            other = next(node for node in claims[end.lsp] if node != end.node)
-            yield Fault("port.claimed", end.key, nodes, facts={"port": end.lsp, "other": other})
-        elif end.lsp in down:
-            facts = {"interface": down[end.lsp], "there": nodes}
-            yield Fault("port.down", end.key, tr("{interface} on {there}", **facts), facts=facts)
+        port = endpoint.lsp
+        nodes = ", ".join(sorted(claims.get(port, ())))
+        if port in missing:
+            yield make_fault("port.missing", endpoint.key, tr("its interface is on node {node}", node=nodes))
+        elif port in contested:
+            other = next(node for node in claims[port] if node != endpoint.node)
+            yield make_fault("port.claimed", endpoint.key, nodes, port=port, other=other)
+        elif port in down:
+            seen = tr("{interface} on {there}", interface=down[port], there=nodes)
+            yield make_fault("port.down", endpoint.key, seen, interface=down[port], there=nodes)
 
 
-def _name(port: str, names: ObjectNames) -> str:
-    """Return the pod behind a port as a person types it, else the port's name."""
-    owner = names.port(port)
-    if owner is None or owner.kind not in ("Pod", "VirtualMachine"):
-        return port
-    return f"{owner.namespace}/{owner.name}" + (f"@{owner.detail}" if owner.detail else "")
-
-
-# -- Services whose connections OVN still sends to endpoints that Kubernetes has removed --
-
-
-def read_services(cluster: Connection, health: Health, cancel: Cancel | None = None) -> None:
-    """Add the Services with stale endpoints, or none. Services are listed only where load balancers have such."""
-
-    def ask() -> list[Fault]:
-        found = _stale(cluster, port_bindings(cluster, max_age=AGE), AGE)
-        agree = all(fault.key == "service.empty" for fault in found)  # Kubernetes and OVN
-        if agree or not cluster.live or (cancel or Cancel()).wait(SETTLING):
-            return found
-        return _stale(cluster, port_bindings(cluster, max_age=SETTLING), 0.0)
-
-    health.faults += cluster.answers.get("stale services", ask, max_age=AGE / 2).value
-
-
-def _stale(cluster: Connection, bindings: PortBindings, max_age: float) -> list[Fault]:
-    rows = cluster.rows("nb", "Load_Balancer", ("name", "vips"), max_age=max_age).value
-    suspects = _without_port(rows, bindings)
-    if not suspects:
-        return []
-    found: dict[tuple[str, str], set[str]] = {}
-    for service in cluster.source.list(SERVICES).items:
-        for address in service.spec.get("clusterIPs") or [service.spec.get("clusterIP")]:
-            ends = suspects.get(str(address), ())
-            stale = stale_endpoints(cluster, service.namespace, service.name, filter(None, ends))
-            found.setdefault(("service.stale_endpoints", service.key), set()).update(map(host_of, stale))
-            if "" in ends:
-                own = current_endpoints(cluster, service.namespace, service.name)
-                key = "service.no_endpoints" if own else "service.empty"
-                found.setdefault((key, service.key), set()).add(str(address))
-    return [Fault(key, name, ", ".join(sorted(seen))) for (key, name), seen in found.items() if seen]
-
-
-def _without_port(rows: Iterable[Row], bindings: PortBindings) -> dict[str, list[str]]:
-    """Return Service address -> its endpoints that are in a subnet but on no port; "" for a port without any."""
-    known = {address for port in bindings.ports.values() for address in port.addresses}
-    subnets = ",".join(address for address in known if "/" in address)  # of the routers' ports
-    found: dict[str, list[str]] = {}
-    for row in rows:
-        for vip, ends in (row["vips"] or {}).items():
-            for end in str(ends).split(","):
-                if not end or (host_of(end) not in known and within(host_of(end), subnets)):
-                    found.setdefault(host_of(str(vip)), []).append(end)
-    return found
+def _missing_and_contested(cluster: Connection, claims: Mapping[str, Sequence[str]]) -> tuple[set[str], set[str]]:
+    """Return the claimed ports that OVN lacks, and those that two nodes claim although no VM is migrating."""
+    if not claims:
+        return set(), set()
+    ports = port_bindings(cluster, max_age=BINDINGS_MAX_AGE).ports
+    if claims.keys() - ports.keys():  # the port of a new pod may be newer than the cached rows
+        ports = {**ports, **port_bindings(cluster, max_age=SETTLE_SECONDS).ports}
+    claimed_twice = {port for port, nodes in claims.items() if len(nodes) > 1 and port in ports}
+    return claims.keys() - ports.keys(), {port for port in claimed_twice if len(ports[port].hosts) <= 1}

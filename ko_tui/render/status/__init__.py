@@ -1,1 +1,1 @@
-"""The parts of the Status screen as lines."""
+"""Renderers for ``ko-tui status`` and the parts of the Status screen."""

@@ -1,4 +1,4 @@
-"""The banner of Status: the state in a word, in large letters where there is room, and the reason."""
+"""Render the banner of Status: the state in one word, in large letters if there is room, and its reason."""
 
 from __future__ import annotations
 
@@ -7,20 +7,20 @@ from typing import NamedTuple
 
 from rich.cells import cell_len
 
-from ko_tui.i18n import tr
+from ko_tui.i18n import N_, tr
 from ko_tui.render.lines import UNICODE, cut, glyphs, padded, wrapped
 from ko_tui.render.status.signs import sign
 from ko_tui.util.escaping import one_line
 
 STATE_LABELS = {
-    "ok": tr("HEALTHY"),
-    "warning": tr("WARNING"),
-    "critical": tr("CRITICAL"),
-    "unknown": tr("UNKNOWN"),
+    "ok": N_("HEALTHY"),
+    "warning": N_("WARNING"),
+    "critical": N_("CRITICAL"),
+    "unknown": N_("UNKNOWN"),
 }
 MARGIN = "  "
 LARGE_HEIGHT = 5
-LEAST_TEXT = 40  # cells that large letters must leave for the reason
+MIN_REASON_WIDTH = 40  # cells that large letters must leave for the reason
 _LETTERS = {
     "A": ("▄▀▀▄", "█▄▄█", "█  █"),
     "C": ("▄▀▀▀", "█   ", "▀▄▄▄"),
@@ -41,7 +41,7 @@ _LETTERS = {
 
 
 class Headline(NamedTuple):
-    """A state of WORDS, its reason, and a ``note`` such as since when."""
+    """A state of STATE_LABELS, its reason, and a ``note`` such as since when."""
 
     state: str
     reason: str
@@ -51,28 +51,29 @@ class Headline(NamedTuple):
 def banner_rows(headline: Headline, width: int, height: int) -> list[str]:
     """Return ``height`` rows of at most ``width`` cells."""
     word = tr(STATE_LABELS[headline.state])
-    title = _large(word, width) if height >= LARGE_HEIGHT else []
+    title = _large_letters(word, width) if height >= LARGE_HEIGHT else []
+    gap = len(MARGIN) * (2 if title else 1)
     title = title or [f"{sign(headline.state)[0]} {word}"]
-    left = len(MARGIN) * 2 + cell_len(title[0]) + len(title) // 2 * 2
+    left = len(MARGIN) + cell_len(title[0]) + gap
     text = _text_rows(headline, max(1, width - left - 1), min(height, 3))
     rows = zip(_centred(title, height), _centred(text, height), strict=True)
-    return [cut(padded(MARGIN + letters, left) + words, width) for letters, words in rows]
+    return [cut(padded(MARGIN + letters, left) + reason, width) for letters, reason in rows]
 
 
-def _large(word: str, width: int) -> list[str]:
-    """Return a word in letters of three rows; nothing without room, without block glyphs, or in another script."""
+def _large_letters(word: str, width: int) -> list[str]:
+    """Return a word in letters of three rows; no rows without room, without block glyphs, or in another script."""
     if glyphs() is not UNICODE or not set(word) <= _LETTERS.keys():
         return []
     rows = [" ".join(parts) for parts in zip(*(_LETTERS[letter] for letter in word), strict=True)]
-    return rows if len(rows[0]) + LEAST_TEXT <= width else []
+    return rows if len(rows[0]) + MIN_REASON_WIDTH <= width else []
 
 
 def _text_rows(headline: Headline, width: int, height: int) -> list[str]:
-    reason = one_line(tr(headline.reason))
-    note = one_line(tr(headline.note))
-    whole = f"{reason} {glyphs().dot} {note}" if note else reason
-    if height == 1 or cell_len(whole) <= width:
-        return [whole]
+    reason = one_line(headline.reason)
+    note = one_line(headline.note)
+    single_row = f"{reason} {glyphs().dot} {note}" if note else reason
+    if height == 1 or cell_len(single_row) <= width:
+        return [single_row]
     rows = wrapped(reason, max(2, width))
     room = height - bool(note)
     if len(rows) > room:

@@ -1,4 +1,4 @@
-"""The last hour as a time line: problems, changes and elections. Time that was not observed is dotted."""
+"""Render the last hour as a timeline: problems, changes and elections. Time that was not observed is dotted."""
 
 from __future__ import annotations
 
@@ -9,13 +9,13 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 from rich.cells import cell_len
 
-from ko_tui.backend.status.components import extended
+from ko_tui.backend.status.timeline import extend_timeline
 from ko_tui.i18n import tr
 from ko_tui.render.history import change_line, moment_text
 from ko_tui.render.lines import BLANK, Line, Piece, glyphs, padded
-from ko_tui.render.status.problems import clock
 from ko_tui.render.status.signs import RANKS, fitted, sign
-from ko_tui.render.status.watch import HOUR, Span
+from ko_tui.render.status.observations import StateSpan
+from ko_tui.render.status.times import HOUR, clock_time
 from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:
@@ -24,12 +24,12 @@ if TYPE_CHECKING:
     from ko_tui.ovn.explain.changes import ObjectChange
 
 LABEL = 10  # cells before a lane
-MARGIN = 2  # cells behind it: there the title in a border ends
-LEAST_TICK = 14  # cells from one time of the axis to the next
+MARGIN = 2  # cells after a lane, so that it ends where the title in a border does
+MIN_TICK_DISTANCE = 14  # cells from one time of the axis to the next
 
 
 class Lane:
-    """The cells of the hour that ends at ``now``; at first none was observed."""
+    """One row of the timeline, for the hour that ends at ``now``. A cell is None while it was not observed."""
 
     def __init__(self, now: float, width: int) -> None:
         self.now = now
@@ -42,7 +42,7 @@ class Lane:
                 self.cells[cell] = piece
 
     def observe(self, periods: Iterable[Period]) -> None:
-        """Draw a line through the periods that are known."""
+        """Draw a line through the periods that were observed."""
         for since, until in periods:
             self.paint(since, until, (glyphs().heavy, "dim"))
 
@@ -51,58 +51,60 @@ class Lane:
         return max(0, min(count - 1, int((time - self.now + HOUR) / HOUR * count)))
 
     def line(self, label: str, missing: str) -> Line:
-        """Return the lane behind its label; long dotted parts have the words ``missing``."""
+        """Return the label and the lane. Long dotted parts contain the text ``missing``."""
         pieces: list[Piece] = [(padded(label, LABEL), "")]
         for piece, run in groupby(self.cells):
-            count = len([*run])
+            count = len(list(run))
             pieces.append((_dots(count, missing), "dim") if piece is None else (piece[0] * count, piece[1]))
         return pieces
 
 
-def _dots(count: int, words: str) -> str:
+def _dots(count: int, text: str) -> str:
     dot = glyphs().dot if glyphs().dot != glyphs().line else "."
-    rest = count - cell_len(words) - 2
+    rest = count - cell_len(text) - 2
     if rest < 2:
         return dot * count
-    return f"{dot * (rest // 2)} {words} {dot * (rest - rest // 2)}"
+    return f"{dot * (rest // 2)} {text} {dot * (rest - rest // 2)}"
 
 
 def hour_lines(
-    overview: Overview, spans: Sequence[Span], changes: RecentChanges | None, width: int, height: int
+    overview: Overview, spans: Sequence[StateSpan], changes: RecentChanges | None, width: int, height: int
 ) -> list[Line]:
     """Return the newest changes, and at the bottom the lanes. ``changes`` is None when the log was not read."""
     now = overview.time
     missing = tr("not observed" if overview.health is not None else "not recorded")
     no_log = tr("not read" if changes is None else "not in the log")
     lanes = [
-        _problems(spans, Lane(now, width)).line(tr("problems"), missing),
-        _changes(changes, Lane(now, width)).line(tr("changes"), no_log),
-        _elections(overview, Lane(now, width)).line(tr("elections"), missing),
+        _problem_lane(spans, Lane(now, width)).line(tr("problems"), missing),
+        _change_lane(changes, Lane(now, width)).line(tr("changes"), no_log),
+        _election_lane(overview, Lane(now, width)).line(tr("elections"), missing),
     ]
     room = max(0, height - len(lanes))
-    listed = _change_list(changes, now, room - (room > 2))
-    return [*(fitted(line, width - 1) for line in listed), *[BLANK] * (room - len(listed)), *lanes]
+    gap = 1 if room > 2 else 0
+    listed = [fitted(line, width - 1) for line in _change_list(changes, now, room - gap)]
+    padding = [BLANK] * (room - len(listed))
+    return [*listed, *padding, *lanes]
 
 
-def _change_list(changes: RecentChanges | None, now: float, most: int) -> list[Line]:
-    if changes is None or not most:
+def _change_list(changes: RecentChanges | None, now: float, limit: int) -> list[Line]:
+    if changes is None or not limit:
         return []
-    lines = [_change_line(change, now) for change in changes.listed[:most] if change.time >= now - HOUR]
+    lines = [_change_line(change, now) for change in changes.listed[:limit] if change.time >= now - HOUR]
     if changes.listed and not lines:
         return [[(f"{tr('Earlier:')} ", "dim"), *_change_line(changes.listed[0], now)]]
     return lines or [[(tr("No changes in the log."), "dim")]]
 
 
 def _change_line(change: ObjectChange, now: float) -> Line:
-    """Return a change in short: its commands are in Changes."""
-    _, *words = change_line(replace(change, commands=[], writer=""), now)
+    """Return a change without its commands, which the Changes screen shows."""
+    _, *description = change_line(replace(change, commands=[], writer=""), now)
     when = moment_text(change.time, now)
-    by = tr("by hand") if change.commands else one_line(change.writer)
-    short = when[5:-3] if len(when) > LABEL else when
-    return [(f"{short}  ", "dim"), *words, (f"  {by}", "dim")]
+    author = tr("by hand") if change.commands else one_line(change.writer)
+    short = when[5:-3] if len(when) > LABEL else when  # a full date loses its year and seconds
+    return [(f"{short}  ", "dim"), *description, (f"  {author}", "dim")]
 
 
-def _problems(spans: Sequence[Span], lane: Lane) -> Lane:
+def _problem_lane(spans: Sequence[StateSpan], lane: Lane) -> Lane:
     for span in sorted(spans, key=lambda span: -RANKS[span.state]):  # the worst last
         lane.paint(
             span.since, span.until, (glyphs().heavy, "good") if span.state == "ok" else sign(span.state)
@@ -110,7 +112,7 @@ def _problems(spans: Sequence[Span], lane: Lane) -> Lane:
     return lane
 
 
-def _changes(changes: RecentChanges | None, lane: Lane) -> Lane:
+def _change_lane(changes: RecentChanges | None, lane: Lane) -> Lane:
     if changes is not None:
         lane.observe(changes.covered)
         for change in changes.listed:
@@ -119,24 +121,24 @@ def _changes(changes: RecentChanges | None, lane: Lane) -> Lane:
     return lane
 
 
-def _elections(overview: Overview, lane: Lane) -> Lane:
+def _election_lane(overview: Overview, lane: Lane) -> Lane:
     health = overview.health
     if health is None:
         return lane
-    timeline = health.timeline or extended(None, health)
+    timeline = health.timeline or extend_timeline(None, health)
     lane.now = health.taken_at  # the times of leaders are by this machine's clock
-    lane.observe(_known_terms(timeline, health.taken_at, len([*filter(None, health.members.values())])))
+    lane.observe(_known_terms(timeline, health.taken_at, sum(map(bool, health.members.values()))))
     leaders = [leader for history in timeline.leaders.values() for leader in history]
     for leader in leaders:
-        if leader.pod and leader.since != timeline.began:  # else it only led at the first query
+        if leader.pod and leader.since != timeline.began:  # otherwise it was not elected then, only first seen
             lane.paint(leader.since, leader.since, (glyphs().diamond, "accent"))
     return lane
 
 
-def _known_terms(timeline: Timeline, now: float, answering: int) -> Iterator[Period]:
-    """Yield the periods whose elections are known: those of the queries, and since both leaders were elected."""
+def _known_terms(timeline: Timeline, now: float, databases_read: int) -> Iterator[Period]:
+    """Yield the periods whose elections are known: those with queries, and the time since the last election."""
     last = [history[-1] for history in timeline.leaders.values() if history]
-    if not last or answering < len(last):
+    if not last or databases_read < len(last):
         return
     yield from ((lag.since, lag.until) for lag in timeline.lags)
     yield max(leader.since for leader in last), now
@@ -145,10 +147,10 @@ def _known_terms(timeline: Timeline, now: float, answering: int) -> Iterator[Per
 def axis(now: float, width: int) -> str:
     """Return the times below the lanes, for the bottom border."""
     cells = width - LABEL - MARGIN
-    steps = next((steps for steps in (6, 4, 2) if cells // steps >= LEAST_TICK), 1)
+    steps = next((steps for steps in (6, 4, 2) if cells // steps >= MIN_TICK_DISTANCE), 1)
     text = ""
     for step in range(steps + 1):
         start = max(0, min(step * cells // steps - 2, cells - 5))
         gap = f" {glyphs().line * (start - len(text) - 2)} " if step else ""
-        text += gap + clock(now - HOUR + step * HOUR / steps)
+        text += gap + clock_time(now - HOUR + step * HOUR / steps)
     return text

@@ -1,4 +1,4 @@
-"""All that the Status screen has learned, and its parts as lines."""
+"""The state of the Status screen, and each of its parts as lines."""
 
 from __future__ import annotations
 
@@ -7,10 +7,10 @@ from typing import TYPE_CHECKING
 
 from ko_tui.i18n import tr
 from ko_tui.render.lines import Line
-from ko_tui.render.status import last_hour, problems, tiles
+from ko_tui.render.status import last_hour, problem_list, problems, tiles
 from ko_tui.render.status.banner import Headline
+from ko_tui.render.status.observations import Observations
 from ko_tui.render.status.signs import signed
-from ko_tui.render.status.watch import Watch
 
 if TYPE_CHECKING:
     from ko_tui.backend.finding import Finding
@@ -21,18 +21,18 @@ class StatusModel:
     """The last overview with its problems, and what was observed before it."""
 
     def __init__(self, overview: Overview) -> None:
-        self.watch = Watch()
+        self.observations = Observations()
         self.assessment = problems.Assessment(overview, ())
-        self.changes: RecentChanges | None = None  # None: the log was not read
-        self.is_old = False  # it may not be true any more
+        self.changes: RecentChanges | None = None  # None if the log was not read
+        self.is_old = False  # the overview may no longer be true
 
     def add(self, overview: Overview, tests: Finding | None = None, dns_age: str = "") -> None:
-        """Take the result of a query. ``dns_age`` is "" unless its trace to DNS is old."""
-        self.assessment = problems.assess(overview, self.watch, tests, dns_age)
+        """Add the result of a query. ``dns_age`` is "" unless its trace to DNS is old."""
+        self.assessment = problems.assess(overview, self.observations, tests, dns_age)
 
     @property
     def entries(self) -> Sequence[problems.ListedProblem]:
-        """Return the problems and notes, the worst first."""
+        """The problems and notes, the worst first."""
         return self.assessment.entries
 
     def headline(self) -> Headline:
@@ -45,14 +45,14 @@ class StatusModel:
 
     def problem_blocks(self, width: int, height: int) -> list[list[Line]]:
         """Return the lines of each entry."""
-        return problems.entry_lines(self.entries, width, height)
+        return problem_list.entry_blocks(self.entries, width, height)
 
     def no_problems(self) -> Line:
-        """Return the line in place of an empty list."""
+        """Return the line that is shown in place of an empty list."""
         if self.assessment.overview.health is None:
             return signed("info", tr("Not recorded for this time."))
-        is_sure = self.assessment.state == "ok" and not self.is_old
-        return signed("ok" if is_sure else "info", tr("No problems found"))
+        is_certain = self.assessment.state == "ok" and not self.is_old
+        return signed("ok" if is_certain else "info", tr("No problems found"))
 
     def trend_lines(self, width: int) -> list[Line]:
         """Return the counts with their sparklines."""
@@ -60,9 +60,9 @@ class StatusModel:
         return tiles.trend_lines(health, width) if health is not None else []
 
     def hour_lines(self, width: int, height: int) -> list[Line]:
-        """Return the newest changes and the time line."""
-        return last_hour.hour_lines(self.assessment.overview, self.watch.spans, self.changes, width, height)
+        """Return the newest changes and the timeline."""
+        return last_hour.hour_lines(self.assessment.overview, self.observations.spans, self.changes, width, height)
 
     def axis(self, width: int) -> str:
-        """Return the times below the time line."""
+        """Return the times below the timeline."""
         return last_hour.axis(self.assessment.overview.time, width)

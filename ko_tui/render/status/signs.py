@@ -1,4 +1,4 @@
-"""The sign and tone of each state. A state is the name of a severity."""
+"""The sign and the tone of each state. A state is the name of a severity."""
 
 from __future__ import annotations
 
@@ -9,33 +9,37 @@ from rich.cells import cell_len
 from ko_tui.render.lines import Line, Piece, Tone, cut, glyphs, plain
 from ko_tui.util.escaping import one_line
 
-# The worst first: the name of its glyph, and its tone.
-_STATES: dict[str, tuple[str, Tone]] = {
+_STYLES: dict[str, tuple[str, Tone]] = {  # the name of the glyph and the tone, the worst state first
     "critical": ("bad", "bad"),
     "warning": ("warn", "warn"),
     "unknown": ("unknown", "warn"),
     "info": ("dot", "dim"),
     "ok": ("ok", "good"),
 }
-RANKS = {state: rank for rank, state in enumerate(_STATES)}
+RANKS = {state: rank for rank, state in enumerate(_STYLES)}
 
 
 def worst(states: Iterable[str]) -> str:
-    """Return the worst state; "ok" for none."""
+    """Return the worst state; "ok" if there are none."""
     return min(states, key=RANKS.__getitem__, default="ok")
+
+
+def is_problem(state: str) -> bool:
+    """Return whether a state is worse than a note."""
+    return RANKS[state] < RANKS["info"]
 
 
 def sign(state: str) -> Piece:
     """Return the sign of a state."""
-    name, tone = _STATES[state]
-    return getattr(glyphs(), name), tone
+    glyph, tone = _STYLES[state]
+    return getattr(glyphs(), glyph), tone
 
 
 def signed(state: str, text: str, note: str = "") -> Line:
-    """Return a text behind the sign of its state, and a grey ``note``. Only the sign of good news has a colour."""
+    """Return the sign of a state, a text and a dim ``note``. If the state is "ok", only the sign has a colour."""
     glyph, tone = sign(state)
-    words: Piece = (f" {one_line(text)}", "" if state == "ok" else tone)
-    return [(glyph, tone), words, (f"  {one_line(note)}" if note else "", "dim")]
+    label: Piece = (f" {one_line(text)}", "" if state == "ok" else tone)
+    return [(glyph, tone), label, (f"  {one_line(note)}" if note else "", "dim")]
 
 
 def fitted(line: Line, width: int) -> Line:

@@ -1,0 +1,254 @@
+"""An index of every object of a cluster by name and address, for whois, the filter of Pods and the palette.
+
+Sources: kube-ovn pkg/apis/kubeovn/v1; ovn-nb(5), Logical_Router_Port.
+"""
+
+from __future__ import annotations
+
+import ipaddress
+from collections.abc import Iterator, Mapping, Sequence
+from functools import partial
+from typing import ClassVar, NamedTuple
+
+from msgspec import Struct, field
+
+from ko_tui.backend.cluster.all_nodes import ask_all
+from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.endpoints import Endpoint, by_address, within
+from ko_tui.backend.cluster.policies import KINDS
+from ko_tui.backend.diagnosis.cause import policy_words
+from ko_tui.backend.inventory.policies import POLICIES
+from ko_tui.backend.objects import KubeObject
+from ko_tui.backend.source import Cancel, NotFound, NotInSnapshot
+from ko_tui.backend.views import Subnet
+from ko_tui.catalog import text_for
+from ko_tui.errors import KoError
+from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.ovn.ovsdb.rows import many
+from ko_tui.ovn.packet import MAC, parse_mac, split_port
+
+INDEX_MAX_AGE = 30.0  # seconds for which the index is cached
+
+
+class AddressFields(NamedTuple):
+    """The fields in which a kind has its own addresses, and those that it forwards to, separated by spaces."""
+
+    role: str
+    own: str
+    inner: str = ""
+
+
+ADDRESS_FIELDS = {
+    "Subnet": AddressFields("gateway", "gateway", "cidrBlock"),
+    "Vip": AddressFields("vip", "v4ip v6ip macAddress mac"),
+    "OvnEip": AddressFields("eip", "v4Ip v6Ip macAddress"),
+    "OvnFip": AddressFields("floating_ip", "v4Eip v6Eip", "v4Ip v6Ip"),
+    "OvnSnatRule": AddressFields("snat", "v4Eip v6Eip", "v4IpCidr v6IpCidr"),
+    "OvnDnatRule": AddressFields("dnat", "v4Eip v6Eip", "v4Ip v6Ip"),
+    "IptablesEIP": AddressFields("eip", "ip v4ip v6ip macAddress"),
+    "IptablesFIPRule": AddressFields("floating_ip", "v4ip v6ip", "internalIP internalIp"),
+    "IptablesSnatRule": AddressFields("snat", "v4ip v6ip", "internalCIDR"),
+    "IptablesDnatRule": AddressFields("dnat", "v4ip v6ip", "internalIP internalIp"),
+    "IP": AddressFields("reserved", "ipAddress macAddress"),
+}
+_NAT_ROLES = frozenset({"floating_ip", "snat", "dnat"})
+_ENDPOINT_KINDS = {"node": "Node", "service": "Service", "vm": "VirtualMachine"}  # any other endpoint is a Pod
+_COVERED_BY_ENDPOINTS = frozenset({"Pod", "Node", "Service", "VirtualMachine", "IP"})  # each NIC has an IP object
+
+_EndpointsByAddress = Mapping[str, Sequence[Endpoint]]
+
+
+class Owner(Struct, frozen=True):
+    """An object with its addresses. ``role`` is a stable key for what they are; "" for a kind that has none."""
+
+    role: str
+    kind: str
+    namespace: str
+    object_name: str = field(name="name")
+    addresses: tuple[str, ...] = ()
+    mac: str = ""
+    subnet: str = ""
+    vpc: str = ""
+    node: str = ""
+    inner: str = ""  # the address or network that packets for its addresses are forwarded to
+    key: str = ""  # the endpoint as a trace takes it
+    network: str = ""  # the provider of an attachment NIC
+    uuid: str = ""  # of a database row
+    selects: str = ""  # a sentence on which pods a policy applies to
+    rules: tuple[str, ...] = ()  # a sentence for each rule of a policy
+
+    not_in_json: ClassVar = ("network", "uuid", "selects", "rules")
+
+    @property
+    def ref(self) -> ObjectRef:
+        return ObjectRef(self.kind, self.object_name, self.uuid, self.namespace, self.network)
+
+    @property
+    def title(self) -> str:
+        """The role in the current language, or the kind."""
+        return text_for(f"owners.role.{self.role}") if self.role else self.kind
+
+    @property
+    def name(self) -> str:
+        """``namespace/name``, followed by ``@network`` for an attachment NIC."""
+        path = f"{self.namespace}/{self.object_name}" if self.namespace else self.object_name
+        return f"{path}@{self.network}" if self.network else path
+
+    def has(self, address: str) -> bool:
+        """Return whether an address is its own, or is translated to or from its own."""
+        if address == self.mac or address in self.addresses:
+            return True
+        return self.role in _NAT_ROLES and not MAC.fullmatch(address) and within(address, self.inner)
+
+    def matches(self, terms: Sequence[str]) -> bool:
+        """Return whether each of these lowercase search terms occurs in its role, kind, name or addresses."""
+        text = " ".join((self.title, self.kind, self.name, *self.addresses, self.inner)).lower()
+        return all(term in text for term in terms)
+
+
+class OwnerIndex(Struct, frozen=True):
+    """The objects of a cluster. ``problems`` has a message for each kind that could not be read."""
+
+    owners: Sequence[Owner]
+    problems: Sequence[str]
+
+    def find(self, text: str) -> list[Owner]:
+        """Return the owners of an address, NAT rules last; else the objects with this name; else search for it."""
+        if address := canonical(text):
+            owners = (owner for owner in self.owners if owner.has(address))
+            return sorted(owners, key=lambda owner: owner.role in _NAT_ROLES)
+        if exact := [owner for owner in self.owners if text in (owner.name, owner.object_name, owner.key)]:
+            return exact
+        terms = text.lower().split()
+        return [owner for owner in self.owners if owner.matches(terms)]
+
+
+def canonical(text: str) -> str:
+    """Return an IP address without its port, or a MAC address, in the form of the index; "" for any other text."""
+    if MAC.fullmatch(mac := text.replace("-", ":")):
+        return parse_mac(mac)
+    try:
+        return str(ipaddress.ip_address(split_port(text)[0]))
+    except ValueError:
+        return ""
+
+
+def first_address(kind: str, item: KubeObject) -> str:
+    """Return the first address of an object of ADDRESS_FIELDS; "" if it has none."""
+    return next(iter(item.values(ADDRESS_FIELDS[kind].own)), "")
+
+
+def read_index(cluster: Connection, *, cancel: Cancel | None = None) -> OwnerIndex:
+    """Return the index, at most INDEX_MAX_AGE old. Raises ClusterError if the pods cannot be listed."""
+    return cluster.answers.get("owners", partial(_build_index, cluster, cancel), max_age=INDEX_MAX_AGE).value
+
+
+def _build_index(cluster: Connection, cancel: Cancel | None) -> OwnerIndex:
+    inventory = cluster.inventory(cancel=cancel)
+    problems = list(inventory.problems)
+    endpoints = by_address(inventory.endpoints)
+    owners = [owner for endpoint in inventory.endpoints for owner in _endpoint_owners(endpoint)]
+    for kind, items in _list_other_kinds(cluster, cancel):
+        if not isinstance(items, KoError):
+            make_owner = _policy_owner if kind in POLICIES else object_owner
+            owners += (make_owner(kind, item, endpoints) for item in items)
+        elif not isinstance(items, (NotFound, NotInSnapshot)):
+            problems.append(f"{kind}: {items.what}")
+    try:
+        owners += _router_ports(cluster)
+    except KoError as error:
+        problems.append(f"Logical_Router_Port: {error.what}")
+    return OwnerIndex(owners, problems)
+
+
+def _list_other_kinds(cluster: Connection, cancel: Cancel | None) -> list[tuple[str, Sequence[KubeObject] | KoError]]:
+    """Return the objects, or the error, for each kind that is not an endpoint, in the order of KINDS."""
+
+    def list_kind(kind: str) -> Sequence[KubeObject]:
+        return cluster.source.list(KINDS[kind], cancel=cancel).items
+
+    kinds = [kind for kind in KINDS if kind not in _COVERED_BY_ENDPOINTS]
+    return sorted(ask_all(kinds, list_kind, parallel=4, cancel=cancel), key=lambda pair: kinds.index(pair[0]))
+
+
+def _endpoint_owners(endpoint: Endpoint) -> Iterator[Owner]:
+    """Yield a pod, a NIC or a Service. A node is yielded once for its own addresses and once for its join address."""
+    owner = partial(
+        Owner,
+        kind=_ENDPOINT_KINDS.get(endpoint.kind, "Pod"),
+        namespace=endpoint.namespace,
+        object_name=endpoint.vm or endpoint.name,
+        network=endpoint.provider if endpoint.kind == "attachment" else "",
+        vpc=endpoint.vpc,
+        node=endpoint.node,
+        key=endpoint.key,
+    )
+    if endpoint.kind == "node":
+        own_ips, join_ips = _node_addresses(endpoint)
+        yield owner("node", addresses=own_ips, vpc="")
+        yield owner("join", addresses=join_ips, mac=endpoint.mac, subnet=endpoint.switch)
+    elif endpoint.phase in ("Succeeded", "Failed"):  # its addresses were released
+        yield owner(endpoint.kind)
+    else:
+        own_ips = () if endpoint.host_network else endpoint.ips  # with hostNetwork they are the node's
+        yield owner(endpoint.kind, addresses=own_ips, mac=endpoint.mac, subnet=endpoint.switch)
+        if endpoint.outside:
+            yield owner("load_balancer", addresses=endpoint.outside)
+
+
+def _node_addresses(node: Endpoint) -> tuple[tuple[str, ...], tuple[str, ...]]:
+    """Return the addresses of a node outside the join subnet, and those in it."""
+    join_ips = tuple(ip for ip in node.ips if within(ip, node.cidr))
+    return tuple(ip for ip in node.ips if ip not in join_ips), join_ips
+
+
+def _policy_owner(kind: str, policy: KubeObject, endpoints: _EndpointsByAddress) -> Owner:
+    selects, rules = policy_words(kind, policy.spec, policy.namespace)
+    if kind == "SecurityGroup":
+        members = {nic.key for nics in endpoints.values() for nic in nics if policy.name in nic.security_groups}
+        selects = ", ".join(sorted(members))
+    return Owner("", kind, policy.namespace, policy.name, selects=selects, rules=tuple(rules))
+
+
+def object_owner(kind: str, item: KubeObject, endpoints: _EndpointsByAddress) -> Owner:
+    """Return an object of Kube-OVN as an owner. ``endpoints`` is used to find the pod behind a NAT rule."""
+    vpc = Subnet(item).vpc if kind == "Subnet" else str(item.spec.get("vpc") or "")
+    fields = ADDRESS_FIELDS.get(kind)
+    if fields is None:
+        return Owner("", kind, item.namespace, item.name, vpc=vpc)
+    own = item.values(fields.own)
+    inner = ",".join(item.values(fields.inner))
+    return Owner(
+        fields.role,
+        kind,
+        item.namespace,
+        item.name,
+        addresses=tuple(address for address in own if not MAC.fullmatch(address)),
+        mac=next(filter(MAC.fullmatch, own), "").lower(),
+        subnet=str(item.spec.get("subnet") or item.spec.get("externalSubnet") or ""),
+        vpc=vpc,
+        inner=inner,
+        key=_only_endpoint(endpoints.get(inner.partition(",")[0], ()), vpc),
+    )
+
+
+def _only_endpoint(candidates: Sequence[Endpoint], vpc: str) -> str:
+    """Return the key of the only candidate in a VPC (in any, for ""); "" if there are none or several."""
+    keys = [endpoint.key for endpoint in candidates if vpc in ("", endpoint.vpc)]
+    return keys[0] if len(keys) == 1 else ""
+
+
+def _router_ports(cluster: Connection) -> Iterator[Owner]:
+    routers = cluster.rows("nb", "Logical_Router", ("name", "ports")).value
+    router_by_port = {port: str(router["name"]) for router in routers for port in many(router["ports"])}
+    for port in cluster.rows("nb", "Logical_Router_Port", ("_uuid", "name", "mac", "networks")).value:
+        yield Owner(
+            "router_port",
+            "Logical_Router_Port",
+            namespace="",
+            object_name=str(port["name"]),
+            addresses=tuple(str(network).partition("/")[0] for network in many(port["networks"])),
+            mac=str(port["mac"]),
+            vpc=router_by_port.get(port["_uuid"], ""),
+            uuid=str(port["_uuid"]),
+        )

@@ -1,0 +1,121 @@
+"""``ko-tui pods``: pods, VMs, NICs and nodes with the state of their networks."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Annotated, ClassVar, Literal
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.cluster.selection import compile_pattern, endpoint_filter
+from ko_tui.backend.finding import PASSED, RANK, Finding, Severity
+from ko_tui.backend.inventory.pod_groups import PodGroup, group_pods
+from ko_tui.backend.inventory.port_states import read_states
+from ko_tui.backend.query import Frontend, Query, Result, all_ok, argument, option
+from ko_tui.backend.source import Cancel
+from ko_tui.errors import UsageError
+from ko_tui.i18n import tr
+
+
+class NetworkRow(Struct, frozen=True, kw_only=True):
+    """A row with the state of a network. JSON has the severity, the key and the title of that state."""
+
+    state: Finding
+
+    not_in_json: ClassVar = ("state",)
+    also_in_json: ClassVar = ("network", "check", "reason")
+
+    @property
+    def network(self) -> Severity:
+        return self.state.severity
+
+    @property
+    def check(self) -> str:
+        return self.state.key
+
+    @property
+    def reason(self) -> str:
+        return self.state.title
+
+
+class EndpointRow(NetworkRow, frozen=True):
+    namespace: str
+    name: str
+    ip: str
+    node: str
+
+
+class PodGroupRow(NetworkRow, frozen=True):
+    """A :class:`PodGroup` with its worst state."""
+
+    namespace: str
+    workload: str
+    pods: int
+    problems: int
+
+
+class PodsResult(Result, frozen=True):
+    """The rows, problems first: ``pods``, or ``groups`` with ``--by``. ``findings`` has the endpoints' problems."""
+
+    pods: Sequence[EndpointRow] = ()
+    groups: Sequence[PodGroupRow] = ()
+
+
+class Pods(Query[PodsResult], frozen=True):
+    """List pods, VMs, attachment NICs and nodes with the state of their network and the reason, problems first.
+    Exit status 0: no problem; 1: some have a problem; 3: the state of some is unknown."""
+
+    pods: Annotated[str, argument("only those that match, such as '^prod/'", metavar="REGEX")] = ""
+    by: Annotated[
+        Literal["pod", "workload", "namespace"],
+        option("what has a line: with workload, each Deployment, StatefulSet and so on"),
+    ] = "pod"
+    problems: Annotated[bool, option("only those with a problem")] = False
+
+    cluster_options: ClassVar = ("--namespace",)
+
+    def validate(self, options: SessionOptions) -> None:
+        compile_pattern("pods", self.pods)
+
+    def execute(self, cluster: Connection, cancel: Cancel, frontend: Frontend) -> PodsResult:
+        with frontend.interruptible(tr("stopping")):
+            states = self._selected_states(cluster, cancel)
+        ok = all_ok(_is_ok(state) for _, state in states)
+        findings = [replace(state, object=endpoint.key) for endpoint, state in states if state.severity not in PASSED]
+        if self.by == "pod":
+            return PodsResult(pods=[_endpoint_row(*pair) for pair in states], ok=ok, findings=findings)
+        groups = group_pods(states, by_workload=self.by == "workload")
+        return PodsResult(groups=[_group_row(group) for group in groups], ok=ok, findings=findings)
+
+    def _selected_states(self, cluster: Connection, cancel: Cancel) -> list[tuple[Endpoint, Finding]]:
+        """Return the selected endpoints with their states, the worst first."""
+        namespace = cluster.options.namespace
+        endpoints = cluster.inventory(cancel=cancel).endpoints
+        if namespace and all(endpoint.namespace != namespace for endpoint in endpoints):
+            raise UsageError(
+                tr("No pods found in namespace {name}.", name=namespace), tr("Omit -n for all namespaces.")
+            )
+        selected = filter(endpoint_filter(compile_pattern("pods", self.pods), namespace), endpoints)
+        states = read_states(cluster, cancel)
+        pairs = [(endpoint, states[endpoint.key]) for endpoint in selected if endpoint.key in states]
+        if self.problems:
+            pairs = [(endpoint, state) for endpoint, state in pairs if not _is_ok(state)]
+        return sorted(pairs, key=lambda pair: (RANK[pair[1].severity], pair[1].title))
+
+
+def _is_ok(state: Finding) -> bool | None:
+    if state.severity is Severity.UNKNOWN:
+        return None
+    return state.severity not in (Severity.CRITICAL, Severity.WARNING)
+
+
+def _endpoint_row(endpoint: Endpoint, state: Finding) -> EndpointRow:
+    return EndpointRow(endpoint.namespace, endpoint.short_name, next(iter(endpoint.ips), ""), endpoint.node, state=state)
+
+
+def _group_row(group: PodGroup) -> PodGroupRow:
+    return PodGroupRow(group.namespace, group.workload, group.pods, group.problems, state=group.worst)

@@ -1,0 +1,160 @@
+"""``ko-tui tuning``: check the performance settings of the nodes, as Kube-OVN's performance guide lists them."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator
+from typing import Annotated, Any, Literal
+
+from ko_tui.backend.cluster.all_nodes import run_within
+from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.routes import Link, read_links
+from ko_tui.backend.finding import Finding, OnFindings, Report, make_finding, quiet, unread
+from ko_tui.backend.operations.kernel_modules import module_plan, remove_module
+from ko_tui.backend.operations.node_checks import check_all_nodes
+from ko_tui.backend.query import Frontend, Live, Need, Probe, Query, Write, argument, option
+from ko_tui.backend.report_result import ReportResult, report_result
+from ko_tui.backend.source import NODES, Cancel, PodRef
+from ko_tui.backend.views import Node
+from ko_tui.errors import UsageError
+from ko_tui.i18n import tr
+from ko_tui.util.regex import regex
+
+GOVERNOR_FILE = "/sys/devices/system/cpu/cpu0/cpufreq/scaling_governor"
+TUNNEL_OVERHEAD = {"geneve": 58, "vxlan": 50, "stt": 72}  # bytes that a tunnel over IPv4 adds to a packet
+_DEVICE_NAME = regex(r"^[A-Za-z0-9_.-]{1,15}$")
+
+TuningAction = Literal[
+    "check",
+    "install-fastpath",
+    "local-install-fastpath",
+    "remove-fastpath",
+    "install-stt",
+    "local-install-stt",
+    "remove-stt",
+]
+
+
+class Tuning(Query[ReportResult], frozen=True):
+    """Check the performance settings of each node. The kernel modules of Kube-OVN 1.10 to 1.12 (install-fastpath
+    and others) are offered only on those releases; commands that need Docker are printed, not run."""
+
+    action: Annotated[TuningAction, argument("")]
+    system: Annotated[str, argument("centos7, centos8; centos for remove")] = ""
+    arguments: Annotated[tuple[str, ...], argument("kernel-devel version")] = ()
+    all: Annotated[bool, option("also list passed checks")] = False
+
+    @property
+    def streams(self) -> bool:
+        """The actions for kernel modules emit lines of text."""
+        return self.action != "check"
+
+    def needs(self) -> Iterator[Need]:
+        if self.action != "check":
+            yield Write(tr("tuning {action} changes files on every node", action=self.action))
+            yield Live(f"tuning {self.action}")
+        yield Probe(tr("tuning check runs ethtool on each node"))
+
+    def execute(self, cluster: Connection, cancel: Cancel, frontend: Frontend) -> ReportResult:
+        if self.action == "check":
+            return report_result(tuning_check(cluster, cancel=cancel))
+        commands = module_plan(cluster, self.action, self.system, self.arguments)
+        if self.action.startswith("remove"):
+            return self._remove(cluster, commands, frontend)
+        frontend.emit(tr("Run these on a machine with Docker and the nodes' kernel headers:"))
+        for command in commands:
+            frontend.emit(f"  {command}")
+        raise UsageError(
+            tr("ko-tui does not start privileged containers. No changes were made."),
+            tr("These commands do the same as kubectl ko."),
+        )
+
+    def _remove(self, cluster: Connection, commands: list[str], frontend: Frontend) -> ReportResult:
+        frontend.confirm("; ".join(commands), target=self.action)
+        problems = remove_module(cluster, self.action, on_text=frontend.emit)
+        for problem in problems:
+            frontend.note(problem)
+        failures = [unread(self.action, problem) for problem in problems]
+        return report_result(Report(self.action, failures or [make_finding("module.removed")]))
+
+
+def tuning_check(cluster: Connection, *, on_checks: OnFindings = quiet, cancel: Cancel | None = None) -> Report:
+    """Check the performance settings of every node. ``on_checks`` gets the checks of each node as they finish."""
+    return check_all_nodes(cluster, tr("Performance settings of the nodes"), check_settings, on_checks, cancel)
+
+
+def check_settings(cluster: Connection, node: str, cni: PodRef, cancel: Cancel | None = None) -> list[Finding]:
+    """Return the checks of one node. Raises KoError if its pods do not respond."""
+    run = run_within(cluster, node, cancel)
+
+    def output_of(*argv: str) -> str:
+        result = run(cni, argv)
+        return result.stdout if result.exit_code == 0 else ""
+
+    checks = [_cpu_governor(output_of("cat", GOVERNOR_FILE).strip(), node)]
+    nic = _tunnel_device(cluster, node)
+    if nic:
+        checks.append(_ring_buffers(output_of("ethtool", "-g", nic), nic, node))
+        checks += _offloads(output_of("ethtool", "-k", nic), nic, node)
+    checks.append(_mtu(mtu_facts(read_links(output_of("ip", "link", "show")), nic), node))
+    settings = run(cluster.ovs(node), ("ovs-vsctl", "--timeout=10", "get", "Open_vSwitch", ".", "other_config"))
+    return [*checks, make_finding("ovs.other_config", about=node, value=settings.stdout.strip() or "{}")]
+
+
+def _tunnel_device(cluster: Connection, node: str) -> str:
+    """Return the NIC that carries the tunnels, as kube-ovn-cni recorded it; "" if that is not a valid name."""
+    name = Node(cluster.source.get(NODES, "", node)).ovn_annotation("tunnel_interface")
+    return name if _DEVICE_NAME.match(name) else ""
+
+
+def _cpu_governor(governor: str, node: str) -> Finding:
+    if not governor:
+        return make_finding("cpu.governor", "skipped", about=node)
+    return make_finding("cpu.governor", "ok" if governor == "performance" else "", about=node, value=governor)
+
+
+def _ring_buffers(output: str, nic: str, node: str) -> Finding:
+    """Check the output of ``ethtool -g``, which has the maximums first and then the current settings."""
+    maximums, _, current = output.partition("Current hardware settings")
+    limits = _ring_sizes(maximums)
+    if not limits:
+        return make_finding("nic.ring", "skipped", about=node, nic=nic)
+    too_small = [
+        tr("{which} {size} of {limit}", which=direction, size=size, limit=limits[direction])
+        for direction, size in _ring_sizes(current).items()
+        if size < limits.get(direction, 0)
+    ]
+    return make_finding("nic.ring", "" if too_small else "ok", about=node, nic=nic, low=", ".join(too_small))
+
+
+def _ring_sizes(section: str) -> dict[str, int]:
+    return {direction: int(size) for direction, size in re.findall(r"^(RX|TX):\s+(\d+)", section, re.MULTILINE)}
+
+
+def _offloads(output: str, nic: str, node: str) -> list[Finding]:
+    """Check the output of ``ethtool -k``."""
+    states = dict(re.findall(r"^\s*([\w-]+): (on|off)", output, re.MULTILINE))
+    return [
+        make_finding(f"offload.{name}", "ok" if states[name] == "on" else "", about=node, nic=nic, state=states[name])
+        for name in ("tx-udp_tnl-segmentation", "generic-receive-offload")
+        if name in states
+    ]
+
+
+def mtu_facts(links: Iterable[Link], nic: str, tunnel_type: str = "geneve") -> dict[str, Any]:
+    """Return the facts of the finding ``mtu.ovn0``.
+
+    ``inner`` is the MTU of pods and ``outer`` that of the tunnel device ``nic``, each 0 if the device is missing.
+    ``highest`` is the largest MTU that pods may have.
+    """
+    mtus = {link.name: link.mtu for link in links}
+    outer = mtus.get(nic, 0)
+    return {"inner": mtus.get("ovn0", 0), "nic": nic, "outer": outer, "highest": outer - TUNNEL_OVERHEAD[tunnel_type]}
+
+
+def _mtu(facts: dict[str, Any], node: str) -> Finding:
+    """Check that the tunnel device can carry the largest packets of pods."""
+    case = "skipped"
+    if facts["inner"] and facts["outer"]:
+        case = "ok" if facts["inner"] <= facts["highest"] else ""
+    return make_finding("mtu.ovn0", case, about=node, node=node, **facts)

@@ -1,0 +1,127 @@
+"""Read the state of ovn-central: its pods, the members of both databases, ovn-northd and unfinished restores."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from ko_tui.backend.cluster.all_nodes import ask_all
+from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.database_size import max_flows
+from ko_tui.backend.cluster.pods import Database, ref, why_down
+from ko_tui.backend.objects import KubeObject
+from ko_tui.backend.operations.members import ask_members, leader_endpoints
+from ko_tui.backend.operations.restore_journal import APP as RESTORE_APP
+from ko_tui.backend.operations.restore_journal import PUT_BACK, is_busy, journal_path, load
+from ko_tui.backend.source import Forbidden, NoSuchContainer, advice_for_inconclusive, is_inconclusive
+from ko_tui.backend.status.model import Health, LeaderEndpoint, NorthdHealth, RestoreHealth
+from ko_tui.backend.views import Pod
+from ko_tui.errors import KoError
+from ko_tui.i18n import tr
+from ko_tui.ovn.output.cluster_status import parse_northd
+
+TIMEOUT = 8.0  # seconds for one command
+LEADER_LABELS = ("ovn-nb-leader", "ovn-sb-leader", "ovn-northd-leader")
+
+
+def add_pod_states(health: Health, central_pods: Sequence[KubeObject]) -> None:
+    """Add the namespace of the ovn-central pods, their leader labels, and those that crash."""
+    pods = [Pod(item) for item in central_pods]
+    if pods:
+        health.central_namespace = pods[0].namespace
+    for label in LEADER_LABELS:
+        health.labels[label] = [(pod.name, pod.is_ready) for pod in pods if pod.labels.get(label) == "true"]
+    health.crashing = [pod.name for pod in pods if pod.restarts and why_down(pod.raw)]
+
+
+def add_members(cluster: Connection, health: Health, database: Database) -> None:
+    """Add the members of a database. Raises Forbidden if the user may query none of them."""
+    members = ask_members(cluster, database)
+    if members and all(member.forbidden for member in members):
+        first, *others = members
+        if not others:
+            raise Forbidden(first.problem)
+        raise Forbidden(tr("{problem} (and {count} more)", problem=first.problem, count=len(others)))
+    health.members[database] = members
+
+
+def add_leader_endpoints(cluster: Connection, health: Health) -> None:
+    """Add the addresses behind the Services that point to the leaders."""
+    for service, addresses in leader_endpoints(cluster).items():
+        health.endpoints.append(LeaderEndpoint(service, addresses))
+
+
+def read_northd(cluster: Connection, central_pods: Sequence[KubeObject]) -> list[NorthdHealth]:
+    """Return the state of ovn-northd in each pod, sorted by pod. Raises Forbidden if the user may query none."""
+    outcomes = list(ask_all(map(Pod, central_pods), lambda pod: _query_northd(cluster, pod)))
+    refusals = [outcome for _, outcome in outcomes if isinstance(outcome, Forbidden)]
+    if refusals and len(refusals) == len(outcomes):
+        raise refusals[0]
+    states = [
+        _failed_northd(pod, outcome) if isinstance(outcome, KoError) else outcome for pod, outcome in outcomes
+    ]
+    return sorted(states, key=lambda northd: northd.pod)
+
+
+def _query_northd(cluster: Connection, pod: Pod) -> NorthdHealth:
+    run = cluster.run(ref(pod.raw), ("ovn-appctl", "-T", "5", "-t", "ovn-northd", "status"), timeout=TIMEOUT)
+    status = parse_northd(run.stdout, run.stderr)
+    return NorthdHealth(pod.name, pod.node, status.state, status.problem)
+
+
+def _failed_northd(pod: Pod, error: KoError) -> NorthdHealth:
+    """Return an ovn-northd that did not respond. Its problem is worded like a member's, so that it is shown once."""
+    if isinstance(error, NoSuchContainer) and (why := why_down(pod.raw)):
+        problem = why
+    elif is_inconclusive(error):
+        problem = f"{error.title}: {error.what}"
+    else:
+        problem = error.what
+    return NorthdHealth(pod.name, pod.node, "", problem, advice_for_inconclusive(error), error.what)
+
+
+def add_restore(cluster: Connection, health: Health) -> None:
+    """Add an unfinished restore, from the journal on this machine or else from its pods in the cluster."""
+    health.restore = _local_restore(cluster) or _remote_restore(cluster)
+
+
+def _local_restore(cluster: Connection) -> RestoreHealth | None:
+    path = journal_path(cluster.info)
+    journal = load(path) if cluster.live else None
+    if journal is None or journal.ended or not journal.events:
+        return None
+    # The restore is slow to import, and is rarely unfinished.
+    from ko_tui.backend.operations.restore import next_steps
+    from ko_tui.backend.operations.restore_plan import progress_text
+
+    is_undoing = journal.begun(PUT_BACK)
+    step = PUT_BACK if is_undoing else journal.following
+    began = journal.events[0].time
+    if is_busy(path):
+        advice = tr("Wait for it: ko-tui nb restore --status")
+        return RestoreHealth("here", advice, step, began, progress_text(journal))
+    central_stopped = journal.begun("stop") and ("start" not in journal.done or is_undoing)
+    return RestoreHealth("stopped", next_steps(journal), step, began, progress_text(journal), central_stopped)
+
+
+def _remote_restore(cluster: Connection) -> RestoreHealth | None:
+    pods = cluster.app_pods(RESTORE_APP, max_age=2.0)
+    if not pods:
+        return None
+    advice = tr("Ask who is running it; see ko-tui nb restore --status there.")
+    return RestoreHealth("elsewhere", advice, pods=tuple(sorted(pod.name for pod in pods)))
+
+
+def add_mac_binding_count(cluster: Connection, health: Health) -> None:
+    """Add the number of rows in MAC_Binding."""
+    health.mac_bindings = len(cluster.rows("sb", "MAC_Binding", ("_uuid",), max_age=60.0).value)
+
+
+def add_flow_count(cluster: Connection, health: Health) -> None:
+    """Add the number of logical flows. On a live cluster it is an estimate: counting can block the SB leader."""
+    if cluster.live:
+        health.logical_flows = max_flows(cluster)
+        health.flows_estimated = True
+        return
+    from ko_tui.backend.flows.logical import flow_counts  # slow to import, and only needed for a snapshot
+
+    health.logical_flows = sum(flow_counts(cluster).value.values())

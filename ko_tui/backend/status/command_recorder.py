@@ -1,0 +1,63 @@
+"""Record the commands behind a status, so that a user can repeat them with kubectl."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any, cast
+
+from ko_tui.backend.cluster.cache import Answer
+from ko_tui.backend.cluster.connection import Connection, RowQuery
+from ko_tui.backend.cluster.pods import Database
+from ko_tui.backend.cluster.runner import CommandRun, kubectl_line
+from ko_tui.backend.source import PodRef
+from ko_tui.errors import KoError
+from ko_tui.ovn.ovsdb.rows import Row
+
+
+class CommandRecorder:
+    """A proxy for a :class:`Connection` that records each command, including those that fail."""
+
+    def __init__(self, cluster: Connection) -> None:
+        self._cluster = cluster
+        self._lines: set[str] = set()
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._cluster, name)
+
+    def run(self, pod: PodRef, argv: Sequence[str], **options: Any) -> CommandRun:
+        """Record a command, and call ``Connection.run``."""
+        self._lines.add(kubectl_line(pod, tuple(argv)))
+        return self._cluster.run(pod, argv, **options)
+
+    def run_on_leader(self, *arguments: Any, **options: Any) -> Any:
+        """Call ``Connection.run_on_leader`` on this proxy, so that its commands are recorded."""
+        return Connection.run_on_leader(cast(Connection, self), *arguments, **options)
+
+    def rows(
+        self, database: Database, table: str, columns: Sequence[str] = (), **options: Any
+    ) -> Answer[list[Row]]:
+        """Call ``Connection.rows``, and then record its command: only then is the leader known."""
+        rows = self._cluster.rows(database, table, columns, **options)
+        if not self._cluster.live:
+            return rows
+        try:
+            leader = self._cluster.leader(database)
+        except KoError:  # the leader was lost after the read, so there is no pod to name
+            return rows
+        query = RowQuery(database, table, tuple(columns))
+        argv = query.dump_argv() if leader.cut_off else query.argv(leader_only=leader.certain)
+        self._lines.add(kubectl_line(leader.pod, argv))
+        return rows
+
+    def commands(self) -> list[str]:
+        """Return the commands that read the API, then those that ran in pods, sorted by pod; none for a snapshot."""
+        if not self._cluster.live:
+            return []
+        namespace = self._cluster.namespace
+        return [
+            f"kubectl get -n {namespace} pods,deployments,daemonsets,leases,endpointslices -o yaml",
+            "kubectl get nodes -o yaml",
+            "kubectl get subnets.kubeovn.io,ovn-eips.kubeovn.io,iptables-eips.kubeovn.io -o yaml",
+            "kubectl get pods -A --field-selector status.phase=Pending",
+            *sorted(self._lines),
+        ]

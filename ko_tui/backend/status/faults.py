@@ -1,0 +1,77 @@
+"""Faults: findings about a single object, which are merged when several objects have the same one."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from msgspec.structs import replace
+
+from ko_tui.backend.finding import Finding, make_finding
+from ko_tui.i18n import join, tr
+
+MAX_NAMES = 10  # objects that one finding lists
+
+
+def make_fault(
+    key: str, name: str, seen: str = "", *, case: str = "", about: str | None = None, **facts: object
+) -> Finding:
+    """Return the finding ``key`` about the object ``name``, with ``seen`` as its evidence.
+
+    ``about`` replaces the name in ``Finding.object``. The facts ``node`` and ``other`` name the nodes that the fault
+    concerns. All facts are kept, including texts, so that :func:`merge_faults` can write the finding again.
+    """
+    facts = {"name": name, "seen": seen, "case": case, **facts}
+    finding = _describe(key, name if about is None else about, facts | {"seen": seen or name, "count": 1})
+    return replace(finding, facts=facts)
+
+
+def merge_faults(faults: Sequence[Finding]) -> Finding:
+    """Return one finding for faults with the same key and case. Its fact ``objects`` names all that are affected."""
+    first = faults[0]
+    facts = {
+        **first.facts,
+        "count": len(faults),
+        "seen": summarize([(fault_name(fault), fault.facts["seen"]) for fault in faults]),
+        "objects": sorted(set[str]().union(*map(affected_objects, faults))),
+    }
+    if len(faults) > 1:
+        facts["where"] = tr("{count} nodes", count=len(faults))
+    return _describe(first.key, first.object, facts)
+
+
+def fault_name(fault: Finding) -> str:
+    """Return the name of the object that has a fault."""
+    name: str = fault.facts["name"]
+    return name
+
+
+def affected_objects(fault: Finding) -> set[str]:
+    """Return the names of the object that has a fault, and of the nodes that it concerns."""
+    nodes = {str(fault.facts[fact]) for fact in ("node", "other") if fault.facts.get(fact)}
+    return {fault.object or fault_name(fault), *nodes}
+
+
+def summarize(observations: Sequence[tuple[str, str]]) -> str:
+    """Return pairs of a name and what was seen there as one text. What is the same for all is written once."""
+    names = [name for name, _ in observations]
+    distinct = {seen for _, seen in observations}
+    if distinct == {""}:
+        return join_first(names, ", ")
+    if len(observations) == 1:
+        return distinct.pop()
+    if len(distinct) == 1:
+        return tr("{seen}: {names}", seen=distinct.pop(), names=join_first(names, ", "))
+    return join_first([join(": ", (name, seen)) if seen else name for name, seen in observations])
+
+
+def join_first(texts: Sequence[str], separator: str = "; ") -> str:
+    """Join the first MAX_NAMES texts, with an ellipsis if there are more."""
+    joined = join(separator, texts[:MAX_NAMES])
+    return f"{joined} ..." if len(texts) > MAX_NAMES else joined
+
+
+def _describe(key: str, about: str, facts: Mapping[str, Any]) -> Finding:
+    # In the texts of a node's fault, {node} and {where} are the object itself.
+    defaults = {"node": facts["name"], "where": facts["name"]}
+    return make_finding(key, facts["case"], about=about, **(defaults | dict(facts)))

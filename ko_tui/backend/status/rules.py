@@ -1,0 +1,72 @@
+"""Turn the collected state into findings. A rule is a function of ``Health`` alone, so its tests need no cluster."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+
+from ko_tui.backend.cluster.pods import SCHEMA
+from ko_tui.backend.finding import RANK, Finding, make_finding
+from ko_tui.backend.status import central_rules, component_rules, growth_rules, node_rules, object_rules, raft_rules
+from ko_tui.backend.status.model import PORTS, Health
+from ko_tui.backend.status.trends import HealthTrends
+
+RULES: tuple[Callable[[Health], Iterator[Finding]], ...] = (
+    central_rules.check_restore,
+    central_rules.check_central_replicas,
+    raft_rules.check_raft,
+    node_rules.check_unreached_nodes,
+    node_rules.check_node_pressure,
+    node_rules.check_node_readiness,
+    central_rules.check_leader_labels,
+    central_rules.check_northd_standbys,
+    central_rules.check_active_northd,
+    component_rules.check_leases,
+    component_rules.check_waiting_pods,
+    component_rules.check_components,
+    node_rules.check_registration,
+    node_rules.check_silent_nodes,
+    node_rules.check_controller_connections,
+    node_rules.check_flow_counts,
+    node_rules.check_config_lag,
+    object_rules.check_faults,
+    central_rules.check_leader_services,
+    component_rules.check_versions,
+    growth_rules.check_table_sizes,
+    object_rules.check_unready_nat,
+    object_rules.check_unready_objects,
+)
+"""Findings of the same severity keep this order, so causes come before their effects."""
+
+
+def evaluate_health(health: Health, trends: HealthTrends | None = None) -> list[Finding]:
+    """Return the findings of all rules, the most serious first. ``trends`` must include ``health``."""
+    findings = [finding for rule in RULES for finding in rule(health)]
+    if trends is not None:
+        findings += growth_rules.check_growth(health, trends)
+        findings += growth_rules.check_elections(health, trends)
+    return sorted(findings, key=lambda finding: RANK[finding.severity])
+
+
+def passed_checks(health: Health) -> Iterator[Finding]:
+    """Yield a finding of severity OK for each part that is healthy, for a list of all checks."""
+    for component in health.components:
+        if not component.lacks_pods:
+            name = component.name
+            yield make_finding(f"component.{name}", "ok", name=name, available=component.available, wanted=component.wanted)
+    yield from _passed_database_checks(health)
+    for chassis in health.chassis:
+        if chassis.is_healthy and chassis.node not in health.not_ready:
+            yield make_finding("node.not_ready", "ok", about=chassis.node, node=chassis.node, address=chassis.tunnel_ip)
+    if PORTS not in health.unread and not any(finding.key.startswith("port.") for finding in health.findings):
+        yield make_finding("port.unbound", "ok")
+
+
+def _passed_database_checks(health: Health) -> Iterator[Finding]:
+    for endpoint in health.endpoints:
+        if len(endpoint.addresses) == 1:
+            yield make_finding("endpoint.count", "ok", services=endpoint.service, evidence=endpoint.addresses[0])
+    for database, members in health.members.items():
+        for member in members:
+            if member.well:
+                role = member.status.role or member.status.kind
+                yield make_finding("raft.status", "ok", about=member.pod, name=SCHEMA[database], role=role)

@@ -1,0 +1,27 @@
+"""Render the table of ``ko-tui pods``."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from ko_tui.i18n import tr
+from ko_tui.render.endpoint import state_piece
+from ko_tui.render.lines import Line, table_lines
+
+if TYPE_CHECKING:
+    from ko_tui.backend.inventory.pods import Pods, PodsResult
+    from ko_tui.render.page import Page
+
+
+def render_pods(result: PodsResult, query: Pods, page: Page) -> list[Line]:
+    """Return a row for each endpoint or group, in the tone of its state."""
+    if query.by == "pod":
+        headings = [tr("NAMESPACE"), tr("NAME"), "IP", tr("NODE")]
+        cells = [[row.namespace, row.name, row.ip, row.node] for row in result.pods]
+        states = [state_piece(row.state) for row in result.pods]
+    else:
+        headings = [tr("NAMESPACE"), tr("WORKLOAD"), tr("PODS"), tr("PROBLEMS")]
+        cells = [[row.namespace, row.workload, str(row.pods), str(row.problems)] for row in result.groups]
+        states = [state_piece(row.state) for row in result.groups]
+    rows = [[*row, text] for row, (text, _) in zip(cells, states, strict=True)]
+    return table_lines([*headings, tr("NETWORK")], rows, tones=(tone for _, tone in states))

@@ -1,0 +1,88 @@
+"""Render the two lines at the top of the status, which stay in sight however many findings there are."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from ko_tui.backend.cluster.pods import Database
+from ko_tui.backend.finding import Severity
+from ko_tui.backend.status.model import Health
+from ko_tui.backend.status.raft_state import clustered, has_leader
+from ko_tui.i18n import plural, tr
+from ko_tui.render.lines import Line, Piece
+from ko_tui.render.status.databases import NARROW
+from ko_tui.render.status.signs import sign
+from ko_tui.util.escaping import visible
+
+
+class _Figure(NamedTuple):
+    label: str
+    value: str
+    is_healthy: bool
+
+
+def headline_line(health: Health, *, cluster: str = "", current: bool = True) -> Line:
+    """Return "Healthy" or the first finding, after the name of the ``cluster``.
+
+    A state that is not ``current`` is marked as unknown.
+    """
+    state = health.severity if health.severity in (Severity.CRITICAL, Severity.WARNING) else Severity.OK
+    glyph, tone = sign("unknown" if health.is_unknown or not current else str(state))
+    text = visible(health.headline)
+    if not current:
+        text = f"{text} - {tr('at the last query')}"
+    text = tr("{name}: {text}", name=visible(cluster), text=text) if cluster else text[:1].upper() + text[1:]
+    return [(f" {glyph} ", tone), (text, tone)]
+
+
+def summary_line(health: Health, width: int) -> Line:
+    """Return how many members, ovn-northd, components and nodes are healthy."""
+    gap = "  " if width < NARROW else "   "
+    pieces: list[Piece] = []
+    for figure in _figures(health):
+        pieces.append((f"{gap if pieces else ' '}{figure.label} ", "dim"))
+        pieces.append((figure.value, "" if figure.is_healthy else "bad"))
+    return pieces
+
+
+def _figures(health: Health) -> Iterator[_Figure]:
+    for database in health.members:
+        yield _database_figure(health, database)
+    if health.northd:
+        yield _northd_figure(health)
+    if health.components:
+        yield _ratio(tr("components"), [not component.lacks_pods for component in health.components])
+    if health.chassis:
+        yield _ratio(tr("nodes"), [chassis.is_healthy for chassis in health.chassis])
+
+
+def _ratio(label: str, healthy: list[bool]) -> _Figure:
+    return _Figure(label, f"{sum(healthy)}/{len(healthy)}", all(healthy))
+
+
+def _database_figure(health: Health, database: Database) -> _Figure:
+    members = health.members[database]
+    responding = sum(not member.problem for member in members)
+    leaders = sum(member.status.is_leader for member in members)
+    is_clustered = bool(clustered(members))
+    lacks_single_leader = is_clustered and leaders != 1
+    value = f"{responding}/{len(members)}"
+    if not leaders and has_leader(health, database):
+        if is_clustered or not responding:  # the leader may be among those that were not reached
+            value += tr(" reachable")
+    elif lacks_single_leader:
+        value += plural(leaders, ", {count} leader", ", {count} leaders", none=", no leader")
+    return _Figure(database.upper(), value, 0 < responding == len(members) and not lacks_single_leader)
+
+
+def _northd_figure(health: Health) -> _Figure:
+    states = [northd.state for northd in health.northd]
+    active = states.count("active")
+    paused = states.count("paused")
+    if not active and any(northd.unreached for northd in health.northd) and has_leader(health, "sb"):
+        return _Figure("northd", tr("not queried"), is_healthy=False)
+    value = tr("{active} active", active=active)
+    if paused:
+        value += tr(", {paused} paused", paused=paused)
+    return _Figure("northd", value, active == 1 and not paused)

@@ -1,0 +1,76 @@
+"""Render the owners of an address or a name."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from ko_tui.i18n import N_, join, tr
+from ko_tui.render.lines import Line, text_lines
+from ko_tui.util.escaping import one_line
+
+if TYPE_CHECKING:
+    from ko_tui.backend.inventory.owners import Owner
+    from ko_tui.backend.inventory.whois import ContainingSubnet, VpcExit, Whois, WhoisResult
+    from ko_tui.render.page import Page
+
+_NO_OWNER = {
+    "free": N_("{text} is free."),
+    "excluded": N_("{text} is not given to pods."),
+    "outside": N_("{text} has no owner and is outside all subnets."),
+    "no_match": N_("No object matches {text!r}."),
+    "unknown": N_("No owner of {text} found. Not all objects could be read."),
+}
+
+
+def render_whois(result: WhoisResult, query: Whois, page: Page) -> list[Line]:
+    """Render ``ko-tui whois``."""
+    return whois_lines(result)
+
+
+def whois_lines(result: WhoisResult) -> list[Line]:
+    """Return each owner with its details below it; without an owner, where the address is."""
+    if result.owners:
+        return [line for owner in result.owners for line in _owner_lines(owner)]
+    return [
+        *text_lines(tr(_NO_OWNER[result.state], text=result.text), tone="strong"),
+        *text_lines(*map(_subnet_text, result.subnets), *map(_exit_text, result.exits), indent="  "),
+    ]
+
+
+def owner_details(owner: Owner) -> str:
+    """Return where packets for an owner's addresses go, and where it is."""
+    details = []
+    if owner.inner:
+        behind = tr("{key} ({inner})", key=owner.key, inner=owner.inner) if owner.key else owner.inner
+        details.append(tr("for {behind}", behind=behind))
+    if owner.subnet:
+        details.append(tr("subnet {name}", name=owner.subnet))
+    if owner.vpc:
+        details.append(tr("VPC {name}", name=owner.vpc))
+    if owner.node not in ("", owner.object_name):
+        details.append(tr("node {name}", name=owner.node))
+    if owner.mac:
+        details.append(tr("MAC {mac}", mac=owner.mac))
+    return join(", ", details)
+
+
+def _owner_lines(owner: Owner) -> list[Line]:
+    addresses = one_line(", ".join(owner.addresses))
+    heading: Line = [(f"{owner.title} ", ""), (one_line(owner.name), "strong"), (f"  {addresses}", "name")]
+    return [heading, *text_lines(owner_details(owner), owner.selects, *owner.rules, tone="dim", indent="  ")]
+
+
+def _subnet_text(subnet: ContainingSubnet) -> str:
+    if subnet.state == "free":
+        return tr("in subnet {subnet} (VPC {vpc})", subnet=subnet.subnet, vpc=subnet.vpc)
+    return tr("excluded by subnet {subnet} (VPC {vpc})", subnet=subnet.subnet, vpc=subnet.vpc)
+
+
+def _exit_text(route: VpcExit) -> str:
+    if route.by_node:
+        return tr(
+            "VPC {vpc}: packets leave by the node of the sender, or by the gateway node of its subnet", vpc=route.vpc
+        )
+    if route.hop:
+        return tr("VPC {vpc}: packets leave by {hop} (route {prefix})", vpc=route.vpc, hop=route.hop, prefix=route.prefix)
+    return tr("VPC {vpc}: no route", vpc=route.vpc)
