@@ -7,12 +7,13 @@ from __future__ import annotations
 
 import shlex
 
-from ko_tui.backend.reach.baseline import baseline
-from ko_tui.backend.reach.connectivity import check_connectivity, parse_tests
+from ko_tui.backend.reach.baseline import make_baseline
+from ko_tui.backend.reach.check_files import format_baseline
+from ko_tui.backend.reach.connectivity import check_connectivity
+from ko_tui.backend.reach.connectivity_file import parse_tests
 from ko_tui.backend.reach.network_state import NetworkState
 from ko_tui.backend.session import SessionOptions, open_session
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
-from ko_tui.render.connectivity import tests_text
 
 VIP = "set Load_Balancer cluster-{0}-loadbalancer vips:'\"{1}\"'='\"{2}\"'"
 MISTAKES = {
@@ -52,7 +53,7 @@ def main() -> None:
             return NetworkState(session, inventory, copy.databases())
 
     state = changed("")
-    tests = parse_tests(tests_text(baseline(state.cluster), "network.toml"), "network.toml")
+    tests = parse_tests(format_baseline(make_baseline(state.cluster), "network.toml"), "network.toml")
     assert all(result.passed for result in check_connectivity(state.cluster, tests))
     found = 0
     for name, command in MISTAKES.items():

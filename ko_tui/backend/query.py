@@ -17,7 +17,7 @@ parts; ``whois`` is a short example of each.
         def needs(self) -> Iterator[Need]:
             yield Live("ping")
 
-        def execute(self, cluster: Connection, cancel: Cancel, frontend: Frontend) -> PingResult:
+        def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> PingResult:
             with frontend.interruptible(tr("stopping")):
                 ...
             return PingResult(replies, ok=replies > 0)
@@ -58,7 +58,7 @@ from ko_tui.errors import KoError, NotConfirmed, PolicyRefusal, UsageError
 from ko_tui.i18n import english, tr
 
 if TYPE_CHECKING:
-    from ko_tui.backend.cluster.connection import Connection
+    from ko_tui.backend.cluster.connection import Cluster
 
 JSON_SCHEMA = 3
 """The value of ``schema`` in JSON. It grows when a key is removed or changes its meaning."""
@@ -237,7 +237,7 @@ def to_json(value: object) -> Any:
 
     A struct, at any depth, can have two class variables with names of its attributes. ``not_in_json`` are fields to
     leave out, such as rich objects for the renderer. ``also_in_json`` are properties to add, which are then computed
-    only for JSON. A value of ``msgspec.UNSET`` is left out too.
+    only for JSON; as a dict, it gives each of them another key. A value of ``msgspec.UNSET`` is left out too.
     """
     if isinstance(value, str):
         return str(english(value))
@@ -257,7 +257,8 @@ def json_keys(struct: type[Struct]) -> dict[str, str]:
     omitted = getattr(struct, "not_in_json", ())
     fields = zip(struct.__struct_fields__, struct.__struct_encode_fields__, strict=True)
     keys = {name: key for name, key in fields if name not in omitted}
-    return {name: name for name in getattr(struct, "also_in_json", ())} | keys
+    added = getattr(struct, "also_in_json", ())
+    return (added if isinstance(added, dict) else {name: name for name in added}) | keys
 
 
 def _struct_to_json(struct: Struct) -> dict[str, Any]:
@@ -313,7 +314,7 @@ class Query(Struct, Generic[R_co], frozen=True, kw_only=True):
         """Return whether a cluster must be opened. If not, :meth:`execute_offline` runs instead of :meth:`execute`."""
         return True
 
-    def execute(self, cluster: Connection, cancel: Cancel, frontend: Frontend) -> R_co:
+    def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> R_co:
         """Do the work. Pass ``cancel`` to every call that takes one: a thread cannot be killed."""
         raise NotImplementedError
 
@@ -323,7 +324,7 @@ class Query(Struct, Generic[R_co], frozen=True, kw_only=True):
 
     def run(
         self,
-        cluster: Connection | None = None,
+        cluster: Cluster | None = None,
         cancel: Cancel | None = None,
         frontend: Frontend | None = None,
     ) -> R_co:

@@ -168,7 +168,7 @@ def opened(args: argparse.Namespace) -> Iterator[Session]:
     from ko_tui.cli.signals import interruptible
 
     session = open_session(session_options(args))
-    session.agree = agreed(getattr(args, "large", False))
+    session.confirm_large_read = agreed(getattr(args, "large", False))
     warn_of_file(session.source)
     try:
         with interruptible(session):
@@ -188,11 +188,11 @@ def opened(args: argparse.Namespace) -> Iterator[Session]:
                     yield earlier
             else:
                 yield session
-        listed = session.answers.peek("inventory") if session.live else None
+        listed = session.cache.peek("inventory") if session.live else None
         if listed is not None and listed.value.problems:
-            from ko_tui.backend.cluster.endpoints import incomplete
+            from ko_tui.backend.cluster.inventory import describe_incomplete
 
-            note(incomplete(listed.value))
+            note(describe_incomplete(listed.value))
     finally:
         session.close()
 
@@ -263,7 +263,7 @@ def note_unused_namespace(args: argparse.Namespace, used: bool) -> None:
 def note_ping(session: Session, request: TraceRequest, end: Endpoint) -> None:
     """Tell that a ping is traced because no port was given, and how to give one: the first that ``end`` serves."""
     if request.any_protocol and end.kind != "service":
-        from ko_tui.backend.trace.lookup import allowed_ports, first_port
+        from ko_tui.backend.cluster.lookup import allowed_ports, first_port
 
         found = first_port(end, {}) or first_port(end, allowed_ports(session) if end.lsp else {})
         port = " ".join(map(str, found or ("tcp", 80)))

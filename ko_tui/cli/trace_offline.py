@@ -11,6 +11,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TextIO
 
+from ko_tui.backend.diagnosis.model import note_text
 from ko_tui.cli.options import opened, warn_of_file
 from ko_tui.errors import KoError, UsageError, reason_of
 from ko_tui.i18n import tr
@@ -19,7 +20,8 @@ from ko_tui.util.escaping import check_nesting_depth, json_text
 
 if TYPE_CHECKING:
     from ko_tui.ovn.explain.northbound import NbRows
-    from ko_tui.ovn.simulate import Options, Simulation, Simulator
+    from ko_tui.ovn.simulate.options import Options
+    from ko_tui.ovn.simulate.simulator import Simulation, Simulator
 
 
 REACHED = frozenset({Verdict.DELIVERED, Verdict.REPLIED})
@@ -27,7 +29,8 @@ REACHED = frozenset({Verdict.DELIVERED, Verdict.REPLIED})
 
 def run_offline(args: argparse.Namespace) -> int:
     """Trace on the database of ``--snapshot``; gives the exit status (see ko_tui.cli)."""
-    from ko_tui.ovn.simulate import Options, Simulator
+    from ko_tui.ovn.simulate.options import Options
+    from ko_tui.ovn.simulate.simulator import Simulator
 
     options = Options(
         ct=tuple(args.ct), lb_dst=args.backend, select_id=_select_id(args.select_id or None), version=""
@@ -78,7 +81,8 @@ def _one(simulator: Simulator, args: argparse.Namespace, options: Options, north
     if made.failed:
         raise UsageError(made.text.strip(), tr("Write the packet as ovn-trace(8) takes it."))
 
-    from ko_tui.backend.trace.local import Replay, correction_notes, equal_priority_notes, why_not_json
+    from ko_tui.backend.trace.local import simulation_notes
+    from ko_tui.backend.trace.replay import Replay, why_not_json
     from ko_tui.cli.output import layout_width, print_result
     from ko_tui.ovn.explain.model import to_json
     from ko_tui.ovn.explain.trace import explain_trace
@@ -91,7 +95,7 @@ def _one(simulator: Simulator, args: argparse.Namespace, options: Options, north
     made = in_network(simulator, made) or made
     trace = made.trace()
     explained = explain_trace(trace)
-    explained.notes[:0] = [*correction_notes(made), *equal_priority_notes(simulator, made)]
+    explained.notes[:0] = map(note_text, simulation_notes(simulator, made))
     replay = Replay(simulator, made, FlowNames(northbound)) if args.why_not else None
 
     def lines() -> Iterator[Line]:
@@ -140,7 +144,7 @@ def answer_line(simulator: Simulator, line: str) -> dict[str, Any]:
 
 
 def _request(line: str) -> tuple[str | None, str, Options]:
-    from ko_tui.ovn.simulate import Options
+    from ko_tui.ovn.simulate.options import Options
 
     try:
         asked = check_nesting_depth(json.loads(line))

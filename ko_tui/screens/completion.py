@@ -10,12 +10,12 @@ from pathlib import Path
 from subprocess import DEVNULL, PIPE, STDOUT, Popen
 from typing import TYPE_CHECKING
 
-from ko_tui.backend.cluster.tools import TOOLS
-from ko_tui.backend.trace.lookup import service_ports
+from ko_tui.backend.cluster.lookup import service_ports
+from ko_tui.backend.cluster.tool_calls import TOOLS
 from ko_tui.catalog import read_texts
 from ko_tui.i18n import N_, current_language, tr
 from ko_tui.ovn.packet import TRANSPORTS
-from ko_tui.render.highlight import Language
+from ko_tui.render.highlight import Syntax
 from ko_tui.render.lines import Line
 from ko_tui.screens.command_words import option_names, split_words
 from ko_tui.screens.registry import commands_here
@@ -38,9 +38,9 @@ def names_of(kind: str, session: Session, cancel: Cancel) -> list[str]:
     if kind == "datapath":
         return [d.name for d in session.datapaths().value]
     if kind == "context":
-        from ko_tui.backend.kube.kubeconfig import load
+        from ko_tui.backend.kube.kubeconfig import load_kubeconfig
 
-        return list(load(session.options.kubeconfig or None).contexts)
+        return list(load_kubeconfig(session.options.kubeconfig or None).contexts)
     ends = session.inventory(cancel=cancel).endpoints
     if kind == "node":
         return [e.name for e in ends if e.kind == "node"]
@@ -67,7 +67,7 @@ def learn(screen: WorkerScreen, kind: str) -> None:
     screen.run_task(f"names-{name}", partial(names_of, name), arrived)
 
 
-MOST = 200
+MAX_CHOICES = 200
 PROTOCOLS = ("tcp", "udp", "icmp", "sctp", "arp request", "nd")
 
 
@@ -113,7 +113,7 @@ def spoken(screen: WorkerScreen, text: str) -> Sequence[tuple[str, str]]:
 
 def _ports_of(screen: WorkerScreen, destination: str, protocol: str) -> dict[int, str]:
     """Return the ports that the destination serves, each with its name; unless it is a Service then the common ones."""
-    inventory = screen.session.answers.peek("inventory") if screen.session is not None else None
+    inventory = screen.session.cache.peek("inventory") if screen.session is not None else None
     ends = inventory.value.endpoints if inventory is not None else ()
     named = (port for end in ends if end.key == destination for port in service_ports(end))
     served = {port.number: port.name for port in named if port.protocol == protocol}
@@ -164,10 +164,10 @@ def stage_names() -> list[str]:
 def fitting(names: Sequence[str], typed: str) -> list[str]:
     """Return names that begin with what was typed, then those that contain it."""
     typed = typed.lower()
-    first = [n for n in names if n.lower().startswith(typed)][:MOST]
-    if len(first) < MOST and typed:
+    first = [n for n in names if n.lower().startswith(typed)][:MAX_CHOICES]
+    if len(first) < MAX_CHOICES and typed:
         chosen = set(first)
-        first += [n for n in names if typed in n.lower() and n not in chosen][: MOST - len(first)]
+        first += [n for n in names if typed in n.lower() and n not in chosen][: MAX_CHOICES - len(first)]
     return first
 
 
@@ -299,7 +299,7 @@ def _columns_option(words: list[str], last: str) -> list[Candidate]:
     return [(f"{option}={kept}{comma}{c}", "column") for c in columns if _fits(c, begun)]
 
 
-def language_of(words: Sequence[str]) -> Language:
+def language_of(words: Sequence[str]) -> Syntax:
     """Return the language in which the output of a call is highlighted."""
     text = " ".join(words)
     if "lflow-list" in text or (words[1:2] == ["dump-flows"] and words[0] == "sbctl"):
@@ -332,7 +332,7 @@ WORDS = (*_DATABASES, *TOOLS, *_OPERATIONS, *PRINTED)
 
 def printed(line: str, session: Session, cancel: Cancel) -> list[Line]:
     """Return what ``ko-tui LINE`` prints for the cluster that is open; it may not change the cluster."""
-    options = shlex.split(session.options.aimed("ko-tui "))[1:]
+    options = shlex.split(session.options.add_cluster_flags("ko-tui "))[1:]
     options += ["--read-only-strict"] if session.options.mode == "strict" else []
     # argparse takes --allow for --allow-write
     words = [word for word in split_words(line) if not word.startswith("--allo")]

@@ -22,7 +22,7 @@ from ko_tui.backend.trace.request import TraceRequest, parse_words
 from ko_tui.backend.what_if.manifests import ObjectManifest
 from ko_tui.backend.what_if.northbound import NorthboundTransaction
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
-from ko_tui.backend.what_if.trial import WRITERS
+from ko_tui.backend.what_if.writers import WRITERS
 from ko_tui.errors import KoError
 from ko_tui.ovn.ovsdb.history import read_history
 from tests.differential.what_if import Change, Changes
@@ -47,7 +47,7 @@ def works(session: Session, copy: OvnCopy, request: TraceRequest) -> bool:
     now = cluster_with_databases(session, copy.databases())
     try:
         result = now.trace(now.plan(request))
-        back = now.way_back(result) if result.explained.arrives else None
+        back = now.return_path(result) if result.explained.arrives else None
         return result.whole.arrives and not (back and back.why)
     except KoError:
         return False
@@ -190,7 +190,7 @@ def one_history(seed: int, steps: int) -> list[str]:
             with (copy._directory / f"{name}.db").open("rb") as stream:
                 history = read_history(stream, name)
             count = count or len(history.transactions)
-            session.answers.get(("history", name), lambda known=history: DatabaseLog(known))
+            session.cache.get(("history", name), lambda known=history: DatabaseLog(known))
     began = time.process_time()
     turns = connection_history(session, request).turns[-2::-1]
     seconds = time.process_time() - began

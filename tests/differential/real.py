@@ -17,8 +17,9 @@ from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.language.actions import Call
 from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.ovn.ovsdb.file import loads
-from ko_tui.ovn.simulate import Options, Simulation, Simulator
+from ko_tui.ovn.simulate.options import Options
 from ko_tui.ovn.simulate.packet_state import Eth, Proto, State, Tracker, renew
+from ko_tui.ovn.simulate.simulator import Simulation, Simulator
 from tests.differential.cluster import Maker
 from tests.differential.dataplane import DataPlane
 from tests.differential.frames import Frame, decode, encode
@@ -238,7 +239,10 @@ def told(simulation: Simulation, inport: str, bindings: PortBindings) -> tuple[F
     stop_at_unbound_ports(trace, inport, bindings)
     explained = explain_trace(trace)
     leaving = [
-        (bindings.outward(port.name) or port.name, replace(decode(encode(_renewed(step.state), 0)), tag=0))
+        (
+            bindings.localnet_of_external(port.name) or port.name,
+            replace(decode(encode(_renewed(step.state), 0)), tag=0),
+        )
         for step in simulation.steps
         if step.pipeline == "egress" and step.flow and Call("output") in step.flow.actions
         if (port := step.datapath.ports.get(step.state["outport"] & 0xFFFF)) and port.peer is None

@@ -53,7 +53,7 @@ def lived(*steps: str, apart: float = 60.0, ahead: float = 0.0) -> Iterator[Sess
             for step in steps:
                 began.append(time.time_ns() // 10**6)
                 if step.startswith("sb "):
-                    copy._program(["ovn-sbctl", f"--db=unix:{copy._directory}/db.sock", *step.split()[1:]])
+                    copy._run(["ovn-sbctl", f"--db=unix:{copy._directory}/db.sock", *step.split()[1:]])
                 else:
                     copy.nbctl(shlex.split(step))
             logs = {name: (copy._directory / f"{name}.db").read_bytes() for name in ("nb", "sb")}
@@ -67,7 +67,7 @@ def lived(*steps: str, apart: float = 60.0, ahead: float = 0.0) -> Iterator[Sess
 
         for name, log in logs.items():
             known = history(rewritten(log, partial(dated, ahead if name == "nb" else 0.0)))
-            session.answers.get(("history", name), partial(DatabaseLog, known))
+            session.cache.get(("history", name), partial(DatabaseLog, known))
         yield session
 
 
@@ -79,8 +79,8 @@ def when(session: Session, words: str) -> str:
 
 def begin_later(session: Session, seconds: float) -> None:
     short = read_database_log(session, "sb").history.after(START + seconds)
-    session.answers.forget(("history", "sb"))
-    session.answers.get(("history", "sb"), partial(DatabaseLog, short))
+    session.cache.forget(("history", "sb"))
+    session.cache.get(("history", "sb"), partial(DatabaseLog, short))
 
 
 def test_an_endpoint_of_a_service_that_is_not_the_traced_one_breaks_it() -> None:

@@ -8,9 +8,9 @@ from random import Random
 import pytest
 
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.reach.changed_flows import WITH_PORT, port_boundaries
-from ko_tui.backend.reach.comparison import PROTOCOLS, comparable_endpoints, compare
+from ko_tui.backend.reach.comparison import comparable_endpoints, compare
 from ko_tui.backend.reach.network_state import NetworkState, Traffic
+from ko_tui.backend.reach.port_partition import COMPARED_PROTOCOLS, PORT_FIELD, port_boundaries
 from ko_tui.backend.session import SessionOptions, open_session
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
 from ko_tui.ovn.language.match import comparisons, parsed
@@ -51,7 +51,7 @@ def check(command: tuple[str, ...], ends: int, seed: int) -> int:
                     (source.key, end.key, ports, effect.before, effect.after) for ports in effect.traffic
                 }
     texts = {row["match"] for each in (unchanged, changed) for row in each["sb"].table("Logical_Flow").rows()}
-    trees = (tree for text in texts if WITH_PORT.search(text) and (tree := parsed(text)) is not None)
+    trees = (tree for text in texts if PORT_FIELD.search(text) and (tree := parsed(text)) is not None)
     terms = (term for tree in trees for term in comparisons(tree))
     of_ports = (term for term in terms if term.field.name.partition(".")[0] in TRANSPORTS)
     ports = sorted({1, *(edge for term in of_ports for edge in port_boundaries(term))} - {0, 65536})
@@ -62,7 +62,7 @@ def check(command: tuple[str, ...], ends: int, seed: int) -> int:
             for family in (4, 6):
                 if end is source or not source.ip(family) or not end.ip(family):
                     continue
-                for protocol in PROTOCOLS:
+                for protocol in COMPARED_PROTOCOLS:
                     numbers = {80, random.choice(ports)} if protocol is not Protocol.ICMP else {0}
                     for port in numbers if end.kind != "service" else _served(end, protocol):
                         service = Traffic(family, protocol, port)

@@ -6,8 +6,8 @@ import base64
 
 import pytest
 
-from ko_tui.backend.kube.connect import client_certificate_ended
-from ko_tui.backend.source import PODS, ApiUnavailable
+from ko_tui.backend.kube.tls import expired_at
+from ko_tui.backend.source import PODS, ApiUnavailableError
 from tests.integration.source_lab import changed_config, lab, module_lab, opened
 from tests.lab.api import certificates
 from tests.lab.api.identity import MASTERS
@@ -18,14 +18,14 @@ __all__ = ["lab", "module_lab"]
 
 def test_an_old_kubeconfig_is_told_from_a_server_that_hangs_up(lab: ApiOnlyLab) -> None:
     certificate, key = lab.server.authority.client("admin", (MASTERS,), minutes=-60)
-    ended = client_certificate_ended(certificate)
-    assert ended.endswith(" UTC") and not client_certificate_ended(lab.server.authority.client("admin")[0])
+    ended = expired_at(certificate)
+    assert ended.endswith(" UTC") and not expired_at(lab.server.authority.client("admin")[0])
     user = {
         f"client-{name}-data": base64.b64encode(content).decode()
         for name, content in (("certificate", certificate), ("key", key))
     }
     config = changed_config(lab, "old", user)
-    with opened(lab, "x", kubeconfig=config) as source, pytest.raises(ApiUnavailable) as caught:
+    with opened(lab, "x", kubeconfig=config) as source, pytest.raises(ApiUnavailableError) as caught:
         source.list(PODS)
     assert f"client certificate of this context ended {ended}" in caught.value.next_step
 
@@ -37,7 +37,7 @@ def test_the_server_s_own(monkeypatch: pytest.MonkeyPatch) -> None:
         return issue(self, name, *more, **options | ({"minutes": -60} if name == "kube-apiserver" else {}))  # type: ignore[arg-type]
 
     monkeypatch.setattr(certificates.Authority, "_issue", late)
-    with ApiOnlyLab() as old, opened(old) as source, pytest.raises(ApiUnavailable) as caught:
+    with ApiOnlyLab() as old, opened(old) as source, pytest.raises(ApiUnavailableError) as caught:
         source.list(PODS)
     assert caught.value.title == "The API server's certificate is not accepted"
     assert "certificate has expired." in caught.value.what and "kubeadm certs" in caught.value.next_step
@@ -47,4 +47,4 @@ def test_the_server_s_own(monkeypatch: pytest.MonkeyPatch) -> None:
     "text", [b"", b"no certificate", b"-----BEGIN CERTIFICATE-----\n=x\n-----END CERTIFICATE-----"]
 )
 def test_what_is_no_certificate_has_no_end(text: bytes) -> None:
-    assert client_certificate_ended(text) == ""
+    assert expired_at(text) == ""

@@ -12,9 +12,11 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
-from ko_tui.backend.kube.cancel import Abort, Gate
-from ko_tui.backend.kube.connect import Dialler, Proxy, bypassed, proxy_for
-from ko_tui.backend.source import ApiUnavailable, Cancel
+from ko_tui.backend.kube.cancel import Abort
+from ko_tui.backend.kube.connect import Dialer
+from ko_tui.backend.kube.limiter import ConcurrencyLimiter
+from ko_tui.backend.kube.proxy import Proxy, bypasses_proxy, proxy_for
+from ko_tui.backend.source import ApiUnavailableError, Cancel
 
 Handler = Callable[[socket.socket], None]
 
@@ -111,7 +113,7 @@ def socks_proxy(seen: list[object], *, user: str = "", code: int = 0) -> Handler
     return handle
 
 
-def talks(dialler: Dialler) -> bool:
+def talks(dialler: Dialer) -> bool:
     with dialler.dial(5) as connection:
         connection.sendall(b"hello")
         return exactly(connection, 5) == b"hello"
@@ -121,10 +123,10 @@ def test_straight_and_through_each_kind_of_proxy() -> None:
     said: list[str] = []
     asked: list[object] = []
     with server(echo) as port, server(http_proxy(said)) as http, server(socks_proxy(asked)) as socks:
-        assert talks(Dialler("127.0.0.1", port))
-        assert talks(Dialler("127.0.0.1", port, Proxy("http", "127.0.0.1", http, "me", "secret")))
-        assert talks(Dialler("127.0.0.1", port, Proxy("socks5", "127.0.0.1", socks)))
-        assert talks(Dialler("localhost", port, Proxy("socks5h", "127.0.0.1", socks)))
+        assert talks(Dialer("127.0.0.1", port))
+        assert talks(Dialer("127.0.0.1", port, Proxy("http", "127.0.0.1", http, "me", "secret")))
+        assert talks(Dialer("127.0.0.1", port, Proxy("socks5", "127.0.0.1", socks)))
+        assert talks(Dialer("localhost", port, Proxy("socks5h", "127.0.0.1", socks)))
     assert f"CONNECT 127.0.0.1:{port} HTTP/1.1" in said[0]
     assert "Proxy-Authorization: Basic bWU6c2VjcmV0" in said[0]
     assert asked == [(1, "127.0.0.1"), (3, "localhost")]
@@ -133,35 +135,35 @@ def test_straight_and_through_each_kind_of_proxy() -> None:
 def test_socks_with_a_password() -> None:
     asked: list[object] = []
     with server(echo) as port, server(socks_proxy(asked, user="me")) as socks:
-        assert talks(Dialler("127.0.0.1", port, Proxy("socks5", "127.0.0.1", socks, "me", "secret")))
+        assert talks(Dialer("127.0.0.1", port, Proxy("socks5", "127.0.0.1", socks, "me", "secret")))
         with pytest.raises(ConnectionError, match="does not accept this user"):
-            Dialler("127.0.0.1", port, Proxy("socks5", "127.0.0.1", socks, "you", "x")).dial(5)
+            Dialer("127.0.0.1", port, Proxy("socks5", "127.0.0.1", socks, "you", "x")).dial(5)
         with pytest.raises(ConnectionError, match="no usable authentication method"):
-            Dialler("127.0.0.1", port, Proxy("socks5", "127.0.0.1", socks)).dial(5)
+            Dialer("127.0.0.1", port, Proxy("socks5", "127.0.0.1", socks)).dial(5)
     assert asked[0] == (b"me", b"secret")
 
 
 def test_a_proxy_that_refuses_says_why() -> None:
     refusing = http_proxy([], "HTTP/1.1 407 Proxy Authentication Required\r\n\r\n")
     with server(refusing) as http, pytest.raises(ConnectionError, match="407 Proxy Authentication"):
-        Dialler("127.0.0.1", 1, Proxy("http", "127.0.0.1", http)).dial(5)
+        Dialer("127.0.0.1", 1, Proxy("http", "127.0.0.1", http)).dial(5)
     with (
         server(socks_proxy([], code=2)) as socks,
         pytest.raises(ConnectionError, match="not allowed by its rules"),
     ):
-        Dialler("127.0.0.1", 1, Proxy("socks5", "127.0.0.1", socks)).dial(5)
+        Dialer("127.0.0.1", 1, Proxy("socks5", "127.0.0.1", socks)).dial(5)
 
 
 def test_a_silent_proxy_does_not_hold_us() -> None:
     with server(lambda c: threading.Event().wait(60) and None) as http, pytest.raises(TimeoutError):
-        Dialler("127.0.0.1", 1, Proxy("http", "127.0.0.1", http)).dial(0.2)
+        Dialer("127.0.0.1", 1, Proxy("http", "127.0.0.1", http)).dial(0.2)
 
 
 def test_nobody_listens() -> None:
     with socket.create_server(("127.0.0.1", 0)) as taken:
         port = taken.getsockname()[1]
     with pytest.raises(ConnectionRefusedError):
-        Dialler("127.0.0.1", port).dial(2)
+        Dialer("127.0.0.1", port).dial(2)
 
 
 def test_an_abort_ends_a_connection_attempt() -> None:
@@ -176,7 +178,7 @@ def test_an_abort_ends_a_connection_attempt() -> None:
         timer = threading.Timer(0.1, abort.trigger)
         timer.start()
         with pytest.raises(ConnectionAbortedError):
-            Dialler(*full.getsockname()).dial(30, abort)
+            Dialer(*full.getsockname()).dial(30, abort)
         timer.join()
 
 
@@ -201,7 +203,7 @@ def test_an_abort_ends_a_connection_attempt() -> None:
     ],
 )
 def test_no_proxy(host: str, no_proxy: str, exempt: bool) -> None:
-    assert bypassed(host, 6443, no_proxy) is exempt
+    assert bypasses_proxy(host, 6443, no_proxy) is exempt
 
 
 def test_which_proxy_is_used() -> None:
@@ -212,7 +214,7 @@ def test_which_proxy_is_used() -> None:
     assert proxy_for("https://10.1.1.1:6443", "", {"https_proxy": "proxy:80"}) == Proxy("http", "proxy", 80)
     named = proxy_for("https://10.9.1.1:6443", "socks5://u:p%40@10.0.0.2", env)
     assert named == Proxy("socks5", "10.0.0.2", 1080, "u", "p@")
-    with pytest.raises(ApiUnavailable):
+    with pytest.raises(ApiUnavailableError):
         Proxy.parse("ftp://10.0.0.1")
 
 
@@ -231,7 +233,7 @@ def test_an_abort_follows_its_cancel_and_shuts_the_socket() -> None:
 
 
 def test_the_gate_lets_through_so_many_and_no_more() -> None:
-    gate = Gate(total=3, per_key=2)
+    gate = ConcurrencyLimiter(total=3, per_key=2)
     entered: list[str] = []
 
     def wait_for(key: str) -> threading.Thread:
@@ -259,7 +261,7 @@ def test_the_gate_lets_through_so_many_and_no_more() -> None:
 
 
 def test_a_waiting_call_that_is_aborted_takes_no_place() -> None:
-    gate = Gate(total=1, per_key=1)
+    gate = ConcurrencyLimiter(total=1, per_key=1)
     with Abort() as first, Abort() as second:
         assert gate.enter("a", first)
         second.trigger()

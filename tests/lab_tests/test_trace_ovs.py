@@ -10,9 +10,8 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.port_bindings import switch_ports
-from ko_tui.backend.diagnosis.endpoints import reason_key
-from ko_tui.backend.guard.rbac import SEPARATOR, read_only_lines
+from ko_tui.backend.cluster.switch_ports import switch_ports
+from ko_tui.backend.guard.expressions import SEPARATOR, read_only_patterns
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.ofproto import NoDatapathTrace
@@ -162,7 +161,7 @@ def test_what_runs_passes_the_policy_that_a_cluster_can_enforce(session: Session
     counted = live_counts(session, result.datapath)
     runs = [*result.datapath.commands, *counted.runs]
     assert {run.tool for run in runs} == {"ovs-vsctl", "ovs-appctl", "ovs-ofctl"}
-    lines = [re.compile(line.expression) for line in read_only_lines()]
+    lines = [re.compile(line.expression) for line in read_only_patterns()]
     for run in runs:
         assert any(line.match(SEPARATOR.join(run.argv)) for line in lines), run.argv
 
@@ -287,7 +286,7 @@ def test_a_controller_that_stopped_and_an_interface_that_is_gone() -> None:
                 p for p in switch_ports(opened, "kube-ovn-worker").ports if p.lsp == "client.default"
             ).name
             switch.run("ovs-vsctl", "remove", "Interface", name, "external_ids", "iface-id")
-            opened.answers.forget(("switch-ports", "kube-ovn-worker"))
+            opened.cache.forget(("switch-ports", "kube-ovn-worker"))
             with pytest.raises(ClusterError) as caught:
                 traced(opened, line)
             assert "client.default" in caught.value.what and "kube-ovn-cni" in caught.value.next_step
@@ -311,7 +310,7 @@ def test_what_the_pod_itself_does_not_send_is_told(
     cluster.run_in_pod(source, "ip", *change.split())
     try:
         assert cluster.unanswered(source, "10.17.0.5")
-        explained = traced(session, f"{source} default/dhcp-pod icmp").explained
-        assert (reason_key(explained), explained.verdict) == (key, Verdict.DROPPED)
+        diagnosis = traced(session, f"{source} default/dhcp-pod icmp").diagnosis
+        assert (diagnosis.reason_key, diagnosis.verdict) == (key, Verdict.DROPPED)
     finally:
         cluster.run_in_pod(source, "ip", *back.format(mac=mac).split())

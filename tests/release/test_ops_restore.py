@@ -11,11 +11,11 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.guard.rbac import objects
+from ko_tui.backend.guard.rbac import rbac_objects
 from ko_tui.backend.kube.client import open_live
 from ko_tui.backend.operations.backup import backup
-from ko_tui.backend.operations.restore_journal import STEPS, RestoreJournal, load
-from ko_tui.backend.operations.temporary_objects import find_leftovers
+from ko_tui.backend.operations.restore.journal import STEPS, RestoreJournal, load
+from ko_tui.backend.operations.temporary.leftovers import find_leftovers
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.status.collect import collect_health
 from ko_tui.cli import main
@@ -146,7 +146,7 @@ def test_a_broken_database_is_restored_from_a_backup(
 
     # With the rights that ko-tui rbac --operator prints, and no others.
     admin = open_live(str(lab.kubeconfig), "admin")
-    for item in objects("operator"):
+    for item in rbac_objects("operator"):
         admin.create(RBAC[item["kind"]], item["metadata"].get("namespace", ""), item)
     admin.close()
     operator = ("--as", "ops", "--as-group", "ko-tui:operator")
@@ -211,7 +211,7 @@ def test_it_goes_on_after_sigkill_in_every_step(
             assert "stopped at 'prepare'" in capsys.readouterr().err, "every command tells of it"
             left = [found for found in find_leftovers(session) if found.operation == "restore"]
             session.close()
-            assert len(left) == 1 and len(left[0].things) == 3, (
+            assert len(left) == 1 and len(left[0].objects) == 3, (
                 "what a killed one leaves is found like all else"
             )
         if number == 3:

@@ -12,8 +12,8 @@ import pytest
 from msgspec.structs import replace
 
 from ko_tui.backend.finding import Finding, Severity
-from ko_tui.backend.operations.members import Member
-from ko_tui.backend.source import ApiUnavailable
+from ko_tui.backend.operations.members import RaftMember
+from ko_tui.backend.source import ApiUnavailableError
 from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.status.model import ChassisHealth, ComponentHealth, Health, NorthdHealth
 from ko_tui.config import Settings
@@ -23,7 +23,7 @@ from ko_tui.render.lines import plain
 from ko_tui.render.sparkline import sparkline
 from ko_tui.render.status.health import health_lines
 from ko_tui.screens.status.dashboard import StatusScreen
-from ko_tui.screens.worker import TaskResult
+from ko_tui.screens.tasks import TaskResult
 from ko_tui.terminal.shown_cells import ShownCells
 from ko_tui.util.clock import now
 from ko_tui.widgets.prompt import PromptLine
@@ -34,7 +34,7 @@ from tests.screens.recorded import open_recorded
 PODS = ("ovn-central-5f7b8d9c6d-2kx7p", "ovn-central-5f7b8d9c6d-8hq4z", "ovn-central-5f7b8d9c6d-vt5wn")
 
 
-def member(pod: str, role: str = "follower", leader: str = "aaaa", **more: Any) -> Member:
+def member(pod: str, role: str = "follower", leader: str = "aaaa", **more: Any) -> RaftMember:
     status = RaftStatus(
         "clustered",
         status="cluster member",
@@ -45,7 +45,7 @@ def member(pod: str, role: str = "follower", leader: str = "aaaa", **more: Any) 
         election_won_ms=7_300_000,
         **more,
     )
-    return Member(pod, "node", True, status, "ok")
+    return RaftMember(pod, "node", True, status, "ok")
 
 
 def health(findings: int = 0, active: int = 2) -> Health:
@@ -245,7 +245,7 @@ async def test_a_new_look_leaves_the_cursor_and_a_failed_one_all_that_is_there(r
         await driven.until(lambda: looked.looks > looks)
         await driven.settled()
         assert screen.board.selected.check.key == "f2"
-        looked.error = ApiUnavailable("The connection was refused.")
+        looked.error = ApiUnavailableError("The connection was refused.")
         await driven.press("r")
         await driven.sees("The connection was refused", "Something is wrong, number 0", "NB 3/3")
         assert "✔" not in await driven.sees("UNKNOWN", "No new result since")
@@ -342,6 +342,6 @@ async def test_what_is_old_has_no_tick(running: Running) -> None:
         await driven.sees("client")
         reader = driven.app.screen.state_reader
         await driven.until(lambda: "findings" in reader.parts_read)
-        reader.known.read_at["connections"] = now() - 190
+        reader.network_facts.read_at["connections"] = now() - 190
         driven.app.screen.update_title()
         await driven.sees("checked 3 min ago")

@@ -11,15 +11,15 @@ from pathlib import Path
 
 import pytest
 
-from ko_tui.backend.source import ApiUnavailable
+from ko_tui.backend.source import ApiUnavailableError
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.config import Settings
 from ko_tui.render.export import as_text
 from ko_tui.render.lines import glyphs
 from ko_tui.render.trace.commands import shell_commands, trace_command
+from ko_tui.screens.tasks import TaskResult
 from ko_tui.screens.trace.builder import BuilderScreen
 from ko_tui.screens.trace.result import TraceScreen
-from ko_tui.screens.worker import TaskResult
 from ko_tui.widgets.commands import BY_MODE
 from ko_tui.widgets.prompt import PromptLine
 from tests.screens.conftest import Driven, Running, open_demo
@@ -311,7 +311,7 @@ async def test_a_lost_connection_is_a_banner_with_a_countdown(running: Running) 
     source = session.source
     assert isinstance(source, Recorded)
     async with running(open_session=lambda: session) as driven:
-        source.broken = ApiUnavailable("127.0.0.1:6443 refused the connection.", "Is the VPN up?")
+        source.broken = ApiUnavailableError("127.0.0.1:6443 refused the connection.", "Is the VPN up?")
         await driven.press("r")
         await driven.until(lambda: "cannot be reached" in driven.text())
         shown = driven.text()
@@ -456,7 +456,7 @@ async def test_whether_the_answer_comes_back_is_told_unasked(running: Running) -
     async with running(open_session=open_demo) as driven:
         first = await driven.traced("default/client default/server icmp")
         await driven.sees("Delivered to default/server", "Return path OK.")
-        assert first.result.way_back is not None
+        assert first.result.return_path is not None
         await driven.press("b")
         await driven.until(lambda: driven.app.screen is not first, "the answer's own trace")
         await driven.sees("Delivered to default/client", "reply")
@@ -484,12 +484,12 @@ async def test_a_command_typed_into_a_field_is_one(running: Running) -> None:
 async def test_an_answer_belongs_to_the_trace_that_it_was_asked_for(running: Running) -> None:
     async with running(open_session=open_demo) as driven:
         screen = await driven.traced("default/client default/server icmp")
-        await driven.until(lambda: screen.result.way_back)
+        await driven.until(lambda: screen.result.return_path)
         asked = screen.result
         await driven.press("a")
         await driven.until(lambda: screen.result.explained is not asked.explained, "traced again")
-        await driven.until(lambda: screen.result.way_back, "its own answer")
-        assert screen.result.way_back is not asked.way_back
+        await driven.until(lambda: screen.result.return_path, "its own answer")
+        assert screen.result.return_path is not asked.return_path
 
 
 async def test_the_demo_leads_to_four_faults_in_few_keys_each(running: Running) -> None:
@@ -527,7 +527,7 @@ async def test_the_first_pod_and_the_first_operation_have_results_in_the_demo(ru
 
 async def test_a_trace_that_was_left_keeps_no_memory(running: Running) -> None:
     async with running(open_session=open_demo) as driven:
-        driven.app.screen.begin_visit("trace", "default/client default/web-0 tcp 80")
+        driven.app.screen.navigator.begin_visit("trace", "default/client default/web-0 tcp 80")
         await driven.until(lambda: isinstance(driven.app.screen, TraceScreen))
         await driven.settled()
         drawn = [weakref.ref(widget._styles_cache) for widget in driven.app.screen.walk_children()]
@@ -547,7 +547,7 @@ async def test_a_trace_that_was_left_keeps_no_memory(running: Running) -> None:
 async def test_what_the_ends_decide_stays_on_top(running: Running) -> None:
     """The flows that came near are compared meanwhile, and tell only where the packet ended."""
     async with running(open_session=open_demo) as driven:
-        driven.app.screen.begin_visit("trace", "default/client default/completed tcp 80")
+        driven.app.screen.navigator.begin_visit("trace", "default/client default/completed tcp 80")
         await driven.sees("default/completed has ended (Succeeded)")
         await driven.settled()
         assert driven.app.screen.result.explained.why

@@ -9,16 +9,12 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import Answer
+from ko_tui.backend.cluster.cache import Cached
 from ko_tui.backend.drops.acl_samples import decode_acl_sample, listen_to_acls
 from ko_tui.backend.drops.packets import PacketNames, Sample
 from ko_tui.backend.drops.sampling import SampleStream
-from ko_tui.backend.operations.temporary_objects import (
-    COLLECTOR_SET,
-    DOMAIN,
-    plan_sampling,
-    table_behind_tunnels,
-)
+from ko_tui.backend.operations.temporary.collectors import COLLECTOR_SET, DOMAIN
+from ko_tui.backend.operations.temporary.drop_sampling import plan_sampling, table_behind_tunnels
 from ko_tui.backend.session import Session, SessionOptions
 from ko_tui.backend.source import Cancel
 from ko_tui.errors import ClusterError, UsageError
@@ -144,13 +140,13 @@ def test_an_old_ovn_has_no_drop_sampling(monkeypatch: pytest.MonkeyPatch) -> Non
     session = open_recorded()
     session.options = SessionOptions(kube_ovn_namespace="kube-system", mode="allow-write")
     options = {"northd_internal_version": "22.03.8-20.21.0-58.3"}
-    monkeypatch.setattr(session, "rows", lambda *_, **__: Answer([{"options": options}], 0.0))
+    monkeypatch.setattr(session, "rows", lambda *_, **__: Cached([{"options": options}], 0.0))
     with pytest.raises(UsageError, match="needs OVN 22"):
         plan_sampling(session)
     options["northd_internal_version"] = "22.12.1-20.27.0-70.6"
     plan = plan_sampling(session)
     assert [setting.name for setting in plan.options] == [COLLECTOR_SET, DOMAIN]
-    monkeypatch.setattr("ko_tui.backend.operations.temporary_objects.MOST_NODES", 2)
+    monkeypatch.setattr("ko_tui.backend.operations.temporary.drop_sampling.MAX_NODES", 2)
     with pytest.raises(UsageError, match="3 nodes are too many"):
         plan_sampling(session)
     assert plan_sampling(session, ["kube-ovn-worker"]).nodes == ("kube-ovn-worker",)
@@ -175,7 +171,7 @@ def sampling(monkeypatch: pytest.MonkeyPatch) -> Session:
 
     def answer(database: Any, table: str, columns: Any = (), *, where: Any = (), **more: Any) -> Any:
         if table in rows and columns:
-            return Answer(rows[table] if where == wanted[table] else [], 0.0)
+            return Cached(rows[table] if where == wanted[table] else [], 0.0)
         return ask(database, table, columns, where=where, **more)
 
     monkeypatch.setattr(session, "rows", answer)

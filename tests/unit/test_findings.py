@@ -12,9 +12,10 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.pods import NO_OVS, Database
+from ko_tui.backend.cluster.databases import DatabaseName
+from ko_tui.backend.cluster.pods import NO_OVS
 from ko_tui.backend.finding import Finding, Severity
-from ko_tui.backend.operations.members import Member
+from ko_tui.backend.operations.members import RaftMember
 from ko_tui.backend.status.components import HealthTrends
 from ko_tui.backend.status.findings import evaluate_health
 from ko_tui.backend.status.findings_databases import CUT_OFF, is_unknown
@@ -35,9 +36,9 @@ FIXTURE = Path(__file__).parent.parent / "fixtures" / "raft" / "cluster-status.j
 RELEASES = (0, 1)  # the fixture holds each situation of 22.03 first, then of 25.03
 
 
-def recorded(release: int) -> dict[str, Member]:
+def recorded(release: int) -> dict[str, RaftMember]:
     """Every recorded member of one release, by the name of its record."""
-    found: list[dict[str, Member]] = [{}, {}]
+    found: list[dict[str, RaftMember]] = [{}, {}]
     with lzma.open(FIXTURE, "rt") as lines:
         for line in lines:
             row = json.loads(line)
@@ -47,11 +48,11 @@ def recorded(release: int) -> dict[str, Member]:
             node = re.search(r"node\d", name)
             pod = f"ovn-central-{node[0] if node else name}"
             storage = "ok" if status.kind == "clustered" else ""
-            found[name in found[0]][name] = Member(pod, "n", True, status, storage, problem)
+            found[name in found[0]][name] = RaftMember(pod, "n", True, status, storage, problem)
     return found[release]
 
 
-def cluster(release: int, situation: str, database: Database = "nb") -> Health:
+def cluster(release: int, situation: str, database: DatabaseName = "nb") -> Health:
     health = Health(0.0)
     pattern = f"cluster-status-{database}-node"
     health.members[database] = [
@@ -67,7 +68,7 @@ def keys(health: Health) -> list[str]:
 
 @pytest.mark.parametrize("release", RELEASES)
 @pytest.mark.parametrize("database", ["nb", "sb"])
-def test_recorded_raft_clusters(release: int, database: Database) -> None:
+def test_recorded_raft_clusters(release: int, database: DatabaseName) -> None:
     assert keys(cluster(release, "-healthy", database)) == []
     assert keys(cluster(release, "-follower-stopped", database)) == ["raft.stale_member"]
     assert keys(cluster(release, "-follower-resumed", database)) == []
@@ -80,7 +81,7 @@ def test_recorded_raft_clusters(release: int, database: Database) -> None:
     )
 
 
-def alone(name: str, *more: Member) -> Health:
+def alone(name: str, *more: RaftMember) -> Health:
     health = Health(0.0)
     health.members["nb"] = [recorded(1)[name], *more]
     return health

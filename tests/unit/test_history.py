@@ -19,7 +19,7 @@ from ko_tui.backend.database_log.changes import changes_since
 from ko_tui.backend.database_log.log import DatabaseLog
 from ko_tui.backend.database_log.times import parse_time
 from ko_tui.backend.history.connection_history import connection_history
-from ko_tui.backend.kube.lists import read_object
+from ko_tui.backend.kube.decoding import read_object
 from ko_tui.backend.session import SessionOptions, open_session
 from ko_tui.backend.trace.request import parse_words
 from ko_tui.cli import main
@@ -177,7 +177,7 @@ def test_times_that_people_write() -> None:
 def test_when_names_the_change_that_broke_a_connection() -> None:
     session = open_session(SessionOptions(demo=True))  # the lab has the same pods
     for name in ("nb", "sb"):
-        session.answers.get(("history", name), partial(DatabaseLog, history(recorded(name))))
+        session.cache.get(("history", name), partial(DatabaseLog, history(recorded(name))))
     found = connection_history(session, parse_words(["default/client", "prod/api-6b9f7", "tcp", "80"]))
     broken, before = found.turns[:2]
     assert (broken.works, before.works) == (False, True)
@@ -193,7 +193,7 @@ def test_a_connection_that_never_changed_has_no_cause() -> None:
     session = open_session(SessionOptions(demo=True))
     for name in ("nb", "sb"):
         known = history(recorded(name))
-        session.answers.get(("history", name), partial(DatabaseLog, known.after(1798007000.0)))
+        session.cache.get(("history", name), partial(DatabaseLog, known.after(1798007000.0)))
     (only,) = connection_history(
         session, parse_words(["default/client", "default/server", "tcp", "80"])
     ).turns

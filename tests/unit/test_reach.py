@@ -8,20 +8,21 @@ from collections.abc import Iterator
 import pytest
 
 from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.diagnosis import nat_gateway
 from ko_tui.backend.reach import reachability as tracing
 from ko_tui.backend.reach.reachability import Reach, Reachability, reach
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.snapshot.source import demo_path
 from ko_tui.backend.source import PODS, Cancel
-from ko_tui.backend.trace import nat_gateway
+from ko_tui.backend.trace import gateway
 from ko_tui.backend.trace.request import parse_words
 from ko_tui.cli import main
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.output.nat_rules import NatRule
-from ko_tui.ovn.simulate import Simulator
 from ko_tui.ovn.simulate.equivalence import Likeness
+from ko_tui.ovn.simulate.simulator import Simulator
 from tests.changed_demo import Change, changed_demo
 
 
@@ -161,8 +162,8 @@ def test_sources_that_are_alike_are_told_as_if_traced(
 def test_a_gateway_may_translate_only_some(demo: Session, monkeypatch: pytest.MonkeyPatch) -> None:
     pod = demo.source.get(PODS, "default", "client")
     rules = [NatRule("POSTROUTING", {"-s": "10.16.0.0/28"}, "SNAT", ("203.0.113.9",))]
-    monkeypatch.setattr(nat_gateway, "gateway_behind", lambda *_: ("VpcNatGateway", pod))
-    monkeypatch.setattr(nat_gateway, "rules_of", lambda *_: rules)
+    monkeypatch.setattr(gateway, "gateway_behind", lambda *_: ("VpcNatGateway", pod))
+    monkeypatch.setattr(nat_gateway, "read_nat_rules", lambda *_: rules)
     each = reached(demo, "8.8.8.8 icmp")
     assert (
         each["default/server"].key == "leaves" and "no SNAT rule for 10.16.0.20" in each["prod/api-6b9f7"].why
@@ -235,7 +236,7 @@ def test_the_command_line(capsys: pytest.CaptureFixture[str]) -> None:
     said = " ".join(capsys.readouterr().out.split())
     assert "2 of 20 can connect, 1 unknown." in said and "NetworkPolicy prod/np1: Ingress rule 1" in said
     assert main(["--demo", "reach", "default/server", "icmp", "--from", "^default/web", "--json"]) == 0
-    assert [one["source"] for one in json.loads(capsys.readouterr().out)] == [
+    assert [one["source"] for one in json.loads(capsys.readouterr().out)["sources"]] == [
         "default/web-0",
         "default/web-1",
     ]

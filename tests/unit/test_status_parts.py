@@ -8,9 +8,9 @@ from typing import Any
 import pytest
 from rich.cells import cell_len
 
-from ko_tui.backend.cluster.cache import Answer
+from ko_tui.backend.cluster.cache import Cached
 from ko_tui.backend.finding import Finding, Severity
-from ko_tui.backend.operations.members import Member
+from ko_tui.backend.operations.members import RaftMember
 from ko_tui.backend.status.dns_check import DnsCheck
 from ko_tui.backend.status.model import ChassisHealth, ComponentHealth, Fault, Health, NorthdHealth
 from ko_tui.backend.status.overview import Overview, RecentChanges
@@ -41,14 +41,14 @@ def overview(ago: float = 0, dns: DnsCheck | None = None, **changes: Any) -> Ove
     """Return a healthy cluster ``ago`` seconds before NOW, whose leaders were elected half an hour before NOW."""
     won_ms = int((1800 - ago) * 1000)
     status = RaftStatus("clustered", role="leader", status="cluster member", election_won_ms=won_ms)
-    members = [Member("ovn-central-2kx7p", "n1", True, status)]
+    members = [RaftMember("ovn-central-2kx7p", "n1", True, status)]
     parts: dict[str, Any] = {
         "members": {"nb": members, "sb": members},
         "northd": [NorthdHealth("ovn-central-2kx7p", "n1", "active")],
         "components": [ComponentHealth("ovs-ovn", "DaemonSet", 1, 1, 1, 0)],
         "chassis": [ChassisHealth("n1", True, lag=0, controller="connected")],
     }
-    return Overview(NOW - ago, Health(NOW - ago, **parts | changes), dns and Answer(dns, NOW))
+    return Overview(NOW - ago, Health(NOW - ago, **parts | changes), dns and Cached(dns, NOW))
 
 
 def model_of(*overviews: Overview, dns_age: str = "") -> StatusModel:

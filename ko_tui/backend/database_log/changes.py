@@ -10,8 +10,8 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.policies import KINDS
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.cluster.southbound import AHEAD_MB
 from ko_tui.backend.database_log.log import DELAY, DatabaseLog, read_database_log
 from ko_tui.backend.database_log.times import cluster_time, parse_time
@@ -22,7 +22,7 @@ from ko_tui.ovn.explain.model import ObjectRef
 
 
 def changes_since(
-    cluster: Connection, since: str = "", about: str = "", *, everything: bool = False, **options: Any
+    cluster: Cluster, since: str = "", about: str = "", *, everything: bool = False, **options: Any
 ) -> tuple[ChangeSet, DatabaseLog]:
     """Return what changed, all of it or after a time: what concerns the pod ``about``, or whose name contains that.
 
@@ -58,7 +58,7 @@ def in_namespace(listed: list[ObjectChange], namespace: str) -> list[ObjectChang
     return [change for change in listed if not namespace or change.object.namespace in ("", namespace)]
 
 
-def _add_writers(cluster: Connection, listed: list[ObjectChange]) -> None:
+def _add_writers(cluster: Cluster, listed: list[ObjectChange]) -> None:
     """Name the writer of each object's latest change. That takes a request for each object."""
     latest = {(c.object.kind, c.object.path): c for c in reversed(listed) if not c.commands}
     for change, writer in zip(
@@ -67,7 +67,7 @@ def _add_writers(cluster: Connection, listed: list[ObjectChange]) -> None:
         change.writer = writer
 
 
-def _writer(cluster: Connection, change: ObjectChange) -> str:
+def _writer(cluster: Cluster, change: ObjectChange) -> str:
     """Return the program that wrote an object just before OVN's databases changed; "" when it is not known."""
     if change.object.kind not in KINDS:
         return ""
@@ -84,7 +84,7 @@ def _writer(cluster: Connection, change: ObjectChange) -> str:
     return manager if abs(change.time - time) < DELAY else ""
 
 
-def services(cluster: Connection) -> dict[str, ObjectRef]:
+def services(cluster: Cluster) -> dict[str, ObjectRef]:
     """Return the Services by their addresses; none where they cannot be listed."""
     try:
         services = cluster.source.list(SERVICES).items

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.southbound import AHEAD_MB, AHEAD_SECONDS
 from ko_tui.backend.database_log.files import ASK_MB, database_path
 from ko_tui.backend.database_log.log import read_database_log
@@ -15,7 +15,7 @@ from ko_tui.util.regex import regex
 _FOUND = regex(r'(\d+):"(?:_date":(\d+))?')
 
 
-def flow_since(cluster: Connection, uuid: str) -> tuple[float, bool]:
+def flow_since(cluster: Cluster, uuid: str) -> tuple[float, bool]:
     """Return since when a logical flow exists, by the first digits of its UUID, and whether it is older than that.
 
     0.0 when that is not known. In a cluster the leader's file is searched, unless it is large.

@@ -14,8 +14,9 @@ from typing import Any
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.pods import CENTRAL, SCHEMA, Database, ref
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName
+from ko_tui.backend.cluster.pods import CENTRAL, tool_container
 from ko_tui.backend.database_log.consistency import differing_rows, is_far_from_saved
 from ko_tui.backend.database_log.files import (
     NoHistory,
@@ -24,7 +25,7 @@ from ko_tui.backend.database_log.files import (
     fetch_log,
 )
 from ko_tui.backend.database_log.times import cluster_time
-from ko_tui.backend.source import NotInSnapshot
+from ko_tui.backend.source import NotInSnapshotError
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.northbound import HINT_LENGTH
@@ -48,7 +49,7 @@ class DatabaseLog(Struct, frozen=True):
     unverified: bool = False  # its end could not be compared with the database
 
 
-def read_database_log(cluster: Connection, database: Database, **options: Any) -> DatabaseLog:
+def read_database_log(cluster: Cluster, database: DatabaseName, **options: Any) -> DatabaseLog:
     """Return the history of a database, read at most a minute ago. Raises DatabaseFileError, and as ``fetch_log``."""
 
     def read() -> DatabaseLog:
@@ -60,7 +61,7 @@ def read_database_log(cluster: Connection, database: Database, **options: Any) -
             return DatabaseLog(history)
         try:
             pod, packed = fetch_log(cluster, database, **options)
-        except NotInSnapshot:
+        except NotInSnapshotError:
             raise NoHistory(
                 tr("{name} has no history.", name=cluster.info.label),
                 tr("ko-tui snapshot save keeps it in new snapshots."),
@@ -78,7 +79,7 @@ def read_database_log(cluster: Connection, database: Database, **options: Any) -
     def ask() -> DatabaseLog:
         known = read()
         root = f"{database.upper()}_Global"
-        for saved in sorted(cluster.earlier, key=cluster_time, reverse=True):
+        for saved in sorted(cluster.earlier_snapshots, key=cluster_time, reverse=True):
             older = read_database_log(saved, database, limit=inf).history
             roots = {uuid for each in (older, known.history) for uuid in each.at(1).table(root)}
             if len(roots) > 1 or cluster_time(saved) > cluster_time(cluster):
@@ -90,10 +91,10 @@ def read_database_log(cluster: Connection, database: Database, **options: Any) -
         return known
 
     age = MAX_AGE if cluster.live else inf
-    return cluster.answers.get(("history", database), ask, max_age=age).value
+    return cluster.cache.get(("history", database), ask, max_age=age).value
 
 
-def _verified(cluster: Connection, database: Database, known: DatabaseLog) -> DatabaseLog:
+def _verified(cluster: Cluster, database: DatabaseName, known: DatabaseLog) -> DatabaseLog:
     """Return a history whose end is the database of now, or mark it ``unverified``. Raises NoHistory if they differ."""
     try:
         differs = _differs(cluster, database, known)
@@ -111,7 +112,7 @@ def _verified(cluster: Connection, database: Database, known: DatabaseLog) -> Da
     return replace(known, unverified=differs is None)
 
 
-def _differs(cluster: Connection, database: Database, known: DatabaseLog) -> bool | None:
+def _differs(cluster: Cluster, database: DatabaseName, known: DatabaseLog) -> bool | None:
     """Return whether the end of a history differs from the database; None when that is unknown. Raises KoError."""
     if not cluster.live:
         return is_far_from_saved(cluster, database, known.history)
@@ -119,12 +120,12 @@ def _differs(cluster: Connection, database: Database, known: DatabaseLog) -> boo
     if not differing:
         return False
     # The database was read after the file: rows that were written meanwhile are no difference.
-    pod = next((ref(pod) for pod in cluster.app_pods(CENTRAL) if pod.name == known.pod), None)
+    pod = next((tool_container(pod) for pod in cluster.app_pods(CENTRAL) if pod.name == known.pod), None)
     new = _appended(cluster, pod, database, gzip.decompress(known.packed)) if pod else None
     return None if new is None else any(uuid.encode() not in new for uuid in differing)
 
 
-def read_database_logs(cluster: Connection, **options: Any) -> tuple[DatabaseLog, DatabaseLog]:
+def read_database_logs(cluster: Cluster, **options: Any) -> tuple[DatabaseLog, DatabaseLog]:
     """Return the histories of the northbound and of the southbound database, read at the same time.
 
     The times of both are by the northbound clock.

@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from datetime import datetime, timedelta
 
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 from ko_tui.util.regex import regex
@@ -15,7 +15,7 @@ _SPAN = regex(r"(\d+(?:\.\d+)?)([smhd])")
 _CLOCK = regex(r"\d{1,2}:\d\d(?::\d\d)?")
 
 
-def cluster_time(cluster: Connection) -> float:
+def cluster_time(cluster: Cluster) -> float:
     """Return the time in the cluster, as time.time() has it; of a saved one when it was saved."""
     if cluster.info.taken_at:
         return datetime.fromisoformat(cluster.info.taken_at).timestamp()

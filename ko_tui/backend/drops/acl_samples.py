@@ -8,9 +8,10 @@ from typing import Any
 
 from msgspec import Struct
 
-from ko_tui.backend.cluster.connection import Connection, ToolFailed
-from ko_tui.backend.cluster.long_running import failure, long_command, run_long
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.long_running import describe_failure, long_command, run_long
 from ko_tui.backend.cluster.pods import CNI
+from ko_tui.backend.cluster.tool_errors import ToolFailedError
 from ko_tui.backend.drops.counters import (
     Rule,
     Rules,
@@ -69,7 +70,7 @@ class AclSample(Struct, frozen=True):
         }
 
 
-def decode_acl_sample(cluster: Connection, text: str) -> AclSample:
+def decode_acl_sample(cluster: Cluster, text: str) -> AclSample:
     """Return what a sample's cookie or metadata stands for, given as decimal or 0x number. Raises UsageError.
 
     A cookie holds, from its highest bits: 8 of the application, 24 of the datapath's key, 32 of metadata.
@@ -89,7 +90,7 @@ def decode_acl_sample(cluster: Connection, text: str) -> AclSample:
     places = {each.tunnel_key: each.name for each in datapaths(cluster).value} if key else {}
     acl = None
     apps = list[Row]()
-    with suppress(ToolFailed, UsageError):  # OVN before 24.09 has no such tables
+    with suppress(ToolFailedError, UsageError):  # OVN before 24.09 has no such tables
         apps = cluster.rows("nb", "Sampling_App", ("id", "type")).value
         acl = _sampled_acl(cluster, metadata)
     named = next((str(app["type"]) for app in apps if int(app["id"]) == application), "")
@@ -102,7 +103,7 @@ def decode_acl_sample(cluster: Connection, text: str) -> AclSample:
     return AclSample(metadata, application, named, places.get(key, ""), acl, rule)
 
 
-def _sampled_acl(cluster: Connection, metadata: int) -> ObjectRef | None:
+def _sampled_acl(cluster: Cluster, metadata: int) -> ObjectRef | None:
     northbound = NorthboundRows(cluster)
     for row in cluster.rows("nb", "Sample", ("_uuid",), where=(f"metadata={metadata}",)).value:
         for column in ("sample_new", "sample_est"):
@@ -112,9 +113,7 @@ def _sampled_acl(cluster: Connection, metadata: int) -> ObjectRef | None:
     return None
 
 
-def listen_to_acls(
-    cluster: Connection, node: str, *, cancel: Cancel, on_cookie: Callable[[str], None]
-) -> None:
+def listen_to_acls(cluster: Cluster, node: str, *, cancel: Cancel, on_cookie: Callable[[str], None]) -> None:
     """Give the cookie of each sample of a node's ACLs to ``on_cookie``. Raises ClusterError kinds."""
     daemons = cluster.source.get(DAEMONSETS, cluster.namespace, CNI)
     containers = ((daemons.spec.get("template") or {}).get("spec") or {}).get("containers") or []
@@ -139,7 +138,7 @@ def listen_to_acls(
 
     argv = (ACL_LISTENER, "listen", f"--group-id={group}")
     run = run_long(cluster, cluster.cni(node), long_command(argv, MAX_SECONDS), cancel=cancel, on_stdout=take)
-    if why := failure(run):
+    if why := describe_failure(run):
         raise ClusterError(
             tr("No samples from node {node}: {why}", node=node, why=why),
             tr("They need Open vSwitch 3.4 and a kernel with psample. ko-tui drops --packets does not."),

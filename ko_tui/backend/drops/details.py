@@ -7,8 +7,8 @@ from itertools import chain
 
 from msgspec import Struct
 
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.diagnosis.cause import rules_in_words
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.diagnosis.network_policies import describe_rules
 from ko_tui.backend.drops.counters import (
     ADDRESS_MATCH,
     KNOWN,
@@ -37,9 +37,9 @@ class DropDetails(Struct, frozen=True):
     addresses: tuple[str, ...] = ()
 
 
-def drop_details(cluster: Connection, cookie: str, owner: ObjectRef | None) -> DropDetails:
+def drop_details(cluster: Cluster, cookie: str, owner: ObjectRef | None) -> DropDetails:
     """Return the rule behind a drop, given the flow's cookie and its object. Raises the errors of the source."""
-    known: _Known = cluster.answers.get(KNOWN, _Known, max_age=math.inf).value
+    known: _Known = cluster.cache.get(KNOWN, _Known, max_age=math.inf).value
     row = known.flows.get(cookie)
     flow = None
     stage = ""
@@ -57,14 +57,14 @@ def drop_details(cluster: Connection, cookie: str, owner: ObjectRef | None) -> D
         return DropDetails(flow, match)
     found = cluster.source.get(NETWORK_POLICIES, policy.namespace, policy.name)
     direction = "ingress" if stage.startswith("ls_out") else "egress"
-    rules = rules_in_words(found.spec.get(direction) or [], policy.namespace, direction)
+    rules = describe_rules(found.spec.get(direction) or [], policy.namespace, direction)
     return DropDetails(flow, match, tuple(rules), tuple(selected_pods(cluster, policy)))
 
 
 _SERVED = regex(r"\b(tcp|udp|sctp)\.dst == (\d+)")
 
 
-def trace_form_line(cluster: Connection, drop: RuleDrops) -> str:
+def trace_form_line(cluster: Cluster, drop: RuleDrops) -> str:
     """Return what the match of a drop tells of a packet, for the trace form: ``only to prod/api tcp 80``, or "".
 
     Raises the errors of the source.

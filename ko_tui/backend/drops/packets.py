@@ -9,9 +9,10 @@ from typing import Any
 
 from msgspec import Struct
 
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.endpoints import Endpoint, Inventory
-from ko_tui.backend.cluster.unasked import unasked
+from ko_tui.backend.cluster.background import background_work
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.inventory import Inventory
 from ko_tui.backend.drops.counters import (
     CARRIED_OUT,
     DENY_ALL,
@@ -102,7 +103,7 @@ class DroppedPacket(Struct, frozen=True):
 class PacketNames:
     """Gives samples their names: the ends from the inventory, the rules as the drop counters have them."""
 
-    def __init__(self, cluster: Connection) -> None:
+    def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
         self._rules = Rules(cluster)
         self._known: dict[tuple[str, int, int], Rule] = {}
@@ -201,7 +202,7 @@ class PacketNames:
                 engine="local",
             )
             self._traced[key] = None
-            with suppress(KoError), unasked():
+            with suppress(KoError), background_work():
                 self._traced[key] = self._trace(request, sample, stage)
         return self._traced[key]
 

@@ -15,8 +15,8 @@ from queue import Empty, SimpleQueue
 from msgspec import Struct, field
 
 from ko_tui.backend.cluster.all_nodes import PARALLEL
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.long_running import failure, long_command, run_long
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.long_running import describe_failure, long_command, run_long
 from ko_tui.backend.drops.counters import (
     RuleDrops,
     read_drop_counters,
@@ -27,12 +27,8 @@ from ko_tui.backend.drops.packets import (
     Sample,
 )
 from ko_tui.backend.finding import OnText, quiet
-from ko_tui.backend.operations.temporary_objects import (
-    SamplingPlan,
-    TemporaryObjects,
-    turn_on,
-    wait_for_flows,
-)
+from ko_tui.backend.operations.temporary.drop_sampling import SamplingPlan, enable_sampling, wait_for_flows
+from ko_tui.backend.operations.temporary.run import TemporaryObjects
 from ko_tui.backend.source import Cancel
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.i18n import plural, tr
@@ -128,7 +124,7 @@ class SamplingSummary(Struct):
 class _Listeners:
     """One listener a node, each in a thread of its own."""
 
-    def __init__(self, cluster: Connection, nodes: Sequence[str], seconds: int) -> None:
+    def __init__(self, cluster: Cluster, nodes: Sequence[str], seconds: int) -> None:
         self._cluster = cluster
         self._seconds = seconds
         self._over = Cancel()
@@ -161,7 +157,7 @@ class _Listeners:
         try:
             pod = self._cluster.ovs(stream.node)
             command = long_command(LISTENER, self._seconds)
-            why = failure(
+            why = describe_failure(
                 run_long(self._cluster, pod, command, cancel=self._over, on_stdout=take, writes=True)
             )
         except KoError as error:
@@ -216,7 +212,7 @@ class _Listeners:
 
 
 def sample_dropped_packets(
-    cluster: Connection,
+    cluster: Cluster,
     plan: SamplingPlan,
     *,
     cancel: Cancel,
@@ -235,7 +231,7 @@ def sample_dropped_packets(
     with _Listeners(cluster, plan.nodes, seconds + 60) as listeners:
         with TemporaryObjects(cluster, "drops --packets", seconds=seconds + 60, on_text=on_text) as run:
             ports = listeners.ports()
-            failed = turn_on(run, plan, ports)
+            failed = enable_sampling(run, plan, ports)
             ready = [node for node in ports if node not in failed]
             late = wait_for_flows(cluster, ready, plan.number, cancel)
             listeners.failed |= failed

@@ -9,9 +9,11 @@ from typing import TYPE_CHECKING, Literal
 
 from msgspec import Struct
 
-from ko_tui.backend.cluster.connection import Answer, Connection, check
+from ko_tui.backend.cluster.cache import Cached
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.database_size import is_large
-from ko_tui.backend.cluster.pods import Leader
+from ko_tui.backend.cluster.leader import DatabaseLeader
+from ko_tui.backend.cluster.tool_errors import require_success
 from ko_tui.backend.source import Cancel
 from ko_tui.errors import ClusterError
 from ko_tui.i18n import tr
@@ -39,7 +41,7 @@ class DatapathInfo(Struct, frozen=True):
     kubernetes: str = ""  # "Subnet ovn-default", "Vpc ovn-cluster"
 
 
-def datapaths(cluster: Connection, max_age: float = 60.0) -> Answer[list[DatapathInfo]]:
+def datapaths(cluster: Cluster, max_age: float = 60.0) -> Cached[list[DatapathInfo]]:
     """Return every datapath, switches first; an answer younger than ``max_age`` seconds is used again."""
 
     def ask() -> list[DatapathInfo]:
@@ -55,7 +57,7 @@ def datapaths(cluster: Connection, max_age: float = 60.0) -> Answer[list[Datapat
             )
         return sorted(datapaths, key=lambda d: (d.kind == "router", _natural(d.name)))
 
-    return cluster.answers.get("datapaths", ask, max_age=max_age)
+    return cluster.cache.get("datapaths", ask, max_age=max_age)
 
 
 def _natural(name: str) -> list[str | int]:
@@ -63,7 +65,7 @@ def _natural(name: str) -> list[str | int]:
     return [int(part) if part.isdecimal() else part for part in re.split(r"(\d+)", name)]
 
 
-def flow_counts(cluster: Connection, max_age: float = 120.0) -> Answer[dict[str, int]]:
+def flow_counts(cluster: Cluster, max_age: float = 120.0) -> Cached[dict[str, int]]:
     """Return datapath UUID -> number of logical flows; an answer younger than ``max_age`` seconds is used again.
 
     Raises ClusterError kinds, also for a large cluster: its flows are not counted.
@@ -86,18 +88,18 @@ def flow_counts(cluster: Connection, max_age: float = 120.0) -> Answer[dict[str,
         )
         counts: Counter[str] = Counter()
         datapath = ""
-        for line in check(run).stdout.splitlines():
+        for line in require_success(run).stdout.splitlines():
             if (header := _HEADER.match(line)) is not None:
                 datapath = header["uuid"]
             elif (count := _COUNT.match(line)) is not None and datapath:
                 counts[datapath] += int(count["count"])
         return dict(counts)
 
-    return cluster.answers.get("flow-counts", ask, max_age=max_age)
+    return cluster.cache.get("flow-counts", ask, max_age=max_age)
 
 
 def load_flows(
-    cluster: Connection,
+    cluster: Cluster,
     datapath: str,
     *,
     cancel: Cancel | None = None,
@@ -110,7 +112,7 @@ def load_flows(
     size = 0
     database = _whole_database(cluster, cancel)
     if database is not None:
-        from ko_tui.backend.cluster.saved_tools import lflow_list
+        from ko_tui.backend.cluster.saved_lflows import lflow_list
 
         store.feed("".join(lflow_list(database, [*filter(None, [datapath])], uuids=True)).encode())
         store.finish()
@@ -135,13 +137,13 @@ def load_flows(
         on_stdout=take,
         begin=begin,
     )
-    check(run)
+    require_success(run)
     store.finish()
     return store
 
 
 def flow_rows(
-    cluster: Connection,
+    cluster: Cluster,
     uuids: Sequence[str],
     columns: Sequence[str],
     table: str = "Logical_Flow",
@@ -167,15 +169,15 @@ def flow_rows(
         argv = (*words, *uuids[start : start + UUIDS_AT_ONCE])
         argv_for = lambda leader, words=argv: _sbctl(leader, ROWS_SECONDS, *words)  # noqa: E731
         run, _ = cluster.run_on_leader("sb", argv_for, timeout=ROWS_SECONDS + 5)
-        rows += parse_table(check(run).stdout)
+        rows += parse_table(require_success(run).stdout)
     return [row for row in rows if str(row["_uuid"])[:8] in prefixes]
 
 
-def _sbctl(leader: Leader, seconds: int, *words: str) -> tuple[str, ...]:
+def _sbctl(leader: DatabaseLeader, seconds: int, *words: str) -> tuple[str, ...]:
     return ("ovn-sbctl", f"--timeout={seconds}", *(() if leader.certain else ("--no-leader-only",)), *words)
 
 
-def _whole_database(cluster: Connection, cancel: Cancel | None = None) -> Database | None:
+def _whole_database(cluster: Cluster, cancel: Cancel | None = None) -> Database | None:
     """Return the southbound contents of a saved cluster, or of a member that has lost its cluster; else None."""
     if not cluster.live:
         return cluster.saved_southbound()
@@ -183,9 +185,7 @@ def _whole_database(cluster: Connection, cancel: Cancel | None = None) -> Databa
         return None
     from ko_tui.backend.cluster.southbound import fetch_southbound
 
-    return cluster.answers.get(
-        "cut-off", lambda: fetch_southbound(cluster, cancel=cancel), max_age=60.0
-    ).value
+    return cluster.cache.get("cut-off", lambda: fetch_southbound(cluster, cancel=cancel), max_age=60.0).value
 
 
 UUIDS_AT_ONCE = 200

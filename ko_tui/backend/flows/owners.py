@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING
 
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.source import Cancel
 from ko_tui.errors import KoError
 from ko_tui.ovn.explain.model import ObjectRef
@@ -26,7 +26,7 @@ class NorthboundRows(NbRows):
     raised.
     """
 
-    def __init__(self, cluster: Connection, max_age: float = OWNER_AGE, *, required: str = "") -> None:
+    def __init__(self, cluster: Cluster, max_age: float = OWNER_AGE, *, required: str = "") -> None:
         super().__init__(self._table)
         self._cluster = cluster
         self._max_age = max_age
@@ -42,7 +42,7 @@ class NorthboundRows(NbRows):
 
 
 def flow_objects(
-    cluster: Connection, uuids: Sequence[str], *, cancel: Cancel | None = None, required: str = ""
+    cluster: Cluster, uuids: Sequence[str], *, cancel: Cancel | None = None, required: str = ""
 ) -> dict[str, ObjectRef]:
     """Return the object behind each logical flow that has one, by the flow's UUID (first eight digits).
 

@@ -9,7 +9,8 @@ from typing import TYPE_CHECKING
 from msgspec import Struct, field
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.endpoints import Endpoint, names_of
+from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.trace_names import trace_names
 from ko_tui.backend.flows.services import services_by_address
 from ko_tui.errors import KoError
 from ko_tui.ovn.explain.model import ObjectRef
@@ -21,7 +22,7 @@ from ko_tui.ovn.versions import DEFAULT, OvnVersion
 from ko_tui.util.regex import regex
 
 if TYPE_CHECKING:
-    from ko_tui.backend.cluster.connection import Connection
+    from ko_tui.backend.cluster.connection import Cluster
     from ko_tui.backend.session import Session
     from ko_tui.backend.source import Cancel
 _ADDRESS = regex(r"= ([0-9a-f][0-9a-f.:]{2,})")
@@ -74,17 +75,17 @@ def build_pipelines(stages: Sequence[StageFlows], endpoints: Sequence[Endpoint] 
 
 def _names(endpoints: Sequence[Endpoint]) -> ObjectNames:
     """Return the names of ports and addresses, with those of MACs and of the port groups of nodes."""
-    names = names_of(endpoints)
+    names = trace_names(endpoints)
     macs = {end.mac: names.ports[end.lsp] for end in endpoints if end.mac and end.lsp in names.ports}
     nodes = (end.name for end in endpoints if end.kind == "node")
     groups = {f"node.{node}".replace("-", "."): ObjectRef("Node", node) for node in nodes}
     return replace(names, addresses={**macs, **names.addresses}, port_groups={**groups, **names.port_groups})
 
 
-def cached_endpoints(cluster: Connection) -> Sequence[Endpoint]:
+def cached_endpoints(cluster: Cluster) -> Sequence[Endpoint]:
     """Return the endpoints that are known without a request to the cluster; there may be none."""
     if cluster.live:
-        cached = cluster.answers.peek("inventory")
+        cached = cluster.cache.peek("inventory")
         return cached.value.endpoints if cached is not None else ()
     try:
         return cluster.inventory().endpoints

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import service_endpoint
 from ko_tui.backend.source import SERVICES
 from ko_tui.ovn.explain.model import ObjectRef
 
 
-def services_by_address(cluster: Connection) -> Mapping[str, ObjectRef]:
+def services_by_address(cluster: Cluster) -> Mapping[str, ObjectRef]:
     """Return the Services by each of their addresses, at most a minute old. Raises ClusterError kinds."""
 
     def ask() -> dict[str, ObjectRef]:
@@ -18,4 +18,4 @@ def services_by_address(cluster: Connection) -> Mapping[str, ObjectRef]:
         things = [(end, ObjectRef("Service", end.name, namespace=end.namespace)) for end in ends]
         return {address: thing for end, thing in things for address in (*end.ips, *end.outside)}
 
-    return cluster.answers.get("services by address", ask, max_age=60).value
+    return cluster.cache.get("services by address", ask, max_age=60).value

@@ -12,7 +12,7 @@ from ko_tui.backend.flows.logical import ROWS_SECONDS
 from ko_tui.ovn.ovsdb.rows import many
 
 if TYPE_CHECKING:
-    from ko_tui.backend.cluster.connection import Connection
+    from ko_tui.backend.cluster.connection import Cluster
 
 LEAST_PREFIX = 3  # characters from which the beginning of a name finds a pod
 MOST_SUBJECTS = 200  # endpoints whose flows are searched for at once
@@ -34,7 +34,7 @@ class Subjects(Struct, frozen=True):
         return {name for nic in nics for name in (nic.switch, nic.vpc) if name}
 
 
-def find_subjects(cluster: Connection, text: str) -> Subjects:
+def find_subjects(cluster: Cluster, text: str) -> Subjects:
     """Return what ``text`` names: by a port or address, a name or workload, or else the beginning of a name."""
     endpoints = cluster.inventory().endpoints
     if holders := [end for end in endpoints if text in (end.lsp, end.mac, *end.ips)]:
@@ -65,7 +65,7 @@ def _begins(endpoint: Endpoint, text: str) -> bool:
     return any(name.startswith(text) for name in names)
 
 
-def _with_groups(cluster: Connection, own: set[str]) -> list[str]:
+def _with_groups(cluster: Cluster, own: set[str]) -> list[str]:
     """Return ports and addresses together with the address sets and port groups that have one."""
     names = sorted(own)
     for table, column in (("Address_Set", "addresses"), ("Port_Group", "ports")):

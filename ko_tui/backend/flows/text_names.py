@@ -5,8 +5,8 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.endpoints import names_of
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.trace_names import trace_names
 from ko_tui.errors import KoError
 from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.explain.northbound import find_owner
@@ -26,14 +26,14 @@ _UUID = regex(r"[\da-f]{8}(?:-[\da-f-]{27})?")  # whole, or as a cookie has it
 ResolvedNames = tuple[OvnVersion | None, ObjectNames | None, dict[str, ObjectRef]]
 
 
-def resolve_names(cluster: Connection, text: str) -> ResolvedNames:
+def resolve_names(cluster: Cluster, text: str) -> ResolvedNames:
     """Return the cluster's OVN release, its names, and the objects that words of a text stand for, as far as known."""
     with suppress(TimeoutError):  # a text is also explained while the cluster does not respond
         return cluster.pool.submit(_known, cluster, text).result(NAMES_SECONDS if cluster.live else None)
     return None, None, {}
 
 
-def _known(cluster: Connection, text: str) -> ResolvedNames:
+def _known(cluster: Cluster, text: str) -> ResolvedNames:
     version = None
     names = None
     found = dict[str, ObjectRef | None]()
@@ -42,7 +42,7 @@ def _known(cluster: Connection, text: str) -> ResolvedNames:
         for row in cluster.rows("sb", "SB_Global", ("options",), max_age=OWNER_AGE).value:
             version = known_release((row["options"] or {}).get("northd_internal_version", ""))
     with suppress(KoError):
-        names = names_of(cluster.inventory().endpoints)
+        names = trace_names(cluster.inventory().endpoints)
         rows = NorthboundRows(cluster)
         found |= {word: names.addresses.get(word) or names.ports.get(word) for word in words}
         uuids = [word for word in words if _UUID.fullmatch(word)][:UUIDS_AT_ONCE]

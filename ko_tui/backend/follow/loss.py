@@ -12,12 +12,15 @@ from itertools import takewhile
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.endpoints import Endpoint, within
-from ko_tui.backend.cluster.node_state import silent_controllers, silent_switch
-from ko_tui.backend.cluster.policies import host_of
-from ko_tui.backend.cluster.port_bindings import BRIDGE, switch_ports, tunnel_address
-from ko_tui.backend.diagnosis.cause import acl_match, gateway_node
+from ko_tui.backend.cluster.addresses import in_networks
+from ko_tui.backend.cluster.chassis import tunnel_address
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.node_state import unresponsive_controllers, vswitchd_problem
+from ko_tui.backend.cluster.services import host_of
+from ko_tui.backend.cluster.switch_ports import BRIDGE, switch_ports
+from ko_tui.backend.diagnosis.kube_ovn_policies import acl_match
+from ko_tui.backend.diagnosis.next_steps import gateway_node
 from ko_tui.backend.drops.counters import OWN, DropReport, RuleDrops, read_drop_counters
 from ko_tui.backend.follow.counts import addresses_of, server_ports
 from ko_tui.backend.follow.kernel import Kernel, KernelDrops, stale_mac, wrong_inside, wrong_settings
@@ -29,7 +32,8 @@ from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.next_hop import NoDestinationMac
 from ko_tui.backend.trace.ofproto import trace_datapath
 from ko_tui.backend.trace.plan import make_plan
-from ko_tui.backend.trace.run import run_trace, trace_way_back
+from ko_tui.backend.trace.return_path import trace_return_path
+from ko_tui.backend.trace.run import run_trace
 from ko_tui.errors import KoError
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.explain.verdict import main_outcome, next_hop
@@ -52,7 +56,7 @@ _METER = regex(r"\bset_meter\((\d+)")
 _LIMIT = regex(r"^zone=(\d+),limit=(\d+),count=(\d+)", re.MULTILINE)
 
 
-def predicted(cluster: Connection, way: PathCapture) -> Cause | None:
+def predicted(cluster: Cluster, way: PathCapture) -> Cause | None:
     """Return why OVN does not deliver the packets, by their trace; None when it does."""
     plan = way.result.plan
     known = way.result.explained.endpoints
@@ -70,14 +74,14 @@ def predicted(cluster: Connection, way: PathCapture) -> Cause | None:
         request = replace(plan.request, backend=way.endpoint)
         way.result = run_trace(cluster, make_plan(cluster, request))
     explained = way.result.explained
-    untraced = explained.verdict is Verdict.UNKNOWN and explained.end is None
+    untraced = explained.verdict is Verdict.UNKNOWN and way.result.diagnosis.is_by_flows
     if explained.arrives or explained.verdict is Verdict.REPLIED or untraced:
         return None
     why = join(" ", filter(None, (explained.headline, explained.cause)))
     return why, next(iter(explained.next_steps), "")
 
 
-def explain_difference(cluster: Connection, way: PathCapture) -> Cause | None:
+def explain_difference(cluster: Cluster, way: PathCapture) -> Cause | None:
     """Return why packets arrive that OVN should drop; None when it should not."""
     if len(way.places) < 2 or not way.requests or not way.requests[-1] or way.kept:
         return None
@@ -86,7 +90,7 @@ def explain_difference(cluster: Connection, way: PathCapture) -> Cause | None:
         if why is None or way.result.explained.verdict is not Verdict.DROPPED:
             return None
         nodes = dict.fromkeys(place.node for place in way.places)
-        if silent := silent_controllers(cluster, nodes):
+        if silent := unresponsive_controllers(cluster, nodes):
             return cause("old_flows", why=why[0], node=silent[0])
         if findings := trace_datapath(cluster, way.result, seconds=SWITCH_SECONDS).findings:
             return cause("other_flows", why=why[0], finding=findings[0].what, step=findings[0].next_step)
@@ -101,14 +105,14 @@ def unknown_hop(result: TraceResult) -> str:
     return next_hop(outcome, result.explained.stages) if waits and outcome else ""
 
 
-def status_of(cluster: Connection, nodes: Collection[str]) -> Health:
+def status_of(cluster: Cluster, nodes: Collection[str]) -> Health:
     """Return Status of these nodes, an empty one when it cannot be read. It is read while packets are counted."""
     with suppress(KoError):
-        return cluster.answers.get(STATUS, lambda: collect_health(cluster, nodes=nodes, packets=True)).value
+        return cluster.cache.get(STATUS, lambda: collect_health(cluster, nodes=nodes, packets=True)).value
     return Health(time.time())
 
 
-def from_status(cluster: Connection, way: PathCapture, *nodes: str) -> Cause | None:
+def from_status(cluster: Cluster, way: PathCapture, *nodes: str) -> Cause | None:
     """Return the first finding of Status on these nodes, or on the ends of the packets, that loses packets."""
     passed = {*nodes, *(place.node for place in way.places), *way.sent_to.values()}
     both = (way.result.plan.source, way.result.plan.destination)
@@ -122,7 +126,7 @@ def from_status(cluster: Connection, way: PathCapture, *nodes: str) -> Cause | N
     return None
 
 
-def few(cluster: Connection, way: PathCapture) -> Cause | None:
+def few(cluster: Cluster, way: PathCapture) -> Cause | None:
     """Return a finding on the ends of too few packets, else that they tell no cause; None when they are ENOUGH."""
     count = len(way.sent)
     if (way.probed and not way.others) or (count + way.others >= ENOUGH and count >= ENOUGH_OF_ONE):
@@ -136,7 +140,7 @@ def may_be_missed(count: int) -> int:
 
 
 def find_loss(
-    cluster: Connection, way: PathCapture, before: DropReport, kernels: KernelDrops | None = None
+    cluster: Cluster, way: PathCapture, before: DropReport, kernels: KernelDrops | None = None
 ) -> Loss | None:
     """Return where packets are lost first, and why; None when none is missing or none was seen."""
     kernels = kernels or KernelDrops(cluster)
@@ -192,7 +196,7 @@ def find_loss(
     return Loss(0, True, lost, lost, *found) if found else None
 
 
-def shared_port(cluster: Connection, place: CapturePoint) -> Cause | None:
+def shared_port(cluster: Cluster, place: CapturePoint) -> Cause | None:
     """Return that several interfaces of a node have the logical port of a place; None when only one has it."""
     with suppress(KoError):
         ports = switch_ports(cluster, place.node).ports
@@ -206,7 +210,7 @@ def shared_port(cluster: Connection, place: CapturePoint) -> Cause | None:
 class _Leg(Struct, frozen=True):
     """The way between two places, with the packets that did not pass it, and the sizes of those that did."""
 
-    cluster: Connection
+    cluster: Cluster
     way: PathCapture
     before: DropReport
     kernels: KernelDrops
@@ -232,7 +236,7 @@ class _Leg(Struct, frozen=True):
         if known := self._known():
             return known
         for node in dict.fromkeys((here.node, there.node)):
-            if silent_switch(self.cluster, node):
+            if vswitchd_problem(self.cluster, node):
                 return cause("ovs_silent", node=node)
         if not is_stalled(self.way) and (too_few := few(self.cluster, self.way)):
             return too_few
@@ -249,11 +253,10 @@ class _Leg(Struct, frozen=True):
 
     def _known(self) -> Cause | None:
         """Return why OVN drops all these packets, or takes all replies elsewhere; None when it does not."""
-        end = self.way.result.explained.end
-        if self.arrived and (self.answer or end is None or end.key != "next_hops"):
+        if self.arrived and (self.answer or self.way.result.diagnosis.of_packet.key != "next_hops"):
             return None
         if not self.answer and unknown_hop(self.way.result):
-            gateway = self.way.asking or gateway_node(self.way.result.plan, self.way.result.explained)
+            gateway = self.way.asking or gateway_node(self.way.result.traced)
             key = "next_hop" if self.way.asking or ":" in self._ends[0] else "no_arp"
             return from_status(self.cluster, self.way, gateway) or cause(key, node=gateway)
         return self._lost_reply() if self.answer else predicted(self.cluster, self.way)
@@ -275,8 +278,8 @@ class _Leg(Struct, frozen=True):
     def _lost_reply(self) -> Cause | None:
         """Return why OVN takes replies elsewhere, such as a route; None when it does not."""
         with suppress(KoError):
-            one = replace(self.way.result, explained=replace(self.way.result.explained, endpoints={}))
-            back = trace_way_back(self.cluster, one)
+            one = replace(self.way.result, flows=replace(self.way.result.flows, endpoints={}))
+            back = trace_return_path(self.cluster, one)
             end = main_outcome(back.result.explained.trace) if back is not None and back.why else None
             if back and end and (end.verdict is not Verdict.DROPPED or end.reason in NOT_IN_TEXT):
                 return cause("lost_reply", why=back.why)
@@ -326,7 +329,7 @@ class _Leg(Struct, frozen=True):
             match = acl_match(hottest.logical) if hottest.reason == "acl" else match
             if hottest.reason == "implicit" or (hottest.reason == "no_interface" and there.interface):
                 return cause("no_flow", node=node, table=hottest.flow.table)
-            key = "old_rule" if silent_controllers(self.cluster, [node]) else "rule"
+            key = "old_rule" if unresponsive_controllers(self.cluster, [node]) else "rule"
             return stale or cause(key, node=node, rule=hottest.rule + (f" ({match})" if match else ""))
         if found := self._dropped_by_node(here):
             return found
@@ -418,11 +421,11 @@ class _Leg(Struct, frozen=True):
         return _node(self.cluster, self.way.places[self.at].node).read(self.cluster, *argv).strip()
 
 
-def _node(cluster: Connection, name: str) -> Kernel:
+def _node(cluster: Cluster, name: str) -> Kernel:
     return Kernel(name, name, cluster.ovs(name))
 
 
-def _no_answer(cluster: Connection, way: PathCapture, kernels: KernelDrops, lost: int) -> Cause | None:
+def _no_answer(cluster: Cluster, way: PathCapture, kernels: KernelDrops, lost: int) -> Cause | None:
     """Return why packets arrive and are not answered; None when they may need no answer."""
     last = way.places[-1]
     packet = way.result.plan.packet
@@ -442,14 +445,14 @@ def _no_answer(cluster: Connection, way: PathCapture, kernels: KernelDrops, lost
     own = way.result.explained.last_packet.get(f"ip{packet.family}.dst") or packet.ip_dst
     if found := wrong_inside(kernels, name, host_of(way.endpoint) or own, client, interface):
         return found
-    if (end := way.result.explained.end) is not None and end.by_kernel:
-        return end.text(), end.next_step()
+    if route := way.result.diagnosis.kernel_route:
+        return route.title, route.next_step
     endpoint = next((e for e in cluster.inventory().endpoints if e.key == last.name), None)
     passes_on = endpoint is not None and not targets & {*endpoint.ips}  # to an address behind it
     return cause("gateway_answer" if passes_on else "no_answer", name=name)
 
 
-def _no_answer_from_outside(cluster: Connection, way: PathCapture, last: CapturePoint) -> Cause:
+def _no_answer_from_outside(cluster: Cluster, way: PathCapture, last: CapturePoint) -> Cause:
     """Return why nothing answers packets that left the cluster."""
     plan = way.result.plan
     stages = way.result.explained.stages
@@ -469,16 +472,16 @@ def _no_answer_from_outside(cluster: Connection, way: PathCapture, last: Capture
     return found or cause("outside", node=node, source=", ".join(sorted(way.outside)))
 
 
-def _unready_rule(cluster: Connection, source: Endpoint, address: str) -> UnreadyObject | None:
+def _unready_rule(cluster: Cluster, source: Endpoint, address: str) -> UnreadyObject | None:
     """Return the NAT rule of an endpoint that is not ready; None when there is none or it cannot be read."""
     own = {address, source.switch, source.lsp, source.cidr}
     for one in status_of(cluster, [source.node]).unready:
-        if one.serves in own or ("/" in one.serves and within(address, one.serves)):
+        if one.serves in own or ("/" in one.serves and in_networks(address, one.serves)):
             return one
     return None
 
 
-def _is_known_outside(cluster: Connection, node: str, mac: str) -> bool:
+def _is_known_outside(cluster: Cluster, node: str, mac: str) -> bool:
     """Return whether a bridge of the node to the physical network has learned a MAC address; True when unknown."""
     kernel = _node(cluster, node)
     bridges = {*kernel.read(cluster, "ovs-vsctl", "--timeout=10", "list-br").split()} - {BRIDGE}

@@ -18,13 +18,14 @@ from msgspec.structs import replace
 from ko_tui.backend.capture.decode import NEIGHBOUR, decode
 from ko_tui.backend.capture.pcap import LINKTYPE_ETHERNET, LINKTYPE_LINUX_SLL2, CapturedPacket
 from ko_tui.backend.capture.tcpdump import CaptureRequest, CaptureTarget, listen
-from ko_tui.backend.cluster.all_nodes import ask_all
-from ko_tui.backend.cluster.connection import Connection, check
+from ko_tui.backend.cluster.all_nodes import map_parallel
+from ko_tui.backend.cluster.chassis import node_of_tunnel
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.long_running import LongCommand, end_long
-from ko_tui.backend.cluster.node_state import ask_switches, silent_switch
-from ko_tui.backend.cluster.port_bindings import BRIDGE, node_of_tunnel, switch_ports
-from ko_tui.backend.cluster.routes import read_links
-from ko_tui.backend.diagnosis.cause import service_endpoints
+from ko_tui.backend.cluster.node_state import prefetch_node_state, vswitchd_problem
+from ko_tui.backend.cluster.routes import parse_links
+from ko_tui.backend.cluster.switch_ports import BRIDGE, switch_ports
+from ko_tui.backend.cluster.tool_errors import require_success
 from ko_tui.backend.drops.counters import read_drop_counters
 from ko_tui.backend.follow.counts import addresses_of, count, misses_some, server_ports
 from ko_tui.backend.follow.kernel import MOST_REPEATED, KernelDrops, explain_silence, receivers
@@ -52,7 +53,7 @@ from ko_tui.backend.follow.model import (
 from ko_tui.backend.follow.places import nodes_to_watch, ways_of
 from ko_tui.backend.follow.sampling import Share, share_of
 from ko_tui.backend.follow.segments import is_fast, is_stalled
-from ko_tui.backend.operations.temporary_objects import need_write
+from ko_tui.backend.operations.temporary.run import require_write_access
 from ko_tui.backend.source import Cancel, PodRef
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.plan import make_plan
@@ -90,7 +91,7 @@ class CannotFollowError(ClusterError):
 Spot = tuple[str, str, str]  # node, network namespace to enter, interface
 
 
-def require_live_cluster(cluster: Connection) -> None:
+def require_live_cluster(cluster: Cluster) -> None:
     """Raise NothingToFollow for a saved cluster."""
     if not cluster.live:
         raise CannotFollowError(tr("A saved cluster has no packets."), tr("Open the live cluster."))
@@ -118,7 +119,7 @@ OnCounts = Callable[[Sequence[PathCapture]], None]
 
 
 def follow(
-    cluster: Connection,
+    cluster: Cluster,
     result: TraceResult,
     *,
     probe: bool = False,
@@ -136,7 +137,7 @@ def follow(
     """
     require_live_cluster(cluster)
     if probe:
-        need_write(cluster, tr("A probe sends packets as the pod"))
+        require_write_access(cluster, tr("A probe sends packets as the pod"))
         require_sender_in_cluster(result)
     cancel = cancel or Cancel()
     if result.balanced:  # the trace is that of a later packet, to an endpoint
@@ -162,14 +163,15 @@ def follow(
         used = watch.run(0, seconds, share=watch.calmer)
     if cancel.cancelled:
         return tuple(used)
-    late = {*ways[0].receivers.values()} - {way.endpoint for way in ways} - {*service_endpoints(result)}
+    late = {*ways[0].receivers.values()} - {way.endpoint for way in ways} - {*result.service_endpoints}
     if late and not (probe or seconds or result.plan.request.backend):  # of connections newer than the watch
         return follow(cluster, result, cancel=cancel, on_text=on_text, on_counts=on_counts)
     health = status_of(cluster, [*watch.interfaces])
     paused: list[str] = [join(". ", (f.title, f.effect)) for f in health.findings if f.key == "northd.paused"]
     for way in used:
-        end = way.result.explained.end
-        open_end = end.text() if end is not None and end.verdict is Verdict.UNKNOWN else ""
+        diagnosis = way.result.diagnosis
+        is_open = not diagnosis.is_by_flows and diagnosis.of_packet.verdict is Verdict.UNKNOWN
+        open_end = diagnosis.of_packet.title if is_open else ""
         way.notes = [open_end] if open_end and not (way.loss and open_end in way.loss.why) else []
         way.notes += [] if any(one.state == "active" for one in health.northd) else paused
         if watch.share is not None and way.sent:
@@ -200,7 +202,7 @@ class _Watch:
 
     def __init__(
         self,
-        cluster: Connection,
+        cluster: Cluster,
         ways: Sequence[PathCapture],
         cancel: Cancel,
         on_text: OnText,
@@ -215,8 +217,8 @@ class _Watch:
         left_out = tr("at most {most} nodes are watched", most=MOST_NODES)
         self.failed: dict[str, str] = dict.fromkeys(nodes[MOST_NODES:], left_out)
         nodes = nodes[:MOST_NODES]
-        ask_switches(cluster, nodes)
-        self.silent = [node for node in nodes if silent_switch(cluster, node)]
+        prefetch_node_state(cluster, nodes)
+        self.silent = [node for node in nodes if vswitchd_problem(cluster, node)]
         places = {place for way in ways for place in way.places} | {
             CapturePoint("node", node, "") for node in nodes
         }
@@ -228,7 +230,7 @@ class _Watch:
         self.interfaces: dict[str, dict[int, tuple[str, int]]] = {}
         self.own: dict[str, dict[str, CapturePoint | None]] = {}
         read = lambda node: (_places(cluster, node), _interfaces(cluster, node))  # noqa: E731
-        for node, answer in ask_all(nodes, read, cancel=cancel):
+        for node, answer in map_parallel(nodes, read, cancel=cancel):
             if not isinstance(answer, KoError):
                 self.own[node], self.interfaces[node] = answer
                 names = (name for name, _ in answer[1].values() if name.startswith(OF_TUNNELS))
@@ -271,7 +273,7 @@ class _Watch:
                 busy = min(max(self._wait_for_all(self.listening) - LATE, 0), LATE * 6)
                 self._wait(lambda: bool(probe), SETTLE)
                 began = self.began = time.monotonic()
-                self.cluster.answers.forget(STATUS)
+                self.cluster.cache.forget(STATUS)
                 self.cluster.pool.submit(status_of, self.cluster, [*self.interfaces])
                 if probe:
                     source = self.ways[0].places[0].name
@@ -438,7 +440,7 @@ class _Watch:
             run = self.cluster.run(
                 self.cluster.ovs(place.node), (*argv, *map(bytes.hex, group)), timeout=15, writes=True
             )
-            check(run)
+            require_success(run)
             with self.changed:
                 for content in group:
                     sent = decode(CapturedPacket(0.0, len(content), content, LINKTYPE_ETHERNET))
@@ -489,7 +491,7 @@ def _hosts(addresses: Collection[str]) -> str:
     return f"({' or '.join(f'host {address}' for address in sorted(addresses))})"
 
 
-def _places(cluster: Connection, node: str) -> dict[str, CapturePoint | None]:
+def _places(cluster: Cluster, node: str) -> dict[str, CapturePoint | None]:
     """Return interface -> place of a node's br-int; None for those that only lead elsewhere."""
     ends = {end.lsp: end for end in cluster.inventory().endpoints if end.lsp}
     places: dict[str, CapturePoint | None] = {}
@@ -503,7 +505,7 @@ def _places(cluster: Connection, node: str) -> dict[str, CapturePoint | None]:
     return places
 
 
-def _interfaces(cluster: Connection, node: str) -> dict[int, tuple[str, int]]:
+def _interfaces(cluster: Cluster, node: str) -> dict[int, tuple[str, int]]:
     """Return number -> (name, MTU) of a node's network interfaces."""
-    run = check(cluster.run(cluster.ovs(node), ("ip", "link", "show"), timeout=10))
-    return {link.number: (link.name, link.mtu) for link in read_links(run.stdout)}
+    run = require_success(cluster.run(cluster.ovs(node), ("ip", "link", "show"), timeout=10))
+    return {link.number: (link.name, link.mtu) for link in parse_links(run.stdout)}

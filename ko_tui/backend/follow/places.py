@@ -6,25 +6,26 @@ from collections.abc import Sequence
 from contextlib import suppress
 
 from ko_tui.backend.capture.tcpdump import find_capture_target
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.endpoints import Endpoint, within
-from ko_tui.backend.cluster.policies import host_of
-from ko_tui.backend.cluster.port_bindings import node_names, switch_ports
-from ko_tui.backend.diagnosis.bindings import read_bindings
-from ko_tui.backend.diagnosis.cause import service_endpoints
+from ko_tui.backend.cluster.addresses import in_networks
+from ko_tui.backend.cluster.chassis import node_names
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.services import host_of
+from ko_tui.backend.cluster.switch_ports import switch_ports
+from ko_tui.backend.diagnosis.facts import ClusterFacts
+from ko_tui.backend.diagnosis.nat_gateway import gateway_behind, interface_to
 from ko_tui.backend.follow.counts import addresses_of
 from ko_tui.backend.follow.kernel import receivers
 from ko_tui.backend.follow.model import CapturePoint, PathCapture
 from ko_tui.backend.trace.model import TraceResult
-from ko_tui.backend.trace.nat_gateway import gateway_behind, interface_to
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.ovn.output.trace_model import Verdict
 
 
-def ways_of(cluster: Connection, result: TraceResult) -> list[PathCapture]:
+def ways_of(cluster: Cluster, result: TraceResult) -> list[PathCapture]:
     """Return the first and the last place of the way to each endpoint of a Service that OVN may choose, else of one."""
     plan = result.plan
-    offered = service_endpoints(result)
+    offered = result.service_endpoints
     used = sorted({*receivers(cluster, plan).values()})
     named = [plan.lb_dst] if plan.request.backend else [*(result.explained.endpoints or offered), *used]
     kept = {*used}.difference(offered, result.explained.endpoints) if result.explained.stages else ()
@@ -42,7 +43,7 @@ def ways_of(cluster: Connection, result: TraceResult) -> list[PathCapture]:
     return ways
 
 
-def _last_place(cluster: Connection, way: PathCapture) -> CapturePoint | None:
+def _last_place(cluster: Cluster, way: PathCapture) -> CapturePoint | None:
     """Return where the packets should arrive: at a pod, at a node or outside; None when OVN itself replies."""
     plan = way.result.plan
     explained = way.result.explained
@@ -53,14 +54,14 @@ def _last_place(cluster: Connection, way: PathCapture) -> CapturePoint | None:
     ports = {one.port for one in explained.outcomes if one.verdict is Verdict.DELIVERED}
     if host:
         found = [end for end in ends if end.lsp and host in end.ips and end.vpc == plan.source.vpc]
-        if not found and any(within(host, end.cidr) for end in ends):
+        if not found and any(in_networks(host, end.cidr) for end in ends):
             return None  # no port has the address
     else:
         found = [end for end in ends if end.lsp and end.lsp in ports] or [plan.destination]
     end = found[0] if found else plan.destination
     leaves = explained.nodes[-1] if explained.nodes else plan.source.node
     if not end.lsp:
-        inner = end.kind == "service" or within(plan.packet.ip_dst, plan.source.cidr)
+        inner = end.kind == "service" or in_networks(plan.packet.ip_dst, plan.source.cidr)
         stays = inner and not (host or plan.source.vlan) and explained.verdict is Verdict.DROPPED
         return None if stays else CapturePoint("outside", leaves, "")
     if end.kind != "node":
@@ -72,7 +73,7 @@ def _last_place(cluster: Connection, way: PathCapture) -> CapturePoint | None:
     )
 
 
-def _place_of(cluster: Connection, end: Endpoint) -> CapturePoint:
+def _place_of(cluster: Cluster, end: Endpoint) -> CapturePoint:
     """Return the interface of an endpoint on its node; "" is that of one which has none."""
     name = ""
     with suppress(ClusterError):  # it is named by the node's database, which may be out of reach too
@@ -84,7 +85,7 @@ def _place_of(cluster: Connection, end: Endpoint) -> CapturePoint:
     )
 
 
-def nodes_to_watch(cluster: Connection, result: TraceResult, ways: Sequence[PathCapture]) -> list[str]:
+def nodes_to_watch(cluster: Cluster, result: TraceResult, ways: Sequence[PathCapture]) -> list[str]:
     """Return the nodes where packets may pass, the likely ones first.
 
     They are those of both ends and of the trace, those that have claimed the ports of the ends, and the gateways of
@@ -97,13 +98,13 @@ def nodes_to_watch(cluster: Connection, result: TraceResult, ways: Sequence[Path
         names = node_names(cluster)
         nodes += [
             names.get(port.chassis, "")
-            for port in read_bindings(cluster).ports.values()
+            for port in ClusterFacts(cluster).bindings.ports.values()
             if port.name in ports or (leaves and port.type == "chassisredirect")
         ]
     return list(dict.fromkeys(filter(None, nodes)))
 
 
-def _behind_gateway(cluster: Connection, result: TraceResult, endpoint: Endpoint) -> CapturePoint | None:
+def _behind_gateway(cluster: Cluster, result: TraceResult, endpoint: Endpoint) -> CapturePoint | None:
     """Return the interface by which the gateway pod of a VPC sends a packet out; None where it does not."""
     found = gateway_behind(cluster, endpoint.lsp)
     target = result.explained.last_packet.get(f"ip{result.plan.packet.family}.dst", "")

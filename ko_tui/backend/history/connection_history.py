@@ -9,7 +9,7 @@ from typing import Any
 from msgspec import Struct, field
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.database_log.changes import services
 from ko_tui.backend.database_log.log import DatabaseLog, read_database_logs
 from ko_tui.backend.history.past_state import (
@@ -19,11 +19,12 @@ from ko_tui.backend.history.past_state import (
     TICK,
     cluster_with_databases,
 )
-from ko_tui.backend.trace.local import judge_local, use_simulator
+from ko_tui.backend.trace.local import simulate_verdict
 from ko_tui.backend.trace.model import TracePlan, TraceResult
 from ko_tui.backend.trace.plan import make_plan
 from ko_tui.backend.trace.request import TraceRequest
-from ko_tui.backend.trace.run import trace_way_back
+from ko_tui.backend.trace.return_path import trace_return_path
+from ko_tui.backend.trace.simulator_cache import use_simulator
 from ko_tui.errors import KoError
 from ko_tui.ovn.explain.changes import MERGE_SECONDS, ObjectChange, find_changes
 from ko_tui.ovn.explain.model import ObjectRef
@@ -31,8 +32,8 @@ from ko_tui.ovn.explain.northbound import HINT_LENGTH, NbRows, find_owner
 from ko_tui.ovn.explain.objects import describe_object
 from ko_tui.ovn.ovsdb.file import Database
 from ko_tui.ovn.ovsdb.history import History, Transaction
-from ko_tui.ovn.simulate import Simulator
 from ko_tui.ovn.simulate.flow_index import Flow, Passed, tables_passed
+from ko_tui.ovn.simulate.simulator import Simulator
 from ko_tui.ovn.simulate.southbound import READ
 from ko_tui.util.regex import regex
 
@@ -62,7 +63,7 @@ class ConnectionHistory(Struct, frozen=True):
     past: DatabaseLog
 
 
-def connection_history(cluster: Connection, request: TraceRequest, **options: Any) -> ConnectionHistory:
+def connection_history(cluster: Cluster, request: TraceRequest, **options: Any) -> ConnectionHistory:
     """Return since when a connection works or not, and what it was before. Raises as ``past`` and ``Session.plan`` do.
 
     Only after transactions that can concern the packet it is traced again: those that write a flow which it may meet,
@@ -111,7 +112,7 @@ def connection_history(cluster: Connection, request: TraceRequest, **options: An
 
 
 def _causes(
-    cluster: Connection, recent: History, time: float, hints: frozenset[str], ends: set[str]
+    cluster: Cluster, recent: History, time: float, hints: frozenset[str], ends: set[str]
 ) -> Sequence[ObjectChange]:
     """Return the northbound change behind a southbound one: the nearest of both ends, or of what the flows are of."""
     known = find_changes(recent, services(cluster), everything=True, together=0.0).listed
@@ -163,7 +164,7 @@ class _Traced(Struct):
 
 
 def _traced(
-    cluster: Connection, plan: TracePlan, simulator: Simulator, database: Database, north: Database
+    cluster: Cluster, plan: TracePlan, simulator: Simulator, database: Database, north: Database
 ) -> _Traced:
     """Trace a packet, and its reply, on one state of the databases."""
     session = cluster_with_databases(cluster, {"sb": database, "nb": north})
@@ -171,11 +172,11 @@ def _traced(
     names = {text for end in (plan.source, plan.destination) for text in (end.lsp, end.mac, *end.ips)}
     try:
         result = session.trace(session.plan(plan.request))
-        back = session.way_back(result) if result.explained.arrives else None
+        back = session.return_path(result) if result.explained.arrives else None
         made = [*result.parts, *([back.result] if back else ())]
         for endpoint in result.explained.endpoints:  # each decides on the verdict
-            other = judge_local(session, session.plan(replace(plan.request, backend=endpoint)))
-            reply = trace_way_back(session, other, run=judge_local)
+            other = simulate_verdict(session, session.plan(replace(plan.request, backend=endpoint)))
+            reply = trace_return_path(session, other, run=simulate_verdict)
             made += [other, reply.result] if reply else [other]
     except KoError as error:
         works = (
@@ -190,7 +191,7 @@ def _traced(
     names |= {found.strip('"') for flow in hit.values() for found in _NAMES.findall(flow.actions_text)}
     return _Traced(
         StateChange(
-            0.0, replace(result, way_back=back).works, (back and back.why) or result.whole.headline, result
+            0.0, replace(result, return_path=back).works, (back and back.why) or result.whole.headline, result
         ),
         _encoded(names),
         tables_passed(runs),

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.database_log.log import read_database_logs
 from ko_tui.backend.history.past_state import (
     TICK,
@@ -15,7 +15,7 @@ from ko_tui.backend.reach.network_state import NetworkState
 from ko_tui.ovn.explain.changes import ObjectChange
 
 
-def change_effect(cluster: Connection, change: ObjectChange, **options: Any) -> NetworkComparison | None:
+def change_effect(cluster: Cluster, change: ObjectChange, **options: Any) -> NetworkComparison | None:
     """Return which connections a change broke and which it allowed; None where the logs lack the flows of then."""
     north, south = (past.history for past in read_database_logs(cluster, **options))
     begin = north.count_to(change.first - 1)

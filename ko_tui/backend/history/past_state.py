@@ -8,7 +8,7 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.copied_source import CopiedSource
 from ko_tui.backend.database_log.files import NoHistory
 from ko_tui.backend.database_log.log import read_database_logs
@@ -26,17 +26,15 @@ SHOWN = 0.999  # times are shown in whole seconds: what has the time of a change
 NORTHD = "ovn-northd"
 
 
-def cluster_with_databases(
-    cluster: Connection, databases: dict[str, Database], taken_at: str = ""
-) -> Session:
+def cluster_with_databases(cluster: Cluster, databases: dict[str, Database], taken_at: str = "") -> Session:
     """Return a session on other OVN databases, with the Kubernetes objects of now."""
     source: Any = CopiedSource(cluster.source, databases, {}, taken_at)
     session = Session(source, cluster.options)
-    session.answers.get("inventory", cluster.inventory)
+    session.cache.get("inventory", cluster.inventory)
     return session
 
 
-def cluster_at(cluster: Connection, at: str, **options: Any) -> Session:
+def cluster_at(cluster: Cluster, at: str, **options: Any) -> Session:
     """Return a session on the OVN databases of an earlier time, or after a change; see ``moment`` and ``past``."""
     pasts = read_database_logs(cluster, **options)
     now = cluster_time(cluster)
@@ -65,7 +63,7 @@ def cluster_at(cluster: Connection, at: str, **options: Any) -> Session:
     session = cluster_with_databases(cluster, databases, datetime.fromtimestamp(time, UTC).isoformat())
     session.is_past = True
     for name, known in zip(databases, pasts, strict=True):
-        session.answers.get(("history", name), partial(replace, known))
+        session.cache.get(("history", name), partial(replace, known))
     return session
 
 

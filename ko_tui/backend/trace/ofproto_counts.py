@@ -6,8 +6,9 @@ from collections import Counter
 
 from msgspec import Struct, field
 
-from ko_tui.backend.cluster.connection import Connection, check
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.runner import CommandRun
+from ko_tui.backend.cluster.tool_errors import require_success
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.ofproto_model import DatapathTrace
 from ko_tui.ovn.output.dump_flows import parse_dump
@@ -50,7 +51,7 @@ class LiveCounts(Struct):
 
 
 def live_counts(
-    cluster: Connection,
+    cluster: Cluster,
     trace: DatapathTrace,
     before: LiveCounts | None = None,
     *,
@@ -64,7 +65,9 @@ def live_counts(
     runs = []
     for node in nodes:
         argv = ("ovs-ofctl", "--timeout=60", "--no-names", "dump-flows", "br-int")
-        runs.append(check(cluster.run(cluster.ovs(node), argv, timeout=DUMP_SECONDS, cancel=cancel)))
+        runs.append(
+            require_success(cluster.run(cluster.ovs(node), argv, timeout=DUMP_SECONDS, cancel=cancel))
+        )
     counts = LiveCounts(now(), nodes=nodes, runs=tuple(runs))
     if before is not None:
         counts.seconds = counts.taken_at - before.taken_at

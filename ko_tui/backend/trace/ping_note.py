@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.lookup import allowed_ports, first_port
 from ko_tui.backend.query import Frontend
-from ko_tui.backend.trace.lookup import allowed_ports, first_port
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.i18n import tr
 
 
-def note_ping(cluster: Connection, request: TraceRequest, destination: Endpoint, frontend: Frontend) -> None:
+def note_ping(cluster: Cluster, request: TraceRequest, destination: Endpoint, frontend: Frontend) -> None:
     """Show the note if the request names no protocol, with the first port that the destination serves."""
     if not request.any_protocol or destination.kind == "service":
         return

@@ -44,9 +44,9 @@ class Rail(Struct, frozen=True):
     @property
     def verdict(self) -> Verdict:
         """What becomes of this packet. A Service as a whole may have another verdict."""
-        diagnosis = self.ending.end
-        if diagnosis is not None and diagnosis.verdict not in (None, Verdict.PARTLY):
-            return diagnosis.verdict or Verdict.UNKNOWN
+        verdict = self.ending.rule_verdict
+        if verdict is not None and verdict is not Verdict.PARTLY:
+            return verdict
         return self.outcome.verdict if self.outcome is not None else Verdict.UNKNOWN
 
     def rows(self, least: Weight, revealed: Collection[int] = ()) -> list[RailRow]:
@@ -128,7 +128,7 @@ class Rail(Struct, frozen=True):
         return next((index for index in self.path if self.stages[index].stage is decided), None)
 
     def _first_rewrite(self) -> int:
-        """Return the first rewrite that lasts; without one, the first of the weightiest stages."""
+        """Return the first rewrite that lasts; without one, the first stage of the highest weight."""
         rewrites = (
             index
             for index in self.path
