@@ -52,20 +52,23 @@ QUERIES: dict[str, CommandEntry] = {
     ),
     "why": CommandEntry(
         N_("show why a pod has no network, and what to do"),
-        "ko_tui.cli.why",
+        "ko_tui.backend.inventory.why:Why",
+        "ko_tui.render.report:render_why",
     ),
     "whois": CommandEntry(
         N_("show who has an address: pod, Service, node, EIP, gateway, or that it is free"),
         "ko_tui.backend.inventory.whois:Whois",
-        "ko_tui.render.endpoint:render_whois",
+        "ko_tui.render.whois:render_whois",
     ),
     "pods": CommandEntry(
         N_("list pods with the state of their network, problems first"),
-        "ko_tui.cli.pods",
+        "ko_tui.backend.inventory.pods:Pods",
+        "ko_tui.render.pods:render_pods",
     ),
     "map": CommandEntry(
         N_("show VPCs, subnets, gateways and physical networks as a tree"),
-        "ko_tui.cli.map",
+        "ko_tui.backend.inventory.network_map:NetworkMap",
+        "ko_tui.render.network_map:render_map",
     ),
     "check": CommandEntry(
         N_("check who can connect to what against a file of tests"),
@@ -113,7 +116,8 @@ QUERIES: dict[str, CommandEntry] = {
     ),
     "status": CommandEntry(
         N_("show control plane health; the exit status suits monitoring"),
-        "ko_tui.cli.status",
+        "ko_tui.backend.status.query:Status",
+        "ko_tui.render.status.health:render_status",
     ),
     "nb": CommandEntry(
         N_("NB database: status, kick, backup, dbstatus, restore"),
@@ -161,15 +165,18 @@ QUERIES: dict[str, CommandEntry] = {
     ),
     "diagnose": CommandEntry(
         N_("check the health of Kube-OVN"),
-        "ko_tui.cli.diagnose",
+        "ko_tui.backend.status.diagnose_query:Diagnose",
+        "ko_tui.render.report:render_report",
     ),
     "env-check": CommandEntry(
         N_("check node settings that cause known problems"),
-        "ko_tui.cli.env_check",
+        "ko_tui.backend.operations.env_check:EnvCheck",
+        "ko_tui.render.report:render_report",
     ),
     "tuning": CommandEntry(
         N_("check the performance settings of every node"),
-        "ko_tui.cli.tuning",
+        "ko_tui.backend.operations.tuning:Tuning",
+        "ko_tui.render.report:render_tuning",
     ),
     "log": CommandEntry(
         N_("collect logs of every node into one archive"),

@@ -151,4 +151,4 @@ def no_earlier_connections(request: pytest.FixtureRequest) -> None:
 def no_unrelated_findings(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
     """Keep out of the findings the faults of earlier tests, which stay in the logs of a shared lab."""
     if request.node.get_closest_marker("lab") or "running_lab" in request.fixturenames:
-        monkeypatch.setattr("ko_tui.backend.status.collect.LOG_SECONDS", -3600.0)
+        monkeypatch.setattr("ko_tui.backend.status.node_logs.LOG_SECONDS", -3600.0)

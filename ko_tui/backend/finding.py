@@ -9,10 +9,10 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
-from msgspec import Struct, field, to_builtins
+from msgspec import Struct, field
 
 from ko_tui.catalog import has_text, text_for
-from ko_tui.i18n import Phrase, encode_phrase, join, tr
+from ko_tui.i18n import Phrase, join, tr
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.util.data_files import load_toml

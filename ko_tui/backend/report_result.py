@@ -23,7 +23,9 @@ def report_result(report: Report) -> ReportResult:
     ok: bool | None = True
     if report.worst in (Severity.CRITICAL, Severity.WARNING):
         ok = False
-    elif report.worst is Severity.UNKNOWN or all(check.severity is Severity.SKIPPED for check in report.checks):
+    elif report.worst is Severity.UNKNOWN or all(
+        check.severity is Severity.SKIPPED for check in report.checks
+    ):
         ok = None
     return ReportResult(
         report.title,

@@ -115,8 +115,8 @@ def _is_well(member: RaftMember) -> bool | None:
 def _raft_findings(session: Session, members: dict[DatabaseName, list[RaftMember]]) -> list[Finding]:
     """Return what is wrong with these databases as ``ko-tui status`` finds it, such as a lost quorum."""
     from ko_tui.backend.cluster.pods import CENTRAL
-    from ko_tui.backend.status.findings_databases import check_raft
     from ko_tui.backend.status.model import Health
+    from ko_tui.backend.status.raft_rules import check_raft
 
     health = Health(time.time(), session.namespace, members=members)
     health.central_namespace = next((pod.namespace for pod in session.app_pods(CENTRAL)), session.namespace)

@@ -14,7 +14,6 @@ from ko_tui.render.page import Block, Note, Unfolded, Verbatim
 from ko_tui.util.escaping import json_text, visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.finding import Report
     from ko_tui.ovn.explain.model import ExplainedTrace
     from ko_tui.render.lines import Line, Tone
 
@@ -128,25 +127,3 @@ def print_comparison(packets: tuple[str, str], a: ExplainedTrace, b: ExplainedTr
         lambda: comparison_lines(compared, packets),
     )
     return 0 if compared.same else 1
-
-
-def print_report(
-    report: Report, *, as_json: bool = False, everything: bool = False, in_order: bool = False
-) -> int:
-    """Print a report. Return the exit status: 0 nothing failed, 1 something failed, 3 not everything answered."""
-    from ko_tui.backend.finding import Severity
-    from ko_tui.render.report import report_lines
-
-    if as_json:
-        print_json(report.to_json())
-    else:
-        summary = tr(report.title)
-        if not in_order:  # else the title is the result
-            summary = tr("{name}: {text}", name=summary, text=tr(report.summary) or tr("no checks ran"))
-        width = terminal_size()[0] or UNFOLDED
-        lines = report_lines(report.checks, width, show_passed=everything, in_order=in_order)
-        print_lines([[(summary, "strong")], *lines])
-    if report.worst in (Severity.CRITICAL, Severity.WARNING):
-        return 1
-    nothing_checked = all(check.severity is Severity.SKIPPED for check in report.checks)
-    return 3 if report.worst is Severity.UNKNOWN or nothing_checked else 0

@@ -63,7 +63,7 @@ def _facts(endpoint: Endpoint) -> list[tuple[str, str]]:
     return [
         ("VM", endpoint.vm if endpoint.vm != endpoint.name else ""),
         (tr("addresses"), ", ".join(endpoint.ips)),
-        (tr("external"), ", ".join(endpoint.outside)),
+        ("external", ", ".join(endpoint.outside)),
         ("MAC", endpoint.mac),
         (tr("logical port"), endpoint.lsp),
         (tr("switch"), endpoint.switch),
@@ -71,7 +71,7 @@ def _facts(endpoint: Endpoint) -> list[tuple[str, str]]:
         (tr("gateway"), endpoint.gateway.replace(",", ", ")),
         (tr("subnet"), endpoint.cidr.replace(",", ", ")),
         ("VLAN", endpoint.vlan),
-        (tr("provider"), endpoint.provider if endpoint.kind == "attachment" else ""),
+        ("provider", endpoint.provider if endpoint.kind == "attachment" else ""),
         (tr("node"), endpoint.node),
         (tr("network"), tr("node network (hostNetwork)") if endpoint.host_network else ""),
         (tr("state"), endpoint.phase if is_ready else endpoint.phase + tr(", not ready")),
@@ -106,7 +106,8 @@ def related_lines(related: Sequence[RelatedObject], none: str) -> list[Line]:
     if not related:
         return text_lines(none, tone="dim")
     return [
-        [(f"{item.kind} ", "dim"), (one_line(item.name), "name"), (f"  {one_line(item.words)}", "")] for item in related
+        [(f"{item.kind} ", "dim"), (one_line(item.name), "name"), (f"  {one_line(item.words)}", "")]
+        for item in related
     ]
 
 
@@ -152,7 +153,11 @@ def _counter_lines(counters: Mapping[str, Any]) -> Iterator[Line]:
         packets = counters.get(f"{direction}_packets")
         if packets is None:
             continue
-        traffic = tr("{packets:,} packets, {octets:,} bytes", packets=packets, octets=counters.get(f"{direction}_bytes") or 0)
+        traffic = tr(
+            "{packets:,} packets, {octets:,} bytes",
+            packets=packets,
+            octets=counters.get(f"{direction}_bytes") or 0,
+        )
         losses = ""
         if dropped := counters.get(f"{direction}_dropped"):
             losses += ", " + tr("{count:,} dropped", count=dropped)

@@ -56,7 +56,7 @@ def _role(member: RaftMember) -> str:
     status = member.status
     if status.role:
         return status.role
-    if status.kind == "unknown cluster" and member.problem:
+    if member.removed:
         return "removed"
     if member.unreached:
         return "unknown"

@@ -69,8 +69,14 @@ def _subnet_text(subnet: ContainingSubnet) -> str:
 def _exit_text(route: VpcExit) -> str:
     if route.by_node:
         return tr(
-            "VPC {vpc}: packets leave by the node of the sender, or by the gateway node of its subnet", vpc=route.vpc
+            "VPC {vpc}: packets leave by the node of the sender, or by the gateway node of its subnet",
+            vpc=route.vpc,
         )
     if route.hop:
-        return tr("VPC {vpc}: packets leave by {hop} (route {prefix})", vpc=route.vpc, hop=route.hop, prefix=route.prefix)
+        return tr(
+            "VPC {vpc}: packets leave by {hop} (route {prefix})",
+            vpc=route.vpc,
+            hop=route.hop,
+            prefix=route.prefix,
+        )
     return tr("VPC {vpc}: no route", vpc=route.vpc)

@@ -56,14 +56,17 @@ def test_the_command_lists_problems_first(capsys: pytest.CaptureFixture[str]) ->
     rows = capsys.readouterr().out.splitlines()
     assert "tenant-b" in rows[2] and rows[2].endswith("✖ no interface has this port")
     assert main(["--demo", "pods", "^default/[^w]", "--json"]) == 0
-    found: list[dict[str, Any]] = json.loads(capsys.readouterr().out)
+    found: list[dict[str, Any]] = json.loads(capsys.readouterr().out)["pods"]
     assert {one["network"] for one in found} == {"ok", "info"}
     assert main(["--demo", "pods", "--by", "workload"]) == 1
     worst = capsys.readouterr().out.splitlines()[1].split(maxsplit=4)
     assert worst == ["default", "web", "2", "1", "✖ a static route takes its traffic to 203.0.113.1"]
     assert main(["--demo", "pods", "--by", "namespace", "--json"]) == 1
-    counts = {one["namespace"]: (one["pods"], one["problems"]) for one in json.loads(capsys.readouterr().out)}
+    counts = {
+        one["namespace"]: (one["pods"], one["problems"])
+        for one in json.loads(capsys.readouterr().out)["groups"]
+    }
     assert counts["kube-system"] == (21, 0) and counts["vpc2"] == (2, 1)
     assert main(["--demo", "pods", "multi$|multi@|empty", "--by", "workload", "--json"]) == 0
-    counts = {one["workload"]: one["pods"] for one in json.loads(capsys.readouterr().out)}
+    counts = {one["workload"]: one["pods"] for one in json.loads(capsys.readouterr().out)["groups"]}
     assert counts == {"empty": 0, "multi": 1}, "neither a Service nor a second NIC is a pod"

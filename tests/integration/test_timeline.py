@@ -5,14 +5,14 @@ from __future__ import annotations
 import multiprocessing
 from pathlib import Path
 
-from ko_tui.backend.status.components import remember
+from ko_tui.backend.status.timeline import record_timeline
 from tests.unit.test_timeline import START, cluster, file, query
 
 __all__ = ["file"]
 
 
 def _look(label: str, at: int) -> None:
-    remember(cluster(label), query(at))
+    record_timeline(cluster(label), query(at))
 
 
 def test_processes_share_the_file(file: Path) -> None:
@@ -24,5 +24,5 @@ def test_processes_share_the_file(file: Path) -> None:
         process.join()
         assert process.exitcode == 0
     for number in range(6):
-        assert remember(cluster(f"c{number}"), query(100)).began == START + number
+        assert record_timeline(cluster(f"c{number}"), query(100)).began == START + number
     assert file.stat().st_mode & 0o777 == 0o600

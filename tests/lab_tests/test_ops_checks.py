@@ -136,7 +136,7 @@ def test_a_service_without_endpoints_is_not_waited_for(
     running_lab: RunningLab, line: CommandLine, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Only where OVN differs from Kubernetes may kube-ovn-controller still be at work."""
-    monkeypatch.setattr("ko_tui.backend.status.ports.SETTLING", None)  # a wait for it has no end
+    monkeypatch.setattr("ko_tui.backend.status.services.SETTLE_SECONDS", None)  # a wait for it has no end
     assert "service.empty" in line(running_lab, "status", "--json").out
 
 

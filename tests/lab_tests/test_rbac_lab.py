@@ -16,6 +16,7 @@ from ko_tui.backend.guard.rbac import rbac_objects
 from ko_tui.backend.kube.client import open_live
 from ko_tui.backend.operations.env_check import env_check
 from ko_tui.backend.operations.log_archive import collect_logs as collect_logs
+from ko_tui.backend.operations.tuning import tuning_check
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.snapshot.save import save_snapshot
 from ko_tui.backend.source import PODS, ForbiddenError, PodRef, Resource, program_name
@@ -61,7 +62,7 @@ def test_reading_works_and_stays_within_the_admission_policy(
     assert collect_health(member)
     for line in ("default/client default/server icmp", "default/client svc/kube-system/kube-dns udp 53"):
         assert member.trace(member.plan(parse_line(line))).explained
-    assert env_check(member).checks and env_check(member, tuning=True).checks
+    assert env_check(member).checks and tuning_check(member).checks
     assert diagnose(member, "all").checks
     collected = collect_logs(member, "all", tmp_path / "logs.tar.gz")
     assert collected.files

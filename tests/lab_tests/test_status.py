@@ -21,7 +21,7 @@ from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.snapshot.save import save_snapshot
 from ko_tui.backend.snapshot.source import open_snapshot
 from ko_tui.backend.status import components as leases
-from ko_tui.backend.status import findings
+from ko_tui.backend.status import node_rules
 from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.status.diagnose import diagnose
 from ko_tui.backend.status.model import Health
@@ -281,7 +281,7 @@ def test_a_stuck_node_without_a_tunnel(broken: RunningLab, monkeypatch: pytest.M
             finding.title == f"Node {node.name} has no tunnel to {other.name}"
             and other.ip in finding.evidence
         )
-        monkeypatch.setattr(findings, "STUCK", 0.0)
+        monkeypatch.setattr(node_rules, "STUCK_SECONDS", 0.0)
         cluster.nbctl("--wait=sb", "sync")
         health = health_when(broken, lambda h: "chassis.stuck" in keys(h))
         assert keys(health) == {"chassis.stuck"} and "delete pod" in health.findings[0].next_step
@@ -445,7 +445,7 @@ def test_clocks_that_differ(running_lab: RunningLab, monkeypatch: pytest.MonkeyP
 
 
 def test_a_blind_controller(broken: RunningLab, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(leases, "RENEWED_S", 1.0)  # for which a renewal is waited for
+    monkeypatch.setattr(leases, "RENEWAL_SECONDS", 1.0)  # for which a renewal is waited for
     broken.labels.controller_is_blind = True
 
     def stale(lease: dict[str, dict[str, str]]) -> None:

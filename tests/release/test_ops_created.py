@@ -23,7 +23,7 @@ from ko_tui.backend.operations.temporary.journal import ObjectKey, RunJournal, d
 from ko_tui.backend.operations.temporary.manifests import MANAGED_BY_LABEL, MANAGER
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.source import Cancel
-from ko_tui.backend.status.diagnose import TCP, UDP, diagnose_with_probes, plan_probe
+from ko_tui.backend.status.probes import TCP_PORT, UDP_PORT, diagnose_with_probes, plan_probe
 from ko_tui.cli import main
 from tests.e2e.terminal import PROGRAM, Terminal, why_unavailable
 from tests.integration.test_preflight import RBAC
@@ -256,7 +256,7 @@ def test_diagnose_tries_servers_in_the_subnet_and_a_node_port(lab: RunningLab) -
     assert len(pingers) == 3
     for query in pingers:
         for _, address, _ in reached:
-            assert f"tcp-{address}-{TCP}" in query and f"udp-{address}-{UDP}" in query
+            assert f"tcp-{address}-{TCP_PORT}" in query and f"udp-{address}-{UDP_PORT}" in query
         assert "tcp-172.18.0.2-30" in query
     nothing_left(lab)
 
@@ -265,7 +265,7 @@ def serves(lab: RunningLab, node: str, address: str) -> bool:
     """Whether a node reaches it, some seconds after it is ready at the latest: its flows come to each node later."""
     # Its network alone: a node has a /tmp of its own, where this Python may be.
     net = ("nsenter", f"--net=/proc/{lab.cluster.node_place(node).pid}/ns/net", "--")
-    argv = (*net, sys.executable, "-c", _CONNECT, address, str(TCP), str(UDP))
+    argv = (*net, sys.executable, "-c", _CONNECT, address, str(TCP_PORT), str(UDP_PORT))
     with suppress(LabFailed):
         until(lambda: subprocess.run(argv, capture_output=True).returncode == 0, address)
         return True

@@ -158,7 +158,8 @@ def test_status(session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
     health = collect.collect_health(session)
     assert {c.node for c in health.chassis if "did not begin" in c.problem} == NAMES
     assert {c.node for c in health.chassis if c.flows} == OTHERS
-    monkeypatch.setattr(collect, "NODES_ASKED", 10)
+    for module in ("collect", "nodes", "interfaces", "node_logs"):
+        monkeypatch.setattr(f"ko_tui.backend.status.{module}.MAX_NODES", 10)
     (words,) = collect.collect_health(session).partial
     assert f"{len(OTHERS | NAMES)} nodes themselves" in words and "env-check" in words
 

@@ -11,8 +11,10 @@ from string import Formatter
 import pytest
 
 from ko_tui.backend.finding import Finding, Report, Severity, definition_of, make_finding
+from ko_tui.backend.report_result import report_result
+from ko_tui.backend.status.faults import make_fault, merge_faults
 from ko_tui.catalog import read_texts, texts_by_key
-from ko_tui.cli.output import print_report
+from ko_tui.i18n import tr
 from ko_tui.render.lines import plain
 from ko_tui.render.report import report_lines
 from tests.texts import PACKAGE
@@ -21,10 +23,10 @@ CHECKS = read_texts("checks")
 Assigned = dict[str, list[ast.expr]]
 
 
-def calls() -> Iterator[tuple[str, ast.Call, Assigned]]:
-    """Yield the place and the call of each ``found``, with what its function assigns to names."""
+def calls(function_name: str = "make_finding") -> Iterator[tuple[str, ast.Call, Assigned]]:
+    """Yield the place and the call of each finding, with what its function assigns to names."""
     for path in sorted(PACKAGE.rglob("*.py")):
-        if "make_finding(" not in path.read_text(encoding="utf-8"):
+        if f"{function_name}(" not in path.read_text(encoding="utf-8"):
             continue
         for function in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
             if not isinstance(function, ast.FunctionDef):
@@ -39,7 +41,7 @@ def calls() -> Iterator[tuple[str, ast.Call, Assigned]]:
                     for name, one in pairs:
                         assigned.setdefault(getattr(name, "id", ""), []).append(one)
             for node in ast.walk(function):
-                if isinstance(node, ast.Call) and getattr(node.func, "id", "") == "make_finding":
+                if isinstance(node, ast.Call) and getattr(node.func, "id", "") == function_name:
                     yield f"{path.name}:{node.lineno}", node, assigned
 
 
@@ -63,6 +65,12 @@ def cases(key: str, argument: ast.expr, assigned: Assigned) -> set[str]:
     return {name for name, value in CHECKS[key].items() if isinstance(value, dict)} | {""}
 
 
+def placeholders_of(key: str, chosen: tuple[str, ...]) -> set[str]:
+    texts = definition_of(key, chosen)
+    parts = (texts_by_key("checks")[text] for part, text in texts.items() if part != "severity")
+    return {name for text in parts for _, name, _, _ in Formatter().parse(text) if name}
+
+
 def test_every_call_names_a_check_and_gives_the_values_of_its_texts() -> None:
     made = {
         word for path in PACKAGE.rglob("*.py") for word in re.findall(r'"([\w.-]+)"', path.read_text("utf-8"))
@@ -73,11 +81,32 @@ def test_every_call_names_a_check_and_gives_the_values_of_its_texts() -> None:
         for key in keys(call.args[0]) if None not in values else []:
             made.add(key)
             for chosen in product(*many, *(cases(key, one, assigned) for one in call.args[1:])):
-                texts = definition_of(key, chosen)
-                parts = (texts_by_key("checks")[text] for part, text in texts.items() if part != "severity")
-                blanks = {name for text in parts for _, name, _, _ in Formatter().parse(text) if name}
+                blanks = placeholders_of(key, chosen)
                 assert blanks <= values, f"{place}: {key} {chosen} lacks {blanks - values}"
     assert CHECKS.keys() - made == {"component"}  # what its own checks have in common
+
+
+def test_every_fault_gives_the_values_of_its_texts() -> None:
+    """Alone, and merged with others."""
+    implicit = {"name", "seen", "node", "where", "count"}
+    for place, call, assigned in calls("make_fault"):
+        arguments = {keyword.arg: keyword.value for keyword in call.keywords}
+        for key in keys(call.args[0]) if None not in arguments else []:
+            possible = cases(key, arguments["case"], assigned) if "case" in arguments else {""}
+            for chosen in product(("", "many"), possible):
+                assert placeholders_of(key, chosen) <= implicit | arguments.keys(), f"{place}: {key} {chosen}"
+
+
+def test_faults_of_several_objects_are_merged() -> None:
+    faults = [make_fault("port.unbound", f"a/p{n}", f"n{n}", port=f"p{n}.a", node=f"n{n}") for n in (1, 2)]
+    finding = merge_faults(faults)
+    assert (finding.key, finding.object, finding.facts["count"]) == ("port.unbound", "a/p1", 2)
+    assert finding.facts["objects"] == ["a/p1", "a/p2", "n1", "n2"]
+
+
+def test_a_finding_keeps_only_its_plain_facts() -> None:
+    finding = make_finding("geneve.port", "ok", program=tr("the kernel"), port=6081)
+    assert finding.facts == {"port": 6081}
 
 
 def test_a_case_that_is_a_severity_keeps_the_title_alone() -> None:
@@ -104,4 +133,4 @@ def test_many_places_with_the_same_result_are_one(nodes: int, said: str) -> None
     ],
 )
 def test_the_exit_status_of_a_report(checks: list[Finding], status: int) -> None:
-    assert print_report(Report("", checks)) == status
+    assert report_result(Report("", checks)).exit_status == status

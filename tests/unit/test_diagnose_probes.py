@@ -7,19 +7,18 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.finding import Finding, Severity
+from ko_tui.backend.finding import Severity
 from ko_tui.backend.source import Cancel
-from ko_tui.backend.status import diagnose
+from ko_tui.backend.status import probes
 
 
 def test_a_daemonset_without_pods_is_a_failed_check(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(diagnose, "probe_objects", lambda _objects, _plan: [{}, {}])
-    monkeypatch.setattr(diagnose.Waiter, "rollout", lambda *_: "")
+    monkeypatch.setattr(probes, "probe_manifests", lambda _objects, _plan: [{}, {}])
+    monkeypatch.setattr(probes.Waiter, "rollout", lambda *_: "")
     made = SimpleNamespace(name="made", spec={"ports": [{"nodePort": 30000}]})
     objects: Any = SimpleNamespace(create=lambda *_: made, name=lambda part: part, run="run1")
     cluster: Any = SimpleNamespace(source=SimpleNamespace(list=lambda *_, **__: SimpleNamespace(items=[])))
     plan: Any = SimpleNamespace(scope="subnet", namespace="prod", argument="net1")
-    checks: list[Finding] = []
-    diagnose._make(cluster, plan, objects, checks, [], lambda _text: None, Cancel())
+    checks = probes.create_targets(cluster, plan, objects, lambda _text: None, Cancel()).checks
     (failed,) = [check for check in checks if check.severity is Severity.WARNING]
     assert "got no pod" in failed.evidence and "get events -n prod" in failed.next_step

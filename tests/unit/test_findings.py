@@ -13,16 +13,12 @@ import pytest
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.databases import DatabaseName
-from ko_tui.backend.cluster.pods import NO_OVS
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.operations.members import RaftMember
-from ko_tui.backend.status.components import HealthTrends
-from ko_tui.backend.status.findings import evaluate_health
-from ko_tui.backend.status.findings_databases import CUT_OFF, is_unknown
+from ko_tui.backend.status.faults import make_fault
 from ko_tui.backend.status.model import (
     ChassisHealth,
     ComponentHealth,
-    Fault,
     Health,
     LeaderEndpoint,
     LeaseHealth,
@@ -30,7 +26,17 @@ from ko_tui.backend.status.model import (
     RestoreHealth,
     WaitingPod,
 )
-from ko_tui.ovn.output.cluster_status import STUCK, RaftStatus, parse_northd, parse_status, why_silent
+from ko_tui.backend.status.raft_state import DISCONNECTED, is_unknown
+from ko_tui.backend.status.rules import evaluate_health
+from ko_tui.backend.status.trends import HealthTrends
+from ko_tui.ovn.output.cluster_status import (
+    STUCK,
+    RaftStatus,
+    parse_northd,
+    parse_status,
+    silence_kind,
+    why_silent,
+)
 
 FIXTURE = Path(__file__).parent.parent / "fixtures" / "raft" / "cluster-status.jsonl.xz"
 RELEASES = (0, 1)  # the fixture holds each situation of 22.03 first, then of 25.03
@@ -164,7 +170,7 @@ def images(*tags: str) -> list[ComponentHealth]:
     return [ComponentHealth(f"part-{t}", "DaemonSet", 1, 1, 1, 0, (f"kubeovn/kube-ovn:{t}",)) for t in tags]
 
 
-TUNNEL = {"node": "n1", "other": "n2", "pod": "ovs-ovn-1"}
+TUNNEL: dict[str, Any] = {"namespace": "kube-system", "node": "n1", "other": "n2", "pod": "ovs-ovn-1"}
 CASES: list[tuple[str, Severity, Callable[[Health], object]]] = [
     ("raft.split_brain", Severity.CRITICAL, second_leader),
     ("raft.old_leader", Severity.WARNING, lambda h: second_leader(h) or changed_terms(h)),
@@ -199,7 +205,11 @@ CASES: list[tuple[str, Severity, Callable[[Health], object]]] = [
     ("restore.under_way", Severity.INFO, lambda h: restoring(h, "here")),
     ("restore.under_way", Severity.INFO, lambda h: restoring(h, "elsewhere")),
     ("chassis.missing", Severity.WARNING, lambda h: h.chassis.append(ChassisHealth("n2", False))),
-    ("chassis.stray", Severity.WARNING, lambda h: h.faults.append(Fault("chassis.stray", "old-node", ""))),
+    (
+        "chassis.stray",
+        Severity.WARNING,
+        lambda h: h.faults.append(make_fault("chassis.stray", "old-node", "")),
+    ),
     (
         "chassis.silent",
         Severity.WARNING,
@@ -228,9 +238,9 @@ CASES: list[tuple[str, Severity, Callable[[Health], object]]] = [
     (
         "chassis.tunnel",
         Severity.WARNING,
-        lambda h: h.faults.append(Fault("chassis.tunnel", "n1 to n2", "", facts=TUNNEL)),
+        lambda h: h.faults.append(make_fault("chassis.tunnel", "n1 to n2", **TUNNEL)),
     ),
-    ("bfd.down", Severity.WARNING, lambda h: h.faults.append(Fault("bfd.down", "10.16.0.9", "vpc1-gw"))),
+    ("bfd.down", Severity.WARNING, lambda h: h.faults.append(make_fault("bfd.down", "10.16.0.9", "vpc1-gw"))),
     ("endpoint.count", Severity.CRITICAL, lambda h: h.endpoints.append(LeaderEndpoint("ovn-sb", ()))),
     ("endpoint.count", Severity.WARNING, lambda h: h.endpoints.append(LeaderEndpoint("ovn-sb", ("a", "b")))),
     ("version.skew", Severity.WARNING, lambda h: h.components.extend(images("v1.14.0", "v1.15.2"))),
@@ -286,7 +296,7 @@ def test_a_service_without_anybody_to_lead_it_is_no_finding_of_its_own() -> None
 def test_an_ovn_controller_that_hangs_is_not_called_disconnected() -> None:
     health = healthy()
     health.chassis.append(
-        ChassisHealth("n", True, "", 0, f"no answer in time: {STUCK}", 900, pod="ovs-ovn-x")
+        ChassisHealth("n", True, "", 0, f"no answer in time: {STUCK}", 900, pod="ovs-ovn-x", failure="stuck")
     )
     (finding,) = evaluate_health(health)
     assert finding.title == "ovn-controller on n does not respond"
@@ -360,9 +370,9 @@ def looks(*states: tuple[float, int, int, int]) -> tuple[list[Finding], HealthTr
         for member in range(3):
             of = health.members["sb"]
             of[member] = replace(of[member], status=replace(of[member].status, term=term))
-        history.note(health, at)
+        history.add(health, at)
         found = evaluate_health(health, history)
-        history.note_findings(len(found))
+        history.add_finding_count(len(found))
     return found, history
 
 
@@ -384,8 +394,8 @@ def test_terms_in_which_nobody_was_elected_are_no_elections() -> None:
     history = HealthTrends()
     for at, term in enumerate((3, 5, 8, 12)):
         health = healthy()
-        changed_member(health, role="candidate", leader="unknown", term=term, status=CUT_OFF[1])
-        history.note(health, float(at))
+        changed_member(health, role="candidate", leader="unknown", term=term, status=DISCONNECTED)
+        history.add(health, float(at))
         found = evaluate_health(health, history)
         assert [f.key for f in found] == ["raft.cut_off"]
 
@@ -395,7 +405,7 @@ def test_a_pod_that_is_cut_off_from_both_clusters_is_one_finding() -> None:
     for database in ("nb", "sb"):
         members = health.members[database]
         index = next(i for i, m in enumerate(members) if not m.status.is_leader)
-        status = replace(members[index].status, role="candidate", leader="unknown", status=CUT_OFF[1])
+        status = replace(members[index].status, role="candidate", leader="unknown", status=DISCONNECTED)
         members[index] = replace(members[index], pod="ovn-central-x", status=status)
     finding, *others = evaluate_health(health)
     assert not others and finding.title.startswith("ovn-central-x is cut off")
@@ -416,7 +426,7 @@ def test_an_ovn_central_that_is_down_as_a_whole_is_one_finding() -> None:
     assert not others and finding.title == "No server of OVN_Northbound or OVN_Southbound responds"
     assert finding.evidence == "p0, p1, p2: not running (Connection refused)"
     health.chassis.append(ChassisHealth("n2", True, "", 0, "not connected", 900))
-    health.chassis.append(ChassisHealth("n3", True, "", 0, "not running: no pid", 900))
+    health.chassis.append(ChassisHealth("n3", True, "", 0, "not running: no pid", 900, failure="not_running"))
     assert [f.evidence for f in evaluate_health(health)][1:] == ["not running: no pid"], (
         "the others wait for the database"
     )
@@ -447,10 +457,10 @@ def test_one_member_that_is_cut_off_does_not_speak_for_two_that_are_silent() -> 
     health = healthy()
     for database in ("nb", "sb"):
         first, *others = health.members[database]
-        lost = replace(first.status, role="candidate", leader="unknown", status=CUT_OFF[1])
+        lost = replace(first.status, role="candidate", leader="unknown", status=DISCONNECTED)
         silent: dict[str, Any] = {"status": RaftStatus("silent"), "unreached": "Check the proxy."}
         health.members[database] = [replace(first, status=lost), *(replace(m, **silent) for m in others)]
-    health.blind = all(map(is_unknown, health.members.values()))
+    health.databases_unknown = all(map(is_unknown, health.members.values()))
     health.findings = evaluate_health(health)
     assert [finding.key for finding in health.findings] == ["node.unreached"]
     assert health.headline == "unknown: 2 of 3 members did not respond" and health.exit_code == 3
@@ -481,10 +491,10 @@ def test_a_dead_pod_with_the_leader_labels_is_one_finding() -> None:
 
 def test_a_node_whose_ovn_controller_is_down_is_not_well() -> None:
     said = 'not running: cannot read pidfile "/var/run/ovn/ovn-controller.pid" (No such process)'
-    node = ChassisHealth("n2", True, "172.18.0.3", 0, said, 900, pod="ovs-ovn-x")
-    assert not node.well and node.controller_state == "not running"
+    node = ChassisHealth("n2", True, "172.18.0.3", 0, said, 900, pod="ovs-ovn-x", failure="not_running")
+    assert not node.is_healthy and node.controller_state == "not running"
     health = healthy()
-    assert health.chassis[0].well
+    assert health.chassis[0].is_healthy
     health.chassis.append(node)
     finding = evaluate_health(health)[0]
     assert finding.title == "ovn-controller on n2 is not running"
@@ -495,9 +505,9 @@ def test_history_forgets_the_oldest() -> None:
     _, history = looks(*((float(at), at, at, 1) for at in range(9)))
     assert len(history) == 5 and history.series("logical_flows") == (4.0, 5.0, 6.0, 7.0, 8.0)
     assert history.all_series()["openflow/n1"] == (900.0,) * 5
-    change = history.change("logical_flows")
+    change = history.trend("logical_flows")
     assert change is not None and (change.first, change.last, change.seconds) == (4.0, 8.0, 4.0)
-    assert history.change("nothing") is None
+    assert history.trend("nothing") is None
 
 
 @pytest.mark.parametrize(
@@ -542,6 +552,27 @@ def test_northd(stdout: str, stderr: str, state: str, problem: str) -> None:
 def test_why_a_daemon_is_silent(stderr: str, words: str) -> None:
     assert why_silent("", stderr) == words
     assert parse_status("", stderr).problem == words
+
+
+@pytest.mark.parametrize(
+    ("stderr", "kind"),
+    [
+        ("fatal_signal|WARN|terminating with signal 14 (Alarm clock)\n", "stuck"),
+        ('ovn-appctl: cannot connect to "/var/run/ovn/ovnsb_db.ctl" (Connection refused)\n', "not_running"),
+        ("", ""),
+    ],
+)
+def test_the_kind_of_a_silence(stderr: str, kind: str) -> None:
+    assert silence_kind("", stderr) == kind
+
+
+def test_the_previous_log_is_advised_for_a_crashing_pod() -> None:
+    health = healthy()
+    for database, members in health.members.items():
+        health.members[database] = [replace(member, status=RaftStatus("silent")) for member in members]
+    assert "--previous" not in evaluate_health(health)[0].next_step
+    health.crashing = [member.pod for member in health.all_members]
+    assert "--previous" in evaluate_health(health)[0].next_step
 
 
 def test_the_next_step_can_be_pasted() -> None:
@@ -600,7 +631,7 @@ def test_a_part_that_crashes_is_told_once_with_its_log() -> None:
     health = healthy()
     down = ("ovs-ovn-x", "CrashLoopBackOff after 7 restarts, on n2")
     health.components = [ComponentHealth("ovs-ovn", "DaemonSet", 2, 1, 2, 7, down=down)]
-    health.chassis.append(ChassisHealth("n2", True, problem=f"{NO_OVS} n2: ovs-ovn-x is not ready."))
+    health.chassis.append(ChassisHealth("n2", True, problem="ovs-ovn-x is not ready.", failure="no_pod"))
     finding, *others = evaluate_health(health)
     assert (
         not others and "CrashLoopBackOff" in finding.evidence and "ovs-ovn-x --previous" in finding.next_step

@@ -11,8 +11,8 @@ import pytest
 from ko_tui.backend.explain.text import explain_text
 from ko_tui.backend.session import SessionOptions, open_session
 from ko_tui.backend.snapshot.source import SnapshotSource
+from ko_tui.backend.status.clock import cluster_now
 from ko_tui.backend.status.collect import collect_health
-from ko_tui.backend.status.components import cluster_now
 from ko_tui.catalog import read_texts
 from ko_tui.cli import main
 from ko_tui.i18n import LANGUAGES, set_language

@@ -44,7 +44,7 @@ def test_n_qualifies_both_ends_of_a_trace(capsys: pytest.CaptureFixture[str]) ->
 
 
 def test_pods_lists_one_namespace(capsys: pytest.CaptureFixture[str]) -> None:
-    _, rows = answer(capsys, "pods -n prod")
+    rows = answer(capsys, "pods -n prod")[1]["pods"]
     assert {row["namespace"] for row in rows} == {"prod"}
 
 
@@ -103,7 +103,7 @@ def test_pods_whose_connections_cannot_be_traced_are_unknown(monkeypatch: pytest
 
 
 def test_pods_of_a_cluster_too_large_to_trace_get_no_tick(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(port_states, "MOST_PORTS", 5)
+    monkeypatch.setattr(port_states, "MAX_TRACED_PORTS", 5)
     states = port_states.read_states(changed_demo())
     assert states["prod/api-6b9f7"].key == "network.untraced"
 

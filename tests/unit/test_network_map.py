@@ -100,5 +100,5 @@ def test_closed_entries_and_a_filter(broken: list[MapEntry]) -> None:
 
 def test_the_command_line(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["--demo", "map", "--json"]) == 0
-    first = json.loads(capsys.readouterr().out)[0]
+    first = json.loads(capsys.readouterr().out)["entries"][0]
     assert first["name"] == "ovn-cluster" and first["entries"][0]["address"] == "10.20.0.0/16"

@@ -7,12 +7,12 @@ from typing import Any
 import pytest
 
 from ko_tui.backend.finding import Finding, Severity
-from ko_tui.backend.inventory.network_map import network_map
+from ko_tui.backend.inventory.network_map import is_serious, network_map
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.snapshot.source import SnapshotSource
 from ko_tui.backend.source import Listing, Resource
 from ko_tui.backend.status.collect import collect_health
-from ko_tui.backend.status.custom_resources import read_objects
+from ko_tui.backend.status.custom_resources import add_objects
 from ko_tui.backend.status.diagnose import diagnose
 from ko_tui.backend.status.model import Health
 from tests.changed_demo import changed_demo
@@ -61,7 +61,7 @@ def test_a_rule_names_what_it_translates(monkeypatch: pytest.MonkeyPatch) -> Non
         ovn_fips__fip1={"spec": {"ovnEip": "eip1", "v4Ip": "10.16.0.12"}, "status": {"ready": False}},
     )
     health = Health(0.0)
-    read_objects(changed_demo(), health)
+    add_objects(changed_demo(), health)
     assert [(one.name, one.serves) for one in health.unready] == [("eip1", ""), ("fip1", "10.16.0.12")]
 
 
@@ -188,12 +188,12 @@ def test_the_status_and_the_map_name_what_connects_no_subnet(
     (finding,) = collect_health(session).findings
     assert finding.evidence == evidence
     (problem,) = (
-        one.text
+        one.title
         for top in network_map(session)
         for place in top.walk()
         if place.name == entry
         for one in place.problems
-        if one.serious
+        if is_serious(one)
     )
     assert problem == evidence
 

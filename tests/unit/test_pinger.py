@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ko_tui.backend.status.diagnose import read_pinger
+from ko_tui.backend.status.pinger import parse_pinger_output
 
 PRINTED = """\
 I1223 00:51:02.104520      12 ping.go:66] start to check apiserver connectivity
@@ -18,7 +18,7 @@ I1223 00:51:16.401122      12 ping.go:301] TCP connectivity to targetIPPort 10.1
 
 def test_each_failure_is_one_warning() -> None:
     """Lost packets are no success, though the pinger ends with status 0; a cause is told with its connection."""
-    checks = read_pinger(PRINTED, 0, "n1")
+    checks = parse_pinger_output(PRINTED, 0, "n1")
     assert [check.evidence for check in checks if check.severity == "warning"] == [
         "ping pod: kube-ovn-pinger-jm6vb 10.16.0.8, count: 3, loss count 3",
         "TCP connectivity to targetIPPort 10.16.0.12:80 failed: dial tcp 10.16.0.12:80: i/o timeout",

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.lookup import find_endpoint
 from ko_tui.backend.finding import PASSED
-from ko_tui.backend.inventory.port_states import explain_network
+from ko_tui.backend.inventory.why import explain_network
 from ko_tui.backend.status.pod_network import pod_network
 from ko_tui.cli import main
 from ko_tui.ovn.explain.state.outputs import explain_state

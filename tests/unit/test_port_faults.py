@@ -28,6 +28,7 @@ from ko_tui.backend.source import SUBNETS, Listing, NotInSnapshotError, Resource
 from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.status.diagnose import diagnose
 from ko_tui.backend.status.ports import interface_faults
+from ko_tui.backend.status.query import status_result
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.next_hop import NoDestinationMac, ProbeNotAllowed
 from ko_tui.backend.trace.request import parse_line, parse_words
@@ -100,7 +101,9 @@ def test_the_status_names_unbound_ports() -> None:
     health = collect_health(changed_demo(("sb", "Port_Binding", "server.default", NO_NODE)))
     (finding,) = health.findings
     assert finding.key == "port.unbound" and "default/server" in finding.title
-    assert health.exit_code == 1 and "default/server" in [one["name"] for one in health.to_json()["faults"]]
+    assert health.exit_code == 1 and "default/server" in [
+        fault.object for fault in status_result(health).faults
+    ]
 
 
 def test_diagnose_has_the_findings_of_the_status() -> None:
@@ -136,7 +139,7 @@ def test_what_a_snapshot_lacks_is_unknown(monkeypatch: pytest.MonkeyPatch) -> No
 
     monkeypatch.setattr(SnapshotSource, "list", without_subnets)
     health = collect_health(changed_demo())
-    assert not health.findings and health.exit_code == 3 and health.to_json()["severity"] == "unknown"
+    assert not health.findings and health.exit_code == 3 and status_result(health).severity == "unknown"
     assert health.headline == "unknown: Kube-OVN objects: It does not hold subnets."
     assert plain(health_lines(health, 80)[0]).startswith(" ? Unknown: Kube-OVN objects")
 

@@ -5,11 +5,13 @@ from __future__ import annotations
 import pytest
 
 from ko_tui.backend.cluster.port_bindings import port_bindings
+from ko_tui.backend.finding import Finding
 from ko_tui.backend.history.past_state import cluster_at
 from ko_tui.backend.inventory.port_states import NetworkFacts, port_states, read_states, with_age
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.status.dns_check import last_dns_check
-from ko_tui.backend.status.model import ChassisHealth, Fault, Health
+from ko_tui.backend.status.faults import make_fault
+from ko_tui.backend.status.model import ChassisHealth, Health
 from ko_tui.render.endpoint import state_piece
 
 
@@ -21,17 +23,39 @@ def demo() -> Session:
 @pytest.mark.parametrize(
     ("fault", "end", "severity", "reason"),
     [
-        (Fault("port.disabled", "server.default", ""), "default/server", "critical", "its port is disabled"),
-        (Fault("port.migrated", "default/vm1", ""), "default/virt-launcher-vm1-x7k2p", "warning", "its port is"),
-        (Fault("subnet.gateway", "ovn-default", ""), "prod/db-0", "critical", "its subnet has no ready gateway"),
-        (Fault("chassis.address", "kube-ovn-worker", ""), "default/host-agent", "critical", "its node has a wrong"),
-        (Fault("subnet.full", "ovn-default", ""), "prod/db-0", "ok", "no known problem"),
+        (
+            make_fault("port.disabled", "server.default", command=""),
+            "default/server",
+            "critical",
+            "its port is disabled",
+        ),
+        (
+            make_fault("port.migrated", "default/vm1", port=""),
+            "default/virt-launcher-vm1-x7k2p",
+            "warning",
+            "its port is",
+        ),
+        (
+            make_fault("subnet.gateway", "ovn-default", ""),
+            "prod/db-0",
+            "critical",
+            "its subnet has no ready gateway",
+        ),
+        (
+            make_fault("chassis.address", "kube-ovn-worker", namespace=""),
+            "default/host-agent",
+            "critical",
+            "its node has a wrong",
+        ),
+        (make_fault("subnet.full", "ovn-default", ""), "prod/db-0", "ok", "no known problem"),
     ],
-)  # fmt: skip
+)
 def test_a_finding_concerns_the_endpoints_of_its_object(
-    demo: Session, fault: Fault, end: str, severity: str, reason: str
+    demo: Session, fault: Finding, end: str, severity: str, reason: str
 ) -> None:
-    known = NetworkFacts(port_bindings(demo), Health(0.0, faults=[fault]), judged=True, basis=[demo])
+    known = NetworkFacts(
+        port_bindings(demo), Health(0.0, faults=[fault]), tracing_done=True, traced_on=[demo]
+    )
     state = port_states(demo.inventory().endpoints, known)[end]
     assert state.severity == severity and state.title.startswith(reason)
 
@@ -61,7 +85,7 @@ def test_no_tick_until_the_connections_are_judged(demo: Session) -> None:
 
 
 def test_an_old_state_has_its_age_in_place_of_the_tick(demo: Session) -> None:
-    known = NetworkFacts(port_bindings(demo), Health(0.0), judged=True, basis=[demo])
+    known = NetworkFacts(port_bindings(demo), Health(0.0), tracing_done=True, traced_on=[demo])
     states = with_age(port_states(demo.inventory().endpoints, known), "3 min ago")
     assert state_piece(states["default/client"]) == ("· OK 3 min ago", "dim")
     assert states["vpc2/tenant-b"].key == "network.port.unbound"

@@ -12,7 +12,8 @@ from ko_tui.backend.cluster.cache import Cached
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.operations.members import RaftMember
 from ko_tui.backend.status.dns_check import DnsCheck
-from ko_tui.backend.status.model import ChassisHealth, ComponentHealth, Fault, Health, NorthdHealth
+from ko_tui.backend.status.faults import make_fault
+from ko_tui.backend.status.model import ChassisHealth, ComponentHealth, Health, NorthdHealth
 from ko_tui.backend.status.overview import Overview, RecentChanges
 from ko_tui.ovn.explain.changes import ObjectChange
 from ko_tui.ovn.explain.model import ObjectRef
@@ -29,7 +30,7 @@ NOW = 1_800_000_000.0
 TILES = ("databases", "control", "nodes", "pods")
 WARNING = Finding(Severity.WARNING, "chassis.lag", "Lag", "seen " * 40, "effect", "step " * 40)
 CRITICAL = Finding(Severity.CRITICAL, "raft.no_leader", "No leader")
-EMPTY = Fault("service.empty", "prod/api", "")
+EMPTY = make_fault("service.empty", "prod/api", "")
 
 
 @pytest.fixture(autouse=True)
@@ -78,8 +79,8 @@ def failing(count: int) -> DnsCheck:
         (overview(), "ok"),
         (overview(faults=[EMPTY]), "ok"),
         (overview(findings=[WARNING]), "warning"),
-        (overview(findings=[CRITICAL], blind=True), "critical"),
-        (overview(findings=[WARNING], blind=True), "unknown"),
+        (overview(findings=[CRITICAL], databases_unknown=True), "critical"),
+        (overview(findings=[WARNING], databases_unknown=True), "unknown"),
         (overview(unread={"ports": "timeout"}), "unknown"),
         (overview(dns=failing(1)), "warning"),
         (overview(dns=failing(10)), "critical"),
@@ -105,7 +106,7 @@ def test_an_old_dns_failure_is_no_verdict() -> None:
 @pytest.mark.parametrize("tile", TILES)
 def test_what_was_not_read_has_no_tick(tile: str) -> None:
     unread = dict.fromkeys(("ports", "load balancers", "chassis"), "forbidden")
-    assert "✔" not in signs(model_of(Overview(NOW, Health(NOW, unread=unread, blind=True))), tile)
+    assert "✔" not in signs(model_of(Overview(NOW, Health(NOW, unread=unread, databases_unknown=True))), tile)
 
 
 @pytest.mark.parametrize("tile", TILES)

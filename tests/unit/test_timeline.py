@@ -10,11 +10,11 @@ import pytest
 
 from ko_tui.backend.cluster.cache import TtlCache
 from ko_tui.backend.operations.members import RaftMember
-from ko_tui.backend.status.components import DAY, MOST, extended, remember
 from ko_tui.backend.status.model import ChassisHealth, Health, LagPeriod, LeaderTerm, Timeline
+from ko_tui.backend.status.timeline import DAY, MAX_ENTRIES, extend_timeline, record_timeline
 from ko_tui.ovn.output.cluster_status import RaftStatus
 from ko_tui.render.lines import plain
-from ko_tui.render.status.health import timeline_lines
+from ko_tui.render.status.timeline import timeline_lines
 
 START = 1_800_000_000.0
 POD = "ovn-central-5f7b8d9c6d-"
@@ -38,7 +38,7 @@ def query(
 def after(*queries: Health) -> Timeline:
     timeline = None
     for health in queries:
-        timeline = extended(timeline, health)
+        timeline = extend_timeline(timeline, health)
     assert timeline is not None
     return timeline
 
@@ -91,7 +91,7 @@ def test_equal_lags_are_one_entry_and_gaps_stay_unknown() -> None:
 
 def test_a_day_is_kept_within_bounds() -> None:
     timeline = after(*(query(at, lag=at // 60 % 5, term=at // 60) for at in range(0, 2 * int(DAY), 60)))
-    assert len(timeline.lags) == MOST and len(timeline.leaders["nb"]) == MOST
+    assert len(timeline.lags) == MAX_ENTRIES and len(timeline.leaders["nb"]) == MAX_ENTRIES
     assert timeline.began == START + DAY - 60
     quiet = after(query(0), query(3 * DAY))
     assert [one.since for one in quiet.leaders["nb"]] == [START], "who leads since long ago is still known"
@@ -101,17 +101,17 @@ def test_a_day_is_kept_within_bounds() -> None:
 def test_a_damaged_file_is_replaced(file: Path, content: bytes) -> None:
     file.write_bytes(content)
     own = cluster()
-    remember(own, query(0))
+    record_timeline(own, query(0))
     file.write_bytes(content)
-    assert remember(own, query(15)).began == START, "the process remembers it"
-    assert remember(cluster(), query(30)).began == START
+    assert record_timeline(own, query(15)).began == START, "the process remembers it"
+    assert record_timeline(cluster(), query(30)).began == START
 
 
 def test_without_a_file_the_history_lasts_as_long_as_the_process(file: Path) -> None:
     file.mkdir()
     own = cast(Any, cluster())
-    remember(own, query(0))
-    assert remember(own, query(15)).began == START
+    record_timeline(own, query(0))
+    assert record_timeline(own, query(15)).began == START
 
 
 def test_the_lines_on_a_screen() -> None:

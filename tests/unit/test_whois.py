@@ -8,13 +8,14 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.inventory.whois import read_index, whose
+from ko_tui.backend.inventory.owners import read_index
+from ko_tui.backend.inventory.whois import whois
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.session import Session
 from ko_tui.backend.source import ForbiddenError, Resource
 from ko_tui.cli import main
-from ko_tui.render.endpoint import whose_lines
 from ko_tui.render.lines import plain
+from ko_tui.render.whois import whois_lines
 from tests.changed_demo import changed_demo
 
 
@@ -84,7 +85,7 @@ def session() -> Session:
     ],
 )
 def test_the_owners_of_an_address(session: Session, address: str, owners: str) -> None:
-    assert ", ".join(f"{one.role} {one.name}" for one in whose(session, address).owners) == owners
+    assert ", ".join(f"{one.role} {one.name}" for one in whois(session, address).owners) == owners
 
 
 @pytest.mark.parametrize(
@@ -100,9 +101,9 @@ def test_the_owners_of_an_address(session: Session, address: str, owners: str) -
     ],
 )
 def test_an_address_without_an_owner(session: Session, address: str, state: str, told: str) -> None:
-    found = whose(session, address)
+    found = whois(session, address)
     assert found.state == state
-    assert told in "\n".join(map(plain, whose_lines(found)))
+    assert told in "\n".join(map(plain, whois_lines(found)))
 
 
 def test_objects_that_cannot_be_read_may_have_it() -> None:
@@ -115,7 +116,7 @@ def test_objects_that_cannot_be_read_may_have_it() -> None:
         return listed(resource, **options)
 
     session.source.list = refused  # type: ignore[method-assign]
-    assert whose(session, "10.16.0.99").state == "unknown"
+    assert whois(session, "10.16.0.99").state == "unknown"
     assert read_index(session).problems == ["Vip: vips is forbidden"]
 
 

@@ -34,7 +34,6 @@ CONTAINERS = {
     "ovn-ic-server": "ovn-ic-server",
 }
 DEFAULT_NAMESPACE = "kube-system"
-NO_OVS = tr("No Open vSwitch pod is ready on node")
 NAMED = 5  # nodes that an error names
 
 
@@ -155,7 +154,7 @@ def ovs_pod(pods: Sequence[KubeObject], node: str) -> KubeObject:
             for name, now in phases
         )
         raise OvsNotReadyError(
-            tr("{no_ovs} {node}: {states}.", no_ovs=NO_OVS, node=node, states=states),
+            tr("No Open vSwitch pod is ready on node {node}: {states}.", node=node, states=states),
             tr(
                 "See kubectl get node {node} and kubectl describe pod -n {namespace} {name}.",
                 node=node,

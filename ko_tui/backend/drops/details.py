@@ -18,7 +18,7 @@ from ko_tui.backend.drops.counters import (
 )
 from ko_tui.backend.flows.logical import datapaths
 from ko_tui.backend.flows.openflow import port_names
-from ko_tui.backend.inventory.whois import selected_pods
+from ko_tui.backend.inventory.policies import selected_pods
 from ko_tui.backend.source import NETWORK_POLICIES
 from ko_tui.ovn.explain.flow import explain_flow
 from ko_tui.ovn.explain.model import ExplainedFlow, ObjectRef

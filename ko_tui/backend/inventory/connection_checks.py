@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Hashable, Iterable, Mapping, Sequence
 
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.background import background_work
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.unasked import unasked
+from ko_tui.backend.cluster.lookup import allowed_ports, first_port
 from ko_tui.backend.finding import Finding, make_finding
 from ko_tui.backend.reach.reachability import Reach, Reachability, place_of, senders
 from ko_tui.backend.status.dns_check import DnsCheck
-from ko_tui.backend.trace.lookup import allowed_ports, first_port
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.packet import Protocol
@@ -21,20 +21,26 @@ _NOT_MEANT_TO_ARRIVE = ("other_vpc", "not_balanced", "nic_sends")
 _SET_NAME = regex(r"[@$][A-Za-z_][\w.]*")  # a port group or an address set in a match
 
 
-@unasked()
+@background_work()
 def check_dns(tracer: Reachability, endpoints: Sequence[Endpoint]) -> DnsCheck:
     """Return which endpoints cannot reach the DNS Service, among those whose VPC has it."""
     service = next((endpoint.key for endpoint in endpoints if _is_dns_service(endpoint)), "")
     if not service:
         return DnsCheck()
     results = tracer.to(TraceRequest("everybody", service, Protocol.UDP, dst_port=53))
-    relevant = [result for result in results if result.reached is not None and result.key not in _NOT_MEANT_TO_ARRIVE]
+    relevant = [
+        result for result in results if result.reached is not None and result.key not in _NOT_MEANT_TO_ARRIVE
+    ]
     failures = {result.source.key: _dns_failure(service, result) for result in relevant if not result.reached}
     return DnsCheck(service, len(relevant), failures)
 
 
 def _is_dns_service(endpoint: Endpoint) -> bool:
-    return endpoint.kind == "service" and bool(endpoint.ips and endpoint.ports) and endpoint.ports[0].startswith("53/UDP")
+    return (
+        endpoint.kind == "service"
+        and bool(endpoint.ips and endpoint.ports)
+        and endpoint.ports[0].startswith("53/UDP")
+    )
 
 
 def _dns_failure(service: str, result: Reach) -> Finding:
@@ -46,13 +52,19 @@ def _dns_failure(service: str, result: Reach) -> Finding:
     elif result.key == "acl" and cause.name:
         case = "policy"
     return make_finding(
-        "connection.dns", case, why=result.why, hop=next_hop, name=cause.path, pod=result.source.key, dns=service
+        "connection.dns",
+        case,
+        why=result.why,
+        hop=next_hop,
+        name=cause.path,
+        pod=result.source.key,
+        dns=service,
     )
 
 
-@unasked()
+@background_work()
 def blocked_endpoints(
-    cluster: Connection, tracer: Reachability, endpoints: Sequence[Endpoint], *, only: str = ""
+    cluster: Cluster, tracer: Reachability, endpoints: Sequence[Endpoint], *, only: str = ""
 ) -> dict[str, Finding]:
     """Return a finding for each endpoint that a policy blocks connections to, by its key; with ``only``, for that one.
 
@@ -75,7 +87,9 @@ def blocked_endpoints(
     return findings
 
 
-def _equivalent_endpoints(cluster: Connection, tracer: Reachability, endpoints: Sequence[Endpoint]) -> list[list[Endpoint]]:
+def _equivalent_endpoints(
+    cluster: Cluster, tracer: Reachability, endpoints: Sequence[Endpoint]
+) -> list[list[Endpoint]]:
     """Return the endpoints that can send, in groups that the flows treat alike."""
     likeness = tracer.current_likeness()
     acls = cluster.rows("nb", "ACL", ("match",)).value

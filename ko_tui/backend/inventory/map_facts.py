@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 
-from ko_tui.backend.cluster.all_nodes import ask_all
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.all_nodes import map_parallel
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.policies import KINDS
+from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.cluster.port_bindings import port_bindings
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.flows.logical import datapaths
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.source import Cancel, NotFound, NotInSnapshot
+from ko_tui.backend.source import Cancel, NotFoundError, NotInSnapshotError
 from ko_tui.backend.status.custom_resources import add_objects
 from ko_tui.backend.status.missing_rows import missing_rows
 from ko_tui.backend.status.model import Health, UnreadyObject
@@ -41,7 +41,7 @@ def map_problem(key: str, name: str, text: str, severity: Severity = Severity.WA
 class MapFacts:
     """Everything that the map needs. Creating it reads the cluster, and raises ClusterError."""
 
-    def __init__(self, cluster: Connection, cancel: Cancel | None) -> None:
+    def __init__(self, cluster: Cluster, cancel: Cancel | None) -> None:
         self.objects = _list_objects(cluster, cancel)
         """By kind, then by name."""
         self.endpoints: dict[str, list[Endpoint]] = defaultdict(list)
@@ -72,36 +72,42 @@ class MapFacts:
             if endpoint.kind == "node" and not endpoint.ready:
                 self.unready_nodes.add(endpoint.name)
 
-    def _add_object_states(self, cluster: Connection, cancel: Cancel | None) -> None:
+    def _add_object_states(self, cluster: Cluster, cancel: Cancel | None) -> None:
         health = Health(0.0)
         try:
             add_objects(cluster, health, cancel)
-        except NotInSnapshot as error:
+        except NotInSnapshotError as error:
             self._add_unread(tr("Kube-OVN objects"), error)
         for item in health.unready:
-            self.problems[item.kind, item.name].append(map_problem("object.not_ready", item.name, _unready_text(item)))
-        self.full_subnets = {fault.object: fault.facts["family"] for fault in health.faults if fault.key == "subnet.full"}
+            self.problems[item.kind, item.name].append(
+                map_problem("object.not_ready", item.name, _unready_text(item))
+            )
+        self.full_subnets = {
+            fault.object: fault.facts["family"] for fault in health.faults if fault.key == "subnet.full"
+        }
 
     def _add_missing_rows(self, faults: Sequence[Finding]) -> None:
         for fault in faults:
             kind = fault.facts["kind"] if fault.key == "object.missing" else _KIND_BY_FAULT.get(fault.key)
             if kind:  # the entry already names the object, so the evidence is shown in place of the title
-                self.problems[kind, fault.object].append(map_problem(fault.key, fault.object, fault.evidence, fault.severity))
+                self.problems[kind, fault.object].append(
+                    map_problem(fault.key, fault.object, fault.evidence, fault.severity)
+                )
 
     def _add_unread(self, part: str, error: KoError) -> None:
         title = tr("{name}: {text}", name=tr("Could not read: {names}", names=part), text=error.what)
         self.unread.append(Finding(Severity.UNKNOWN, "unread", title, next_step=error.next_step))
 
 
-def _list_objects(cluster: Connection, cancel: Cancel | None) -> dict[str, dict[str, KubeObject]]:
+def _list_objects(cluster: Cluster, cancel: Cancel | None) -> dict[str, dict[str, KubeObject]]:
     def list_kind(kind: str) -> Sequence[KubeObject]:
         try:
             return cluster.source.list(KINDS[kind], cancel=cancel).items
-        except (NotFound, NotInSnapshot):  # an older release or snapshot lacks this kind
+        except (NotFoundError, NotInSnapshotError):  # an older release or snapshot lacks this kind
             return ()
 
     objects = {}
-    for kind, items in ask_all(_KINDS, list_kind, parallel=4, cancel=cancel):
+    for kind, items in map_parallel(_KINDS, list_kind, parallel=4, cancel=cancel):
         if isinstance(items, KoError):
             raise items
         objects[kind] = {item.name: item for item in items}
@@ -114,14 +120,19 @@ def _unready_text(item: UnreadyObject) -> str:
     return tr("{kind} is not ready", kind=item.kind)
 
 
-def _port_problems(cluster: Connection) -> Iterator[tuple[str, Finding]]:
+def _port_problems(cluster: Cluster) -> Iterator[tuple[str, Finding]]:
     """Yield shared addresses and failed BFD sessions, each with the kind of the object that it is shown at."""
     bindings = port_bindings(cluster)
     datapath_names = {datapath.uuid: datapath.name for datapath in datapaths(cluster).value}
     for (switch, address), ports in bindings.claimed.items():
         if len(ports) > 1:
-            text = tr("{address} is assigned to several ports: {ports}", address=address, ports=", ".join(ports))
+            text = tr(
+                "{address} is assigned to several ports: {ports}", address=address, ports=", ".join(ports)
+            )
             yield "Subnet", map_problem("port.shared_address", datapath_names.get(switch, ""), text)
     for fault in bfd_faults(cluster):
         if port := bindings.ports.get(fault.facts["port"]):
-            yield "Vpc", map_problem(fault.key, datapath_names.get(port.datapath, ""), fault.title, fault.severity)
+            yield (
+                "Vpc",
+                map_problem(fault.key, datapath_names.get(port.datapath, ""), fault.title, fault.severity),
+            )

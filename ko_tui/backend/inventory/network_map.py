@@ -12,9 +12,9 @@ from typing import ClassVar
 
 from msgspec import Struct, field
 
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.endpoints import networks
-from ko_tui.backend.cluster.port_bindings import node_names
+from ko_tui.backend.cluster.addresses import parse_networks
+from ko_tui.backend.cluster.chassis import node_names
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.inventory.map_facts import NAT_RULE_KINDS, MapFacts, map_problem
 from ko_tui.backend.inventory.owners import ADDRESS_FIELDS, first_address
@@ -76,7 +76,7 @@ class NetworkMap(Query[MapResult], frozen=True):
     physical networks with their VLANs. Overlapping subnets and everything that is not ready are marked. Exit status 0:
     no problem; 1: something is marked as failed; 3: not everything could be read."""
 
-    def execute(self, cluster: Connection, cancel: Cancel, frontend: Frontend) -> MapResult:
+    def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> MapResult:
         with frontend.interruptible(tr("stopping")):
             entries = network_map(cluster, cancel=cancel)
         problems = all_problems(entries)
@@ -86,7 +86,7 @@ class NetworkMap(Query[MapResult], frozen=True):
         return MapResult(entries, ok=None if is_partial else True, findings=problems)
 
 
-def network_map(cluster: Connection, *, cancel: Cancel | None = None) -> list[MapEntry]:
+def network_map(cluster: Cluster, *, cancel: Cancel | None = None) -> list[MapEntry]:
     """Return the VPCs, the default one first, and then the physical networks. Raises ClusterError.
 
     What could not be checked is a problem of the first entry.
@@ -104,12 +104,16 @@ def _entry(
 ) -> MapEntry:
     """Return the entry for the Kubernetes object ``kind``/``name``, with its problems."""
     problems = list(facts.problems[kind, name])
-    return MapEntry(entry_kind, name, address, details=tuple(details), problems=problems, ref=ObjectRef(kind, name))
+    return MapEntry(
+        entry_kind, name, address, details=tuple(details), problems=problems, ref=ObjectRef(kind, name)
+    )
 
 
-def _vpc_entries(cluster: Connection, facts: MapFacts) -> list[MapEntry]:
+def _vpc_entries(cluster: Cluster, facts: MapFacts) -> list[MapEntry]:
     vpcs = {name: _entry(facts, "vpc", "Vpc", name) for name in facts.objects["Vpc"]}
-    subnets = [(subnet.vpc, _subnet_entry(facts, subnet)) for subnet in map(Subnet, facts.objects["Subnet"].values())]
+    subnets = [
+        (subnet.vpc, _subnet_entry(facts, subnet)) for subnet in map(Subnet, facts.objects["Subnet"].values())
+    ]
     for name, entry in (*subnets, *_router_gateways(cluster, facts)):
         vpcs.setdefault(name, MapEntry("vpc", name)).entries.append(entry)
     for vpc in vpcs.values():
@@ -132,13 +136,19 @@ def _sum_up(vpc: MapEntry) -> None:
 
 
 def _subnet_entry(facts: MapFacts, subnet: Subnet) -> MapEntry:
-    entry = _entry(facts, "subnet", "Subnet", subnet.name, subnet.cidr_block, list(_subnet_details(facts, subnet)))
+    entry = _entry(
+        facts, "subnet", "Subnet", subnet.name, subnet.cidr_block, list(_subnet_details(facts, subnet))
+    )
     endpoints = facts.endpoints.get(subnet.name, [])
     entry.ports = len(endpoints)
     if endpoints:
-        entry.sender = min(endpoints, key=lambda endpoint: endpoint.kind == "node").key  # a pod, if there is one
+        entry.sender = min(
+            endpoints, key=lambda endpoint: endpoint.kind == "node"
+        ).key  # a pod, if there is one
     if family := facts.full_subnets.get(subnet.name):
-        entry.problems.append(map_problem("subnet.full", subnet.name, tr("No free {family} addresses", family=family)))
+        entry.problems.append(
+            map_problem("subnet.full", subnet.name, tr("No free {family} addresses", family=family))
+        )
     if subnet.gateway_type == "centralized":
         no_node = tr("No node is its gateway: external connections fail")
         entry.problems += _gateway_problems(facts, subnet.name, _gateway_node(subnet), no_node)
@@ -175,7 +185,7 @@ def _gateway_problems(facts: MapFacts, name: str, node: str, no_node_text: str) 
         yield map_problem("gateway.node_not_ready", name, text)
 
 
-def _router_gateways(cluster: Connection, facts: MapFacts) -> Iterator[tuple[str, MapEntry]]:
+def _router_gateways(cluster: Cluster, facts: MapFacts) -> Iterator[tuple[str, MapEntry]]:
     """Yield each gateway port with the name of its router."""
     columns = ("logical_port", "chassis", "mac", "options")
     bindings = cluster.rows("sb", "Port_Binding", columns, where=("type=chassisredirect",)).value
@@ -184,13 +194,18 @@ def _router_gateways(cluster: Connection, facts: MapFacts) -> Iterator[tuple[str
     nodes = node_names(cluster)
     routers = _routers_by_port(cluster)
     for binding in sorted(bindings, key=lambda row: str(row["logical_port"])):
-        port = str((binding["options"] or {}).get("distributed-port") or binding["logical_port"]).removeprefix("cr-")
+        port = str(
+            (binding["options"] or {}).get("distributed-port") or binding["logical_port"]
+        ).removeprefix("cr-")
         router = routers.get(port, "")
         node = next((nodes.get(str(chassis), "") for chassis in many(binding["chassis"])), "")
-        yield router, _gateway_entry(facts, router, port.removeprefix(f"{router}-"), _port_address(binding), node)
+        yield (
+            router,
+            _gateway_entry(facts, router, port.removeprefix(f"{router}-"), _port_address(binding), node),
+        )
 
 
-def _routers_by_port(cluster: Connection) -> dict[str | None, str]:
+def _routers_by_port(cluster: Cluster) -> dict[str | None, str]:
     ports = cluster.rows("nb", "Logical_Router_Port", ("_uuid", "name")).value
     names = {str(port["_uuid"]): str(port["name"]) for port in ports}
     routers = cluster.rows("nb", "Logical_Router", ("name", "ports")).value
@@ -204,13 +219,17 @@ def _port_address(binding: Row) -> str:
 
 
 def _gateway_entry(facts: MapFacts, vpc: str, external_subnet: str, address: str, node: str) -> MapEntry:
-    eips = [eip for eip in facts.objects["OvnEip"].values() if eip.spec.get("externalSubnet") == external_subnet]
+    eips = [
+        eip for eip in facts.objects["OvnEip"].values() if eip.spec.get("externalSubnet") == external_subnet
+    ]
     return MapEntry(
         "gateway",
         external_subnet,
         address,
         details=(tr("active on {node}", node=node) if node else tr("not active on any node"),),
-        problems=list(_gateway_problems(facts, external_subnet, node, tr("No node hosts it: external connections fail"))),
+        problems=list(
+            _gateway_problems(facts, external_subnet, node, tr("No node hosts it: external connections fail"))
+        ),
         entries=_nat_entries(facts, "OvnEip", eips, vpc),
         ref=ObjectRef("Subnet", external_subnet),
     )
@@ -238,7 +257,9 @@ def _nat_entries(facts: MapFacts, eip_kind: str, eips: Sequence[KubeObject], vpc
             entries.append(_nat_rule_entry(facts, kind, rule, addresses[eip_name]))
     for eip in eips:
         if eip.name not in used and eip.spec.get("type") in (None, "", "nat"):
-            entries.append(_entry(facts, "nat", eip_kind, eip.name, addresses[eip.name], [tr("EIP without a rule")]))
+            entries.append(
+                _entry(facts, "nat", eip_kind, eip.name, addresses[eip.name], [tr("EIP without a rule")])
+            )
     return entries
 
 
@@ -283,7 +304,9 @@ def _peerings(facts: MapFacts, name: str) -> Iterator[MapEntry]:
         remote = peering.remote_vpc
         entry = MapEntry("peering", remote, peering.local_address, ref=ObjectRef("Vpc", name))
         if remote not in vpcs:
-            entry.problems.append(map_problem("peering.no_vpc", name, tr("VPC {name} does not exist", name=remote)))
+            entry.problems.append(
+                map_problem("peering.no_vpc", name, tr("VPC {name} does not exist", name=remote))
+            )
         elif all(back.remote_vpc != name for back in Vpc(vpcs[remote]).peerings):
             text = tr("VPC {name} has no peering back: no packets pass", name=remote)
             entry.problems.append(map_problem("peering.one_way", name, text))
@@ -307,7 +330,9 @@ def _vlan_entry(facts: MapFacts, vlan: KubeObject) -> MapEntry:
             details.append(tr("subnet {name}", name=subnet.name))
     entry = _entry(facts, "vlan", "Vlan", vlan.name, details=details)
     if vlan.status.get("conflict"):
-        entry.problems.append(map_problem("vlan.conflict", vlan.name, tr("Another VLAN object has the same ID")))
+        entry.problems.append(
+            map_problem("vlan.conflict", vlan.name, tr("Another VLAN object has the same ID"))
+        )
     return entry
 
 
@@ -340,7 +365,7 @@ def _overlaps(cidr_blocks: Sequence[str]) -> dict[int, set[int]]:
     ranges = sorted(
         (int(network.network_address), int(network.broadcast_address), network.version, index)
         for index, block in enumerate(cidr_blocks)
-        for network in networks(block)
+        for network in parse_networks(block)
     )
     overlaps: dict[int, set[int]] = defaultdict(set)
     for position, (_, last, version, index) in enumerate(ranges):

@@ -12,14 +12,15 @@ from typing import ClassVar, NamedTuple
 
 from msgspec import Struct, field
 
-from ko_tui.backend.cluster.all_nodes import ask_all
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.endpoints import Endpoint, by_address, within
-from ko_tui.backend.cluster.policies import KINDS
-from ko_tui.backend.diagnosis.cause import policy_words
+from ko_tui.backend.cluster.addresses import in_networks
+from ko_tui.backend.cluster.all_nodes import map_parallel
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.endpoints import Endpoint, by_address
+from ko_tui.backend.cluster.kinds import KINDS
+from ko_tui.backend.diagnosis.policy_summary import describe_policy
 from ko_tui.backend.inventory.policies import POLICIES
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.source import Cancel, NotFound, NotInSnapshot
+from ko_tui.backend.source import Cancel, NotFoundError, NotInSnapshotError
 from ko_tui.backend.views import Subnet
 from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
@@ -52,8 +53,14 @@ ADDRESS_FIELDS = {
     "IP": AddressFields("reserved", "ipAddress macAddress"),
 }
 _NAT_ROLES = frozenset({"floating_ip", "snat", "dnat"})
-_ENDPOINT_KINDS = {"node": "Node", "service": "Service", "vm": "VirtualMachine"}  # any other endpoint is a Pod
-_COVERED_BY_ENDPOINTS = frozenset({"Pod", "Node", "Service", "VirtualMachine", "IP"})  # each NIC has an IP object
+_ENDPOINT_KINDS = {
+    "node": "Node",
+    "service": "Service",
+    "vm": "VirtualMachine",
+}  # any other endpoint is a Pod
+_COVERED_BY_ENDPOINTS = frozenset(
+    {"Pod", "Node", "Service", "VirtualMachine", "IP"}
+)  # each NIC has an IP object
 
 _EndpointsByAddress = Mapping[str, Sequence[Endpoint]]
 
@@ -98,7 +105,7 @@ class Owner(Struct, frozen=True):
         """Return whether an address is its own, or is translated to or from its own."""
         if address == self.mac or address in self.addresses:
             return True
-        return self.role in _NAT_ROLES and not MAC.fullmatch(address) and within(address, self.inner)
+        return self.role in _NAT_ROLES and not MAC.fullmatch(address) and in_networks(address, self.inner)
 
     def matches(self, terms: Sequence[str]) -> bool:
         """Return whether each of these lowercase search terms occurs in its role, kind, name or addresses."""
@@ -138,12 +145,12 @@ def first_address(kind: str, item: KubeObject) -> str:
     return next(iter(item.values(ADDRESS_FIELDS[kind].own)), "")
 
 
-def read_index(cluster: Connection, *, cancel: Cancel | None = None) -> OwnerIndex:
+def read_index(cluster: Cluster, *, cancel: Cancel | None = None) -> OwnerIndex:
     """Return the index, at most INDEX_MAX_AGE old. Raises ClusterError if the pods cannot be listed."""
-    return cluster.answers.get("owners", partial(_build_index, cluster, cancel), max_age=INDEX_MAX_AGE).value
+    return cluster.cache.get("owners", partial(_build_index, cluster, cancel), max_age=INDEX_MAX_AGE).value
 
 
-def _build_index(cluster: Connection, cancel: Cancel | None) -> OwnerIndex:
+def _build_index(cluster: Cluster, cancel: Cancel | None) -> OwnerIndex:
     inventory = cluster.inventory(cancel=cancel)
     problems = list(inventory.problems)
     endpoints = by_address(inventory.endpoints)
@@ -152,7 +159,7 @@ def _build_index(cluster: Connection, cancel: Cancel | None) -> OwnerIndex:
         if not isinstance(items, KoError):
             make_owner = _policy_owner if kind in POLICIES else object_owner
             owners += (make_owner(kind, item, endpoints) for item in items)
-        elif not isinstance(items, (NotFound, NotInSnapshot)):
+        elif not isinstance(items, (NotFoundError, NotInSnapshotError)):
             problems.append(f"{kind}: {items.what}")
     try:
         owners += _router_ports(cluster)
@@ -161,14 +168,18 @@ def _build_index(cluster: Connection, cancel: Cancel | None) -> OwnerIndex:
     return OwnerIndex(owners, problems)
 
 
-def _list_other_kinds(cluster: Connection, cancel: Cancel | None) -> list[tuple[str, Sequence[KubeObject] | KoError]]:
+def _list_other_kinds(
+    cluster: Cluster, cancel: Cancel | None
+) -> list[tuple[str, Sequence[KubeObject] | KoError]]:
     """Return the objects, or the error, for each kind that is not an endpoint, in the order of KINDS."""
 
     def list_kind(kind: str) -> Sequence[KubeObject]:
         return cluster.source.list(KINDS[kind], cancel=cancel).items
 
     kinds = [kind for kind in KINDS if kind not in _COVERED_BY_ENDPOINTS]
-    return sorted(ask_all(kinds, list_kind, parallel=4, cancel=cancel), key=lambda pair: kinds.index(pair[0]))
+    return sorted(
+        map_parallel(kinds, list_kind, parallel=4, cancel=cancel), key=lambda pair: kinds.index(pair[0])
+    )
 
 
 def _endpoint_owners(endpoint: Endpoint) -> Iterator[Owner]:
@@ -198,14 +209,16 @@ def _endpoint_owners(endpoint: Endpoint) -> Iterator[Owner]:
 
 def _node_addresses(node: Endpoint) -> tuple[tuple[str, ...], tuple[str, ...]]:
     """Return the addresses of a node outside the join subnet, and those in it."""
-    join_ips = tuple(ip for ip in node.ips if within(ip, node.cidr))
+    join_ips = tuple(ip for ip in node.ips if in_networks(ip, node.cidr))
     return tuple(ip for ip in node.ips if ip not in join_ips), join_ips
 
 
 def _policy_owner(kind: str, policy: KubeObject, endpoints: _EndpointsByAddress) -> Owner:
-    selects, rules = policy_words(kind, policy.spec, policy.namespace)
+    selects, rules = describe_policy(kind, policy.spec, policy.namespace)
     if kind == "SecurityGroup":
-        members = {nic.key for nics in endpoints.values() for nic in nics if policy.name in nic.security_groups}
+        members = {
+            nic.key for nics in endpoints.values() for nic in nics if policy.name in nic.security_groups
+        }
         selects = ", ".join(sorted(members))
     return Owner("", kind, policy.namespace, policy.name, selects=selects, rules=tuple(rules))
 
@@ -238,7 +251,7 @@ def _only_endpoint(candidates: Sequence[Endpoint], vpc: str) -> str:
     return keys[0] if len(keys) == 1 else ""
 
 
-def _router_ports(cluster: Connection) -> Iterator[Owner]:
+def _router_ports(cluster: Cluster) -> Iterator[Owner]:
     routers = cluster.rows("nb", "Logical_Router", ("name", "ports")).value
     router_by_port = {port: str(router["name"]) for router in routers for port in many(router["ports"])}
     for port in cluster.rows("nb", "Logical_Router_Port", ("_uuid", "name", "mac", "networks")).value:

@@ -34,6 +34,8 @@ def group_pods(states: Iterable[tuple[Endpoint, Finding]], *, by_workload: bool)
 def _summarize(namespace: str, workload: str, states: Sequence[tuple[Endpoint, Finding]]) -> PodGroup:
     # Names are counted, so that a pod with several NICs counts once.
     pods = {endpoint.name for endpoint, _ in states if endpoint.kind != "service"}
-    failed = {endpoint.name for endpoint, state in states if state.severity in (Severity.CRITICAL, Severity.WARNING)}
+    failed = {
+        endpoint.name for endpoint, state in states if state.severity in (Severity.CRITICAL, Severity.WARNING)
+    }
     worst = min((state for _, state in states), key=lambda state: RANK[state.severity])
     return PodGroup(namespace, workload, len(pods), len(failed), worst)

@@ -8,7 +8,7 @@ from typing import Annotated, ClassVar, Literal
 from msgspec import Struct
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.cluster.selection import compile_pattern, endpoint_filter
@@ -81,17 +81,19 @@ class Pods(Query[PodsResult], frozen=True):
     def validate(self, options: SessionOptions) -> None:
         compile_pattern("pods", self.pods)
 
-    def execute(self, cluster: Connection, cancel: Cancel, frontend: Frontend) -> PodsResult:
+    def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> PodsResult:
         with frontend.interruptible(tr("stopping")):
             states = self._selected_states(cluster, cancel)
         ok = all_ok(_is_ok(state) for _, state in states)
-        findings = [replace(state, object=endpoint.key) for endpoint, state in states if state.severity not in PASSED]
+        findings = [
+            replace(state, object=endpoint.key) for endpoint, state in states if state.severity not in PASSED
+        ]
         if self.by == "pod":
             return PodsResult(pods=[_endpoint_row(*pair) for pair in states], ok=ok, findings=findings)
         groups = group_pods(states, by_workload=self.by == "workload")
         return PodsResult(groups=[_group_row(group) for group in groups], ok=ok, findings=findings)
 
-    def _selected_states(self, cluster: Connection, cancel: Cancel) -> list[tuple[Endpoint, Finding]]:
+    def _selected_states(self, cluster: Cluster, cancel: Cancel) -> list[tuple[Endpoint, Finding]]:
         """Return the selected endpoints with their states, the worst first."""
         namespace = cluster.options.namespace
         endpoints = cluster.inventory(cancel=cancel).endpoints
@@ -114,7 +116,9 @@ def _is_ok(state: Finding) -> bool | None:
 
 
 def _endpoint_row(endpoint: Endpoint, state: Finding) -> EndpointRow:
-    return EndpointRow(endpoint.namespace, endpoint.short_name, next(iter(endpoint.ips), ""), endpoint.node, state=state)
+    return EndpointRow(
+        endpoint.namespace, endpoint.short_name, next(iter(endpoint.ips), ""), endpoint.node, state=state
+    )
 
 
 def _group_row(group: PodGroup) -> PodGroupRow:

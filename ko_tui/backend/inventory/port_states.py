@@ -14,11 +14,11 @@ from operator import is_
 
 from msgspec import Struct
 
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.background import background_work
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.database_size import is_large
 from ko_tui.backend.cluster.endpoints import NODE_PORT, Endpoint
 from ko_tui.backend.cluster.port_bindings import MAX_AGE, PortBindings, port_bindings
-from ko_tui.backend.cluster.unasked import unasked
 from ko_tui.backend.finding import PASSED, RANK, Finding, make_finding
 from ko_tui.backend.inventory.connection_checks import blocked_endpoints, check_dns
 from ko_tui.backend.reach.reachability import Reachability
@@ -30,7 +30,7 @@ from ko_tui.backend.status.faults import fault_name
 from ko_tui.backend.status.model import PORTS, Health
 from ko_tui.backend.status.pod_network import pod_network
 from ko_tui.backend.status.ports import ENDED_PHASES
-from ko_tui.backend.trace.local import at_hand, is_followed, simulator
+from ko_tui.backend.trace.simulator_cache import is_followed, load_simulator, southbound_is_cached
 from ko_tui.backend.views import Pod
 from ko_tui.catalog import has_text
 from ko_tui.errors import KoError
@@ -72,13 +72,17 @@ class NetworkFacts(Struct):
     only: str = ""  # the key of the only endpoint whose state is needed; "" for all
     some_lack_network: bool = False
     bindings_table: Table | None = None  # the source of the bindings, if the database is followed
-    started: frozenset[str] | None = None  # if the bindings are cached: the endpoints that ran when they were read
+    started: frozenset[str] | None = (
+        None  # if the bindings are cached: the endpoints that ran when they were read
+    )
     is_past: bool = False  # an earlier time, of which only OVN's databases are known
     is_saved: bool = False
-    read_at: dict[str, float] = {}  # "ports", "findings" or "connections" -> when it was last confirmed (clock.now)
+    read_at: dict[
+        str, float
+    ] = {}  # "ports", "findings" or "connections" -> when it was last confirmed (clock.now)
 
 
-def read_states(cluster: Connection, cancel: Cancel | None = None, *, only: str = "") -> NetworkStates:
+def read_states(cluster: Cluster, cancel: Cancel | None = None, *, only: str = "") -> NetworkStates:
     """Read all facts, and return the states. ``only`` is an endpoint's key, and skips work that others alone need."""
     facts = NetworkFacts(only=only)
     states: NetworkStates = {}
@@ -198,7 +202,9 @@ def _status_faults(facts: NetworkFacts) -> Iterator[tuple[str, str]]:
             yield "chassis.silent", chassis.node
 
 
-def read_ports(cluster: Connection, facts: NetworkFacts, cancel: Cancel | None = None) -> Iterator[NetworkStates]:
+def read_ports(
+    cluster: Cluster, facts: NetworkFacts, cancel: Cancel | None = None
+) -> Iterator[NetworkStates]:
     """Read where the ports are bound, then which step the endpoints without a network lack.
 
     If the southbound database is followed, only its size is read. On a large cluster no step is looked up, since each
@@ -222,15 +228,19 @@ def read_ports(cluster: Connection, facts: NetworkFacts, cancel: Cancel | None =
         yield port_states(endpoints, facts)
 
 
-@unasked()
-def _update_bindings(cluster: Connection, facts: NetworkFacts, endpoints: Sequence[Endpoint], *, large: bool) -> bool:
+@background_work()
+def _update_bindings(
+    cluster: Cluster, facts: NetworkFacts, endpoints: Sequence[Endpoint], *, large: bool
+) -> bool:
     """Read the bindings, and return whether they have changed."""
     before = facts.bindings
     try:
-        contents = simulator(cluster).value.southbound.database if is_followed(cluster) else None
+        contents = load_simulator(cluster).value.southbound.database if is_followed(cluster) else None
         table = contents.table("Port_Binding") if contents is not None else None
         if table is None or table is not facts.bindings_table:
-            facts.bindings = port_bindings(cluster, contents=contents, max_age=LARGE_MAX_AGE if large else MAX_AGE)
+            facts.bindings = port_bindings(
+                cluster, contents=contents, max_age=LARGE_MAX_AGE if large else MAX_AGE
+            )
             facts.bindings_table = table
     except KoError:
         return False  # the states become "could not be read", or show their age
@@ -251,12 +261,12 @@ def _without_network(facts: NetworkFacts) -> list[Endpoint]:
     return [endpoint for endpoint in facts.endpoints if endpoint.key in keys]
 
 
-def _missing_steps(cluster: Connection, endpoints: Iterable[Endpoint]) -> dict[str, Finding]:
+def _missing_steps(cluster: Cluster, endpoints: Iterable[Endpoint]) -> dict[str, Finding]:
     steps = {}
     for endpoint in endpoints:
         read = partial(_first_missing_step, cluster, endpoint)
         try:
-            step = cluster.answers.get(("step", endpoint), read, max_age=STEP_MAX_AGE).value
+            step = cluster.cache.get(("step", endpoint), read, max_age=STEP_MAX_AGE).value
         except KoError:
             continue  # the endpoint keeps its less specific state, which is already a problem
         if step is not None:
@@ -264,8 +274,8 @@ def _missing_steps(cluster: Connection, endpoints: Iterable[Endpoint]) -> dict[s
     return steps
 
 
-@unasked()
-def _first_missing_step(cluster: Connection, endpoint: Endpoint) -> Finding | None:
+@background_work()
+def _first_missing_step(cluster: Cluster, endpoint: Endpoint) -> Finding | None:
     """Return the first missing step to an endpoint's network, in its short form if it has one; None for a new pod."""
     pod = Pod(cluster.source.get(PODS, endpoint.namespace, endpoint.name))
     if endpoint.node and cluster.live and scheduled_seconds(cluster, pod) < GRACE_SECONDS:
@@ -276,12 +286,14 @@ def _first_missing_step(cluster: Connection, endpoint: Endpoint) -> Finding | No
     return step
 
 
-def read_findings(cluster: Connection, facts: NetworkFacts, cancel: Cancel | None = None) -> Iterator[NetworkStates]:
+def read_findings(
+    cluster: Cluster, facts: NetworkFacts, cancel: Cancel | None = None
+) -> Iterator[NetworkStates]:
     """Read the findings of the status. An earlier time has none."""
     if not cluster.is_past:
         read = partial(collect_health, cluster, cancel=cancel)
         try:
-            health = cluster.answers.get("health", read, max_age=HEALTH_MAX_AGE)
+            health = cluster.cache.get("health", read, max_age=HEALTH_MAX_AGE)
         except KoError:
             pass  # the states become "could not be read", or show their age
         else:
@@ -291,7 +303,9 @@ def read_findings(cluster: Connection, facts: NetworkFacts, cancel: Cancel | Non
     yield port_states(facts.endpoints, facts)
 
 
-def read_connections(cluster: Connection, facts: NetworkFacts, cancel: Cancel | None = None) -> Iterator[NetworkStates]:
+def read_connections(
+    cluster: Cluster, facts: NetworkFacts, cancel: Cancel | None = None
+) -> Iterator[NetworkStates]:
     """Trace which endpoints reach DNS, then which are blocked by a policy, unless nothing has changed.
 
     This is skipped for more than MAX_TRACED_PORTS, and for a large southbound database that is not cached. No ARP
@@ -310,16 +324,18 @@ def read_connections(cluster: Connection, facts: NetworkFacts, cancel: Cancel | 
         yield port_states(facts.endpoints, facts)
 
 
-def _should_trace(cluster: Connection, facts: NetworkFacts) -> bool:
+def _should_trace(cluster: Cluster, facts: NetworkFacts) -> bool:
     ports = len(facts.bindings.ports) if facts.bindings is not None else 0
     if not 0 < ports <= MAX_TRACED_PORTS or time.monotonic() < facts.pause_until:
         return False
-    return at_hand(cluster) or not is_large(cluster)
+    return southbound_is_cached(cluster) or not is_large(cluster)
 
 
-def _trace_connections(cluster: Connection, facts: NetworkFacts, cancel: Cancel | None) -> Iterator[NetworkStates]:
-    with unasked():
-        flows = simulator(cluster, cancel=cancel)
+def _trace_connections(
+    cluster: Cluster, facts: NetworkFacts, cancel: Cancel | None
+) -> Iterator[NetworkStates]:
+    with background_work():
+        flows = load_simulator(cluster, cancel=cancel)
     tables = map(flows.value.southbound.database.table, ("Logical_Flow", "Port_Group", "Address_Set"))
     inputs = (facts.endpoints, *tables)
     if facts.traced_on and all(map(is_, inputs, facts.traced_on)):
@@ -339,8 +355,8 @@ def _trace_connections(cluster: Connection, facts: NetworkFacts, cancel: Cancel 
     yield port_states(facts.endpoints, facts)
 
 
-@unasked()
-def trace_dns(cluster: Connection, cancel: Cancel | None = None) -> None:
+@background_work()
+def trace_dns(cluster: Cluster, cancel: Cancel | None = None) -> None:
     """Trace once which endpoints of a snapshot reach DNS, for :func:`last_dns_check`. Raises KoError."""
     endpoints = cluster.inventory(cancel=cancel).endpoints
     if last_dns_check(cluster) is None and len(endpoints) <= MAX_TRACED_PORTS:

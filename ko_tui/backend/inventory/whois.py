@@ -9,13 +9,13 @@ from typing import Annotated, ClassVar
 
 from msgspec import Struct
 
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.endpoints import addresses, networks, within
-from ko_tui.backend.cluster.policies import KINDS
+from ko_tui.backend.cluster.addresses import in_networks, parse_networks, split_addresses
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.inventory.owners import Owner, canonical, object_owner, read_index
 from ko_tui.backend.query import Frontend, Query, Result, argument
-from ko_tui.backend.source import Cancel, NotFound, NotInSnapshot
+from ko_tui.backend.source import Cancel, NotFoundError, NotInSnapshotError
 from ko_tui.backend.views import Subnet
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
@@ -73,14 +73,14 @@ class Whois(Query[WhoisResult], frozen=True):
 
     text: Annotated[str, argument("an IPv4, IPv6 or MAC address, or a name", metavar="ADDRESS")]
 
-    def execute(self, cluster: Connection, cancel: Cancel, frontend: Frontend) -> WhoisResult:
+    def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> WhoisResult:
         result = whois(cluster, self.text, cancel=cancel)
         for problem in result.problems:
             frontend.note(problem)
         return result
 
 
-def whois(cluster: Connection, text: str, *, cancel: Cancel | None = None) -> WhoisResult:
+def whois(cluster: Cluster, text: str, *, cancel: Cancel | None = None) -> WhoisResult:
     """Return the owners of an address, or the objects with a name.
 
     Raises UsageError for a malformed IPv4 address, and ClusterError if the pods cannot be listed.
@@ -120,27 +120,27 @@ def _reject_malformed_address(text: str) -> None:
         )
 
 
-def _reservations(cluster: Connection, address: str, cancel: Cancel | None) -> list[Owner]:
+def _reservations(cluster: Cluster, address: str, cancel: Cancel | None) -> list[Owner]:
     """Return the IP objects with an address. They are not in the index, because there is one for every NIC."""
     try:
         items = cluster.source.list(KINDS["IP"], cancel=cancel).items
-    except (NotFound, NotInSnapshot):
+    except (NotFoundError, NotInSnapshotError):
         return []
     owners = (object_owner("IP", item, {}) for item in items)
     return [owner for owner in owners if owner.has(address)]
 
 
-def _containing_subnets(cluster: Connection, address: str, cancel: Cancel | None) -> list[ContainingSubnet]:
+def _containing_subnets(cluster: Cluster, address: str, cancel: Cancel | None) -> list[ContainingSubnet]:
     return [
         ContainingSubnet("excluded" if _is_excluded(subnet, address) else "free", subnet.name, subnet.vpc)
         for subnet in map(Subnet, cluster.source.list(KINDS["Subnet"], cancel=cancel).items)
-        if within(address, subnet.cidr_block)
+        if in_networks(address, subnet.cidr_block)
     ]
 
 
 def _is_excluded(subnet: Subnet, address: str) -> bool:
     """Return whether a subnet never gives an address to a pod: its first and last one, and ``excludeIps``."""
-    edges = [str(network[index]) for network in networks(subnet.cidr_block) for index in (0, -1)]
+    edges = [str(network[index]) for network in parse_networks(subnet.cidr_block) for index in (0, -1)]
     return any(_is_in_range(address, ip_range) for ip_range in (*edges, *subnet.excluded_ips))
 
 
@@ -154,14 +154,16 @@ def _is_in_range(address: str, ip_range: str) -> bool:
     return low.version == ip.version and int(low) <= int(ip) <= int(high)
 
 
-def _exits(cluster: Connection, address: str) -> Iterator[VpcExit]:
+def _exits(cluster: Cluster, address: str) -> Iterator[VpcExit]:
     """Yield the route to an address in each VPC (ovn-nb(5), Logical_Router_Static_Route)."""
     columns = ("_uuid", "ip_prefix", "nexthop", "policy")
     routes = {row["_uuid"]: row for row in cluster.rows("nb", "Logical_Router_Static_Route", columns).value}
     nodes = (endpoint for endpoint in cluster.inventory().endpoints if endpoint.kind == "node")
-    join_gateways = {gateway for node in nodes for gateway in addresses(node.gateway)}
+    join_gateways = {gateway for node in nodes for gateway in split_addresses(node.gateway)}
     for router in cluster.rows("nb", "Logical_Router", ("name", "static_routes")).value:
-        prefix, hop = _longest_match([routes[uuid] for uuid in many(router["static_routes"]) if uuid in routes], address)
+        prefix, hop = _longest_match(
+            [routes[uuid] for uuid in many(router["static_routes"]) if uuid in routes], address
+        )
         yield VpcExit(str(router["name"]), prefix, hop, by_node=hop in join_gateways)
 
 
@@ -171,8 +173,8 @@ def _longest_match(routes: Sequence[Row], address: str) -> tuple[str, str]:
         (network.prefixlen, str(route["ip_prefix"]), str(route["nexthop"]))
         for route in routes
         if "src-ip" not in many(route["policy"])
-        for network in networks(str(route["ip_prefix"]))
-        if within(address, str(network))
+        for network in parse_networks(str(route["ip_prefix"]))
+        if in_networks(address, str(network))
     ]
     _, prefix, hop = max(matches, default=(0, "", ""))
     return prefix, hop

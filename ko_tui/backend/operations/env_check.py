@@ -11,8 +11,8 @@ from collections.abc import Iterator
 from itertools import pairwise
 from typing import Annotated
 
-from ko_tui.backend.cluster.all_nodes import run_within
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.all_nodes import node_runner
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.finding import Finding, OnFindings, Report, make_finding, quiet
 from ko_tui.backend.operations.node_checks import check_all_nodes
@@ -38,19 +38,19 @@ class EnvCheck(Query[ReportResult], frozen=True):
     def needs(self) -> Iterator[Need]:
         yield Probe(tr("env-check runs ps and reads settings of each node"))
 
-    def execute(self, cluster: Connection, cancel: Cancel, frontend: Frontend) -> ReportResult:
+    def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> ReportResult:
         with frontend.interruptible(tr("stopping; results so far:")):
             return report_result(env_check(cluster, on_checks=frontend.check_progress(), cancel=cancel))
 
 
-def env_check(cluster: Connection, *, on_checks: OnFindings = quiet, cancel: Cancel | None = None) -> Report:
+def env_check(cluster: Cluster, *, on_checks: OnFindings = quiet, cancel: Cancel | None = None) -> Report:
     """Check the environment of every node. ``on_checks`` gets the checks of each node as soon as it has finished."""
     return check_all_nodes(cluster, tr("Environment of the nodes"), check_node, on_checks, cancel)
 
 
-def check_node(cluster: Connection, node: str, cni: PodRef, cancel: Cancel | None = None) -> list[Finding]:
+def check_node(cluster: Cluster, node: str, cni: PodRef, cancel: Cancel | None = None) -> list[Finding]:
     """Return the checks of one node. Raises KoError if its pods do not respond."""
-    run = run_within(cluster, node, cancel)
+    run = node_runner(cluster, node, cancel)
     checks = [
         _cni_configuration(run(cni, ("ls", "/etc/cni/net.d")), node),
         *(_ipv4_sysctl(run(cni, ("cat", f"{IPV4_SYSCTLS}/{name}")), name, node) for name in HARMFUL_VALUES),
@@ -67,7 +67,11 @@ def _cni_configuration(listing: CommandRun, node: str) -> Finding:
     """Check that Kube-OVN's is the only CNI configuration."""
     if listing.exit_code != 0:
         return make_finding("cni.configuration", "warning", about=node)
-    others = [name for name in listing.stdout.split() if "kube-ovn.conflist" not in name and not name.endswith((".d", ".bak"))]
+    others = [
+        name
+        for name in listing.stdout.split()
+        if "kube-ovn.conflist" not in name and not name.endswith((".d", ".bak"))
+    ]
     return make_finding("cni.configuration", "" if others else "ok", about=node, files=", ".join(others))
 
 
@@ -75,7 +79,9 @@ def _ipv4_sysctl(content: CommandRun, name: str, node: str) -> Finding:
     value = content.stdout.strip()
     if not value:  # newer kernels have no tcp_tw_recycle
         return make_finding(f"ipv4.{name}", "absent", about=node, value=value)
-    return make_finding(f"ipv4.{name}", "" if value == HARMFUL_VALUES[name] else "ok", about=node, value=value)
+    return make_finding(
+        f"ipv4.{name}", "" if value == HARMFUL_VALUES[name] else "ok", about=node, value=value
+    )
 
 
 def _checksum_errors(snmp: CommandRun, node: str) -> Finding:
@@ -100,7 +106,9 @@ def _dns_search(resolv_conf: CommandRun, node: str) -> Finding:
     lines = [line for line in resolv_conf.stdout.splitlines() if line.startswith(("search", "domain"))]
     domains = [domain for line in lines for domain in line.split()[1:]]
     public = list(filter(_is_public_domain, domains))
-    return make_finding("dns.search", "" if public else "ok", about=node, domains=", ".join(public or domains) or tr("none"))
+    return make_finding(
+        "dns.search", "" if public else "ok", about=node, domains=", ".join(public or domains) or tr("none")
+    )
 
 
 def _is_public_domain(domain: str) -> bool:
@@ -110,7 +118,9 @@ def _is_public_domain(domain: str) -> bool:
 def _security_agents(processes: CommandRun, node: str) -> Finding:
     if processes.exit_code != 0:
         return make_finding("firewall.agents", "unknown", about=node)
-    agents = sorted({name for name in processes.stdout.split()[1:] if _AGENTS.match(name) and not _HARMLESS.match(name)})
+    agents = sorted(
+        {name for name in processes.stdout.split()[1:] if _AGENTS.match(name) and not _HARMLESS.match(name)}
+    )
     return make_finding("firewall.agents", "" if agents else "ok", about=node, agents=", ".join(agents))
 
 

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 import shlex
 
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.pods import CNI, ref
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.pods import CNI, tool_container
 from ko_tui.backend.finding import OnText, quiet
 from ko_tui.backend.source import PodRef
 from ko_tui.backend.views import Pod
@@ -30,7 +30,7 @@ class UnsupportedReleaseError(ClusterError):
     exit_code = 2
 
 
-def module_plan(cluster: Connection, action: str, system: str, arguments: tuple[str, ...] = ()) -> list[str]:
+def module_plan(cluster: Cluster, action: str, system: str, arguments: tuple[str, ...] = ()) -> list[str]:
     """Return the shell commands that kubectl-ko ran for an action such as ``install-fastpath``.
 
     Raises UnsupportedReleaseError, or UsageError for an unknown ``system``.
@@ -46,11 +46,11 @@ def module_plan(cluster: Connection, action: str, system: str, arguments: tuple[
     files = STT_FILES if action.endswith("stt") else FASTPATH_FILE
     if is_removal:
         return [f"rm -f {files}   (in every kube-ovn-cni pod)"]
-    copies = [_copy_command(files, ref(pod, CNI)) for pod in cluster.app_pods(CNI)]
+    copies = [_copy_command(files, tool_container(pod, CNI)) for pod in cluster.app_pods(CNI)]
     return [_build_command(cni_image, action, system, arguments), *copies]
 
 
-def _supported_image(cluster: Connection, action: str) -> str:
+def _supported_image(cluster: Cluster, action: str) -> str:
     """Return the image of kube-ovn-cni. Raises UnsupportedReleaseError unless its tag is from 1.10 to 1.12."""
     images = (image for pod in cluster.app_pods(CNI) for image in Pod(pod).images)
     version = next(filter(None, map(_VERSION.search, images)), None)
@@ -89,14 +89,14 @@ def _copy_command(files: str, pod: PodRef) -> str:
     return f"for file in {files}; do {copy}; done"
 
 
-def remove_module(cluster: Connection, action: str, *, on_text: OnText = quiet) -> list[str]:
+def remove_module(cluster: Cluster, action: str, *, on_text: OnText = quiet) -> list[str]:
     """Remove the files of a module from every kube-ovn-cni pod. Return a message for each pod where that failed."""
     problems: list[str] = []
     for pod in map(Pod, cluster.app_pods(CNI)):
         if not pod.is_ready:
             problems.append(tr("{name} is not ready", name=pod.name))
             continue
-        container = ref(pod.raw, CNI)
+        container = tool_container(pod.raw, CNI)
         files = _stt_files(cluster, container) if action == "remove-stt" else [FASTPATH_FILE]
         if files:
             run = cluster.run(container, ("rm", "-f", *files), writes=True)
@@ -106,6 +106,6 @@ def remove_module(cluster: Connection, action: str, *, on_text: OnText = quiet) 
     return problems
 
 
-def _stt_files(cluster: Connection, container: PodRef) -> list[str]:
+def _stt_files(cluster: Cluster, container: PodRef) -> list[str]:
     listing = cluster.run(container, ("find", "/tmp", "-maxdepth", "1", "-name", "openvswitch-kmod*.rpm"))
     return [path for path in listing.stdout.split() if path.startswith("/tmp/openvswitch-kmod")]

@@ -4,21 +4,21 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
 
-from ko_tui.backend.cluster.all_nodes import ask_all
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.pods import CNI, ref
+from ko_tui.backend.cluster.all_nodes import map_parallel
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.pods import CNI, tool_container
 from ko_tui.backend.finding import Finding, OnFindings, Report, make_finding, unread
-from ko_tui.backend.source import NODES, Cancel, Forbidden, NotInSnapshot, PodRef
+from ko_tui.backend.source import NODES, Cancel, ForbiddenError, NotInSnapshotError, PodRef
 from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 
-NodeChecker = Callable[[Connection, str, PodRef, Cancel | None], list[Finding]]
+NodeChecker = Callable[[Cluster, str, PodRef, Cancel | None], list[Finding]]
 """Returns the checks of a node, given its name and its kube-ovn-cni container. Raises KoError."""
 
 
 def check_all_nodes(
-    cluster: Connection, title: str, checker: NodeChecker, on_checks: OnFindings, cancel: Cancel | None
+    cluster: Cluster, title: str, checker: NodeChecker, on_checks: OnFindings, cancel: Cancel | None
 ) -> Report:
     """Return the checks of all nodes. ``on_checks`` gets those of each node as soon as it has finished.
 
@@ -33,12 +33,14 @@ def check_all_nodes(
     pods = {pod.node: pod for pod in map(Pod, cluster.app_pods(CNI))}
     for check in _nodes_without_ready_pod(cluster, pods):
         add(check)
-    ready = {node: ref(pod.raw, CNI) for node, pod in pods.items() if pod.is_ready}
+    ready = {node: tool_container(pod.raw, CNI) for node, pod in pods.items() if pod.is_ready}
     finished = 0
     is_saved = True
-    for node, outcome in ask_all(ready, lambda node: checker(cluster, node, ready[node], cancel), cancel=cancel):
+    for node, outcome in map_parallel(
+        ready, lambda node: checker(cluster, node, ready[node], cancel), cancel=cancel
+    ):
         finished += 1
-        if isinstance(outcome, NotInSnapshot):
+        if isinstance(outcome, NotInSnapshotError):
             is_saved = False
         else:
             add(*([unread(CNI, outcome.what, about=node)] if isinstance(outcome, KoError) else outcome))
@@ -49,13 +51,13 @@ def check_all_nodes(
     return report
 
 
-def _nodes_without_ready_pod(cluster: Connection, pods: Mapping[str, Pod]) -> Iterator[Finding]:
+def _nodes_without_ready_pod(cluster: Cluster, pods: Mapping[str, Pod]) -> Iterator[Finding]:
     for node, pod in pods.items():
         if not pod.is_ready:
             yield unread(CNI, tr("{name} is not ready", name=pod.name), about=node)
     try:
         nodes = {node.name for node in cluster.source.list(NODES).items}
-    except Forbidden:
+    except ForbiddenError:
         return  # the checks do not need this permission; only nodes without any pod go unnoticed
     for node in sorted(nodes - pods.keys()):
         yield unread(CNI, tr("no kube-ovn-cni pod runs there"), about=node)

@@ -6,9 +6,9 @@ import re
 from collections.abc import Iterable, Iterator
 from typing import Annotated, Any, Literal
 
-from ko_tui.backend.cluster.all_nodes import run_within
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.routes import Link, read_links
+from ko_tui.backend.cluster.all_nodes import node_runner
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.routes import Link, parse_links
 from ko_tui.backend.finding import Finding, OnFindings, Report, make_finding, quiet, unread
 from ko_tui.backend.operations.kernel_modules import module_plan, remove_module
 from ko_tui.backend.operations.node_checks import check_all_nodes
@@ -55,7 +55,7 @@ class Tuning(Query[ReportResult], frozen=True):
             yield Live(f"tuning {self.action}")
         yield Probe(tr("tuning check runs ethtool on each node"))
 
-    def execute(self, cluster: Connection, cancel: Cancel, frontend: Frontend) -> ReportResult:
+    def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> ReportResult:
         if self.action == "check":
             return report_result(tuning_check(cluster, cancel=cancel))
         commands = module_plan(cluster, self.action, self.system, self.arguments)
@@ -69,7 +69,7 @@ class Tuning(Query[ReportResult], frozen=True):
             tr("These commands do the same as kubectl ko."),
         )
 
-    def _remove(self, cluster: Connection, commands: list[str], frontend: Frontend) -> ReportResult:
+    def _remove(self, cluster: Cluster, commands: list[str], frontend: Frontend) -> ReportResult:
         frontend.confirm("; ".join(commands), target=self.action)
         problems = remove_module(cluster, self.action, on_text=frontend.emit)
         for problem in problems:
@@ -78,14 +78,16 @@ class Tuning(Query[ReportResult], frozen=True):
         return report_result(Report(self.action, failures or [make_finding("module.removed")]))
 
 
-def tuning_check(cluster: Connection, *, on_checks: OnFindings = quiet, cancel: Cancel | None = None) -> Report:
+def tuning_check(cluster: Cluster, *, on_checks: OnFindings = quiet, cancel: Cancel | None = None) -> Report:
     """Check the performance settings of every node. ``on_checks`` gets the checks of each node as they finish."""
-    return check_all_nodes(cluster, tr("Performance settings of the nodes"), check_settings, on_checks, cancel)
+    return check_all_nodes(
+        cluster, tr("Performance settings of the nodes"), check_settings, on_checks, cancel
+    )
 
 
-def check_settings(cluster: Connection, node: str, cni: PodRef, cancel: Cancel | None = None) -> list[Finding]:
+def check_settings(cluster: Cluster, node: str, cni: PodRef, cancel: Cancel | None = None) -> list[Finding]:
     """Return the checks of one node. Raises KoError if its pods do not respond."""
-    run = run_within(cluster, node, cancel)
+    run = node_runner(cluster, node, cancel)
 
     def output_of(*argv: str) -> str:
         result = run(cni, argv)
@@ -96,12 +98,14 @@ def check_settings(cluster: Connection, node: str, cni: PodRef, cancel: Cancel |
     if nic:
         checks.append(_ring_buffers(output_of("ethtool", "-g", nic), nic, node))
         checks += _offloads(output_of("ethtool", "-k", nic), nic, node)
-    checks.append(_mtu(mtu_facts(read_links(output_of("ip", "link", "show")), nic), node))
-    settings = run(cluster.ovs(node), ("ovs-vsctl", "--timeout=10", "get", "Open_vSwitch", ".", "other_config"))
+    checks.append(_mtu(mtu_facts(parse_links(output_of("ip", "link", "show")), nic), node))
+    settings = run(
+        cluster.ovs(node), ("ovs-vsctl", "--timeout=10", "get", "Open_vSwitch", ".", "other_config")
+    )
     return [*checks, make_finding("ovs.other_config", about=node, value=settings.stdout.strip() or "{}")]
 
 
-def _tunnel_device(cluster: Connection, node: str) -> str:
+def _tunnel_device(cluster: Cluster, node: str) -> str:
     """Return the NIC that carries the tunnels, as kube-ovn-cni recorded it; "" if that is not a valid name."""
     name = Node(cluster.source.get(NODES, "", node)).ovn_annotation("tunnel_interface")
     return name if _DEVICE_NAME.match(name) else ""
@@ -128,14 +132,18 @@ def _ring_buffers(output: str, nic: str, node: str) -> Finding:
 
 
 def _ring_sizes(section: str) -> dict[str, int]:
-    return {direction: int(size) for direction, size in re.findall(r"^(RX|TX):\s+(\d+)", section, re.MULTILINE)}
+    return {
+        direction: int(size) for direction, size in re.findall(r"^(RX|TX):\s+(\d+)", section, re.MULTILINE)
+    }
 
 
 def _offloads(output: str, nic: str, node: str) -> list[Finding]:
     """Check the output of ``ethtool -k``."""
     states = dict(re.findall(r"^\s*([\w-]+): (on|off)", output, re.MULTILINE))
     return [
-        make_finding(f"offload.{name}", "ok" if states[name] == "on" else "", about=node, nic=nic, state=states[name])
+        make_finding(
+            f"offload.{name}", "ok" if states[name] == "on" else "", about=node, nic=nic, state=states[name]
+        )
         for name in ("tx-udp_tnl-segmentation", "generic-receive-offload")
         if name in states
     ]
@@ -149,7 +157,12 @@ def mtu_facts(links: Iterable[Link], nic: str, tunnel_type: str = "geneve") -> d
     """
     mtus = {link.name: link.mtu for link in links}
     outer = mtus.get(nic, 0)
-    return {"inner": mtus.get("ovn0", 0), "nic": nic, "outer": outer, "highest": outer - TUNNEL_OVERHEAD[tunnel_type]}
+    return {
+        "inner": mtus.get("ovn0", 0),
+        "nic": nic,
+        "outer": outer,
+        "highest": outer - TUNNEL_OVERHEAD[tunnel_type],
+    }
 
 
 def _mtu(facts: dict[str, Any], node: str) -> Finding:

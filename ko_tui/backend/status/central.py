@@ -4,15 +4,20 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ko_tui.backend.cluster.all_nodes import ask_all
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.all_nodes import map_parallel
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.database_size import max_flows
-from ko_tui.backend.cluster.pods import Database, ref, why_down
+from ko_tui.backend.cluster.databases import DatabaseName
+from ko_tui.backend.cluster.pods import tool_container, why_not_running
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.operations.members import ask_members, leader_endpoints
-from ko_tui.backend.operations.restore_journal import APP as RESTORE_APP
-from ko_tui.backend.operations.restore_journal import PUT_BACK, is_busy, journal_path, load
-from ko_tui.backend.source import Forbidden, NoSuchContainer, advice_for_inconclusive, is_inconclusive
+from ko_tui.backend.operations.members import leader_endpoints, probe_members
+from ko_tui.backend.operations.restore.journal import HELPER_APP, PUT_BACK, is_busy, journal_path, load
+from ko_tui.backend.source import (
+    ContainerNotFoundError,
+    ForbiddenError,
+    advice_for_inconclusive,
+    is_inconclusive,
+)
 from ko_tui.backend.status.model import Health, LeaderEndpoint, NorthdHealth, RestoreHealth
 from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError
@@ -30,30 +35,30 @@ def add_pod_states(health: Health, central_pods: Sequence[KubeObject]) -> None:
         health.central_namespace = pods[0].namespace
     for label in LEADER_LABELS:
         health.labels[label] = [(pod.name, pod.is_ready) for pod in pods if pod.labels.get(label) == "true"]
-    health.crashing = [pod.name for pod in pods if pod.restarts and why_down(pod.raw)]
+    health.crashing = [pod.name for pod in pods if pod.restarts and why_not_running(pod.raw)]
 
 
-def add_members(cluster: Connection, health: Health, database: Database) -> None:
-    """Add the members of a database. Raises Forbidden if the user may query none of them."""
-    members = ask_members(cluster, database)
+def add_members(cluster: Cluster, health: Health, database: DatabaseName) -> None:
+    """Add the members of a database. Raises ForbiddenError if the user may query none of them."""
+    members = probe_members(cluster, database)
     if members and all(member.forbidden for member in members):
         first, *others = members
         if not others:
-            raise Forbidden(first.problem)
-        raise Forbidden(tr("{problem} (and {count} more)", problem=first.problem, count=len(others)))
+            raise ForbiddenError(first.problem)
+        raise ForbiddenError(tr("{problem} (and {count} more)", problem=first.problem, count=len(others)))
     health.members[database] = members
 
 
-def add_leader_endpoints(cluster: Connection, health: Health) -> None:
+def add_leader_endpoints(cluster: Cluster, health: Health) -> None:
     """Add the addresses behind the Services that point to the leaders."""
     for service, addresses in leader_endpoints(cluster).items():
         health.endpoints.append(LeaderEndpoint(service, addresses))
 
 
-def read_northd(cluster: Connection, central_pods: Sequence[KubeObject]) -> list[NorthdHealth]:
-    """Return the state of ovn-northd in each pod, sorted by pod. Raises Forbidden if the user may query none."""
-    outcomes = list(ask_all(map(Pod, central_pods), lambda pod: _query_northd(cluster, pod)))
-    refusals = [outcome for _, outcome in outcomes if isinstance(outcome, Forbidden)]
+def read_northd(cluster: Cluster, central_pods: Sequence[KubeObject]) -> list[NorthdHealth]:
+    """Return the state of ovn-northd in each pod, sorted by pod. Raises ForbiddenError if the user may query none."""
+    outcomes = list(map_parallel(map(Pod, central_pods), lambda pod: _query_northd(cluster, pod)))
+    refusals = [outcome for _, outcome in outcomes if isinstance(outcome, ForbiddenError)]
     if refusals and len(refusals) == len(outcomes):
         raise refusals[0]
     states = [
@@ -62,15 +67,17 @@ def read_northd(cluster: Connection, central_pods: Sequence[KubeObject]) -> list
     return sorted(states, key=lambda northd: northd.pod)
 
 
-def _query_northd(cluster: Connection, pod: Pod) -> NorthdHealth:
-    run = cluster.run(ref(pod.raw), ("ovn-appctl", "-T", "5", "-t", "ovn-northd", "status"), timeout=TIMEOUT)
+def _query_northd(cluster: Cluster, pod: Pod) -> NorthdHealth:
+    run = cluster.run(
+        tool_container(pod.raw), ("ovn-appctl", "-T", "5", "-t", "ovn-northd", "status"), timeout=TIMEOUT
+    )
     status = parse_northd(run.stdout, run.stderr)
     return NorthdHealth(pod.name, pod.node, status.state, status.problem)
 
 
 def _failed_northd(pod: Pod, error: KoError) -> NorthdHealth:
     """Return an ovn-northd that did not respond. Its problem is worded like a member's, so that it is shown once."""
-    if isinstance(error, NoSuchContainer) and (why := why_down(pod.raw)):
+    if isinstance(error, ContainerNotFoundError) and (why := why_not_running(pod.raw)):
         problem = why
     elif is_inconclusive(error):
         problem = f"{error.title}: {error.what}"
@@ -79,19 +86,19 @@ def _failed_northd(pod: Pod, error: KoError) -> NorthdHealth:
     return NorthdHealth(pod.name, pod.node, "", problem, advice_for_inconclusive(error), error.what)
 
 
-def add_restore(cluster: Connection, health: Health) -> None:
+def add_restore(cluster: Cluster, health: Health) -> None:
     """Add an unfinished restore, from the journal on this machine or else from its pods in the cluster."""
     health.restore = _local_restore(cluster) or _remote_restore(cluster)
 
 
-def _local_restore(cluster: Connection) -> RestoreHealth | None:
+def _local_restore(cluster: Cluster) -> RestoreHealth | None:
     path = journal_path(cluster.info)
     journal = load(path) if cluster.live else None
     if journal is None or journal.ended or not journal.events:
         return None
     # The restore is slow to import, and is rarely unfinished.
-    from ko_tui.backend.operations.restore import next_steps
-    from ko_tui.backend.operations.restore_plan import progress_text
+    from ko_tui.backend.operations.restore.plan import progress_text
+    from ko_tui.backend.operations.restore.progress import next_steps
 
     is_undoing = journal.begun(PUT_BACK)
     step = PUT_BACK if is_undoing else journal.following
@@ -103,20 +110,20 @@ def _local_restore(cluster: Connection) -> RestoreHealth | None:
     return RestoreHealth("stopped", next_steps(journal), step, began, progress_text(journal), central_stopped)
 
 
-def _remote_restore(cluster: Connection) -> RestoreHealth | None:
-    pods = cluster.app_pods(RESTORE_APP, max_age=2.0)
+def _remote_restore(cluster: Cluster) -> RestoreHealth | None:
+    pods = cluster.app_pods(HELPER_APP, max_age=2.0)
     if not pods:
         return None
     advice = tr("Ask who is running it; see ko-tui nb restore --status there.")
     return RestoreHealth("elsewhere", advice, pods=tuple(sorted(pod.name for pod in pods)))
 
 
-def add_mac_binding_count(cluster: Connection, health: Health) -> None:
+def add_mac_binding_count(cluster: Cluster, health: Health) -> None:
     """Add the number of rows in MAC_Binding."""
     health.mac_bindings = len(cluster.rows("sb", "MAC_Binding", ("_uuid",), max_age=60.0).value)
 
 
-def add_flow_count(cluster: Connection, health: Health) -> None:
+def add_flow_count(cluster: Cluster, health: Health) -> None:
     """Add the number of logical flows. On a live cluster it is an estimate: counting can block the SB leader."""
     if cluster.live:
         health.logical_flows = max_flows(cluster)

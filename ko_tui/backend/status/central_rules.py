@@ -4,14 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from ko_tui.backend.cluster.pods import CENTRAL, Database
+from ko_tui.backend.cluster.databases import DatabaseName
+from ko_tui.backend.cluster.pods import CENTRAL
 from ko_tui.backend.finding import Finding, make_finding
-from ko_tui.backend.operations.members import Member
+from ko_tui.backend.operations.members import RaftMember
 from ko_tui.backend.status.model import Health, NorthdHealth
 from ko_tui.backend.status.raft_state import all_databases_down, clustered, has_leader, leads
 from ko_tui.i18n import join, tr
 
-_DATABASE_SERVICES: dict[str, Database] = {"ovn-nb": "nb", "ovn-sb": "sb"}
+_DATABASE_SERVICES: dict[str, DatabaseName] = {"ovn-nb": "nb", "ovn-sb": "sb"}
 _LABEL_SUFFIX = "-leader"  # the Service ovn-nb selects the label ovn-nb-leader
 
 
@@ -23,7 +24,10 @@ def check_restore(health: Health) -> Iterator[Finding]:
     if restore.state == "stopped":
         key = "restore.stopped"
         is_central_stopped = restore.central_stopped or _is_scaled_to_zero(health)
-        cases = ["central_stopped" if is_central_stopped else "", "no_databases" if restore.central_stopped else ""]
+        cases = [
+            "central_stopped" if is_central_stopped else "",
+            "no_databases" if restore.central_stopped else "",
+        ]
     else:
         key = "restore.under_way"
         cases = [restore.state]
@@ -74,11 +78,15 @@ def check_northd_standbys(health: Health) -> Iterator[Finding]:
 
 def check_active_northd(health: Health) -> Iterator[Finding]:
     """Yield a finding if an ovn-northd is paused, or if there is not exactly one that is active."""
-    states = ", ".join(f"{northd.pod} {northd.state or northd.problem or 'silent'}" for northd in health.northd)
+    states = ", ".join(
+        f"{northd.pod} {northd.state or northd.problem or 'silent'}" for northd in health.northd
+    )
     active = _northd_in_state(health, "active")
     if paused := _northd_in_state(health, "paused"):
         case = "standby" if active else ""
-        yield make_finding("northd.paused", case, states=states, namespace=health.central_namespace, pod=paused[0].pod)
+        yield make_finding(
+            "northd.paused", case, states=states, namespace=health.central_namespace, pod=paused[0].pod
+        )
     elif len(active) > 1:
         yield make_finding("northd.many", active=len(active), states=states)
     elif not active and _expects_active_northd(health):
@@ -126,7 +134,10 @@ def _labels_on_followers(health: Health) -> Iterator[Finding]:
         labeled = _ready_pods(health, label)
         if leaders and labeled and labeled.isdisjoint(leaders):
             yield make_finding(
-                "label.stale", label=label, marked=", ".join(sorted(labeled)), leading=", ".join(sorted(leaders))
+                "label.stale",
+                label=label,
+                marked=", ".join(sorted(labeled)),
+                leading=", ".join(sorted(leaders)),
             )
 
 
@@ -134,7 +145,7 @@ def _ready_pods(health: Health, label: str) -> set[str]:
     return {pod for pod, is_ready in health.labels.get(label, ()) if is_ready}
 
 
-def _members_behind(health: Health, service: str) -> Sequence[Member]:
+def _members_behind(health: Health, service: str) -> Sequence[RaftMember]:
     database = _DATABASE_SERVICES.get(service)
     return health.members.get(database, ()) if database else ()
 
@@ -169,7 +180,9 @@ def _selects_only_dead_pods(health: Health, service: str) -> bool:
     return bool(health.labels.get(label)) and not _ready_pods(health, label)
 
 
-def _service_finding(health: Health, services: list[str], addresses: int, evidence: str, *cases: str) -> Finding:
+def _service_finding(
+    health: Health, services: list[str], addresses: int, evidence: str, *cases: str
+) -> Finding:
     return make_finding(
         "endpoint.count",
         *cases,

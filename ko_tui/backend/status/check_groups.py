@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
-from ko_tui.backend.cluster.all_nodes import ask_all
+from ko_tui.backend.cluster.all_nodes import map_parallel
 from ko_tui.backend.finding import Finding, OnFindings, unread
-from ko_tui.backend.source import Cancel, NotInSnapshot
+from ko_tui.backend.source import Cancel, NotInSnapshotError
 from ko_tui.errors import KoError
 
 
@@ -28,8 +28,8 @@ def run_groups(
     """
     checks: dict[CheckGroup, list[Finding]] = {}
     not_saved: set[str] = set()
-    for group, outcome in ask_all(groups, lambda group: group.run(), cancel=cancel):
-        if isinstance(outcome, NotInSnapshot):
+    for group, outcome in map_parallel(groups, lambda group: group.run(), cancel=cancel):
+        if isinstance(outcome, NotInSnapshotError):
             not_saved.add(group.name)
             continue
         if isinstance(outcome, KoError):

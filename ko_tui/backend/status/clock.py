@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from datetime import datetime
 
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.views import Pod
 from ko_tui.i18n import tr
 from ko_tui.util.clock import now
@@ -12,24 +12,24 @@ from ko_tui.util.clock import now
 STARTUP_SECONDS = 60.0  # the time that a new pod or object may take to become ready
 
 
-def cluster_now(cluster: Connection) -> float:
+def cluster_now(cluster: Cluster) -> float:
     """Return the Unix time by the API server's clock; for a snapshot, the time at which it was saved."""
     if cluster.live or not cluster.info.taken_at:
         return now() + cluster.source.clock_ahead
     return datetime.fromisoformat(cluster.info.taken_at).timestamp()
 
 
-def seconds_since(cluster: Connection, timestamp: str) -> float:
+def seconds_since(cluster: Cluster, timestamp: str) -> float:
     """Return the age of an RFC 3339 timestamp in seconds."""
     return max(0.0, cluster_now(cluster) - datetime.fromisoformat(timestamp).timestamp())
 
 
-def is_recent(cluster: Connection, timestamp: str) -> bool:
+def is_recent(cluster: Cluster, timestamp: str) -> bool:
     """Return whether Kube-OVN may still be handling a change that was made at ``timestamp``. Never in a snapshot."""
     return cluster.live and bool(timestamp) and seconds_since(cluster, timestamp) < STARTUP_SECONDS
 
 
-def scheduled_seconds(cluster: Connection, pod: Pod) -> float:
+def scheduled_seconds(cluster: Cluster, pod: Pod) -> float:
     """Return for how many seconds a pod has been on its node; 0 if that is unknown."""
     scheduled = pod.condition("PodScheduled")
     since = (scheduled.since if scheduled else "") or pod.raw.metadata.creation_timestamp

@@ -10,10 +10,10 @@ from typing import NamedTuple, cast
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.all_nodes import ask_all
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.all_nodes import map_parallel
+from ko_tui.backend.cluster.background import background_work
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.pods import CENTRAL
-from ko_tui.backend.cluster.unasked import unasked
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.status import central
 from ko_tui.backend.status.command_recorder import CommandRecorder
@@ -23,7 +23,13 @@ from ko_tui.backend.status.interfaces import add_interface_faults
 from ko_tui.backend.status.missing_rows import missing_rows
 from ko_tui.backend.status.model import CHASSIS, LOAD_BALANCERS, NODE_CONDITIONS, PORTS, Health
 from ko_tui.backend.status.node_logs import repeated_messages
-from ko_tui.backend.status.nodes import MAX_NODES, add_node_conditions, read_chassis, stray_chassis, with_error
+from ko_tui.backend.status.nodes import (
+    MAX_NODES,
+    add_node_conditions,
+    read_chassis,
+    stray_chassis,
+    with_error,
+)
 from ko_tui.backend.status.ports import add_port_faults, bfd_faults, disabled_ports
 from ko_tui.backend.status.raft_state import is_unknown
 from ko_tui.backend.status.rules import evaluate_health
@@ -42,9 +48,9 @@ class _Part(NamedTuple):
     read: Callable[[], None]
 
 
-@unasked()
+@background_work()
 def collect_health(
-    cluster: Connection,
+    cluster: Cluster,
     *,
     deep: bool = True,
     nodes: Collection[str] = (),
@@ -61,7 +67,7 @@ def collect_health(
     """
     health = Health(time.time(), cluster.namespace)
     recorder = CommandRecorder(cluster)
-    cluster = cast("Connection", recorder)
+    cluster = cast("Cluster", recorder)
     central_pods = cluster.app_pods(CENTRAL, max_age=2.0)
     central.add_pod_states(health, central_pods)
 
@@ -80,8 +86,10 @@ def collect_health(
     if not packets:
         parts += _control_plane_parts(cluster, health, cancel)
         if deep and logs:
-            parts.append(_Part("logs", lambda: health.faults.extend(repeated_messages(cluster, nodes, cancel))))
-    for part, outcome in ask_all(parts, lambda part: part.read(), cancel=cancel):
+            parts.append(
+                _Part("logs", lambda: health.faults.extend(repeated_messages(cluster, nodes, cancel)))
+            )
+    for part, outcome in map_parallel(parts, lambda part: part.read(), cancel=cancel):
         if isinstance(outcome, KoError):
             health.unread[part.name] = outcome.what
 
@@ -94,7 +102,9 @@ def collect_health(
     return health
 
 
-def _logical_network_parts(cluster: Connection, health: Health, subnet: str, cancel: Cancel | None) -> list[_Part]:
+def _logical_network_parts(
+    cluster: Cluster, health: Health, subnet: str, cancel: Cancel | None
+) -> list[_Part]:
     return [
         _Part(PORTS, lambda: health.faults.extend(disabled_ports(cluster))),
         _Part(PORTS, partial(add_port_faults, cluster, health, subnet, cancel)),
@@ -104,7 +114,7 @@ def _logical_network_parts(cluster: Connection, health: Health, subnet: str, can
     ]
 
 
-def _control_plane_parts(cluster: Connection, health: Health, cancel: Cancel | None) -> list[_Part]:
+def _control_plane_parts(cluster: Cluster, health: Health, cancel: Cancel | None) -> list[_Part]:
     return [
         _Part(N_("northbound members"), partial(central.add_members, cluster, health, "nb")),
         _Part(N_("southbound members"), partial(central.add_members, cluster, health, "sb")),
@@ -132,7 +142,7 @@ def _mark_unknown(health: Health, node_errors: dict[str, KoError]) -> None:
     )
 
 
-def _skipped_nodes(cluster: Connection, health: Health) -> str:
+def _skipped_nodes(cluster: Cluster, health: Health) -> str:
     """Return a note if there are too many nodes to run commands on; otherwise ""."""
     if not cluster.live or len(health.chassis) <= MAX_NODES:
         return ""
@@ -143,7 +153,7 @@ def _skipped_nodes(cluster: Connection, health: Health) -> str:
     )
 
 
-def _add_findings(cluster: Connection, health: Health, nodes: Collection[str], subnet: str) -> None:
+def _add_findings(cluster: Cluster, health: Health, nodes: Collection[str], subnet: str) -> None:
     """Apply the rules. Only a state of the whole cluster is added to its trends and its timeline."""
     if nodes:
         trends = HealthTrends()
@@ -151,11 +161,11 @@ def _add_findings(cluster: Connection, health: Health, nodes: Collection[str], s
         if subnet:
             health.keep_subnet(subnet)
     else:
-        trends = cluster.answers.get("health-history", HealthTrends, max_age=math.inf).value
+        trends = cluster.cache.get("health-history", HealthTrends, max_age=math.inf).value
         health.timeline = record_timeline(cluster, health) if cluster.live else None
     trends.add(health)
     health.findings = [
-        replace(finding, next_step=cluster.options.aimed_within(finding.next_step))
+        replace(finding, next_step=cluster.options.add_cluster_flags_in(finding.next_step))
         for finding in evaluate_health(health, trends)
     ]
     trends.add_finding_count(len(health.findings))

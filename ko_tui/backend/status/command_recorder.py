@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any, cast
 
-from ko_tui.backend.cluster.cache import Answer
-from ko_tui.backend.cluster.connection import Connection, RowQuery
-from ko_tui.backend.cluster.pods import Database
+from ko_tui.backend.cluster.cache import Cached
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.databases import DatabaseName
+from ko_tui.backend.cluster.row_query import RowQuery
 from ko_tui.backend.cluster.runner import CommandRun, kubectl_line
 from ko_tui.backend.source import PodRef
 from ko_tui.errors import KoError
@@ -15,9 +16,9 @@ from ko_tui.ovn.ovsdb.rows import Row
 
 
 class CommandRecorder:
-    """A proxy for a :class:`Connection` that records each command, including those that fail."""
+    """A proxy for a :class:`Cluster` that records each command, including those that fail."""
 
-    def __init__(self, cluster: Connection) -> None:
+    def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
         self._lines: set[str] = set()
 
@@ -25,18 +26,18 @@ class CommandRecorder:
         return getattr(self._cluster, name)
 
     def run(self, pod: PodRef, argv: Sequence[str], **options: Any) -> CommandRun:
-        """Record a command, and call ``Connection.run``."""
+        """Record a command, and call ``Cluster.run``."""
         self._lines.add(kubectl_line(pod, tuple(argv)))
         return self._cluster.run(pod, argv, **options)
 
     def run_on_leader(self, *arguments: Any, **options: Any) -> Any:
-        """Call ``Connection.run_on_leader`` on this proxy, so that its commands are recorded."""
-        return Connection.run_on_leader(cast(Connection, self), *arguments, **options)
+        """Call ``Cluster.run_on_leader`` on this proxy, so that its commands are recorded."""
+        return Cluster.run_on_leader(cast(Cluster, self), *arguments, **options)
 
     def rows(
-        self, database: Database, table: str, columns: Sequence[str] = (), **options: Any
-    ) -> Answer[list[Row]]:
-        """Call ``Connection.rows``, and then record its command: only then is the leader known."""
+        self, database: DatabaseName, table: str, columns: Sequence[str] = (), **options: Any
+    ) -> Cached[list[Row]]:
+        """Call ``Cluster.rows``, and then record its command: only then is the leader known."""
         rows = self._cluster.rows(database, table, columns, **options)
         if not self._cluster.live:
             return rows

@@ -18,27 +18,40 @@ STALE_LEASE_SECONDS = 60.0  # kube-ovn-controller renews its lease every few sec
 
 def check_leases(health: Health) -> Iterator[Finding]:
     """Yield the leases that are no longer renewed, or are renewed by a clock that is behind."""
-    without_pods = {component.name for component in health.components if component.lacks_pods and not component.available}
+    without_pods = {
+        component.name for component in health.components if component.lacks_pods and not component.available
+    }
     for lease in health.leases:
         holder = lease.holder or tr("no pod")
         is_stale = (lease.age or 0) > max(STALE_LEASE_SECONDS, 4 * lease.duration)
         if is_stale and lease.name not in without_pods:
             case = "databases_healthy" if _are_databases_healthy(health) else ""
             yield make_finding(
-                "controller.blind", case, age=lease.age, name=lease.name, holder=holder, namespace=health.namespace
+                "controller.blind",
+                case,
+                age=lease.age,
+                name=lease.name,
+                holder=holder,
+                namespace=health.namespace,
             )
         if lease.behind:
             behind = format_duration(lease.behind)
-            yield make_finding("clock.skew", behind=behind, name=lease.name, holder=holder, namespace=health.namespace)
+            yield make_finding(
+                "clock.skew", behind=behind, name=lease.name, holder=holder, namespace=health.namespace
+            )
 
 
 def _are_databases_healthy(health: Health) -> bool:
-    return bool(health.members) and all(finding.severity is not Severity.CRITICAL for finding in check_raft(health))
+    return bool(health.members) and all(
+        finding.severity is not Severity.CRITICAL for finding in check_raft(health)
+    )
 
 
 def check_waiting_pods(health: Health) -> Iterator[Finding]:
     """Yield one finding for the pods that have waited too long for an address."""
-    late = sorted((pod for pod in health.waiting if pod.seconds > STARTUP_SECONDS), key=lambda pod: -pod.seconds)
+    late = sorted(
+        (pod for pod in health.waiting if pod.seconds > STARTUP_SECONDS), key=lambda pod: -pod.seconds
+    )
     if not late:
         return
     first = late[0]

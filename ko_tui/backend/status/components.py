@@ -6,11 +6,11 @@ import math
 import time
 from typing import NamedTuple
 
-from ko_tui.backend.cluster.all_nodes import ask_all
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.pods import CENTRAL, CONTROLLER, OVS_LABELS, why_down
+from ko_tui.backend.cluster.all_nodes import map_parallel
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.pods import CENTRAL, CONTROLLER, OVS_LABELS, why_not_running
 from ko_tui.backend.operations.rollout import rollout_of
-from ko_tui.backend.source import DAEMONSETS, DEPLOYMENTS, LEASES, Cancel, NotFound, Resource
+from ko_tui.backend.source import DAEMONSETS, DEPLOYMENTS, LEASES, Cancel, NotFoundError, Resource
 from ko_tui.backend.status.clock import seconds_since
 from ko_tui.backend.status.model import ComponentHealth, LeaseHealth
 from ko_tui.backend.views import Pod
@@ -39,24 +39,24 @@ _WORKLOADS = (
 )
 
 
-def read_components(cluster: Connection) -> list[ComponentHealth]:
+def read_components(cluster: Cluster) -> list[ComponentHealth]:
     """Return the workloads of Kube-OVN in a fixed order, without optional ones that do not exist. Raises KoError."""
     components: dict[_Workload, ComponentHealth | None] = {}
-    for workload, outcome in ask_all(_WORKLOADS, lambda workload: _read_component(cluster, workload)):
+    for workload, outcome in map_parallel(_WORKLOADS, lambda workload: _read_component(cluster, workload)):
         if isinstance(outcome, ComponentHealth):
             components[workload] = outcome
-        elif not isinstance(outcome, NotFound):
+        elif not isinstance(outcome, NotFoundError):
             raise outcome
     ordered = list(filter(None, map(components.get, _WORKLOADS)))
     # If none of them exists, Kube-OVN is in another namespace.
     return ordered if any(component.kind for component in ordered) else []
 
 
-def _read_component(cluster: Connection, workload: _Workload) -> ComponentHealth:
-    """Raises NotFound if the workload is optional, or if its pods belong to a workload with another name."""
+def _read_component(cluster: Cluster, workload: _Workload) -> ComponentHealth:
+    """Raises NotFoundError if the workload is optional, or if its pods belong to a workload with another name."""
     try:
         item = cluster.source.get(workload.resource, cluster.namespace, workload.name)
-    except NotFound:
+    except NotFoundError:
         labels = OVS_LABELS if workload.app == "ovs" else (workload.app,)
         if not workload.is_required or cluster.app_pods(*labels):
             raise
@@ -77,16 +77,16 @@ def _read_component(cluster: Connection, workload: _Workload) -> ComponentHealth
 
 def _first_down(pods: list[Pod]) -> tuple[str, str] | None:
     for pod in pods:
-        if why := why_down(pod.raw):
+        if why := why_not_running(pod.raw):
             return pod.name, tr("{why}, on {node}", why=why, node=pod.node)
     return None
 
 
-def read_leases(cluster: Connection, cancel: Cancel | None = None) -> list[LeaseHealth]:
+def read_leases(cluster: Cluster, cancel: Cancel | None = None) -> list[LeaseHealth]:
     """Return the lease of kube-ovn-controller, if it has one. An old lease takes up to RENEWAL_SECONDS to check."""
     try:
         spec = cluster.source.get(LEASES, cluster.namespace, CONTROLLER).spec
-    except NotFound:
+    except NotFoundError:
         return []
     holder = str(spec.get("holderIdentity") or "")
     duration = int(spec.get("leaseDurationSeconds") or 15)
@@ -99,9 +99,9 @@ def read_leases(cluster: Connection, cancel: Cancel | None = None) -> list[Lease
     return [LeaseHealth(CONTROLLER, holder, age, duration)]
 
 
-def _wait_for_renewal(cluster: Connection, renew_time: str, cancel: Cancel) -> bool:
+def _wait_for_renewal(cluster: Cluster, renew_time: str, cancel: Cancel) -> bool:
     """Return whether the lease changes within RENEWAL_SECONDS after ``renew_time`` was first seen."""
-    first_seen = cluster.answers.get(("lease", CONTROLLER, renew_time), time.monotonic, max_age=math.inf).value
+    first_seen = cluster.cache.get(("lease", CONTROLLER, renew_time), time.monotonic, max_age=math.inf).value
     while time.monotonic() - first_seen < RENEWAL_SECONDS and not cancel.wait(POLL_SECONDS):
         lease = cluster.source.get(LEASES, cluster.namespace, CONTROLLER)
         if str(lease.spec.get("renewTime") or "") != renew_time:

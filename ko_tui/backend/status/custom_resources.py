@@ -8,11 +8,11 @@ from typing import Any, NamedTuple
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.all_nodes import ask_all
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.all_nodes import map_parallel
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.source import KUBE_OVN_KINDS, Cancel, Forbidden, NotFound, NotInSnapshot
+from ko_tui.backend.source import KUBE_OVN_KINDS, Cancel, ForbiddenError, NotFoundError, NotInSnapshotError
 from ko_tui.backend.status.clock import is_recent
 from ko_tui.backend.status.faults import make_fault
 from ko_tui.backend.status.model import Health, UnreadyObject
@@ -51,7 +51,9 @@ CHECKED_KINDS = {
 }
 """The kinds whose status shows whether they work, with what they depend on. Even a large cluster has few of each."""
 
-_NAT_RULES = [kind for kind, reference in CHECKED_KINDS.items() if reference.target in ("IptablesEIP", "OvnEip")]
+_NAT_RULES = [
+    kind for kind, reference in CHECKED_KINDS.items() if reference.target in ("IptablesEIP", "OvnEip")
+]
 _INTERNAL_FIELDS = ("v4Ip", "internalIP", "internalIp", "internalCIDR", "v4IpCidr", "vpcSubnet", "ipName")
 
 
@@ -63,20 +65,20 @@ class _KindState(NamedTuple):
     full: tuple[Finding, ...] = ()
 
 
-def add_objects(cluster: Connection, health: Health, cancel: Cancel | None = None) -> None:
+def add_objects(cluster: Cluster, health: Health, cancel: Cancel | None = None) -> None:
     """Add the objects that are not ready, and the full subnets.
 
-    If a kind cannot be listed, the others are added before Forbidden or NotInSnapshot is raised.
+    If a kind cannot be listed, the others are added before ForbiddenError or NotInSnapshotError is raised.
     """
     states: dict[str, _KindState] = {}
     errors: list[KoError] = []
 
     def read(kinds: Iterable[str]) -> None:
         read_kind = partial(_cached_kind, cluster, cancel)
-        for kind, outcome in ask_all(kinds, read_kind, parallel=PARALLEL_LISTS, cancel=cancel):
+        for kind, outcome in map_parallel(kinds, read_kind, parallel=PARALLEL_LISTS, cancel=cancel):
             if isinstance(outcome, _KindState):
                 states[kind] = outcome
-            elif isinstance(outcome, (Forbidden, NotInSnapshot)):
+            elif isinstance(outcome, (ForbiddenError, NotInSnapshotError)):
                 errors.append(outcome)
             else:
                 raise outcome
@@ -92,22 +94,24 @@ def add_objects(cluster: Connection, health: Health, cancel: Cancel | None = Non
         raise errors[-1]
 
 
-def _cached_kind(cluster: Connection, cancel: Cancel | None, kind: str) -> _KindState:
+def _cached_kind(cluster: Cluster, cancel: Cancel | None, kind: str) -> _KindState:
     read = partial(_read_kind, cluster, kind, cancel)
-    return cluster.answers.get(("status of", kind), read, max_age=OBJECTS_MAX_AGE).value
+    return cluster.cache.get(("status of", kind), read, max_age=OBJECTS_MAX_AGE).value
 
 
-def _read_kind(cluster: Connection, kind: str, cancel: Cancel | None) -> _KindState:
+def _read_kind(cluster: Cluster, kind: str, cancel: Cancel | None) -> _KindState:
     try:
         items = cluster.source.list(KUBE_OVN_KINDS[kind], cancel=cancel).items
-    except NotFound:  # an older release lacks this kind
+    except NotFoundError:  # an older release lacks this kind
         return _KindState()
     unready = (unready_object(cluster, kind, item) for item in items if not item.metadata.deletion_timestamp)
     full = [full_subnet(Subnet(item)) for item in items] if kind == "Subnet" else []
-    return _KindState(frozenset(item.name for item in items), tuple(filter(None, unready)), tuple(filter(None, full)))
+    return _KindState(
+        frozenset(item.name for item in items), tuple(filter(None, unready)), tuple(filter(None, full))
+    )
 
 
-def unready_object(cluster: Connection, kind: str, item: KubeObject) -> UnreadyObject | None:
+def unready_object(cluster: Cluster, kind: str, item: KubeObject) -> UnreadyObject | None:
     """Return an object with the reason why it is not ready; None if it is ready, or too new to be."""
     failed = _failed_condition(item)
     if kind in ("Subnet", "IPPool"):  # their conditions are false only after an error
@@ -139,7 +143,9 @@ def _failed_condition(item: KubeObject) -> Mapping[str, Any]:
 def _is_ready(kind: str, item: KubeObject) -> bool:
     if kind == "SecurityGroup":
         return not _unsynced_directions(item)
-    if kind == "OvnEip" and item.spec.get("type") == "lsp":  # it is for a node, and ready only once that uses it
+    if (
+        kind == "OvnEip" and item.spec.get("type") == "lsp"
+    ):  # it is for a node, and ready only once that uses it
         return True
     if kind == "Vpc":
         return bool(item.status.get("standby", True))
@@ -148,7 +154,11 @@ def _is_ready(kind: str, item: KubeObject) -> bool:
 
 
 def _unsynced_directions(group: KubeObject) -> list[str]:
-    return [direction for direction in ("ingress", "egress") if group.status.get(f"{direction}LastSyncSuccess") is False]
+    return [
+        direction
+        for direction in ("ingress", "egress")
+        if group.status.get(f"{direction}LastSyncSuccess") is False
+    ]
 
 
 def _reason(kind: str, item: KubeObject, failed: Mapping[str, Any]) -> str:

@@ -10,11 +10,12 @@ from functools import partial
 from itertools import starmap
 from typing import Literal
 
-from ko_tui.backend.cluster.all_nodes import SilentNodes, run_within
-from ko_tui.backend.cluster.connection import Connection, check
-from ko_tui.backend.cluster.policies import LIST_INTERFACES
+from ko_tui.backend.cluster.all_nodes import UnresponsiveNodes, node_runner
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.switch_ports import LIST_INTERFACES
+from ko_tui.backend.cluster.tool_errors import require_success
 from ko_tui.backend.finding import Finding, OnFindings, Report, make_finding, quiet, unread
-from ko_tui.backend.source import NODES, PODS, SUBNETS, Cancel, NotFound
+from ko_tui.backend.source import NODES, PODS, SUBNETS, Cancel, NotFoundError
 from ko_tui.backend.status import installation
 from ko_tui.backend.status.check_groups import CheckGroup, run_groups
 from ko_tui.backend.status.collect import collect_health
@@ -31,7 +32,7 @@ MAX_EXAMPLES = 3
 
 
 def diagnose(
-    cluster: Connection,
+    cluster: Cluster,
     scope: DiagnoseScope = "all",
     target: str = "",
     *,
@@ -46,7 +47,7 @@ def diagnose(
     checks as they finish. Raises UsageError if the target does not exist or is malformed.
     """
     report = Report(_title(scope, target))
-    silent = SilentNodes()
+    silent = UnresponsiveNodes()
 
     def add(checks: list[Finding]) -> None:
         report.checks += checks
@@ -62,7 +63,10 @@ def diagnose(
         add([_subnet_summary(find_subnet(cluster, subnet))])
     not_saved: list[str] = []
     # The status comes first: it finds the nodes that do not respond, which are then skipped.
-    for groups in (_cluster_groups(cluster, nodes, subnet, silent, cancel), _node_groups(cluster, nodes, silent, cancel)):
+    for groups in (
+        _cluster_groups(cluster, nodes, subnet, silent, cancel),
+        _node_groups(cluster, nodes, silent, cancel),
+    ):
         checks, names = run_groups(groups, on_checks, cancel)
         report.checks += checks
         not_saved += names
@@ -82,7 +86,7 @@ def _title(scope: DiagnoseScope, target: str) -> str:
     return join(" ", (title, target)) if target else title
 
 
-def find_nodes(cluster: Connection, scope: DiagnoseScope, target: str) -> list[str]:
+def find_nodes(cluster: Cluster, scope: DiagnoseScope, target: str) -> list[str]:
     """Return the target if the scope is a node, and otherwise all nodes. Raises UsageError."""
     names = [node.name for node in cluster.source.list(NODES).items]
     if scope != "node":
@@ -95,24 +99,31 @@ def find_nodes(cluster: Connection, scope: DiagnoseScope, target: str) -> list[s
     return [target]
 
 
-def find_subnet(cluster: Connection, name: str) -> Subnet:
+def find_subnet(cluster: Cluster, name: str) -> Subnet:
     """Return a subnet. Raises UsageError if it does not exist."""
     try:
         return Subnet(cluster.source.get(SUBNETS, "", name))
-    except NotFound as error:
-        raise UsageError(tr("Subnet {name!r} not found.", name=name), tr("See kubectl get subnets.")) from error
+    except NotFoundError as error:
+        raise UsageError(
+            tr("Subnet {name!r} not found.", name=name), tr("See kubectl get subnets.")
+        ) from error
 
 
 def _subnet_summary(subnet: Subnet) -> Finding:
     status = subnet.raw.status
     free = status.get("v4availableIPs", status.get("v6availableIPs", "?"))
     return make_finding(
-        "subnet.addresses", about=subnet.name, name=subnet.name, cidr=subnet.cidr_block, vpc=subnet.vpc, free=free
+        "subnet.addresses",
+        about=subnet.name,
+        name=subnet.name,
+        cidr=subnet.cidr_block,
+        vpc=subnet.vpc,
+        free=free,
     )
 
 
 def _cluster_groups(
-    cluster: Connection, nodes: Sequence[str], subnet: str, silent: SilentNodes, cancel: Cancel | None
+    cluster: Cluster, nodes: Sequence[str], subnet: str, silent: UnresponsiveNodes, cancel: Cancel | None
 ) -> list[CheckGroup]:
     def check_status() -> list[Finding]:
         health = collect_health(cluster, nodes=nodes, subnet=subnet, cancel=cancel)
@@ -122,7 +133,7 @@ def _cluster_groups(
         return [*health.findings, *starmap(unread, health.not_read), *passed_checks(health)]
 
     return [
-        CheckGroup(tr("status"), check_status),
+        CheckGroup("status", check_status),
         CheckGroup("CRDs", partial(installation.check_crds, cluster)),
         CheckGroup(tr("service accounts"), partial(installation.check_accounts, cluster)),
         CheckGroup(tr("services"), partial(installation.check_system_workloads, cluster)),
@@ -131,21 +142,23 @@ def _cluster_groups(
     ]
 
 
-def _node_groups(cluster: Connection, nodes: Sequence[str], silent: SilentNodes, cancel: Cancel | None) -> list[CheckGroup]:
+def _node_groups(
+    cluster: Cluster, nodes: Sequence[str], silent: UnresponsiveNodes, cancel: Cancel | None
+) -> list[CheckGroup]:
     def run(node: str) -> list[Finding]:
         return silent.ask(node, partial(check_node, cluster, node, cancel=cancel))
 
     return [CheckGroup(tr("Node"), partial(run, node), node) for node in nodes]
 
 
-def check_node(cluster: Connection, node: str, *, cancel: Cancel | None = None) -> list[Finding]:
+def check_node(cluster: Cluster, node: str, *, cancel: Cancel | None = None) -> list[Finding]:
     """Check the interfaces and the logs of a node. Raises KoError if no command can run there."""
-    listing = run_within(cluster, node, cancel)(cluster.ovs(node), LIST_INTERFACES)
-    interfaces = parse_table(check(listing).stdout)
+    listing = node_runner(cluster, node, cancel)(cluster.ovs(node), LIST_INTERFACES)
+    interfaces = parse_table(require_success(listing).stdout)
     return [*_check_interfaces(cluster, node, interfaces), *_most_serious_message(cluster, node)]
 
 
-def _most_serious_message(cluster: Connection, node: str) -> list[Finding]:
+def _most_serious_message(cluster: Cluster, node: str) -> list[Finding]:
     try:
         messages = node_messages(cluster, node)
     except KoError:
@@ -153,25 +166,28 @@ def _most_serious_message(cluster: Connection, node: str) -> list[Finding]:
     message = next((message for message in messages if message.weight != "info"), None)
     if message is None:
         return []
-    meaning, _ = message.words()
-    return [make_finding("log.errors", about=node, lines=message.count, line=meaning)]
+    return [make_finding("log.errors", about=node, lines=message.count, line=message.meaning)]
 
 
-def _check_interfaces(cluster: Connection, node: str, interfaces: Sequence[Row]) -> list[Finding]:
+def _check_interfaces(cluster: Cluster, node: str, interfaces: Sequence[Row]) -> list[Finding]:
     """Check the interfaces that have an error: those of pods on the node, and those that deleted pods left behind."""
     cut_off = _pods_without_device(cluster, node, interfaces)
-    leftovers = [f"{row['name']}: {row['error']}" for row in interfaces if row["error"] and _pod_of(row) not in cut_off]
+    leftovers = [
+        f"{row['name']}: {row['error']}" for row in interfaces if row["error"] and _pod_of(row) not in cut_off
+    ]
     checks = []
     if cut_off:
         namespace, _, name = cut_off[0].partition("/")
-        checks.append(make_finding("interface.pods", about=node, pods=_examples(cut_off), namespace=namespace, pod=name))
+        checks.append(
+            make_finding("interface.pods", about=node, pods=_examples(cut_off), namespace=namespace, pod=name)
+        )
     if leftovers or not cut_off:
         case = "" if leftovers else "ok"
         checks.append(make_finding("interface.errors", case, about=node, interfaces=_examples(leftovers)))
     return checks
 
 
-def _pods_without_device(cluster: Connection, node: str, interfaces: Sequence[Row]) -> list[str]:
+def _pods_without_device(cluster: Cluster, node: str, interfaces: Sequence[Row]) -> list[str]:
     """Return the existing pods of a node whose interfaces all have an error, sorted."""
     working = {_pod_of(row) for row in interfaces if not row["error"]}
     broken = {_pod_of(row) for row in interfaces} - working - {""}

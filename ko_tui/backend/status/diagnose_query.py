@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Annotated
 
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.finding import Report
 from ko_tui.backend.operations.leftover_notes import offer_cleanup
@@ -37,7 +37,7 @@ class Diagnose(Query[ReportResult], frozen=True):
         if self.scope == "IPPorts":
             validate_targets(self.target)
 
-    def execute(self, cluster: Connection, cancel: Cancel, frontend: Frontend) -> ReportResult:
+    def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> ReportResult:
         offer_cleanup(cluster, frontend)
         may_create = cluster.options.mode == "allow-write" and cluster.live
         if may_create and not self.no_probes and self.scope != "IPPorts":
@@ -53,7 +53,7 @@ class Diagnose(Query[ReportResult], frozen=True):
             )
         return report_result(report)
 
-    def _run_with_objects(self, cluster: Connection, cancel: Cancel, frontend: Frontend) -> Report:
+    def _run_with_objects(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> Report:
         plan = plan_probe(cluster, self.scope, self.target)
         frontend.confirm(plan.effect.replace("\n", "\n  "), target=plan.target)
         with frontend.interruptible(tr("stopping; what was made is being removed")):

@@ -6,8 +6,8 @@ from collections.abc import Mapping
 
 from msgspec import Struct
 
-from ko_tui.backend.cluster.cache import Answer
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.cache import Cached
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.finding import Finding
 
 _CACHE_KEY = "dns check"
@@ -21,12 +21,12 @@ class DnsCheck(Struct, frozen=True):
     failures: Mapping[str, Finding] = {}
 
 
-def keep_dns_check(cluster: Connection, check: DnsCheck, taken_at: float) -> None:
+def keep_dns_check(cluster: Cluster, check: DnsCheck, taken_at: float) -> None:
     """Store a trace on flows that were current at ``taken_at``, by ``clock.now``."""
-    cluster.answers.put(_CACHE_KEY, Answer(check, taken_at))
+    cluster.cache.put(_CACHE_KEY, Cached(check, taken_at))
 
 
-def last_dns_check(cluster: Connection) -> Answer[DnsCheck] | None:
+def last_dns_check(cluster: Cluster) -> Cached[DnsCheck] | None:
     """Return the last trace with the time of its flows; None if there was none."""
-    cached = cluster.answers.peek(_CACHE_KEY)
+    cached = cluster.cache.peek(_CACHE_KEY)
     return cached.value if cached is not None else None

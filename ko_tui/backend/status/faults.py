@@ -19,7 +19,8 @@ def make_fault(
     """Return the finding ``key`` about the object ``name``, with ``seen`` as its evidence.
 
     ``about`` replaces the name in ``Finding.object``. The facts ``node`` and ``other`` name the nodes that the fault
-    concerns. All facts are kept, including texts, so that :func:`merge_faults` can write the finding again.
+    concerns, and ``owners`` the pods. All facts are kept, including texts, so that :func:`merge_faults` can write the
+    finding again.
     """
     facts = {"name": name, "seen": seen, "case": case, **facts}
     finding = _describe(key, name if about is None else about, facts | {"seen": seen or name, "count": 1})
@@ -47,9 +48,9 @@ def fault_name(fault: Finding) -> str:
 
 
 def affected_objects(fault: Finding) -> set[str]:
-    """Return the names of the object that has a fault, and of the nodes that it concerns."""
+    """Return the names of the object that has a fault, and of the nodes and owners that it concerns."""
     nodes = {str(fault.facts[fact]) for fact in ("node", "other") if fault.facts.get(fact)}
-    return {fault.object or fault_name(fault), *nodes}
+    return {fault.object or fault_name(fault), *nodes, *fault.facts.get("owners", ())}
 
 
 def summarize(observations: Sequence[tuple[str, str]]) -> str:

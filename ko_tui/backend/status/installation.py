@@ -5,11 +5,20 @@ from __future__ import annotations
 import os
 from collections.abc import Sequence
 
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.pods import CONTROLLER, ref
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.pods import CONTROLLER, tool_container
 from ko_tui.backend.finding import Finding, make_finding
 from ko_tui.backend.operations.rollout import rollout_of
-from ko_tui.backend.source import CRDS, DAEMONSETS, DEPLOYMENTS, KUBE_OVN_KINDS, SERVICES, Forbidden, NotFound, Resource
+from ko_tui.backend.source import (
+    CRDS,
+    DAEMONSETS,
+    DEPLOYMENTS,
+    KUBE_OVN_KINDS,
+    SERVICES,
+    ForbiddenError,
+    NotFoundError,
+    Resource,
+)
 from ko_tui.backend.views import Pod
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.rows import many
@@ -23,20 +32,26 @@ _CORE_CRDS = ("vpcs", "subnets", "ips", "vlans", "provider-networks")  # every r
 _ERROR_LINE = regex(r"^E\d{4} ")  # klog: severity, then month and day
 
 
-def check_crds(cluster: Connection) -> list[Finding]:
+def check_crds(cluster: Cluster) -> list[Finding]:
     """Check that the API server has the kinds of Kube-OVN."""
     try:
         installed = {crd.name for crd in cluster.source.list(CRDS).items}
-    except Forbidden as error:
-        return [make_finding("kinds.missing", "skipped", why=tr("listing kinds is not allowed"), advice=error.next_step)]
-    missing = [kind.plural for kind in KUBE_OVN_KINDS.values() if f"{kind.plural}.{kind.group}" not in installed]
+    except ForbiddenError as error:
+        return [
+            make_finding(
+                "kinds.missing", "skipped", why=tr("listing kinds is not allowed"), advice=error.next_step
+            )
+        ]
+    missing = [
+        kind.plural for kind in KUBE_OVN_KINDS.values() if f"{kind.plural}.{kind.group}" not in installed
+    ]
     if missing_core := [name for name in missing if name in _CORE_CRDS]:
         return [make_finding("kinds.missing", missing=", ".join(missing_core))]
     case = "older" if missing else "ok"
     return [make_finding("kinds.missing", case, missing=", ".join(missing), number=len(KUBE_OVN_KINDS))]
 
 
-def check_accounts(cluster: Connection) -> list[Finding]:
+def check_accounts(cluster: Cluster) -> list[Finding]:
     """Check the service account and the role of Kube-OVN, and the Services that its pods use."""
     return [
         _check_exists(cluster, SERVICES, SYSTEM_NAMESPACE, "kube-dns"),
@@ -47,18 +62,18 @@ def check_accounts(cluster: Connection) -> list[Finding]:
     ]
 
 
-def _check_exists(cluster: Connection, resource: Resource, namespace: str, name: str) -> Finding:
+def _check_exists(cluster: Cluster, resource: Resource, namespace: str, name: str) -> Finding:
     try:
         cluster.source.get(resource, namespace, name)
-    except NotFound:
+    except NotFoundError:
         case = "kube-dns" if name == "kube-dns" else ""
         return make_finding("account.missing", case, plural=resource.plural, name=name)
-    except Forbidden as error:
+    except ForbiddenError as error:
         return make_finding("account.missing", "skipped", plural=resource.plural, name=name, why=error.what)
     return make_finding("account.missing", "ok", plural=resource.plural, name=name)
 
 
-def check_system_workloads(cluster: Connection) -> list[Finding]:
+def check_system_workloads(cluster: Cluster) -> list[Finding]:
     """Check CoreDNS and kube-proxy. WITHOUT_KUBE_PROXY=true skips the second, as it does in kubectl ko."""
     coredns = _check_workload(cluster, "coredns", (DEPLOYMENTS, DAEMONSETS))
     if os.environ.get("WITHOUT_KUBE_PROXY") == "true":
@@ -67,14 +82,14 @@ def check_system_workloads(cluster: Connection) -> list[Finding]:
     return [coredns, _check_workload(cluster, "kube-proxy", (DAEMONSETS,))]
 
 
-def _check_workload(cluster: Connection, name: str, resources: Sequence[Resource]) -> Finding:
+def _check_workload(cluster: Cluster, name: str, resources: Sequence[Resource]) -> Finding:
     """Check the workload ``name``, of the first of ``resources`` that has one."""
     for resource in resources:
         try:
             rollout = rollout_of(cluster.source.get(resource, SYSTEM_NAMESPACE, name), resource)
-        except NotFound:
+        except NotFoundError:
             continue
-        except Forbidden as error:
+        except ForbiddenError as error:
             return make_finding("workload.available", "skipped", name=name, why=error.what)
         return make_finding(
             "workload.available",
@@ -87,7 +102,7 @@ def _check_workload(cluster: Connection, name: str, resources: Sequence[Resource
     return make_finding(f"absent.{name}")
 
 
-def check_default_vpc(cluster: Connection) -> list[Finding]:
+def check_default_vpc(cluster: Cluster) -> list[Finding]:
     """Check the router and the switch that Kube-OVN creates first, and count address sets and ACLs."""
     checks = []
     columns = ("name", "policies", "static_routes")
@@ -96,21 +111,25 @@ def check_default_vpc(cluster: Connection) -> list[Finding]:
         routes = len(many(router["static_routes"]))
         if policies and routes:  # otherwise the status has a finding
             checks.append(make_finding("router.policies", "ok", policies=policies, routes=routes))
-    for switch in cluster.rows("nb", "Logical_Switch", ("name", "load_balancer"), where=("name=ovn-default",)).value:
+    for switch in cluster.rows(
+        "nb", "Logical_Switch", ("name", "load_balancer"), where=("name=ovn-default",)
+    ).value:
         load_balancers = len(many(switch["load_balancer"]))
-        checks.append(make_finding("switch.load_balancers", "ok" if load_balancers else "", number=load_balancers))
+        checks.append(
+            make_finding("switch.load_balancers", "ok" if load_balancers else "", number=load_balancers)
+        )
     address_sets = cluster.rows("nb", "Address_Set", ("name",)).value
     acls = cluster.rows("nb", "ACL", ("priority",)).value
     return [*checks, make_finding("northbound.rows", sets=len(address_sets), acls=len(acls))]
 
 
-def check_controller_log(cluster: Connection) -> list[Finding]:
+def check_controller_log(cluster: Cluster) -> list[Finding]:
     """Count the errors in the last 200 log lines of each ready kube-ovn-controller."""
     checks = []
     for pod in map(Pod, cluster.app_pods(CONTROLLER)):
         if not pod.is_ready:
             continue
-        log = cluster.source.logs(ref(pod.raw), tail=200).decode("utf-8", "replace")
+        log = cluster.source.logs(tool_container(pod.raw), tail=200).decode("utf-8", "replace")
         if errors := [line for line in log.splitlines() if _ERROR_LINE.match(line)]:
             checks.append(make_finding("controller.log", about=pod.name, errors=len(errors), line=errors[-1]))
         else:

@@ -7,17 +7,25 @@ from functools import partial
 
 from msgspec import Struct
 
-from ko_tui.backend.cluster.all_nodes import ask_all
-from ko_tui.backend.cluster.connection import Connection, check
-from ko_tui.backend.cluster.node_state import interfaces_down, misplaced
-from ko_tui.backend.cluster.port_bindings import SwitchPort, switch_ports
-from ko_tui.backend.cluster.routes import read_links
+from ko_tui.backend.cluster.all_nodes import map_parallel
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.node_state import interfaces_down, misplaced_tunnel_addresses
+from ko_tui.backend.cluster.routes import parse_links
+from ko_tui.backend.cluster.switch_ports import SwitchPort, switch_ports
+from ko_tui.backend.cluster.tool_errors import require_success
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.operations.tuning import mtu_facts
-from ko_tui.backend.source import Cancel, NotInSnapshot
+from ko_tui.backend.source import Cancel, NotInSnapshotError
 from ko_tui.backend.status.faults import make_fault
 from ko_tui.backend.status.model import Health
-from ko_tui.backend.status.nodes import MAX_NODES, NODE_MAX_AGE, TIMEOUT, chassis_by_host, chassis_table, list_nodes
+from ko_tui.backend.status.nodes import (
+    MAX_NODES,
+    NODE_MAX_AGE,
+    TIMEOUT,
+    chassis_by_host,
+    chassis_table,
+    list_nodes,
+)
 from ko_tui.backend.status.ports import interface_faults
 from ko_tui.backend.views import Node
 from ko_tui.catalog import text_for
@@ -52,11 +60,11 @@ class _NodeInterfaces(Struct, frozen=True):
 
 
 def add_interface_faults(
-    cluster: Connection, health: Health, nodes: Collection[str] = (), cancel: Cancel | None = None
+    cluster: Cluster, health: Health, nodes: Collection[str] = (), cancel: Cancel | None = None
 ) -> dict[str, KoError]:
     """Add the faults of the interfaces on ``nodes``, or on all nodes. Return the error of each node that failed.
 
-    Nothing is checked in a cluster with more than MAX_NODES. Raises NotInSnapshot.
+    Nothing is checked in a cluster with more than MAX_NODES. Raises NotInSnapshotError.
     """
     all_nodes = {node.name: node for node in list_nodes(cluster)}
     by_host = chassis_by_host(chassis_table(cluster, "Chassis"))
@@ -66,8 +74,8 @@ def add_interface_faults(
     registered = [all_nodes[name] for name in nodes or all_nodes if name in endpoints]
     errors: dict[str, KoError] = {}
     interfaces: dict[str, _NodeInterfaces] = {}
-    for node, outcome in ask_all(registered, partial(_cached_interfaces, cluster), cancel=cancel):
-        if isinstance(outcome, NotInSnapshot):
+    for node, outcome in map_parallel(registered, partial(_cached_interfaces, cluster), cancel=cancel):
+        if isinstance(outcome, NotInSnapshotError):
             raise outcome
         if isinstance(outcome, KoError):
             errors[node.name] = outcome
@@ -81,7 +89,7 @@ def add_interface_faults(
 
 
 def _tunnel_endpoints(
-    cluster: Connection, nodes: Iterable[str], by_host: Mapping[str, Row]
+    cluster: Cluster, nodes: Iterable[str], by_host: Mapping[str, Row]
 ) -> dict[str, _TunnelEndpoint]:
     """Return the tunnel settings of each node that has a chassis."""
     encaps = {str(row["_uuid"]): row for row in chassis_table(cluster, "Encap")}
@@ -98,14 +106,14 @@ def _tunnel_endpoints(
     return endpoints
 
 
-def _cached_interfaces(cluster: Connection, node: Node) -> _NodeInterfaces:
+def _cached_interfaces(cluster: Cluster, node: Node) -> _NodeInterfaces:
     def read() -> _NodeInterfaces:
         down = cluster.pool.submit(interfaces_down, cluster, node.name)
         listing = switch_ports(cluster, node.name, seconds=5)
         faults = _address_faults(cluster, node, dict(_ENCAP_SETTING.findall(listing.run.stdout)))
         return _NodeInterfaces(listing.ports, down.result(), faults)
 
-    return cluster.answers.get(("interfaces", node.name), read, max_age=NODE_MAX_AGE).value
+    return cluster.cache.get(("interfaces", node.name), read, max_age=NODE_MAX_AGE).value
 
 
 def _physical_interfaces_down(node: str, interfaces: _NodeInterfaces) -> list[Finding]:
@@ -113,7 +121,7 @@ def _physical_interfaces_down(node: str, interfaces: _NodeInterfaces) -> list[Fi
 
 
 def _pod_interface_faults(
-    cluster: Connection, by_node: Mapping[str, _NodeInterfaces], cancel: Cancel | None
+    cluster: Cluster, by_node: Mapping[str, _NodeInterfaces], cancel: Cancel | None
 ) -> Iterator[Finding]:
     claims: dict[str, list[str]] = {}
     down: dict[str, str] = {}
@@ -125,7 +133,10 @@ def _pod_interface_faults(
 
 
 def _missing_tunnels(
-    cluster: Connection, local: _TunnelEndpoint, endpoints: Iterable[_TunnelEndpoint], ports: Sequence[SwitchPort]
+    cluster: Cluster,
+    local: _TunnelEndpoint,
+    endpoints: Iterable[_TunnelEndpoint],
+    ports: Sequence[SwitchPort],
 ) -> Iterator[Finding]:
     """Yield a fault for each node to which ``local`` should have a tunnel, and has none that works."""
     working = {port.remote for port in ports if port.remote and port.number > 0}
@@ -137,7 +148,7 @@ def _missing_tunnels(
 
 
 def _tunnel_fault(
-    cluster: Connection, local: _TunnelEndpoint, remote: _TunnelEndpoint, ports: Sequence[SwitchPort]
+    cluster: Cluster, local: _TunnelEndpoint, remote: _TunnelEndpoint, ports: Sequence[SwitchPort]
 ) -> Finding:
     types = "" if local.types & remote.types else f"{min(local.types)}/{min(remote.types)}"
     broken = (port for port in ports if port.remote and port.remote in remote.addresses)
@@ -157,17 +168,17 @@ def _tunnel_fault(
     )
 
 
-def _address_faults(cluster: Connection, node: Node, encap: Mapping[str, str]) -> list[Finding]:
+def _address_faults(cluster: Cluster, node: Node, encap: Mapping[str, str]) -> list[Finding]:
     """Check a node's address in the join subnet, its tunnel addresses, and the MTU of the devices that have these.
 
     ``encap`` has the settings ovn-encap-ip and ovn-encap-type of ovn-controller as ``ip`` and ``type``.
     """
     run = cluster.run(cluster.ovs(node.name), ("ip", "addr", "show"), timeout=TIMEOUT)
-    links = read_links(check(run).stdout)
+    links = parse_links(require_success(run).stdout)
     devices = {address: link.name for link in links for address in link.addresses}
     faults = list(_missing_join_addresses(cluster, node, devices))
     tunnel_ips = list(filter(None, encap.get("ip", "").split(",")))
-    wrong = misplaced(tunnel_ips, devices, node.ovn_annotation("tunnel_interface"))
+    wrong = misplaced_tunnel_addresses(tunnel_ips, devices, node.ovn_annotation("tunnel_interface"))
     if wrong:
         faults.append(_tunnel_address_fault(cluster, node, wrong, devices))
     tunnel_type = encap.get("type", "geneve").partition(",")[0]
@@ -179,14 +190,14 @@ def _address_faults(cluster: Connection, node: Node, encap: Mapping[str, str]) -
     return faults
 
 
-def _missing_join_addresses(cluster: Connection, node: Node, devices: Mapping[str, str]) -> Iterator[Finding]:
+def _missing_join_addresses(cluster: Cluster, node: Node, devices: Mapping[str, str]) -> Iterator[Finding]:
     expected = filter(None, node.ovn_annotation("ip_address").split(","))
     if missing := [address for address in expected if address not in devices]:
         yield make_fault("node.address", node.name, ", ".join(missing), namespace=cluster.namespace)
 
 
 def _tunnel_address_fault(
-    cluster: Connection, node: Node, wrong: Sequence[str], devices: Mapping[str, str]
+    cluster: Cluster, node: Node, wrong: Sequence[str], devices: Mapping[str, str]
 ) -> Finding:
     seen = ", ".join(wrong)
     if device := node.ovn_annotation("tunnel_interface"):

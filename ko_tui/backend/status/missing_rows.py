@@ -5,13 +5,14 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from functools import partial
 
-from ko_tui.backend.cluster.all_nodes import ask_all
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.endpoints import has_port, networks, within
+from ko_tui.backend.cluster.addresses import in_networks, parse_networks
+from ko_tui.backend.cluster.all_nodes import map_parallel
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.endpoints import has_port
 from ko_tui.backend.cluster.static_routes import unused_routes
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.source import KUBE_OVN_KINDS, NETWORK_POLICIES, NODES, Cancel, NotFound
+from ko_tui.backend.source import KUBE_OVN_KINDS, NETWORK_POLICIES, NODES, Cancel, NotFoundError
 from ko_tui.backend.status.clock import is_recent
 from ko_tui.backend.status.custom_resources import OBJECTS_MAX_AGE, PARALLEL_LISTS
 from ko_tui.backend.status.faults import make_fault
@@ -23,7 +24,10 @@ from ko_tui.ovn.ovsdb.rows import Row, many
 
 _RESOURCES = {
     "NetworkPolicy": NETWORK_POLICIES,
-    **{kind: KUBE_OVN_KINDS[kind] for kind in ("Vpc", "Subnet", "Vlan", "SecurityGroup", "OvnFip", "OvnSnatRule")},
+    **{
+        kind: KUBE_OVN_KINDS[kind]
+        for kind in ("Vpc", "Subnet", "Vlan", "SecurityGroup", "OvnFip", "OvnSnatRule")
+    },
 }
 _UNUSED_ROUTE_TEXTS = {
     "network": N_("{prefix} → {hop}: no network of the router contains the next hop"),
@@ -36,13 +40,13 @@ _RowName = tuple[str, str]
 """A table and the name of a row. A port group is named by its owner, and a NAT rule by its two addresses."""
 
 
-def missing_rows(cluster: Connection, cancel: Cancel | None = None) -> list[Finding]:
+def missing_rows(cluster: Cluster, cancel: Cancel | None = None) -> list[Finding]:
     """Return a fault for each object that OVN lacks a row for, or that cannot work as it is. Raises KoError."""
     read = partial(_compare, cluster, cancel)
-    return cluster.answers.get("missing rows", read, max_age=OBJECTS_MAX_AGE).value
+    return cluster.cache.get("missing rows", read, max_age=OBJECTS_MAX_AGE).value
 
 
-def _compare(cluster: Connection, cancel: Cancel | None) -> list[Finding]:
+def _compare(cluster: Cluster, cancel: Cancel | None) -> list[Finding]:
     northbound = _Northbound(cluster)
     faults = [*_route_faults(cluster), *_default_router_faults(cluster, northbound.routers)]
     vips = _vips_without_policy(cluster)
@@ -63,7 +67,7 @@ def _compare(cluster: Connection, cancel: Cancel | None) -> list[Finding]:
 class _Northbound:
     """The rows that the objects are compared with."""
 
-    def __init__(self, cluster: Connection) -> None:
+    def __init__(self, cluster: Cluster) -> None:
         self.names: set[_RowName] = set()
         for table in ("Logical_Switch", "Logical_Router_Port"):
             self._add_names(table, cluster.rows("nb", table, ("name",)).value)
@@ -85,48 +89,57 @@ class _Northbound:
         self.names.update((table, str(row["name"])) for row in rows)
 
 
-def _settled_objects(cluster: Connection, cancel: Cancel | None) -> Iterator[tuple[str, KubeObject]]:
+def _settled_objects(cluster: Cluster, cancel: Cancel | None) -> Iterator[tuple[str, KubeObject]]:
     """Yield each object with its kind, except those that are new or are being deleted."""
 
     def list_kind(kind: str) -> Sequence[KubeObject]:
         try:
             return cluster.source.list(_RESOURCES[kind], cancel=cancel).items
-        except NotFound:  # an older release lacks this kind
+        except NotFoundError:  # an older release lacks this kind
             return ()
 
-    for kind, items in ask_all(_RESOURCES, list_kind, parallel=PARALLEL_LISTS, cancel=cancel):
+    for kind, items in map_parallel(_RESOURCES, list_kind, parallel=PARALLEL_LISTS, cancel=cancel):
         if isinstance(items, KoError):
             raise items
         for item in items:
-            if not item.metadata.deletion_timestamp and not is_recent(cluster, item.metadata.creation_timestamp):
+            if not item.metadata.deletion_timestamp and not is_recent(
+                cluster, item.metadata.creation_timestamp
+            ):
                 yield kind, item
 
 
-def _route_faults(cluster: Connection) -> Iterator[Finding]:
+def _route_faults(cluster: Cluster) -> Iterator[Finding]:
     for route in unused_routes(cluster):
         if route.why != "bfd":  # the BFD session has its own fault
             seen = tr(_UNUSED_ROUTE_TEXTS[route.why], prefix=route.prefix, hop=route.hop)
-            yield make_fault("route.unused", route.router, seen, case="transit" if route.why == "transit" else "")
+            yield make_fault(
+                "route.unused", route.router, seen, case="transit" if route.why == "transit" else ""
+            )
 
 
-def _default_router_faults(cluster: Connection, routers: Sequence[Row]) -> Iterator[Finding]:
+def _default_router_faults(cluster: Cluster, routers: Sequence[Row]) -> Iterator[Finding]:
     for router in routers:
         policies = len(many(router["policies"]))
         routes = len(many(router["static_routes"]))
         if router["name"] == DEFAULT_VPC and not (policies and routes):
             seen = text_for("checks.router.policies.evidence", policies=policies, routes=routes)
             yield make_fault(
-                "router.policies", DEFAULT_VPC, seen, policies=policies, routes=routes, namespace=cluster.namespace
+                "router.policies",
+                DEFAULT_VPC,
+                seen,
+                policies=policies,
+                routes=routes,
+                namespace=cluster.namespace,
             )
 
 
-def _vips_without_policy(cluster: Connection) -> list[str]:
+def _vips_without_policy(cluster: Cluster) -> list[str]:
     """Return the extra addresses that port security allows, and that are in no address set of a routing policy."""
     columns = ("addresses", "port_security")
     vips: set[str] = set()
     for port in cluster.rows("nb", "Logical_Switch_Port", columns, where=("port_security!=[]",)).value:
         extra = _addresses(port, "port_security") - _addresses(port, "addresses")
-        vips.update(address for address in extra if "/" not in address and networks(address))
+        vips.update(address for address in extra if "/" not in address and parse_networks(address))
     if vips:
         for address_set in cluster.rows("sb", "Address_Set", ("addresses",)).value:
             vips.difference_update(many(address_set["addresses"]))
@@ -151,7 +164,7 @@ def _vip_faults(subnet: Subnet, vips: Sequence[str]) -> list[Finding]:
     """Return the VIPs that cannot leave the cluster, because a distributed gateway routes by the pods of each node."""
     if subnet.gateway_type != "distributed" or subnet.vlan or subnet.vpc != DEFAULT_VPC:
         return []
-    return [make_fault("subnet.vip", subnet.name, vip) for vip in vips if within(vip, subnet.cidr_block)]
+    return [make_fault("subnet.vip", subnet.name, vip) for vip in vips if in_networks(vip, subnet.cidr_block)]
 
 
 def _tag_faults(vlan: KubeObject, tags: Mapping[str, object]) -> Iterator[Finding]:
@@ -163,7 +176,7 @@ def _tag_faults(vlan: KubeObject, tags: Mapping[str, object]) -> Iterator[Findin
             yield make_fault("subnet.tag", subnet, seen, vlan=vlan.name, id=vlan_id, tag=tag)
 
 
-def _row_faults(cluster: Connection, kind: str, item: KubeObject, existing: set[_RowName]) -> Iterator[Finding]:
+def _row_faults(cluster: Cluster, kind: str, item: KubeObject, existing: set[_RowName]) -> Iterator[Finding]:
     """Yield a fault for the first row of an object that does not exist."""
     table = next((table for table, name in _expected_rows(kind, item) if (table, name) not in existing), "")
     if not table:

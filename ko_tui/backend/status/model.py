@@ -7,9 +7,9 @@ from typing import ClassVar, Literal
 
 from msgspec import Struct, field
 
-from ko_tui.backend.cluster.pods import Database
+from ko_tui.backend.cluster.databases import DatabaseName
 from ko_tui.backend.finding import RANK, Finding, Severity
-from ko_tui.backend.operations.members import Member, silent_members
+from ko_tui.backend.operations.members import RaftMember, describe_unreached
 from ko_tui.i18n import N_, join, tr
 
 CONNECTED = "connected"  # ovn-controller's connection-status while it has the southbound database
@@ -177,7 +177,7 @@ class Timeline(Struct, frozen=True):
     """The history of one cluster, oldest first. ``began`` is the time of its first query within the last day."""
 
     began: float
-    leaders: Mapping[Database, Sequence[LeaderTerm]] = {}
+    leaders: Mapping[DatabaseName, Sequence[LeaderTerm]] = {}
     lags: Sequence[LagPeriod] = ()
 
 
@@ -191,7 +191,7 @@ class Health(Struct):
     taken_at: float
     namespace: str = "kube-system"  # of Kube-OVN
     central_namespace: str = ""  # differs only if ovn-central runs in another cluster
-    members: dict[Database, list[Member]] = field(default_factory=dict)
+    members: dict[DatabaseName, list[RaftMember]] = field(default_factory=dict)
     labels: dict[str, list[tuple[str, bool]]] = field(default_factory=dict)  # leader label -> (pod, ready)
     crashing: list[str] = field(default_factory=list)  # ovn-central pods that are down after a restart
     northd: list[NorthdHealth] = field(default_factory=list)
@@ -203,7 +203,9 @@ class Health(Struct):
     waiting: list[WaitingPod] = field(default_factory=list)
     unready: list[UnreadyObject] = field(default_factory=list)
     not_ready: dict[str, str] = field(default_factory=dict)  # node -> the message of its Ready condition
-    node_pressure: dict[str, list[str]] = field(default_factory=dict)  # a condition like DiskPressure -> nodes
+    node_pressure: dict[str, list[str]] = field(
+        default_factory=dict
+    )  # a condition like DiskPressure -> nodes
     restore: RestoreHealth | None = None
     mac_bindings: int | None = None
     logical_flows: int | None = None
@@ -254,7 +256,7 @@ class Health(Struct):
     def headline(self) -> str:
         """The state in one line: why it is unknown, the first finding, or "healthy"."""
         if self.is_unknown:
-            reasons = [*map(silent_members, self.members.values()), *self.partial]
+            reasons = [*map(describe_unreached, self.members.values()), *self.partial]
             why = next(filter(None, reasons), tr("the databases could not be read"))
             return tr("unknown: {why}", why=why)
         if not self.findings:
@@ -264,7 +266,7 @@ class Health(Struct):
         return tr("{first} (and {count} more)", first=first, count=len(others)) if others else first
 
     @property
-    def all_members(self) -> list[Member]:
+    def all_members(self) -> list[RaftMember]:
         """The members of both databases."""
         return [member for members in self.members.values() for member in members]
 

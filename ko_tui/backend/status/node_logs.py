@@ -6,17 +6,17 @@ from collections.abc import Collection, Iterator
 from contextlib import suppress
 from functools import partial
 
-from ko_tui.backend.cluster.all_nodes import ask_all
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.all_nodes import map_parallel
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.finding import Finding
-from ko_tui.backend.operations.logs import TAIL, LogLine, read_daemon_logs
-from ko_tui.backend.source import Cancel, NotInSnapshot
+from ko_tui.backend.operations.daemon_logs import TAIL, LogLine, read_daemon_logs
+from ko_tui.backend.source import Cancel, NotInSnapshotError
 from ko_tui.backend.status.clock import cluster_now
 from ko_tui.backend.status.faults import make_fault
 from ko_tui.backend.status.nodes import MAX_NODES, NODE_MAX_AGE, TIMEOUT, list_nodes
 from ko_tui.errors import KoError, PolicyRefusal
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.logs import QUOTED, Message, grouped
+from ko_tui.ovn.explain.logs import MAX_QUOTED, LogMessage, group_messages
 from ko_tui.util.escaping import utc_time
 
 LOG_SECONDS = 3600.0  # older lines are ignored
@@ -25,31 +25,31 @@ MIN_REPEATS = 3
 _VSWITCHD_LOG = "/var/log/openvswitch/ovs-vswitchd.log"  # it is not in the log of any container
 
 
-def node_messages(cluster: Connection, node: str) -> list[Message]:
+def node_messages(cluster: Cluster, node: str) -> list[LogMessage]:
     """Return the kinds of messages that a node logged within LOG_SECONDS, the most serious first. Raises KoError."""
     read = partial(_read_messages, cluster, node)
-    return cluster.answers.get(("messages", node), read, max_age=NODE_MAX_AGE).value
+    return cluster.cache.get(("messages", node), read, max_age=NODE_MAX_AGE).value
 
 
-def _read_messages(cluster: Connection, node: str) -> list[Message]:
+def _read_messages(cluster: Cluster, node: str) -> list[LogMessage]:
     since = utc_time(cluster_now(cluster) - LOG_SECONDS)
     lines: list[LogLine] = []
     # This comes first because its time limit ends the wait for a node that does not respond.
-    with suppress(NotInSnapshot, PolicyRefusal):
+    with suppress(NotInSnapshotError, PolicyRefusal):
         run = cluster.run(cluster.ovs(node), ("tail", "-n", str(TAIL), _VSWITCHD_LOG), timeout=TIMEOUT)
         lines += [LogLine(text, "ovs-vswitchd", text) for text in run.stdout.splitlines()]
     for log in read_daemon_logs(cluster, node).values():
         lines += log
-    return grouped(filter(None, (line.message() for line in lines if line.time >= since)))
+    return group_messages(filter(None, (line.message() for line in lines if line.time >= since)))
 
 
-def repeated_messages(cluster: Connection, nodes: Collection[str], cancel: Cancel | None) -> Iterator[Finding]:
+def repeated_messages(cluster: Cluster, nodes: Collection[str], cancel: Cancel | None) -> Iterator[Finding]:
     """Yield a fault for each critical message that one of ``nodes``, or any node, logged repeatedly."""
     names = nodes or [node.name for node in list_nodes(cluster)]
     if len(names) > MAX_NODES:
         return
     recent = utc_time(cluster_now(cluster) - RECENT_SECONDS)
-    for node, messages in ask_all(names, partial(node_messages, cluster), cancel=cancel):
+    for node, messages in map_parallel(names, partial(node_messages, cluster), cancel=cancel):
         # Logs are optional: a snapshot may lack them, and a node that does not respond has its own finding.
         if isinstance(messages, KoError):
             continue
@@ -58,13 +58,14 @@ def repeated_messages(cluster: Connection, nodes: Collection[str], cancel: Cance
                 yield _message_fault(node, message, is_recent=message.last > recent)
 
 
-def _message_fault(node: str, message: Message, *, is_recent: bool) -> Finding:
-    meaning, next_step = message.words()
+def _message_fault(node: str, message: LogMessage, *, is_recent: bool) -> Finding:
     seen = tr(
         "{count} times, last at {time} UTC: {text}",
         count=message.count,
         time=message.last[11:],
-        text=message.text[:QUOTED],
+        text=message.text[:MAX_QUOTED],
     )
     key = "log.repeated" if is_recent else "log.earlier"
-    return make_fault(key, node, seen, case=message.key, node=node, means=meaning, step=next_step)
+    return make_fault(
+        key, node, seen, case=message.key, node=node, means=message.meaning, step=message.next_step
+    )

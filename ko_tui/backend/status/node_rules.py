@@ -57,7 +57,12 @@ def check_node_pressure(health: Health) -> Iterator[Finding]:
     """Yield a finding for each kind of pressure, such as DiskPressure."""
     for pressure, nodes in health.node_pressure.items():
         yield make_finding(
-            "node.pressure", pressure, pressure=pressure, count=len(nodes), node=nodes[0], nodes=", ".join(nodes)
+            "node.pressure",
+            pressure,
+            pressure=pressure,
+            count=len(nodes),
+            node=nodes[0],
+            nodes=", ".join(nodes),
         )
 
 
@@ -97,7 +102,9 @@ def check_registration(health: Health) -> Iterator[Finding]:
     """Yield one finding for the nodes without a chassis."""
     if nodes := [chassis.node for chassis in health.chassis if not chassis.registered]:
         case = "all" if len(nodes) == len(health.chassis) else ""
-        yield make_finding("chassis.missing", case, count=len(nodes), nodes=join_first(nodes, ", "), objects=nodes)
+        yield make_finding(
+            "chassis.missing", case, count=len(nodes), nodes=join_first(nodes, ", "), objects=nodes
+        )
 
 
 def check_silent_nodes(health: Health) -> Iterator[Finding]:
@@ -111,7 +118,11 @@ def check_silent_nodes(health: Health) -> Iterator[Finding]:
             return True
         return daemonset_lacks_pods and chassis.failure == "no_pod"
 
-    silent = {chassis.node: chassis.problem for chassis in health.chassis if chassis.problem and not is_explained(chassis)}
+    silent = {
+        chassis.node: chassis.problem
+        for chassis in health.chassis
+        if chassis.problem and not is_explained(chassis)
+    }
     yield from _chassis_finding(health, "chassis.silent", silent)
 
 
@@ -164,7 +175,9 @@ def _chassis_finding(health: Health, key: str, seen: Mapping[str, str], case: st
     advice = _log_advice(health, next(iter(seen)), pod)
     largest_lag = max(chassis.lag or 0 for chassis in health.chassis)
     faults = [
-        make_fault(key, node, text, case=case, most=largest_lag, log=advice, pod=pod, namespace=health.namespace)
+        make_fault(
+            key, node, text, case=case, most=largest_lag, log=advice, pod=pod, namespace=health.namespace
+        )
         for node, text in seen.items()
     ]
     yield merge_faults(faults)

@@ -8,9 +8,9 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.all_nodes import ask_all
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.pods import NoSuchPart
+from ko_tui.backend.cluster.all_nodes import map_parallel
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.pods import OvsNotReadyError
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.source import NODES, Cancel, advice_for_inconclusive
 from ko_tui.backend.status.clock import cluster_now
@@ -35,13 +35,13 @@ _COLUMNS = {  # of the southbound database
 _Tables = Mapping[str, Sequence[Row]]
 
 
-def list_nodes(cluster: Connection) -> list[Node]:
+def list_nodes(cluster: Cluster) -> list[Node]:
     """Return the Kubernetes nodes. All parts of one status share a single request."""
-    items = cluster.answers.get("nodes", lambda: cluster.source.list(NODES).items, max_age=2.0).value
+    items = cluster.cache.get("nodes", lambda: cluster.source.list(NODES).items, max_age=2.0).value
     return [Node(item) for item in items]
 
 
-def chassis_table(cluster: Connection, table: str) -> list[Row]:
+def chassis_table(cluster: Cluster, table: str) -> list[Row]:
     """Return the rows of Chassis, Encap, Chassis_Private or SB_Global."""
     return cluster.rows("sb", table, _COLUMNS[table], max_age=3.0).value
 
@@ -58,7 +58,7 @@ def _is_remote(chassis: Row) -> bool:
 
 
 def read_chassis(
-    cluster: Connection, nodes: Collection[str] = (), *, deep: bool, cancel: Cancel | None = None
+    cluster: Cluster, nodes: Collection[str] = (), *, deep: bool, cancel: Cancel | None = None
 ) -> list[ChassisHealth]:
     """Return the state of ``nodes``, or of every node. ``deep`` also queries ovn-controller and ovs-vswitchd."""
     names = list(nodes) or [node.name for node in list_nodes(cluster)]
@@ -66,11 +66,13 @@ def read_chassis(
     tables, states = _read_tables_and_nodes(cluster, queried, cancel)
     if len(tables) < len(_COLUMNS):
         return []  # cancelled
-    return _with_rows([states.get(name, ChassisHealth(name, True)) for name in names], tables, cluster_now(cluster))
+    return _with_rows(
+        [states.get(name, ChassisHealth(name, True)) for name in names], tables, cluster_now(cluster)
+    )
 
 
 def _read_tables_and_nodes(
-    cluster: Connection, nodes: Sequence[str], cancel: Cancel | None
+    cluster: Cluster, nodes: Sequence[str], cancel: Cancel | None
 ) -> tuple[_Tables, dict[str, ChassisHealth]]:
     """Return the rows by table and the states by node. Both are read at once, which matters on a slow cluster."""
 
@@ -81,7 +83,7 @@ def _read_tables_and_nodes(
     targets = [("table", table) for table in _COLUMNS] + [("node", node) for node in nodes]
     tables: dict[str, list[Row]] = {}
     states: dict[str, ChassisHealth] = {}
-    for (kind, name), outcome in ask_all(targets, read, cancel=cancel):
+    for (kind, name), outcome in map_parallel(targets, read, cancel=cancel):
         if isinstance(outcome, list):
             tables[name] = outcome
         elif isinstance(outcome, ChassisHealth):
@@ -95,11 +97,11 @@ def _read_tables_and_nodes(
 
 def with_error(chassis: ChassisHealth, error: KoError) -> ChassisHealth:
     """Return the state of a node with the error that a command there ended in."""
-    failure = "no_pod" if isinstance(error, NoSuchPart) else chassis.failure
+    failure = "no_pod" if isinstance(error, OvsNotReadyError) else chassis.failure
     return replace(chassis, problem=error.what, unreached=advice_for_inconclusive(error), failure=failure)
 
 
-def _query_node(cluster: Connection, node: str) -> ChassisHealth:
+def _query_node(cluster: Cluster, node: str) -> ChassisHealth:
     """Return the connection status of ovn-controller, and the number of flows in br-int."""
     ovs = cluster.ovs(node)
     status = cluster.run(
@@ -154,7 +156,7 @@ def _newest_config_age(tables: _Tables, now: float) -> float:
     return max(0.0, now - first_ms / 1000) if first_ms else 0.0
 
 
-def add_node_conditions(cluster: Connection, health: Health) -> None:
+def add_node_conditions(cluster: Cluster, health: Health) -> None:
     """Add the nodes that are not ready, are under disk, memory or PID pressure, or have no port in the join subnet."""
     for node in list_nodes(cluster):
         if not node.ovn_annotation("port_name"):
@@ -166,7 +168,7 @@ def add_node_conditions(cluster: Connection, health: Health) -> None:
                 health.not_ready[node.name] = (condition.message or condition.reason).rstrip(".")
 
 
-def stray_chassis(cluster: Connection) -> Iterator[Finding]:
+def stray_chassis(cluster: Cluster) -> Iterator[Finding]:
     """Yield a fault for each host name of a chassis that matches no Kubernetes node, or occurs more than once."""
     nodes = {node.name for node in list_nodes(cluster)}
     hosts = Counter(str(row["hostname"]) for row in chassis_table(cluster, "Chassis") if not _is_remote(row))

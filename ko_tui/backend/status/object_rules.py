@@ -35,7 +35,9 @@ def check_unready_nat(health: Health) -> Iterator[Finding]:
     """Yield one finding for all gateways, EIPs and NAT rules that are not ready: one cause stops several."""
     if objects := [item for item in health.unready if item.kind.startswith(_NAT_KIND_PREFIXES)]:
         culprit = next((item for item in objects if item.missing), objects[0])
-        yield _unready_finding(health, "nat.not_ready", "missing" if culprit.missing else "", objects, culprit)
+        yield _unready_finding(
+            health, "nat.not_ready", "missing" if culprit.missing else "", objects, culprit
+        )
 
 
 def check_unready_objects(health: Health) -> Iterator[Finding]:
@@ -43,7 +45,9 @@ def check_unready_objects(health: Health) -> Iterator[Finding]:
     for kind in CHECKED_KINDS:
         if kind.startswith(_NAT_KIND_PREFIXES):
             continue
-        objects = [item for item in health.unready if item.kind == kind and not _fails_with_nodes(health, item)]
+        objects = [
+            item for item in health.unready if item.kind == kind and not _fails_with_nodes(health, item)
+        ]
         if objects:
             yield _unready_finding(health, "object.not_ready", kind, objects, objects[0])
 
@@ -78,14 +82,18 @@ def _unready_finding(
 def _describe_command(item: UnreadyObject) -> str:
     namespace, _, name = item.name.rpartition("/")
     options = ["-n", namespace] if namespace else []
-    return shlex.join(["kubectl", "describe", *options, f"{KUBE_OVN_KINDS[item.kind].plural}.kubeovn.io", name])
+    return shlex.join(
+        ["kubectl", "describe", *options, f"{KUBE_OVN_KINDS[item.kind].plural}.kubeovn.io", name]
+    )
 
 
 def _reasons(objects: Sequence[UnreadyObject]) -> str:
     """Return why each object is not ready. A single one is not named, since the title names it."""
     if len(objects) == 1:
         return _reason(objects[0])
-    return join_first([tr("{name}: {reason}", name=f"{item.kind} {item.name}", reason=_reason(item)) for item in objects])
+    return join_first(
+        [tr("{name}: {reason}", name=f"{item.kind} {item.name}", reason=_reason(item)) for item in objects]
+    )
 
 
 def _reason(item: UnreadyObject) -> str:

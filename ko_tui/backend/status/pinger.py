@@ -7,11 +7,11 @@ from __future__ import annotations
 
 import ipaddress
 
-from ko_tui.backend.cluster.all_nodes import SilentNodes, ask_all
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.pods import ref
+from ko_tui.backend.cluster.all_nodes import UnresponsiveNodes, map_parallel
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.pods import tool_container
 from ko_tui.backend.finding import Finding, OnFindings, Severity, make_finding, unread
-from ko_tui.backend.source import Cancel, CouldNotStart
+from ko_tui.backend.source import Cancel, ProgramStartError
 from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import tr
@@ -27,9 +27,9 @@ _SUCCESS = regex(r"success|loss count 0|^resolve dns|(is|are) up$")
 
 
 def run_pingers(
-    cluster: Connection,
+    cluster: Cluster,
     on_checks: OnFindings,
-    silent: SilentNodes,
+    silent: UnresponsiveNodes,
     *,
     node: str = "",
     targets: str = "",
@@ -48,22 +48,29 @@ def run_pingers(
 
     def ping(pod: Pod) -> list[Finding]:
         run = silent.ask(
-            pod.node, lambda: cluster.run(ref(pod.raw), tuple(argv), timeout=PINGER_SECONDS + 10, cancel=cancel)
+            pod.node,
+            lambda: cluster.run(
+                tool_container(pod.raw), tuple(argv), timeout=PINGER_SECONDS + 10, cancel=cancel
+            ),
         )
         return parse_pinger_output(run.stdout + run.stderr, run.exit_code, pod.node)
 
-    for pod, outcome in ask_all([pod for pod in pods if pod.is_ready], ping, cancel=cancel):
+    for pod, outcome in map_parallel([pod for pod in pods if pod.is_ready], ping, cancel=cancel):
         on_checks([_error_check(pod, outcome)] if isinstance(outcome, KoError) else outcome)
 
 
 def _missing_pingers(pods: list[Pod], node: str) -> list[Finding]:
     if not pods:
         return [make_finding("pinger.run", "absent", about=node)]
-    return [make_finding("pinger.run", "unready", about=pod.node, pod=pod.name) for pod in pods if not pod.is_ready]
+    return [
+        make_finding("pinger.run", "unready", about=pod.node, pod=pod.name)
+        for pod in pods
+        if not pod.is_ready
+    ]
 
 
 def _error_check(pod: Pod, error: KoError) -> Finding:
-    if isinstance(error, CouldNotStart):
+    if isinstance(error, ProgramStartError):
         return make_finding("pinger.run", "no_program", about=pod.node)
     return unread(tr("Pinger"), error.what, about=pod.node)
 

@@ -6,9 +6,11 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from functools import cache
 from typing import TYPE_CHECKING
 
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.endpoints import Endpoint, names_of
-from ko_tui.backend.cluster.port_bindings import PortBinding, PortBindings, networks_of, node_names, port_bindings
+from ko_tui.backend.cluster.chassis import bridge_mappings, node_names
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.port_bindings import PortBinding, PortBindings, port_bindings
+from ko_tui.backend.cluster.trace_names import trace_names
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.source import VMIS, Cancel
 from ko_tui.backend.status.clock import STARTUP_SECONDS, is_recent, scheduled_seconds
@@ -19,7 +21,7 @@ from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 
 if TYPE_CHECKING:
-    from ko_tui.ovn.explain.objects import Names
+    from ko_tui.ovn.explain.objects import ObjectNames
 
 BINDINGS_MAX_AGE = 60.0  # seconds for which the bindings are cached: every port is read
 SETTLE_SECONDS = 3.0  # the time that kube-ovn-controller may take to write a change to OVN
@@ -28,16 +30,21 @@ _GATEWAY_TYPES = ("chassisredirect", "l3gateway")
 _BFD_KEYS = {"down": "bfd.down", "admin_down": "bfd.unused"}
 
 
-def disabled_ports(cluster: Connection) -> list[Finding]:
+def disabled_ports(cluster: Cluster) -> list[Finding]:
     """Return a fault for each port of a switch or router that was disabled by hand (ovn-nb(5))."""
     faults = []
-    for command, table in (("lsp-set-enabled", "Logical_Switch_Port"), ("lrp-set-enabled", "Logical_Router_Port")):
+    for command, table in (
+        ("lsp-set-enabled", "Logical_Switch_Port"),
+        ("lrp-set-enabled", "Logical_Router_Port"),
+    ):
         rows = cluster.rows("nb", table, ("name",), where=("enabled=false",), max_age=BINDINGS_MAX_AGE).value
-        faults += [make_fault("port.disabled", str(row["name"]), "enabled=false", command=command) for row in rows]
+        faults += [
+            make_fault("port.disabled", str(row["name"]), "enabled=false", command=command) for row in rows
+        ]
     return faults
 
 
-def bfd_faults(cluster: Connection) -> Iterator[Finding]:
+def bfd_faults(cluster: Cluster) -> Iterator[Finding]:
     """Yield a fault for each BFD session that is down, or that no route uses. The fact ``port`` is its router port."""
     columns = ("logical_port", "dst_ip", "status")
     for session in cluster.rows("sb", "BFD", columns, max_age=BINDINGS_MAX_AGE).value:
@@ -46,7 +53,7 @@ def bfd_faults(cluster: Connection) -> Iterator[Finding]:
             yield make_fault(key, str(session["dst_ip"]), port, about="", port=port)
 
 
-def add_port_faults(cluster: Connection, health: Health, subnet: str = "", cancel: Cancel | None = None) -> None:
+def add_port_faults(cluster: Cluster, health: Health, subnet: str = "", cancel: Cancel | None = None) -> None:
     """Add the faults of the port bindings of ``subnet``, or of all. Pods are listed only if a binding is suspect."""
     bindings = port_bindings(cluster, max_age=BINDINGS_MAX_AGE)
     health.faults += _missing_bridge_mappings(cluster, bindings)
@@ -57,7 +64,7 @@ def add_port_faults(cluster: Connection, health: Health, subnet: str = "", cance
         return
     endpoints = cluster.inventory(cancel=cancel).endpoints
     by_port = _endpoints_by_port(endpoints, subnet)
-    names = names_of(endpoints)
+    names = trace_names(endpoints)
     health.faults += _unbound_ports(cluster, unbound, by_port)
     health.faults += _shared_addresses(shared, names, by_port if subnet else None)
     for port in on_two_nodes:
@@ -66,20 +73,24 @@ def add_port_faults(cluster: Connection, health: Health, subnet: str = "", cance
 
 
 def _endpoints_by_port(endpoints: Sequence[Endpoint], subnet: str) -> dict[str, Endpoint]:
-    return {endpoint.lsp: endpoint for endpoint in endpoints if endpoint.lsp and subnet in ("", endpoint.switch)}
+    return {
+        endpoint.lsp: endpoint for endpoint in endpoints if endpoint.lsp and subnet in ("", endpoint.switch)
+    }
 
 
-def _missing_bridge_mappings(cluster: Connection, bindings: PortBindings) -> Iterator[Finding]:
+def _missing_bridge_mappings(cluster: Cluster, bindings: PortBindings) -> Iterator[Finding]:
     """Yield the nodes that have ports on a physical network and no bridge to it (ovn-controller(8))."""
     nodes = node_names(cluster)
     for chassis, needed in bindings.networks_needed().items():
-        mapped = networks_of(cluster, nodes.get(chassis, ""))
+        mapped = bridge_mappings(cluster, nodes.get(chassis, ""))
         if mapped is not None and (missing := sorted(needed - set(mapped))):
-            yield make_fault("chassis.mapping", nodes[chassis], ", ".join(missing), namespace=cluster.namespace)
+            yield make_fault(
+                "chassis.mapping", nodes[chassis], ", ".join(missing), namespace=cluster.namespace
+            )
 
 
 def _unbound_ports(
-    cluster: Connection, ports: Sequence[PortBinding], endpoints: Mapping[str, Endpoint]
+    cluster: Cluster, ports: Sequence[PortBinding], endpoints: Mapping[str, Endpoint]
 ) -> Iterator[Finding]:
     """Yield the ports that should be on a node: those of gateways, nodes, and pods that run or are slow to start.
 
@@ -106,14 +117,18 @@ def _unbound_ports(
 
 def _unbound_fault(port: PortBinding, endpoint: Endpoint) -> Finding:
     node = endpoint.node
-    requested = port.kept_for(node)
-    seen = tr("{node}; requested-chassis is {requested}", node=node, requested=requested) if requested else node
+    requested = port.other_requested_hosts(node)
+    seen = (
+        tr("{node}; requested-chassis is {requested}", node=node, requested=requested) if requested else node
+    )
     case = "requested" if requested else ""
-    return make_fault("port.unbound", endpoint.key, seen, case=case, port=port.name, node=node, requested=requested)
+    return make_fault(
+        "port.unbound", endpoint.key, seen, case=case, port=port.name, node=node, requested=requested
+    )
 
 
 def _shared_addresses(
-    shared: Mapping[str, Sequence[Sequence[str]]], names: Names, only_ports: Collection[str] | None
+    shared: Mapping[str, Sequence[Sequence[str]]], names: ObjectNames, only_ports: Collection[str] | None
 ) -> Iterator[Finding]:
     """Yield each address that several ports of one switch have; with ``only_ports``, if one of these has it."""
     for address, groups in sorted(shared.items()):
@@ -123,7 +138,7 @@ def _shared_addresses(
                 yield make_fault("port.shared_address", address, ", ".join(owners), about="", owners=owners)
 
 
-def _owner_name(port: str, names: Names) -> str:
+def _owner_name(port: str, names: ObjectNames) -> str:
     """Return the pod or VM behind a port as it is typed in commands; otherwise the name of the port."""
     owner = names.port(port)
     if owner is None or owner.kind not in ("Pod", "VirtualMachine"):
@@ -132,7 +147,7 @@ def _owner_name(port: str, names: Names) -> str:
     return f"{name}@{owner.detail}" if owner.detail else name
 
 
-def _stale_migration(cluster: Connection, port: PortBinding, names: Names) -> Iterator[Finding]:
+def _stale_migration(cluster: Cluster, port: PortBinding, names: ObjectNames) -> Iterator[Finding]:
     """Yield a fault if a port on two nodes belongs to a VM that is known not to be migrating."""
     owner = names.port(port.name)
     if owner is None or owner.kind != "VirtualMachine":
@@ -146,11 +161,13 @@ def _stale_migration(cluster: Connection, port: PortBinding, names: Names) -> It
         if not ended or is_recent(cluster, ended):
             return
     node = str(status.get("nodeName") or "")
-    yield make_fault("port.migrated", f"{owner.namespace}/{owner.name}", ", ".join(port.hosts), port=port.name, node=node)
+    yield make_fault(
+        "port.migrated", f"{owner.namespace}/{owner.name}", ", ".join(port.hosts), port=port.name, node=node
+    )
 
 
 def interface_faults(
-    cluster: Connection,
+    cluster: Cluster,
     claims: Mapping[str, Sequence[str]],
     down: Mapping[str, str],
     cancel: Cancel | None = None,
@@ -177,7 +194,9 @@ def interface_faults(
             yield make_fault("port.down", endpoint.key, seen, interface=down[port], there=nodes)
 
 
-def _missing_and_contested(cluster: Connection, claims: Mapping[str, Sequence[str]]) -> tuple[set[str], set[str]]:
+def _missing_and_contested(
+    cluster: Cluster, claims: Mapping[str, Sequence[str]]
+) -> tuple[set[str], set[str]]:
     """Return the claimed ports that OVN lacks, and those that two nodes claim although no VM is migrating."""
     if not claims:
         return set(), set()

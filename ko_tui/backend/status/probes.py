@@ -7,12 +7,13 @@ from pathlib import Path
 
 from msgspec import Struct, field
 
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.finding import Finding, OnFindings, OnText, Report, make_finding, quiet
 from ko_tui.backend.objects import KubeObject
-from ko_tui.backend.operations.rollout import RolloutStuck, Waiting
-from ko_tui.backend.operations.temporary_objects import RUN_LABEL, TemporaryObjects, need_write
-from ko_tui.backend.source import DAEMONSETS, NODES, PODS, SERVICES, Cancel, JsonObject, NotFound
+from ko_tui.backend.operations.rollout import RolloutStuckError, Waiter
+from ko_tui.backend.operations.temporary.manifests import RUN_LABEL
+from ko_tui.backend.operations.temporary.run import TemporaryObjects, require_write_access
+from ko_tui.backend.source import DAEMONSETS, NODES, PODS, SERVICES, Cancel, JsonObject, NotFoundError
 from ko_tui.backend.status.diagnose import DiagnoseScope, diagnose, find_nodes, find_subnet
 from ko_tui.backend.status.pinger import PINGER
 from ko_tui.backend.views import DEFAULT_VPC, Node, Pod, Service
@@ -63,7 +64,7 @@ class ProbePlan(Struct, frozen=True):
         return "\n".join(lines)
 
 
-def plan_probe(cluster: Connection, scope: DiagnoseScope, argument: str = "") -> ProbePlan:
+def plan_probe(cluster: Cluster, scope: DiagnoseScope, argument: str = "") -> ProbePlan:
     """Return what would be created. Raises UsageError if the node, the subnet or the pinger is missing or unusable."""
     if scope == "node":
         find_nodes(cluster, scope, argument)
@@ -82,19 +83,23 @@ def plan_probe(cluster: Connection, scope: DiagnoseScope, argument: str = "") ->
     )
 
 
-def _require_default_vpc(cluster: Connection, subnet: str) -> None:
+def _require_default_vpc(cluster: Cluster, subnet: str) -> None:
     vpc = find_subnet(cluster, subnet).vpc
     if vpc != DEFAULT_VPC:
         raise UsageError(
-            tr("{argument} is in the VPC {vpc}, which Kube-OVN's pingers cannot reach.", argument=subnet, vpc=vpc),
+            tr(
+                "{argument} is in the VPC {vpc}, which Kube-OVN's pingers cannot reach.",
+                argument=subnet,
+                vpc=vpc,
+            ),
             tr("Without --allow-write the subnet is checked without probes."),
         )
 
 
-def _pinger_daemonset(cluster: Connection) -> KubeObject:
+def _pinger_daemonset(cluster: Cluster) -> KubeObject:
     try:
         return cluster.source.get(DAEMONSETS, cluster.namespace, PINGER)
-    except NotFound as error:
+    except NotFoundError as error:
         raise UsageError(
             tr(
                 "DaemonSet {pinger} not found in {namespace}; it is needed to send probes.",
@@ -113,7 +118,7 @@ class ProbeTargets(Struct):
 
 
 def diagnose_with_probes(
-    cluster: Connection,
+    cluster: Cluster,
     plan: ProbePlan,
     *,
     on_checks: OnFindings = quiet,
@@ -121,26 +126,30 @@ def diagnose_with_probes(
     cancel: Cancel,
 ) -> Report:
     """Create the objects of a plan that the user has confirmed, run the diagnosis, and remove them."""
-    need_write(cluster, tr("These probes make objects in the cluster"))
+    require_write_access(cluster, tr("These probes make objects in the cluster"))
     objects = TemporaryObjects(cluster, "diagnose", seconds=LIFETIME_SECONDS, on_text=on_text)
     try:
         with objects:
             targets = create_targets(cluster, plan, objects, on_text, cancel)
             on_checks(targets.checks)
             addresses = ",".join(targets.addresses)
-            report = diagnose(cluster, plan.scope, plan.argument, targets=addresses, on_checks=on_checks, cancel=cancel)
+            report = diagnose(
+                cluster, plan.scope, plan.argument, targets=addresses, on_checks=on_checks, cancel=cancel
+            )
     except BaseException:
         if objects.left:
             left = "; ".join(objects.left)
             on_text(tr("left in the cluster: {left}; ko-tui --allow-write cleanup removes it", left=left))
         raise
-    removal = [make_finding("probe.removed", left=left) for left in objects.left] or [make_finding("probe.removed", "ok")]
+    removal = [make_finding("probe.removed", left=left) for left in objects.left] or [
+        make_finding("probe.removed", "ok")
+    ]
     on_checks(removal)
     return Report(report.title, [*targets.checks, *report.checks, *removal])
 
 
 def create_targets(
-    cluster: Connection, plan: ProbePlan, objects: TemporaryObjects, on_text: OnText, cancel: Cancel
+    cluster: Cluster, plan: ProbePlan, objects: TemporaryObjects, on_text: OnText, cancel: Cancel
 ) -> ProbeTargets:
     """Create the objects of a plan. An error becomes a check, unless the run was cancelled."""
     targets = ProbeTargets()
@@ -151,7 +160,9 @@ def create_targets(
         if plan.scope == "subnet":
             daemonset = objects.create(DAEMONSETS, servers)
             targets.checks += _wait_for_servers(cluster, plan, daemonset.name, on_text, cancel)
-            pods = cluster.source.list(PODS, namespace=plan.namespace, label_selector=f"{RUN_LABEL}={objects.run}")
+            pods = cluster.source.list(
+                PODS, namespace=plan.namespace, label_selector=f"{RUN_LABEL}={objects.run}"
+            )
             _add_servers(targets, plan, [Pod(pod) for pod in pods.items])
     except KoError as error:
         if cancel.cancelled:
@@ -166,26 +177,36 @@ def _add_node_ports(targets: ProbeTargets, service: Service, node_ips: Sequence[
     tried = node_ips[:MAX_TARGET_NODES]
     targets.addresses += [f"tcp-{ip}-{port}" for ip in tried]
     case = "ok" if len(tried) == len(node_ips) else "some"
-    targets.checks.append(make_finding("probe.created", case, port=port, tried=len(tried), nodes=len(node_ips)))
+    targets.checks.append(
+        make_finding("probe.created", case, port=port, tried=len(tried), nodes=len(node_ips))
+    )
 
 
-def _wait_for_servers(cluster: Connection, plan: ProbePlan, daemonset: str, on_text: OnText, cancel: Cancel) -> list[Finding]:
+def _wait_for_servers(
+    cluster: Cluster, plan: ProbePlan, daemonset: str, on_text: OnText, cancel: Cancel
+) -> list[Finding]:
     """Wait for the rollout of the servers. Return a failed check if it gets stuck."""
     try:
-        on_text(str(Waiting(cluster, READY_SECONDS, cancel, on_text).rollout(DAEMONSETS, daemonset)))
-    except RolloutStuck as error:
+        on_text(str(Waiter(cluster, READY_SECONDS, cancel, on_text).rollout(DAEMONSETS, daemonset)))
+    except RolloutStuckError as error:
         return [make_finding("probe.server", "rollout", about=plan.argument, problem=error.what)]
     return []
 
 
 def _add_servers(targets: ProbeTargets, plan: ProbePlan, pods: Sequence[Pod]) -> None:
-    if not pods:  # a rollout also succeeds if a quota, Pod Security or the node selection allows no pod at all
-        targets.checks.append(make_finding("probe.server", "no_pod", about=plan.argument, namespace=plan.namespace))
+    if (
+        not pods
+    ):  # a rollout also succeeds if a quota, Pod Security or the node selection allows no pod at all
+        targets.checks.append(
+            make_finding("probe.server", "no_pod", about=plan.argument, namespace=plan.namespace)
+        )
     for pod in pods:
         if not pod.is_ready or not pod.ips:
             targets.checks.append(make_finding("probe.server", about=pod.node))
             continue
-        targets.checks.append(make_finding("probe.server", "ok", about=pod.node, addresses=", ".join(pod.ips)))
+        targets.checks.append(
+            make_finding("probe.server", "ok", about=pod.node, addresses=", ".join(pod.ips))
+        )
         if len(pods) <= MAX_TARGET_NODES:
             for ip in pod.ips[:2]:
                 targets.addresses += [f"tcp-{ip}-{TCP_PORT}", f"udp-{ip}-{UDP_PORT}"]

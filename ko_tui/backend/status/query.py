@@ -8,11 +8,11 @@ from typing import Annotated, Any, ClassVar, NoReturn
 
 from msgspec import Struct
 
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.pods import Database
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.databases import DatabaseName
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.query import Frontend, Query, Result, option
-from ko_tui.backend.source import Cancel
+from ko_tui.backend.source import Cancel, RequestCancelledError
 from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.status.model import (
     ChassisHealth,
@@ -26,7 +26,7 @@ from ko_tui.backend.status.model import (
     UnreadyObject,
     WaitingPod,
 )
-from ko_tui.errors import Interrupted, KoError
+from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.util.escaping import utc_time
 
@@ -48,7 +48,7 @@ class UtcTimeline(Struct, frozen=True):
     """A :class:`Timeline` with its times in RFC 3339 form."""
 
     began: str
-    leaders: Mapping[Database, Sequence[UtcLeaderTerm]]
+    leaders: Mapping[DatabaseName, Sequence[UtcLeaderTerm]]
     nb_cfg_lag: Sequence[UtcLagPeriod]
 
 
@@ -62,7 +62,7 @@ class StatusResult(Result, frozen=True, kw_only=True):
     taken_at: str
     namespace: str
     central_namespace: str
-    members: Mapping[Database, Sequence[Mapping[str, Any]]]
+    members: Mapping[DatabaseName, Sequence[Mapping[str, Any]]]
     labels: Mapping[str, Sequence[tuple[str, bool]]]
     northd: Sequence[NorthdHealth]
     components: Sequence[ComponentHealth]
@@ -105,28 +105,30 @@ class Status(Query[StatusResult], frozen=True):
     def streams(self) -> bool:
         return self.watch
 
-    def execute(self, cluster: Connection, cancel: Cancel, frontend: Frontend) -> StatusResult:
+    def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> StatusResult:
         if self.watch:
             self._watch(cluster, cancel, frontend)
         return self._read(cluster, cancel)
 
-    def _read(self, cluster: Connection, cancel: Cancel) -> StatusResult:
+    def _read(self, cluster: Cluster, cancel: Cancel) -> StatusResult:
         health = collect_health(cluster, deep=not self.shallow, cancel=cancel)
         if cancel.cancelled:  # parts are missing, and the rest must not pass as healthy
-            raise Interrupted(tr("Cancelled."))
+            raise RequestCancelledError(tr("Stopped."))
         return status_result(health, saved_at=cluster.info.taken_at, cluster_label=cluster.info.label)
 
-    def _watch(self, cluster: Connection, cancel: Cancel, frontend: Frontend) -> NoReturn:
-        """Show the status repeatedly, also after errors. Raises Interrupted when it is cancelled."""
+    def _watch(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> NoReturn:
+        """Show the status repeatedly, also after errors. Ends with RequestCancelledError."""
         while not cancel.cancelled:
             try:
                 frontend.update(self._read(cluster, cancel))
             except KoError as error:
-                message = tr("{name}: {text}", name=tr(error.title), text=f"{error.what} {error.next_step}".rstrip())
+                message = tr(
+                    "{name}: {text}", name=tr(error.title), text=f"{error.what} {error.next_step}".rstrip()
+                )
                 frontend.clear()
                 frontend.detail(f"{time.strftime('%H:%M:%S')}  {message}")
             cancel.wait(max(1.0, self.interval))
-        raise Interrupted(tr("Cancelled."))
+        raise RequestCancelledError(tr("Stopped."))
 
 
 def status_result(health: Health, *, saved_at: str = "", cluster_label: str = "") -> StatusResult:
@@ -141,7 +143,9 @@ def status_result(health: Health, *, saved_at: str = "", cluster_label: str = ""
         taken_at=utc_time(health.taken_at),
         namespace=health.namespace,
         central_namespace=health.central_namespace,
-        members={database: [member.facts() for member in members] for database, members in health.members.items()},
+        members={
+            database: [member.facts() for member in members] for database, members in health.members.items()
+        },
         labels=health.labels,
         northd=health.northd,
         components=health.components,
@@ -168,5 +172,7 @@ def _in_utc(timeline: Timeline) -> UtcTimeline:
         database: [UtcLeaderTerm(utc_time(term.since), term.pod, term.term) for term in terms]
         for database, terms in timeline.leaders.items()
     }
-    lags = [UtcLagPeriod(utc_time(lag.since), utc_time(lag.until), lag.lag, lag.node) for lag in timeline.lags]
+    lags = [
+        UtcLagPeriod(utc_time(lag.since), utc_time(lag.until), lag.lag, lag.node) for lag in timeline.lags
+    ]
     return UtcTimeline(utc_time(timeline.began), leaders, lags)

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 
-from ko_tui.backend.cluster.pods import SCHEMA, Database
+from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName
 from ko_tui.backend.finding import Finding, make_finding
-from ko_tui.backend.operations.members import Member
+from ko_tui.backend.operations.members import RaftMember
 from ko_tui.backend.status.model import Health
 from ko_tui.backend.status.raft_state import (
     DISCONNECTED,
@@ -26,8 +26,10 @@ from ko_tui.ovn.output.cluster_status import quorum
 from ko_tui.util.regex import regex
 
 MAX_LOG_LAG = 1_000  # Raft entries
-RAFT_PORTS: dict[Database, int] = {"nb": 6643, "sb": 6644}  # as Kube-OVN sets them up
-_SOCKET_PATH = regex(r': cannot connect to "[^"]*"')  # from ovn-appctl; only this differs between the databases
+RAFT_PORTS: dict[DatabaseName, int] = {"nb": 6643, "sb": 6644}  # as Kube-OVN sets them up
+_SOCKET_PATH = regex(
+    r': cannot connect to "[^"]*"'
+)  # from ovn-appctl; only this differs between the databases
 
 
 def check_raft(health: Health) -> Iterator[Finding]:
@@ -36,7 +38,15 @@ def check_raft(health: Health) -> Iterator[Finding]:
     yield from _no_leader(health)
     yield from _stale_members(health)
     for database, members in health.members.items():
-        for rule in (_two_clusters, _several_leaders, _disagreement, _removed, _log_lag, _bad_status, _storage):
+        for rule in (
+            _two_clusters,
+            _several_leaders,
+            _disagreement,
+            _removed,
+            _log_lag,
+            _bad_status,
+            _storage,
+        ):
             yield from rule(database, members)
     yield from _cut_off(health)
 
@@ -49,11 +59,11 @@ def redundancy_effect(lost: Sequence[LostServer]) -> str:
     return tr("Reduced redundancy; no impact yet.")
 
 
-def _schema_names(databases: Iterable[Database]) -> str:
+def _schema_names(databases: Iterable[DatabaseName]) -> str:
     return " and ".join(dict.fromkeys(SCHEMA[database] for database in databases))
 
 
-def _leader(members: Sequence[Member]) -> Member | None:
+def _leader(members: Sequence[RaftMember]) -> RaftMember | None:
     return next((member for member in clustered(members) if member.status.is_leader), None)
 
 
@@ -74,7 +84,7 @@ def _databases_down(health: Health) -> Iterator[Finding]:
     )
 
 
-def _pods_by_problem(members: Iterable[Member]) -> str:
+def _pods_by_problem(members: Iterable[RaftMember]) -> str:
     pods: dict[str, list[str]] = {}
     for member in members:
         problem = _SOCKET_PATH.sub("", member.problem or member.status.kind)
@@ -83,7 +93,7 @@ def _pods_by_problem(members: Iterable[Member]) -> str:
 
 
 def _no_leader(health: Health) -> Iterator[Finding]:
-    databases_by_counts: dict[tuple[int, int], list[Database]] = {}
+    databases_by_counts: dict[tuple[int, int], list[DatabaseName]] = {}
     for database, members in health.members.items():
         responding = clustered(members)
         if responding and not has_leader(health, database):
@@ -93,7 +103,9 @@ def _no_leader(health: Health) -> Iterator[Finding]:
         yield _no_leader_finding(health, databases, responding_count, size)
 
 
-def _no_leader_finding(health: Health, databases: Sequence[Database], responding: int, size: int) -> Finding:
+def _no_leader_finding(
+    health: Health, databases: Sequence[DatabaseName], responding: int, size: int
+) -> Finding:
     members = [member for database in databases for member in health.members[database]]
     is_restorable = all(may_be_restored(health.members[database]) for database in databases)
     return make_finding(
@@ -110,7 +122,7 @@ def _no_leader_finding(health: Health, databases: Sequence[Database], responding
     )
 
 
-def _roles_by_pod(members: Iterable[Member]) -> str:
+def _roles_by_pod(members: Iterable[RaftMember]) -> str:
     roles: dict[str, list[str]] = {}
     for member in members:
         role = member.status.role or ("unknown" if member.unreached else tr("no reply"))
@@ -118,7 +130,7 @@ def _roles_by_pod(members: Iterable[Member]) -> str:
     return ", ".join(f"{pod} {'/'.join(dict.fromkeys(pod_roles))}" for pod, pod_roles in roles.items())
 
 
-def _advice_for_quorum(health: Health, members: Sequence[Member], needed: int) -> str:
+def _advice_for_quorum(health: Health, members: Sequence[RaftMember], needed: int) -> str:
     """Return the next step for a database that needs ``needed`` more members."""
     silent = [member for member in members if member.status.kind != "clustered"]
     if not silent:
@@ -180,12 +192,12 @@ def _last_contact(lost: LostServer) -> str:
     )
 
 
-def _pod_with_problem(member: Member) -> str:
+def _pod_with_problem(member: RaftMember) -> str:
     problem = f": {member.problem}" if member.problem else ""
     return tr("{pod} on {node}{note}", pod=member.pod, node=member.node, note=problem)
 
 
-def _two_clusters(database: Database, members: Sequence[Member]) -> Iterator[Finding]:
+def _two_clusters(database: DatabaseName, members: Sequence[RaftMember]) -> Iterator[Finding]:
     cluster_ids = {member.pod: member.status.cluster_id for member in clustered(members)}
     count = len(set(cluster_ids.values()) - {""})
     if count > 1:
@@ -196,7 +208,7 @@ def _two_clusters(database: Database, members: Sequence[Member]) -> Iterator[Fin
         yield make_finding("raft.two_clusters", name=SCHEMA[database], clusters=count, members=seen)
 
 
-def _several_leaders(database: Database, members: Sequence[Member]) -> Iterator[Finding]:
+def _several_leaders(database: DatabaseName, members: Sequence[RaftMember]) -> Iterator[Finding]:
     terms = {member.pod: member.status.term for member in clustered(members) if member.status.is_leader}
     if len(terms) < 2:
         return
@@ -208,12 +220,13 @@ def _several_leaders(database: Database, members: Sequence[Member]) -> Iterator[
     else:
         del terms[current[0]]
         seen = ", ".join(
-            tr("{pod} (term {term}, now {newest})", pod=pod, term=term, newest=newest) for pod, term in terms.items()
+            tr("{pod} (term {term}, now {newest})", pod=pod, term=term, newest=newest)
+            for pod, term in terms.items()
         )
         yield make_finding("raft.old_leader", name=SCHEMA[database], members=seen)
 
 
-def _disagreement(database: Database, members: Sequence[Member]) -> Iterator[Finding]:
+def _disagreement(database: DatabaseName, members: Sequence[RaftMember]) -> Iterator[Finding]:
     followed = {member.pod: member.status.leader_nick for member in clustered(members)}
     if any(map(leads, members)) and len(set(followed.values()) - {""}) > 1:
         seen = ", ".join(
@@ -223,7 +236,7 @@ def _disagreement(database: Database, members: Sequence[Member]) -> Iterator[Fin
         yield make_finding("raft.disagreement", name=SCHEMA[database], members=seen)
 
 
-def _removed(database: Database, members: Sequence[Member]) -> Iterator[Finding]:
+def _removed(database: DatabaseName, members: Sequence[RaftMember]) -> Iterator[Finding]:
     """Yield the servers that were removed from the cluster, and whose pods still run."""
     leader = _leader(members)
     if leader is None:
@@ -240,7 +253,7 @@ def _removed(database: Database, members: Sequence[Member]) -> Iterator[Finding]
             yield make_finding("raft.removed", name=name, pod=member.pod, node=member.node)
 
 
-def _log_lag(database: Database, members: Sequence[Member]) -> Iterator[Finding]:
+def _log_lag(database: DatabaseName, members: Sequence[RaftMember]) -> Iterator[Finding]:
     leader = _leader(members)
     if leader is None:
         return
@@ -249,11 +262,16 @@ def _log_lag(database: Database, members: Sequence[Member]) -> Iterator[Finding]
         index = member.status.log_next
         if newest - index > MAX_LOG_LAG:
             yield make_finding(
-                "raft.log_lag", name=SCHEMA[database], lag=newest - index, pod=member.pod, at=index, leader=newest
+                "raft.log_lag",
+                name=SCHEMA[database],
+                lag=newest - index,
+                pod=member.pod,
+                at=index,
+                leader=newest,
             )
 
 
-def _bad_status(database: Database, members: Sequence[Member]) -> Iterator[Finding]:
+def _bad_status(database: DatabaseName, members: Sequence[RaftMember]) -> Iterator[Finding]:
     for member in clustered(members):
         status = member.status.status
         if status not in ("", MEMBER, DISCONNECTED):
@@ -261,7 +279,7 @@ def _bad_status(database: Database, members: Sequence[Member]) -> Iterator[Findi
             yield make_finding("raft.status", case, name=SCHEMA[database], pod=member.pod, status=status)
 
 
-def _storage(database: Database, members: Sequence[Member]) -> Iterator[Finding]:
+def _storage(database: DatabaseName, members: Sequence[RaftMember]) -> Iterator[Finding]:
     case = ""
     if any(member.storage == "ok" for member in members):
         case = "replaceable"
@@ -282,7 +300,7 @@ def _storage(database: Database, members: Sequence[Member]) -> Iterator[Finding]
 
 def _cut_off(health: Health) -> Iterator[Finding]:
     """Yield the pods that have lost contact with a cluster that still has a leader."""
-    databases_by_pod: dict[tuple[str, str], list[Database]] = {}
+    databases_by_pod: dict[tuple[str, str], list[DatabaseName]] = {}
     for database, members in health.members.items():
         if not any(map(leads, members)):
             continue  # the finding about the leader covers it

@@ -6,63 +6,63 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from msgspec import Struct
 
-from ko_tui.backend.cluster.pods import Database
-from ko_tui.backend.operations.members import Member
+from ko_tui.backend.cluster.databases import DatabaseName
+from ko_tui.backend.operations.members import RaftMember
 from ko_tui.backend.status.model import Health
 from ko_tui.i18n import N_
 from ko_tui.ovn.output.cluster_status import RaftServer, RaftStatus, quorum
 
 # Values of "Status:" in the output of cluster/status.
 MEMBER = "cluster member"
-FAILED = "failed"
+FAILED = N_("failed")
 DISCONNECTED = N_("disconnected from the cluster (election timeout)")
 
 
 class LostServer(Struct, frozen=True):
     """A server that the leader of ``database`` lists, and that no responding pod runs."""
 
-    database: Database
+    database: DatabaseName
     server: RaftServer
     is_only: bool  # no other server of this database is lost
-    silent_members: tuple[Member, ...]  # one of these pods may be the server's
+    silent_members: tuple[RaftMember, ...]  # one of these pods may be the server's
     responding: int
     size: int
 
 
-def clustered(members: Iterable[Member]) -> list[Member]:
+def clustered(members: Iterable[RaftMember]) -> list[RaftMember]:
     """Return the members that responded as part of a cluster."""
     return [member for member in members if member.status.kind == "clustered"]
 
 
-def responds(member: Member) -> bool:
+def responds(member: RaftMember) -> bool:
     """Return whether a member's server responded with a database, clustered or standalone."""
     return member.status.kind in ("clustered", "standalone")
 
 
-def leads(member: Member) -> bool:
+def leads(member: RaftMember) -> bool:
     """Return whether a member is the leader and is in contact with its cluster."""
     return member.status.is_leader and member.status.status not in (FAILED, DISCONNECTED)
 
 
-def has_leader(health: Health, database: Database) -> bool:
+def has_leader(health: Health, database: DatabaseName) -> bool:
     """Return whether a database accepts writes; True if that is unknown."""
     members = health.members.get(database, [])
     return not members or is_unknown(members) or _shows_leader(members)
 
 
-def is_unknown(members: Sequence[Member]) -> bool:
+def is_unknown(members: Sequence[RaftMember]) -> bool:
     """Return whether no leader is known, but the members that were not reached could form a quorum."""
     unreached = sum(bool(member.unreached) for member in members)
     return unreached >= quorum(len(members)) and not _shows_leader(members)
 
 
-def _shows_leader(members: Sequence[Member]) -> bool:
+def _shows_leader(members: Sequence[RaftMember]) -> bool:
     if any(leads(member) or member.status.kind == "standalone" for member in members):
         return True
     return any(member.unreached for member in members) and _follows_silent_leader(members)
 
 
-def _follows_silent_leader(members: Sequence[Member]) -> bool:
+def _follows_silent_leader(members: Sequence[RaftMember]) -> bool:
     """Return whether a member follows a leader that is not among those that responded."""
     responding = {member.status.nick for member in clustered(members)}
     statuses = (member.status for member in members)
@@ -72,7 +72,7 @@ def _follows_silent_leader(members: Sequence[Member]) -> bool:
     )
 
 
-def is_down(members: Sequence[Member]) -> bool:
+def is_down(members: Sequence[RaftMember]) -> bool:
     """Return whether no server of a database responds, and those that were not reached are too few for a quorum."""
     return bool(members) and not any(map(responds, members)) and not is_unknown(members)
 
@@ -82,7 +82,7 @@ def all_databases_down(health: Health) -> bool:
     return bool(health.members) and all(map(is_down, health.members.values()))
 
 
-def may_be_restored(members: Sequence[Member]) -> bool:
+def may_be_restored(members: Sequence[RaftMember]) -> bool:
     """Return whether too few members are left for a quorum, and the servers of all others are known to have ended.
 
     Only then may a finding advise ``nb restore``, which replaces both databases.
@@ -101,10 +101,12 @@ def lost_servers(health: Health) -> Iterator[LostServer]:
         silent = tuple(member for member in members if member.status.kind != "clustered")
         servers = _unmatched_peers(leader, members)
         for server in servers:
-            yield LostServer(database, server, len(servers) == 1, silent, len(responding), len(leader.servers))
+            yield LostServer(
+                database, server, len(servers) == 1, silent, len(responding), len(leader.servers)
+            )
 
 
-def _unmatched_peers(leader: RaftStatus, members: Sequence[Member]) -> list[RaftServer]:
+def _unmatched_peers(leader: RaftStatus, members: Sequence[RaftMember]) -> list[RaftServer]:
     responding = {member.status.nick for member in clustered(members)}
     peers = [server for server in leader.peers if server.nick not in responding]
     if any(member.unreached for member in members):

@@ -4,9 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 
-from ko_tui.backend.cluster.pods import SCHEMA
+from ko_tui.backend.cluster.databases import SCHEMA
 from ko_tui.backend.finding import RANK, Finding, make_finding
-from ko_tui.backend.status import central_rules, component_rules, growth_rules, node_rules, object_rules, raft_rules
+from ko_tui.backend.status import (
+    central_rules,
+    component_rules,
+    growth_rules,
+    node_rules,
+    object_rules,
+    raft_rules,
+)
 from ko_tui.backend.status.model import PORTS, Health
 from ko_tui.backend.status.trends import HealthTrends
 
@@ -52,11 +59,15 @@ def passed_checks(health: Health) -> Iterator[Finding]:
     for component in health.components:
         if not component.lacks_pods:
             name = component.name
-            yield make_finding(f"component.{name}", "ok", name=name, available=component.available, wanted=component.wanted)
+            yield make_finding(
+                f"component.{name}", "ok", name=name, available=component.available, wanted=component.wanted
+            )
     yield from _passed_database_checks(health)
     for chassis in health.chassis:
         if chassis.is_healthy and chassis.node not in health.not_ready:
-            yield make_finding("node.not_ready", "ok", about=chassis.node, node=chassis.node, address=chassis.tunnel_ip)
+            yield make_finding(
+                "node.not_ready", "ok", about=chassis.node, node=chassis.node, address=chassis.tunnel_ip
+            )
     if PORTS not in health.unread and not any(finding.key.startswith("port.") for finding in health.findings):
         yield make_finding("port.unbound", "ok")
 
@@ -64,9 +75,11 @@ def passed_checks(health: Health) -> Iterator[Finding]:
 def _passed_database_checks(health: Health) -> Iterator[Finding]:
     for endpoint in health.endpoints:
         if len(endpoint.addresses) == 1:
-            yield make_finding("endpoint.count", "ok", services=endpoint.service, evidence=endpoint.addresses[0])
+            yield make_finding(
+                "endpoint.count", "ok", services=endpoint.service, evidence=endpoint.addresses[0]
+            )
     for database, members in health.members.items():
         for member in members:
-            if member.well:
+            if member.is_healthy:
                 role = member.status.role or member.status.kind
                 yield make_finding("raft.status", "ok", about=member.pod, name=SCHEMA[database], role=role)

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.endpoints import within
-from ko_tui.backend.cluster.policies import current_endpoints, host_of, stale_endpoints
+from ko_tui.backend.cluster.addresses import in_networks
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.port_bindings import PortBindings, port_bindings
+from ko_tui.backend.cluster.services import current_endpoints, host_of, stale_endpoints
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.source import SERVICES, Cancel
 from ko_tui.backend.status.faults import make_fault
@@ -19,7 +19,7 @@ EMPTY_SERVICE = "service.empty"
 """The key for a Service without endpoints in both Kubernetes and OVN. That is normal if it is scaled to zero."""
 
 
-def service_faults(cluster: Connection, cancel: Cancel | None = None) -> list[Finding]:
+def service_faults(cluster: Cluster, cancel: Cancel | None = None) -> list[Finding]:
     """Return a fault for each Service with stale endpoints or none.
 
     If Kubernetes and OVN disagree on a live cluster, both are read again after SETTLE_SECONDS.
@@ -32,10 +32,10 @@ def service_faults(cluster: Connection, cancel: Cancel | None = None) -> list[Fi
             return faults
         return _compare(cluster, port_bindings(cluster, max_age=SETTLE_SECONDS), 0.0)
 
-    return cluster.answers.get("stale services", read, max_age=BINDINGS_MAX_AGE / 2).value
+    return cluster.cache.get("stale services", read, max_age=BINDINGS_MAX_AGE / 2).value
 
 
-def _compare(cluster: Connection, bindings: PortBindings, max_age: float) -> list[Finding]:
+def _compare(cluster: Cluster, bindings: PortBindings, max_age: float) -> list[Finding]:
     """Compare the load balancers with the Services. These are listed only if a load balancer is suspect."""
     load_balancers = cluster.rows("nb", "Load_Balancer", ("name", "vips"), max_age=max_age).value
     suspects = _suspect_backends(load_balancers, bindings)
@@ -51,7 +51,7 @@ def _suspect_backends(load_balancers: Iterable[Row], bindings: PortBindings) -> 
     subnets = ",".join(address for address in addresses if "/" in address)  # from the ports of routers
 
     def is_suspect(backend: str) -> bool:
-        return not backend or (host_of(backend) not in addresses and within(host_of(backend), subnets))
+        return not backend or (host_of(backend) not in addresses and in_networks(host_of(backend), subnets))
 
     suspects: dict[str, list[str]] = {}
     for load_balancer in load_balancers:
@@ -61,7 +61,9 @@ def _suspect_backends(load_balancers: Iterable[Row], bindings: PortBindings) -> 
     return suspects
 
 
-def _check_service(cluster: Connection, service: Service, suspects: Mapping[str, Sequence[str]]) -> Iterator[Finding]:
+def _check_service(
+    cluster: Cluster, service: Service, suspects: Mapping[str, Sequence[str]]
+) -> Iterator[Finding]:
     addresses_by_key: dict[str, set[str]] = {}
     for cluster_ip in service.cluster_ips:
         backends = suspects.get(cluster_ip, ())

@@ -12,8 +12,8 @@ from collections.abc import Sequence
 
 import msgspec
 
-from ko_tui.backend.cluster.connection import Connection
-from ko_tui.backend.cluster.pods import Database
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.databases import DatabaseName
 from ko_tui.backend.status.model import Health, LagPeriod, LeaderTerm, Timeline
 from ko_tui.backend.status.raft_state import has_leader, leads
 from ko_tui.util.files import locked, replace_file, state_path
@@ -28,10 +28,10 @@ _Timelines = dict[str, Timeline]
 _DECODER = msgspec.json.Decoder(_Timelines)
 
 
-def record_timeline(cluster: Connection, health: Health) -> Timeline:
+def record_timeline(cluster: Cluster, health: Health) -> Timeline:
     """Add a status to the timeline of its cluster, and return that timeline."""
     cluster_id = hashlib.sha256(f"{cluster.info.label}\n{cluster.info.server}".encode()).hexdigest()[:16]
-    in_memory: _Timelines = cluster.answers.get("timelines", dict, max_age=math.inf).value
+    in_memory: _Timelines = cluster.cache.get("timelines", dict, max_age=math.inf).value
     path = state_path() / FILE_NAME
     try:
         with locked(path, wait=True) as has_lock:
@@ -55,7 +55,9 @@ def _decode(content: bytes) -> _Timelines:
 
 
 def _queried_since(timelines: _Timelines, since: float) -> _Timelines:
-    return {cluster_id: timeline for cluster_id, timeline in timelines.items() if _last_query(timeline) > since}
+    return {
+        cluster_id: timeline for cluster_id, timeline in timelines.items() if _last_query(timeline) > since
+    }
 
 
 def _last_query(timeline: Timeline) -> float:
@@ -76,7 +78,7 @@ def extend_timeline(timeline: Timeline | None, health: Health) -> Timeline:
     return Timeline(max(timeline.began, now - DAY), leaders, lags)
 
 
-def _current_leader(health: Health, database: Database) -> LeaderTerm | None:
+def _current_leader(health: Health, database: DatabaseName) -> LeaderTerm | None:
     """Return the leader, with an empty ``pod`` if there is none; None if the leader did not respond."""
     if leader := next(filter(leads, health.members[database]), None):
         elected = health.taken_at - (leader.status.election_won_ms or 0) / 1000

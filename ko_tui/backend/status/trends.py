@@ -65,10 +65,15 @@ class HealthTrends:
 
 
 def _counts(health: Health) -> dict[str, float]:
-    counts: dict[str, float | None] = {"mac_bindings": health.mac_bindings, "logical_flows": health.logical_flows}
+    counts: dict[str, float | None] = {
+        "mac_bindings": health.mac_bindings,
+        "logical_flows": health.logical_flows,
+    }
     for database, members in health.members.items():
         # Only the leader's term counts: a member that is cut off raises its own without any election.
-        counts[f"{database}_term"] = max((member.status.term for member in filter(leads, members)), default=None)
+        counts[f"{database}_term"] = max(
+            (member.status.term for member in filter(leads, members)), default=None
+        )
     if responding := clustered(health.all_members):
         counts["disconnections"] = sum(member.status.disconnections for member in responding)
     for chassis in health.chassis:

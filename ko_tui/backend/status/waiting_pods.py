@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.source import EVENTS, PODS
 from ko_tui.backend.status.clock import STARTUP_SECONDS, scheduled_seconds
 from ko_tui.backend.status.model import WaitingPod
@@ -15,12 +15,12 @@ from ko_tui.util.regex import regex
 _NETWORK_REASON = regex("Address|Network|OVNPort|Vlan")  # in the events of kube-ovn-controller
 
 
-def pending_pods(cluster: Connection) -> list[Pod]:
+def pending_pods(cluster: Cluster) -> list[Pod]:
     """Return the pods of all namespaces whose phase is Pending."""
     return [Pod(item) for item in cluster.source.list(PODS, field_selector="status.phase=Pending").items]
 
 
-def read_waiting_pods(cluster: Connection) -> list[WaitingPod]:
+def read_waiting_pods(cluster: Cluster) -> list[WaitingPod]:
     """Return the scheduled pods without an address, the longest wait first. Only the first gets a ``cause``."""
     waiting = [
         WaitingPod(pod.key, pod.node, scheduled_seconds(cluster, pod))
@@ -39,7 +39,7 @@ def _needs_address(pod: Pod) -> bool:
     return not any(key.endswith(".kubernetes.io/ip_address") for key in pod.annotations)
 
 
-def last_network_event(cluster: Connection, pod_key: str) -> str:
+def last_network_event(cluster: Cluster, pod_key: str) -> str:
     """Return the last warning of kube-ovn-controller about the network of ``NAMESPACE/POD``, or ""."""
     namespace, _, name = pod_key.partition("/")
     selector = f"involvedObject.name={name},type=Warning"

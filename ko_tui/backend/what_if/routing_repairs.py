@@ -9,7 +9,7 @@ from ko_tui.backend.cluster.addresses import in_networks, parse_networks
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.diagnosis.network_policies import Spec
-from ko_tui.backend.inventory.whois import whose
+from ko_tui.backend.inventory.whois import whois
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.reach.network_state import GATEWAY_NAT_KINDS, Traffic
 from ko_tui.backend.views import DEFAULT_VPC, Subnet, Vpc
@@ -134,7 +134,7 @@ def _highest_free_address(cluster: Cluster, subnet: Subnet) -> str | None:
     candidates = (
         str(network[-offset]) for offset in range(2, min(network.num_addresses, _MAX_EIP_CANDIDATES))
     )
-    return next((address for address in candidates if whose(cluster, address).state == "free"), None)
+    return next((address for address in candidates if whois(cluster, address).state == "free"), None)
 
 
 def _external_subnets(connection: FailedConnection, vpc: str) -> dict[str, KubeObject]:

@@ -12,7 +12,7 @@ from ko_tui.render.status.times import age_text
 from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:
-    from ko_tui.backend.operations.members import Member
+    from ko_tui.backend.operations.members import RaftMember
     from ko_tui.backend.status.model import Health, NorthdHealth
 
 WIDE = 140  # from this width on, the first table has all columns
@@ -25,7 +25,15 @@ _TERM = FixedColumn("TERM", 5)
 _LAG = FixedColumn("LAG", 5)
 _DISCONNECTIONS = FixedColumn("DISC", 5)
 _ELECTED = FixedColumn(N_("ELECTED"), 11)
-_ALL_COLUMNS = (_ROLE, _TERM, _LAG, _DISCONNECTIONS, FixedColumn(N_("LEADER"), 8), _ELECTED, FixedColumn(N_("STORAGE"), 9))
+_ALL_COLUMNS = (
+    _ROLE,
+    _TERM,
+    _LAG,
+    _DISCONNECTIONS,
+    FixedColumn(N_("LEADER"), 8),
+    _ELECTED,
+    FixedColumn(N_("STORAGE"), 9),
+)
 _LEADER_COLUMNS = (FixedColumn("LEADER", 11), _ELECTED, FixedColumn("STORAGE", 8))
 _ROLE_TONES: dict[str, Tone] = {"leader": "good", "follower": ""}
 _NORTHD_TONES: dict[str, Tone] = {"active": "good", "standby": ""}
@@ -70,7 +78,9 @@ def leader_table(health: Health, width: int) -> list[Line]:
             if member is None:
                 row.append((" " * _total(_LEADER_COLUMNS), ""))
             else:
-                row += _member_cells(member, _LEADER_COLUMNS, is_leader_agreed=bool(member.status.leader_nick))
+                row += _member_cells(
+                    member, _LEADER_COLUMNS, is_leader_agreed=bool(member.status.leader_nick)
+                )
         lines.append(row)
     leader, *others = _LEADER_COLUMNS
     title = headings(
@@ -91,9 +101,9 @@ def _total(columns: Sequence[FixedColumn]) -> int:
     return sum(column.width for column in columns)
 
 
-def _members_by_pod(health: Health, *, only_clustered: bool = False) -> dict[str, dict[str, Member]]:
+def _members_by_pod(health: Health, *, only_clustered: bool = False) -> dict[str, dict[str, RaftMember]]:
     """Return the members of each pod by their database."""
-    pods: dict[str, dict[str, Member]] = {}
+    pods: dict[str, dict[str, RaftMember]] = {}
     for database, members in health.members.items():
         for member in members:
             if not only_clustered or member.status.kind == "clustered":
@@ -114,7 +124,9 @@ def _name_cell(pod: str, width: int) -> Piece:
     return f" {cut(one_line(pod), width - 1, middle=True):<{width}}", ""
 
 
-def _member_cells(member: Member | None, columns: Sequence[FixedColumn], *, is_leader_agreed: bool) -> list[Piece]:
+def _member_cells(
+    member: RaftMember | None, columns: Sequence[FixedColumn], *, is_leader_agreed: bool
+) -> list[Piece]:
     if member is None:
         return [(padded("-", _total(columns)), "dim")]
     if member.unreached:
@@ -125,7 +137,7 @@ def _member_cells(member: Member | None, columns: Sequence[FixedColumn], *, is_l
     return row_cells(columns, *(cells[column.heading] for column in columns))
 
 
-def _status_cells(member: Member, storage_width: int, *, is_leader_agreed: bool) -> dict[str, Piece]:
+def _status_cells(member: RaftMember, storage_width: int, *, is_leader_agreed: bool) -> dict[str, Piece]:
     """Return the cells of a member that responded, by the English heading of their column."""
     status = member.status
     role = status.role or status.kind
@@ -137,7 +149,10 @@ def _status_cells(member: Member, storage_width: int, *, is_leader_agreed: bool)
         "DISC": (str(status.disconnections), "dim"),
         "LEADER": (one_line(status.leader_nick) or tr("none"), "" if is_leader_agreed else "bad"),
         "ELECTED": (age_text(status.election_won_ms) if status.is_leader else "", "dim"),
-        "STORAGE": (cut(one_line(member.storage), storage_width - 1), "dim" if member.storage == "ok" else "warn"),
+        "STORAGE": (
+            cut(one_line(member.storage), storage_width - 1),
+            "dim" if member.storage == "ok" else "warn",
+        ),
     }
 
 
@@ -149,7 +164,7 @@ def _northd_cell(northd: NorthdHealth | None) -> Piece:
     return northd.state or tr("no reply"), _NORTHD_TONES.get(northd.state, "bad")
 
 
-def _pod_notes(members: Mapping[str, Member], northd: NorthdHealth | None, width: int) -> Iterator[Line]:
+def _pod_notes(members: Mapping[str, RaftMember], northd: NorthdHealth | None, width: int) -> Iterator[Line]:
     """Yield each problem of a pod once, with the daemons that have it, and then the databases that were slow."""
     daemons_by_problem: dict[str, list[str]] = {}
     slow = []

@@ -54,9 +54,13 @@ def health_lines(health: Health, width: int, *, cluster: str = "", current: bool
     return [line for lines in sections.values() for line in lines]
 
 
-def health_sections(health: Health, width: int, *, cluster: str = "", current: bool = True) -> dict[str, list[Line]]:
+def health_sections(
+    health: Health, width: int, *, cluster: str = "", current: bool = True
+) -> dict[str, list[Line]]:
     """Return the lines of each section by its name, in order."""
-    legend: list[Line] = [[(f" {padded(tr(column), 12)}", ""), (tr(meaning), "dim")] for column, meaning in _LEGEND]
+    legend: list[Line] = [
+        [(f" {padded(tr(column), 12)}", ""), (tr(meaning), "dim")] for column, meaning in _LEGEND
+    ]
     return {
         "summary": [headline_line(health, cluster=cluster, current=current), summary_line(health, width)],
         "timeline": timeline_lines(health.timeline, health.taken_at, width),
@@ -168,7 +172,11 @@ def status_counts(health: Health) -> Iterator[StatusCount]:
 
 def _count_lines(health: Health) -> list[Line]:
     lines: list[Line] = [
-        [(f" {padded(count.label, 15)}", ""), (f"{count.value:>9}  ", "strong"), (sparkline(count.series), "accent")]
+        [
+            (f" {padded(count.label, 15)}", ""),
+            (f"{count.value:>9}  ", "strong"),
+            (sparkline(count.series), "accent"),
+        ]
         for count in status_counts(health)
     ]
     return section(tr(" COUNTS"), lines)

@@ -13,8 +13,8 @@ from ko_tui.backend.status.timeline import extend_timeline
 from ko_tui.i18n import tr
 from ko_tui.render.history import change_line, moment_text
 from ko_tui.render.lines import BLANK, Line, Piece, glyphs, padded
-from ko_tui.render.status.signs import RANKS, fitted, sign
 from ko_tui.render.status.observations import StateSpan
+from ko_tui.render.status.signs import RANKS, fitted, sign
 from ko_tui.render.status.times import HOUR, clock_time
 from ko_tui.util.escaping import one_line
 
@@ -130,7 +130,9 @@ def _election_lane(overview: Overview, lane: Lane) -> Lane:
     lane.observe(_known_terms(timeline, health.taken_at, sum(map(bool, health.members.values()))))
     leaders = [leader for history in timeline.leaders.values() for leader in history]
     for leader in leaders:
-        if leader.pod and leader.since != timeline.began:  # otherwise it was not elected then, only first seen
+        if (
+            leader.pod and leader.since != timeline.began
+        ):  # otherwise it was not elected then, only first seen
             lane.paint(leader.since, leader.since, (glyphs().diamond, "accent"))
     return lane
 

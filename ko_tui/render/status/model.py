@@ -9,7 +9,7 @@ from ko_tui.i18n import tr
 from ko_tui.render.lines import Line
 from ko_tui.render.status import last_hour, problem_list, problems, tiles
 from ko_tui.render.status.banner import Headline
-from ko_tui.render.status.observations import Observations
+from ko_tui.render.status.observations import StatusObservations
 from ko_tui.render.status.signs import signed
 
 if TYPE_CHECKING:
@@ -21,7 +21,7 @@ class StatusModel:
     """The last overview with its problems, and what was observed before it."""
 
     def __init__(self, overview: Overview) -> None:
-        self.observations = Observations()
+        self.observations = StatusObservations()
         self.assessment = problems.Assessment(overview, ())
         self.changes: RecentChanges | None = None  # None if the log was not read
         self.is_old = False  # the overview may no longer be true
@@ -61,7 +61,9 @@ class StatusModel:
 
     def hour_lines(self, width: int, height: int) -> list[Line]:
         """Return the newest changes and the timeline."""
-        return last_hour.hour_lines(self.assessment.overview, self.observations.spans, self.changes, width, height)
+        return last_hour.hour_lines(
+            self.assessment.overview, self.observations.spans, self.changes, width, height
+        )
 
     def axis(self, width: int) -> str:
         """Return the times below the timeline."""

@@ -18,7 +18,7 @@ class StateSpan(NamedTuple):
     state: str
 
 
-class Observations:
+class StatusObservations:
     """The queries of the last hour. Times are Unix times by the cluster's clock."""
 
     def __init__(self) -> None:
@@ -31,7 +31,9 @@ class Observations:
         is_new = self._was_complete and self._continues(time) and time > self.spans[-1].until
         return self._onsets.get(subject, time if is_new else 0.0)
 
-    def add(self, time: float, state: str, subjects: Collection[Hashable], *, is_complete: bool = True) -> None:
+    def add(
+        self, time: float, state: str, subjects: Collection[Hashable], *, is_complete: bool = True
+    ) -> None:
         """Add a query with its state and its problems. Problems that an incomplete query did not find are kept."""
         onsets = {subject: self.onset(subject, time) for subject in subjects}
         self._onsets = onsets if is_complete else self._onsets | onsets

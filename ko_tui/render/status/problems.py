@@ -6,12 +6,13 @@ from collections.abc import Hashable, Iterator, Sequence
 from typing import TYPE_CHECKING, NamedTuple
 
 from ko_tui.backend.finding import Finding, Severity
+from ko_tui.backend.reach.failures import MAX_NAMED
 from ko_tui.backend.status.services import EMPTY_SERVICE
 from ko_tui.i18n import plural, tr
-from ko_tui.render.connectivity import NAMED, summary, told
+from ko_tui.render.connectivity import failure_sentences, paths_summary
 from ko_tui.render.lines import named
 from ko_tui.render.status.banner import Headline
-from ko_tui.render.status.observations import Observations
+from ko_tui.render.status.observations import StatusObservations
 from ko_tui.render.status.signs import RANKS, is_problem, worst
 from ko_tui.render.status.times import HOUR, age_text, clock_time
 
@@ -63,7 +64,7 @@ class Assessment(NamedTuple):
 
 
 def assess(
-    overview: Overview, observations: Observations, tests: Finding | None = None, dns_age: str = ""
+    overview: Overview, observations: StatusObservations, tests: Finding | None = None, dns_age: str = ""
 ) -> Assessment:
     """Return the problems of an overview, and add them to ``observations``."""
     health = overview.health
@@ -85,7 +86,7 @@ def assess(
     return assessment
 
 
-def _with_onset(entry: ListedProblem, observations: Observations, now: float) -> ListedProblem:
+def _with_onset(entry: ListedProblem, observations: StatusObservations, now: float) -> ListedProblem:
     if entry.check.key in (DNS, TESTS):  # a trace finds these some time after they appear
         return entry
     return entry._replace(since=observations.onset(entry.subject, now))
@@ -96,7 +97,9 @@ def _status_problems(health: Health) -> Iterator[ListedProblem]:
         is_about_pod = finding.key.startswith("port.") and finding.object
         yield ListedProblem(finding, command=f"why {finding.object}" if is_about_pod else "")
     for names, why in health.not_read:
-        yield ListedProblem(Finding(Severity.UNKNOWN, "unread", tr("Could not read: {names}", names=names), why))
+        yield ListedProblem(
+            Finding(Severity.UNKNOWN, "unread", tr("Could not read: {names}", names=names), why)
+        )
     if health.skipped:
         title = tr("The nodes of a large cluster are not queried")
         yield ListedProblem(Finding(Severity.INFO, "node.not_asked", title, health.skipped))
@@ -107,7 +110,9 @@ def empty_services(health: Health) -> list[str]:
     return [fault.object for fault in health.faults if fault.key == EMPTY_SERVICE]
 
 
-def _empty_service_problems(health: Health, observations: Observations, now: float) -> Iterator[ListedProblem]:
+def _empty_service_problems(
+    health: Health, observations: StatusObservations, now: float
+) -> Iterator[ListedProblem]:
     """Yield a warning for the Services that lost their endpoints within the last hour, and a note for the others.
 
     Most clusters have Services that are scaled to zero.
@@ -117,8 +122,13 @@ def _empty_service_problems(health: Health, observations: Observations, now: flo
         is_new = observations.onset((EMPTY_SERVICE, name), now) > now - HOUR
         groups.setdefault(Severity.WARNING if is_new else Severity.INFO, []).append(name)
     for severity, names in groups.items():
-        title = plural(len(names), "Service {name} has no endpoints", "{count:,} Services have no endpoints", name=names[0])
-        evidence = named(names, NAMED) if len(names) > 1 else ""
+        title = plural(
+            len(names),
+            "Service {name} has no endpoints",
+            "{count:,} Services have no endpoints",
+            name=names[0],
+        )
+        evidence = named(names, MAX_NAMED) if len(names) > 1 else ""
         finding = Finding(severity, EMPTY_SERVICE, title, evidence, object=names[0])
         yield ListedProblem(finding, command=f"pods {names[0]}")
 
@@ -153,16 +163,23 @@ def network_tests_finding(results: Sequence[ConnectivityResult]) -> Finding:
     severities = {False: Severity.WARNING, None: Severity.UNKNOWN, True: Severity.OK}
     severity = Severity(worst(severities[result.passed] for result in results))
     failures = [
-        tr("{name}: {text}", name=tr(result.test.name), text=told(result)[0])
+        tr("{name}: {text}", name=tr(result.test.name), text=failure_sentences(result)[0])
         for result in results
         if result.passed is False
     ]
-    return Finding(severity, TESTS, tr("Network tests: {text}", text=summary(results)), " ".join(failures[:NAMED]))
+    return Finding(
+        severity,
+        TESTS,
+        tr("Network tests: {text}", text=paths_summary(results)),
+        " ".join(failures[:MAX_NAMED]),
+    )
 
 
 def network_tests_error(error: KoError) -> Finding:
     """Return the finding for network tests that could not be run."""
-    return Finding(Severity.UNKNOWN, TESTS, tr("Network tests: {text}", text=error.what), next_step=error.next_step)
+    return Finding(
+        Severity.UNKNOWN, TESTS, tr("Network tests: {text}", text=error.what), next_step=error.next_step
+    )
 
 
 def headline_of(assessment: Assessment, *, old: bool = False) -> Headline:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from ko_tui.backend.cluster.pods import Database
+from ko_tui.backend.cluster.databases import DatabaseName
 from ko_tui.backend.finding import Severity
 from ko_tui.backend.status.model import Health
 from ko_tui.backend.status.raft_state import clustered, has_leader
@@ -61,7 +61,7 @@ def _ratio(label: str, healthy: list[bool]) -> _Figure:
     return _Figure(label, f"{sum(healthy)}/{len(healthy)}", all(healthy))
 
 
-def _database_figure(health: Health, database: Database) -> _Figure:
+def _database_figure(health: Health, database: DatabaseName) -> _Figure:
     members = health.members[database]
     responding = sum(not member.problem for member in members)
     leaders = sum(member.status.is_leader for member in members)

@@ -15,25 +15,25 @@ from rich.cells import cell_len
 from ko_tui.backend.status.faults import fault_name
 from ko_tui.backend.status.model import LOAD_BALANCERS, NODE_CONDITIONS, PORTS
 from ko_tui.backend.status.node_rules import MAX_NB_CFG_LAG
-from ko_tui.backend.status.services import EMPTY_SERVICE
 from ko_tui.backend.status.raft_state import has_leader, is_unknown, leads
+from ko_tui.backend.status.services import EMPTY_SERVICE
 from ko_tui.i18n import plural, tr
 from ko_tui.render.lines import BLANK, Line, Piece, cut, glyphs, padded
 from ko_tui.render.sparkline import sparkline
 from ko_tui.render.status.health import status_counts
-from ko_tui.render.status.timeline import pod_suffix
-from ko_tui.render.status.times import DAY, age_text, clock_time
 from ko_tui.render.status.problems import DNS, TESTS, Assessment, dns_severity, empty_services
 from ko_tui.render.status.signs import RANKS, fitted, is_problem, sign, signed, worst
+from ko_tui.render.status.timeline import pod_suffix
+from ko_tui.render.status.times import DAY, age_text, clock_time
 from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:
-    from ko_tui.backend.cluster.pods import Database
-    from ko_tui.backend.operations.members import Member
+    from ko_tui.backend.cluster.databases import DatabaseName
+    from ko_tui.backend.operations.members import RaftMember
     from ko_tui.backend.status.model import ChassisHealth, Health, NorthdHealth
 
 SUMMARY_ROWS = 3
-DATABASES: tuple[Database, ...] = ("nb", "sb")
+DATABASES: tuple[DatabaseName, ...] = ("nb", "sb")
 # The findings that belong to each tile.
 _KEY_PREFIXES = {
     "databases": ("raft.", "database.", "storage.", "label.", "endpoint.", "central.", "restore.", "growth."),
@@ -92,7 +92,10 @@ def _faded(line: Line) -> Line:
 def _databases_tile(health: Health, now: float, width: int) -> list[Line]:
     lines = [*(_database_line(health, database) for database in DATABASES), _last_election(health, now)]
     for database in DATABASES:
-        lines += [BLANK, *(_member_row(database, member, width) for member in health.members.get(database, ()))]
+        lines += [
+            BLANK,
+            *(_member_row(database, member, width) for member in health.members.get(database, ())),
+        ]
     return lines
 
 
@@ -106,7 +109,7 @@ def _last_election(health: Health, now: float) -> Line:
     return [(tr("elected {when}", when=when), "dim")]
 
 
-def _database_line(health: Health, database: Database) -> Line:
+def _database_line(health: Health, database: DatabaseName) -> Line:
     members = health.members.get(database, [])
     name = database.upper()
     if not members or is_unknown(members):
@@ -116,18 +119,20 @@ def _database_line(health: Health, database: Database) -> Line:
     leaders = [pod_suffix(member.pod) for member in members if leads(member)]
     if len(leaders) > 1:
         return signed("critical", tr("{name} {count} leaders", name=name, count=len(leaders)))
-    healthy = sum(member.well for member in members)
-    return signed("ok" if healthy == len(members) else "warning", f"{name} {healthy}/{len(members)}", *leaders)
+    healthy = sum(member.is_healthy for member in members)
+    return signed(
+        "ok" if healthy == len(members) else "warning", f"{name} {healthy}/{len(members)}", *leaders
+    )
 
 
-def _member_row(database: Database, member: Member, width: int) -> Line:
+def _member_row(database: DatabaseName, member: RaftMember, width: int) -> Line:
     name = f"{database.upper()} {pod_suffix(member.pod)}"
     if member.unreached:
         return _row("unknown", name, tr("unknown"), width)
     if member.problem:
         return _row("critical", name, tr("no reply"), width)
     role = member.status.role or member.status.kind
-    return _row("ok" if member.well and role != "candidate" else "warning", name, role, width)
+    return _row("ok" if member.is_healthy and role != "candidate" else "warning", name, role, width)
 
 
 def _row(state: str, name: str, value: str, width: int) -> Line:
@@ -147,7 +152,12 @@ def _control_tile(health: Health, width: int) -> list[Line]:
     restarts = sum(component.restarts for component in components)
     summary = tr("{ready}/{count} components", ready=ready, count=len(components))
     rows = [
-        _row("warning" if component.lacks_pods else "ok", component.name, f"{component.available}/{component.wanted}", width)
+        _row(
+            "warning" if component.lacks_pods else "ok",
+            component.name,
+            f"{component.available}/{component.wanted}",
+            width,
+        )
         for component in components
     ]
     return [
@@ -174,7 +184,9 @@ def _nodes_tile(health: Health, width: int, height: int) -> list[Line]:
     if not health.chassis:
         return [signed("unknown", tr("unknown"))]
     faulty = _faulty_nodes(health)
-    nodes = [_NodeRow(node.node, *_node_state(node, health, faulty=node.node in faulty)) for node in health.chassis]
+    nodes = [
+        _NodeRow(node.node, *_node_state(node, health, faulty=node.node in faulty)) for node in health.chassis
+    ]
     states = [node.state for node in nodes]
     lines = [_node_count(health, states), *node_map(states, width, 1), _lag_line(health)]
     if height <= SUMMARY_ROWS:
@@ -263,7 +275,13 @@ def _pods_tile(assessment: Assessment) -> list[Line]:
     health = assessment.overview.health
     if health is None:
         return [_dns_line(assessment)]
-    return [_dns_line(assessment), _ports_line(health), _services_line(health, assessment), BLANK, *_pod_details(assessment)]
+    return [
+        _dns_line(assessment),
+        _ports_line(health),
+        _services_line(health, assessment),
+        BLANK,
+        *_pod_details(assessment),
+    ]
 
 
 def _dns_line(assessment: Assessment) -> Line:
@@ -306,7 +324,9 @@ def _services_line(health: Health, assessment: Assessment) -> Line:
     if LOAD_BALANCERS in health.unread:
         return signed("unknown", tr("Services unread"))
     if count := len(empty_services(health)):
-        state = worst(entry.check.severity for entry in assessment.entries if entry.check.key == EMPTY_SERVICE)
+        state = worst(
+            entry.check.severity for entry in assessment.entries if entry.check.key == EMPTY_SERVICE
+        )
         return signed(state, plural(count, "{count:,} empty Service", "{count:,} empty Svcs"))
     return signed("ok", tr("Services OK"))
 

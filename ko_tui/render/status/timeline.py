@@ -42,7 +42,11 @@ def timeline_lines(timeline: Timeline | None, now: float, width: int) -> list[Li
         bars.append((tr("nb_cfg lag"), _lag_bar(timeline.lags, began, now, bar_width)))
     summary_width = max(0, width - LABEL_WIDTH - bar_width - 3)
     return [
-        [(f" {padded(label, LABEL_WIDTH - 1)}", "dim"), (bar, "accent"), (f"  {cut(summary, summary_width)}", "")]
+        [
+            (f" {padded(label, LABEL_WIDTH - 1)}", "dim"),
+            (bar, "accent"),
+            (f"  {cut(summary, summary_width)}", ""),
+        ]
         for (label, bar), summary in zip(bars, summaries, strict=True)
     ]
 
@@ -85,7 +89,12 @@ def _lag_summary(periods: Sequence[LagPeriod], now: float) -> str:
     worst = max(periods, key=lambda period: period.lag)
     if not worst.lag:
         return "0"
-    return tr("max {lag} at {time}, {node}", lag=worst.lag, time=time_or_date(worst.since, now), node=one_line(worst.node))
+    return tr(
+        "max {lag} at {time}, {node}",
+        lag=worst.lag,
+        time=time_or_date(worst.since, now),
+        node=one_line(worst.node),
+    )
 
 
 def _lag_bar(periods: Sequence[LagPeriod], began: float, now: float, width: int) -> str:
@@ -101,4 +110,6 @@ def _lag_bar(periods: Sequence[LagPeriod], began: float, now: float, width: int)
     bars = glyphs().spark
     tallest = len(bars) - 1
     scale = max(tallest, *(period.lag for period in periods))
-    return "".join(bars[math.ceil(lags[cell] * tallest / scale)] if cell in lags else " " for cell in range(width))
+    return "".join(
+        bars[math.ceil(lags[cell] * tallest / scale)] if cell in lags else " " for cell in range(width)
+    )

@@ -9,6 +9,8 @@ from typing import TYPE_CHECKING, ClassVar
 from textual import events
 from textual.widget import Widget
 
+from ko_tui.backend.inventory.network_map import all_problems, is_serious
+from ko_tui.backend.query import to_json
 from ko_tui.i18n import N_, plural, tr
 from ko_tui.render.lines import Line
 from ko_tui.render.network_map import MapRow, entry_key, map_rows, wrapped_rows
@@ -140,7 +142,7 @@ class MapScreen(BaseScreen):
     def show_result(self, entries: list[MapEntry]) -> None:
         self.entries = entries
         self.map.show(entries)
-        found = [p.serious for top in entries for entry in top.walk() for p in entry.problems]
+        found = [is_serious(problem) for problem in all_problems(entries)]
         count = plural(sum(found), "{count} problem", "{count} problems", none="no problems")
         if found and not any(found):
             count = plural(len(found), "{count} warning", "{count} warnings")
@@ -149,7 +151,7 @@ class MapScreen(BaseScreen):
     # -- one line ---------------------------------------------------------------------------------------------
 
     def current_object(self) -> ObjectLookup:
-        return self.map.current.thing if self.map.current is not None else None
+        return self.map.current.ref if self.map.current is not None else None
 
     def open_line(self) -> None:
         if self.map.is_closed:
@@ -189,7 +191,7 @@ class MapScreen(BaseScreen):
         return self.raw_text()[0] + "\n" if path.suffix == ".json" else self.save_text()
 
     def raw_text(self) -> tuple[str, str]:
-        return json_text([entry.to_json() for entry in self.entries], indent=2), "plain"
+        return json_text(to_json(self.entries), indent=2), "plain"
 
     def exact_commands(self) -> list[str]:
         return ["ko-tui map"]

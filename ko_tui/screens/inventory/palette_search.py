@@ -8,10 +8,12 @@ from functools import partial
 from textual.command import Hit, Hits, Provider
 from textual.content import Content
 
-from ko_tui.backend.inventory.whois import POLICIES, Owner, Whose, whose
+from ko_tui.backend.inventory.owners import Owner
+from ko_tui.backend.inventory.policies import POLICIES
+from ko_tui.backend.inventory.whois import WhoisResult, whois
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
-from ko_tui.render.endpoint import owner_words, whose_lines
+from ko_tui.render.whois import owner_details, whois_lines
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.help import palette_rows
 
@@ -30,9 +32,9 @@ class ObjectSearch(Provider):
         found = await asyncio.to_thread(_found, screen, query)
         for owner in found.owners[:MOST]:
             title = Content(f"{tr(owner.title)} {owner.name}  {', '.join(owner.addresses)}".rstrip())
-            yield Hit(1.0, title, partial(_open, screen, owner), help=tr(owner_words(owner)) or None)
-        if found.places or found.exits:
-            title = Content("  ".join(text for line in whose_lines(found) for text, _ in line))
+            yield Hit(1.0, title, partial(_open, screen, owner), help=tr(owner_details(owner)) or None)
+        if found.subnets or found.exits:
+            title = Content("  ".join(text for line in whois_lines(found) for text, _ in line))
             yield Hit(0.5, title, partial(screen.run_line, f"whois {query}"))
         # else a command is meant
         if not any(query.lower() in row.title.lower() for row in palette_rows(screen)):
@@ -40,20 +42,18 @@ class ObjectSearch(Provider):
             yield Hit(0.01, title, partial(screen.navigator.begin_visit, "pipeline", f"/{query}"))
 
 
-def _found(screen: BaseScreen, text: str) -> Whose:
+def _found(screen: BaseScreen, text: str) -> WhoisResult:
     try:
-        return whose(screen.ko.session_holder.session(), text)
+        return whois(screen.ko.session_holder.session(), text)
     except KoError:  # the screen tells it
-        return Whose(text, ())
+        return WhoisResult(text, (), ok=None)
 
 
 def _open(screen: BaseScreen, owner: Owner) -> None:
     """Show a pod, node or Service in its list, as a policy; of anything else the object."""
-    if owner.thing.kind in POLICIES:
-        screen.navigator.begin_visit(
-            "sg" if owner.thing.kind == "SecurityGroup" else "netpol", owner.thing.name
-        )
+    if owner.ref.kind in POLICIES:
+        screen.navigator.begin_visit("sg" if owner.ref.kind == "SecurityGroup" else "netpol", owner.ref.name)
     elif owner.key and not owner.inner:  # the name of another NIC is cut in the list
-        screen.navigator.begin_visit("pods", owner.addresses[0] if owner.thing.detail else owner.key)
+        screen.navigator.begin_visit("pods", owner.addresses[0] if owner.ref.detail else owner.key)
     else:
-        screen.inspector.open_object(owner.thing)
+        screen.inspector.open_object(owner.ref)

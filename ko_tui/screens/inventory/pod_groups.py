@@ -18,7 +18,7 @@ from ko_tui.widgets.panel import ListPanel
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.endpoints import Endpoint
     from ko_tui.backend.finding import Finding
-    from ko_tui.backend.inventory.port_states import PodGroup
+    from ko_tui.backend.inventory.pod_groups import PodGroup
 
 SECONDS = 1.0  # between two looks at the states
 
@@ -77,7 +77,7 @@ class PodGroupsScreen(TableScreen["PodGroup"]):
         self.set_interval(SECONDS, self.load)
 
     def load(self, *, fresh: bool = False) -> None:
-        from ko_tui.backend.inventory.port_states import group_pods
+        from ko_tui.backend.inventory.pod_groups import group_pods
 
         groups = group_pods(self._states(), by_workload=self.by_workload)
         if groups != self.table.rows:

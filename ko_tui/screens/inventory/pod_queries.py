@@ -15,14 +15,17 @@ from ko_tui.backend.cluster.lookup import allowed_ports, first_port
 from ko_tui.backend.cluster.pod_annotations import describe_annotations
 from ko_tui.backend.cluster.related_objects import backends_of, services_of
 from ko_tui.backend.cluster.switch_ports import interface_of
-from ko_tui.backend.inventory.whois import canonical, policies_of, whose
+from ko_tui.backend.inventory.owners import canonical
+from ko_tui.backend.inventory.policies import policies_of
+from ko_tui.backend.inventory.whois import whois
 from ko_tui.backend.source import NODES, PODS, SERVICES, Cancel
 from ko_tui.backend.status.pod_network import pod_network
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
-from ko_tui.render.endpoint import annotation_lines, interface_lines, related_lines, row_lines, whose_lines
+from ko_tui.render.endpoint import annotation_lines, interface_lines, related_lines, row_lines
 from ko_tui.render.lines import Line, plain
 from ko_tui.render.report import report_lines
+from ko_tui.render.whois import whois_lines
 from ko_tui.screens.tasks import TYPING_PAUSE
 from ko_tui.util.regex import regex
 from ko_tui.widgets.bars import age_words
@@ -72,13 +75,13 @@ def _rows_of_owner(
     rows: Sequence[Endpoint], text: str, session: Session, cancel: Cancel
 ) -> ClosestRows | None:
     """Return the rows of the object that has this name or address; None if the text identifies neither."""
-    result = whose(session, text, cancel=cancel)
+    result = whois(session, text, cancel=cancel)
     owners = {owner.key: owner for owner in result.owners if owner.key}
     if indexes := [index for index, row in enumerate(rows) if row.key in owners]:
         owner = next(iter(owners.values()))
         return ClosestRows(indexes, f"{tr(owner.title)} {owner.name}")
     if result.owners or canonical(text):
-        return ClosestRows(description=[*map(plain, whose_lines(result)), tr("Esc clears the filter.")])
+        return ClosestRows(description=[*map(plain, whois_lines(result)), tr("Esc clears the filter.")])
     return None
 
 

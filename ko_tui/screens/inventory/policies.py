@@ -7,7 +7,8 @@ from typing import TYPE_CHECKING, ClassVar
 
 from textual.widget import Widget
 
-from ko_tui.backend.inventory.whois import POLICIES, Owner, read_index, selected_pods
+from ko_tui.backend.inventory.owners import Owner, read_index
+from ko_tui.backend.inventory.policies import POLICIES, selected_pods
 from ko_tui.i18n import N_, plural, tr
 from ko_tui.render.lines import Line, points, section, text_lines
 from ko_tui.screens.table import DetailsScreen, filter_command
@@ -39,7 +40,7 @@ class PoliciesScreen(DetailsScreen["Owner"]):
 
     def body(self) -> Iterable[Widget]:
         columns: list[Column[Owner]] = [
-            Column(N_("KIND"), lambda p: p.thing.kind, "dim", 13, 26, rank=1),
+            Column(N_("KIND"), lambda p: p.ref.kind, "dim", 13, 26, rank=1),
             Column(N_("NAME"), lambda p: p.name, "name", 16, 50, middle=True),
             Column(N_("SELECTS"), lambda p: p.selects, "", 20, 60),
             Column(N_("RULES"), lambda p: "; ".join(p.rules), "", 30, 200, is_answer=True),
@@ -52,7 +53,7 @@ class PoliciesScreen(DetailsScreen["Owner"]):
         )
 
     def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> list[Owner]:
-        return [one for one in read_index(session, cancel=cancel).owners if one.thing.kind in self.kinds]
+        return [one for one in read_index(session, cancel=cancel).owners if one.ref.kind in self.kinds]
 
     def show_result(self, answer: list[Owner]) -> None:
         self.table.empty = tr("The cluster has none.")
@@ -65,7 +66,7 @@ class PoliciesScreen(DetailsScreen["Owner"]):
         if policy is None or not self.pane.display:
             self.pane.show_titled(())
             return
-        title: Line = [(f"{policy.thing.kind} ", "dim"), (policy.name, "strong")]
+        title: Line = [(f"{policy.ref.kind} ", "dim"), (policy.name, "strong")]
         lines = [
             title,
             *section(tr("Selects"), text_lines(policy.selects))[1:],
@@ -75,12 +76,12 @@ class PoliciesScreen(DetailsScreen["Owner"]):
 
         self.run_task(
             "selected",
-            lambda session, _cancel: selected_pods(session, policy.thing),
+            lambda session, _cancel: selected_pods(session, policy.ref),
             lambda pods: self.pane.show_titled([*lines, *section(tr("Pods"), points(pods))], stay=True),
         )
 
     def object_of(self, row: Owner) -> ObjectLookup:
-        return row.thing
+        return row.ref
 
 
 class GroupsScreen(PoliciesScreen):

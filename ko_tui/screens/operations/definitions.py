@@ -67,8 +67,10 @@ def _diagnose(scope: Literal["all", "node", "subnet", "IPPorts"], run: Run) -> R
 
 def _env_check(run: Run, *, tuning: bool = False) -> Report | str:
     from ko_tui.backend.operations.env_check import env_check
+    from ko_tui.backend.operations.tuning import tuning_check
 
-    return env_check(run.session, tuning=tuning, on_checks=run.checks, cancel=run.cancel)
+    check = tuning_check if tuning else env_check
+    return check(run.session, on_checks=run.checks, cancel=run.cancel)
 
 
 def _logs(run: Run) -> Report | str:
@@ -180,7 +182,7 @@ def _perf(session: Session, argument: str, *, kill_leaders: bool = False) -> Pro
 
 def _probe(session: Session, argument: str, *, scope: DiagnoseScope = "all") -> Proposal:
     """Propose a diagnosis with temporary objects in the cluster."""
-    from ko_tui.backend.status.diagnose import diagnose_with_probes, plan_probe
+    from ko_tui.backend.status.probes import diagnose_with_probes, plan_probe
 
     plan = plan_probe(session, scope, argument)
 

@@ -8,6 +8,8 @@ from typing import TYPE_CHECKING, ClassVar
 
 from textual.widget import Widget
 
+from ko_tui.backend.query import to_json
+from ko_tui.backend.status.query import status_result
 from ko_tui.i18n import N_, tr
 from ko_tui.render.status.health import health_sections
 from ko_tui.screens.base import BaseScreen
@@ -57,7 +59,7 @@ class OverviewScreen(BaseScreen):
             for member in members
             if member.output.strip()
         ]
-        collected = json_text(self.health.to_json(), indent=2)
+        collected = json_text(to_json(status_result(self.health)), indent=2)
         return "\n".join([*servers, "# all that was collected", collected]), "plain"
 
     def exact_commands(self) -> list[str]:
