@@ -9,9 +9,9 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.inventory.network_map import MapEntry, network_map
+from ko_tui.backend.inventory.network_map import MapEntry, NetworkMap, network_map
 from ko_tui.backend.objects import KubeObject, Metadata
-from ko_tui.backend.source import Resource
+from ko_tui.backend.source import ForbiddenError, Resource
 from ko_tui.cli import main
 from ko_tui.i18n import set_language
 from ko_tui.render.lines import plain
@@ -102,3 +102,14 @@ def test_the_command_line(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["--demo", "map", "--json"]) == 0
     first = json.loads(capsys.readouterr().out)["entries"][0]
     assert first["name"] == "ovn-cluster" and first["entries"][0]["address"] == "10.20.0.0/16"
+
+
+def test_what_could_not_be_checked_makes_the_map_unknown(monkeypatch: pytest.MonkeyPatch) -> None:
+    def refuse(*_: object) -> None:
+        raise ForbiddenError("not allowed")
+
+    monkeypatch.setattr("ko_tui.backend.inventory.map_facts.port_bindings", refuse)
+    monkeypatch.setattr("ko_tui.backend.inventory.map_facts.missing_rows", refuse)
+    result = NetworkMap().run(changed_demo())
+    assert result.ok is None
+    assert [finding.key for finding in result.findings].count("unread") == 2

@@ -305,7 +305,7 @@ def test_interfaces_of_one_port_on_two_nodes_and_those_that_are_down() -> None:
         "web-0.default": ["kube-ovn-worker2"],
     }
     faults = interface_faults(changed_demo(), claims, {"client.default": "a1_h"})
-    assert {(one.key, one.name, one.seen) for one in faults} == {
+    assert {(fault.key, fault.object, fault.evidence) for fault in faults} == {
         ("port.claimed", "default/server", "kube-ovn-worker, kube-ovn-worker2"),
         ("port.down", "default/client", "a1_h on kube-ovn-worker"),
     }

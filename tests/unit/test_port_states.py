@@ -106,3 +106,8 @@ def test_of_an_earlier_time_only_the_databases_are_judged(demo: Session) -> None
     dns = last_dns_check(earlier)
     assert dns is not None
     assert list(dns.value.failures) == ["default/web-0"]
+
+
+@pytest.mark.parametrize("key", ["prod/api-6b9f7", "default/web-0", "vpc2/tenant-b", "default/client"])
+def test_one_endpoint_has_the_state_that_it_has_among_all(demo: Session, key: str) -> None:
+    assert read_states(demo, only=key)[key] == read_states(demo)[key]

@@ -134,7 +134,7 @@ def _cluster_groups(
 
     return [
         CheckGroup("status", check_status),
-        CheckGroup("CRDs", partial(installation.check_crds, cluster)),
+        CheckGroup(tr("CRDs"), partial(installation.check_crds, cluster)),
         CheckGroup(tr("service accounts"), partial(installation.check_accounts, cluster)),
         CheckGroup(tr("services"), partial(installation.check_system_workloads, cluster)),
         CheckGroup(tr("northbound"), partial(installation.check_default_vpc, cluster)),
