@@ -269,3 +269,10 @@ def test_the_first_missing_step_is_named(
         assert steps[-1]["title"] == f"{component} is not ready"
     if pod.logged:
         assert steps[-1]["key"] == "pod.log" and pod.logged in steps[-1]["evidence"]
+
+
+def test_a_policy_is_shown_as_in_pods(running_lab: RunningLab, line: CommandLine) -> None:
+    why = json.loads(line(running_lab, "why", "prod/api-6b9f7", "--json").out)
+    pods = json.loads(line(running_lab, "pods", "^prod/api-6b9f7$", "--json").out)
+    assert [finding["key"] for finding in why["findings"]] == ["connection.blocked"]
+    assert why["findings"][0]["facts"] == pods["findings"][0]["facts"]

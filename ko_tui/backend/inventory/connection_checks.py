@@ -10,7 +10,9 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.lookup import allowed_ports, first_port
 from ko_tui.backend.finding import Finding, make_finding
-from ko_tui.backend.reach.reachability import Reach, Reachability, place_of, senders
+from ko_tui.backend.reach.reachability import Reachability, possible_sources
+from ko_tui.backend.reach.result import Reach
+from ko_tui.backend.reach.tracer import placement
 from ko_tui.backend.status.dns_check import DnsCheck
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.ovn.object_ref import ObjectRef
@@ -44,7 +46,7 @@ def _is_dns_service(endpoint: Endpoint) -> bool:
 
 
 def _dns_failure(service: str, result: Reach) -> Finding:
-    cause = result.thing or ObjectRef("", "")
+    cause = result.cause or ObjectRef("", "")
     next_hop = cause.detail.rpartition(" via ")[2] if result.key == "misrouted" else ""
     case = ""
     if next_hop:
@@ -91,14 +93,14 @@ def _equivalent_endpoints(
     cluster: Cluster, tracer: Reachability, endpoints: Sequence[Endpoint]
 ) -> list[list[Endpoint]]:
     """Return the endpoints that can send, in groups that the flows treat alike."""
-    likeness = tracer.current_likeness()
+    classes = tracer.port_classes()
     acls = cluster.rows("nb", "ACL", ("match",)).value
     sets_in_acls = {name for acl in acls for name in _SET_NAME.findall(str(acl["match"]))}
     groups: dict[Hashable, list[Endpoint]] = {}
-    for endpoint in senders(endpoints, Endpoint("pod", "")):
-        signature = likeness.signature(endpoint.lsp)
-        stance = likeness.stance(endpoint.lsp, sets_in_acls)
-        key = (signature, place_of(cluster, endpoint), stance) if signature else endpoint.key
+    for endpoint in possible_sources(endpoints, Endpoint("pod", "")):
+        signature = classes.signature(endpoint.lsp)
+        stance = classes.stance(endpoint.lsp, sets_in_acls)
+        key = (signature, placement(cluster, endpoint), stance) if signature else endpoint.key
         groups.setdefault(key, []).append(endpoint)
     return list(groups.values())
 
@@ -109,8 +111,8 @@ def _blocking_policy(results: Iterable[Reach], group_sizes: Mapping[str, int]) -
     total = 0
     for result in results:
         total += group_sizes[result.source.key]
-        if result.key in ("acl", "nic_sends") and result.thing is not None:
-            blocked[result.thing.path] += group_sizes[result.source.key]
+        if result.key in ("acl", "nic_sends") and result.cause is not None:
+            blocked[result.cause.path] += group_sizes[result.source.key]
     if not blocked:
         return None
     policy, count = blocked.most_common(1)[0]

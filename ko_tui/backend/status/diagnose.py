@@ -146,7 +146,7 @@ def _node_groups(
     cluster: Cluster, nodes: Sequence[str], silent: UnresponsiveNodes, cancel: Cancel | None
 ) -> list[CheckGroup]:
     def run(node: str) -> list[Finding]:
-        return silent.ask(node, partial(check_node, cluster, node, cancel=cancel))
+        return silent.call(node, partial(check_node, cluster, node, cancel=cancel))
 
     return [CheckGroup(tr("Node"), partial(run, node), node) for node in nodes]
 

@@ -47,7 +47,7 @@ def run_pingers(
         argv.append(f"--target-ip-ports={targets}")
 
     def ping(pod: Pod) -> list[Finding]:
-        run = silent.ask(
+        run = silent.call(
             pod.node,
             lambda: cluster.run(
                 tool_container(pod.raw), tuple(argv), timeout=PINGER_SECONDS + 10, cancel=cancel
