@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint, by_address
-from ko_tui.backend.cluster.lookup import NotTraceable
+from ko_tui.backend.cluster.lookup import NotTraceableError
 from ko_tui.backend.cluster.node_state import interfaces_down, node_fault, prefetch_node_state
 from ko_tui.backend.cluster.pods import ComponentNotFoundError
 from ko_tui.backend.cluster.services import stale_endpoints
@@ -22,8 +22,8 @@ from ko_tui.backend.diagnosis.nat_gateway import treats_alike
 from ko_tui.backend.reach.result import NameSwap, Reach
 from ko_tui.backend.source import Cancel, ExecTimeoutError, PodUnreachableError
 from ko_tui.backend.trace.connection_check import BackendCheck, ConnectionCheck, for_any_source, went_to
-from ko_tui.backend.trace.model import TraceFailed, TracePlan, TraceResult
-from ko_tui.backend.trace.next_hop import NoDestinationMac, ProbeNotAllowed
+from ko_tui.backend.trace.model import TraceFailedError, TracePlan, TraceResult
+from ko_tui.backend.trace.next_hop import NoDestinationMacError, ProbeNotAllowedError
 from ko_tui.backend.trace.plan import plan_between
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.errors import UsageError
@@ -73,7 +73,7 @@ class DestinationTracer:
         self._classes = classes
         self._names_rules = names_rules
         # The destination MAC address, or why there is none, by switch and gateway.
-        self._macs: dict[tuple[str, str], str | NoDestinationMac] = {}
+        self._macs: dict[tuple[str, str], str | NoDestinationMacError] = {}
         # Why the MAC address could not be looked up, by node and switch. Another node may still find it.
         self._lookup_failures: dict[tuple[str, str], str] = {}
 
@@ -82,9 +82,9 @@ class DestinationTracer:
         check = ConnectionCheck(self._cluster, self._endpoints, self._cancel, names_rules=self._names_rules)
         try:
             reach = replace(self._trace_nic(source.nic_to(self._destination.ips), check), source=source)
-        except NotTraceable as error:  # the pod is new, or is being deleted
+        except NotTraceableError as error:  # the pod is new, or is being deleted
             reach = Reach.undecided(source, error.reason, tr("Its port is not in the southbound database."))
-        except TraceFailed as error:
+        except TraceFailedError as error:
             reach = Reach.undecided(source, "", error.what)
         if reach.reached and check.partial:
             partial = Reach.blocked(source, check.partial.key, check.partial.title, _blocking_object(check))
@@ -99,12 +99,12 @@ class DestinationTracer:
             return Reach.undecided(source, "", self._lookup_failures[location])
         try:
             plan = self._plan(source)
-        except ProbeNotAllowed as error:
+        except ProbeNotAllowedError as error:
             return Reach.undecided(source, error.reason, error.what)
         except (ComponentNotFoundError, PodUnreachableError, ExecTimeoutError) as error:
             self._lookup_failures[location] = error.what
             return Reach.undecided(source, "", error.what)
-        except (NoDestinationMac, NotTraceable, UsageError) as error:  # another IP family or another network
+        except (NoDestinationMacError, NotTraceableError, UsageError) as error:  # another IP family or another network
             return Reach.blocked(source, error.reason, error.what)
         result = check.simulate(plan)
         if result.service_endpoints and not self._request.backend and not result.diagnosis.kernel_route:
@@ -114,12 +114,12 @@ class DestinationTracer:
     def _plan(self, source: Endpoint) -> TracePlan:
         key = (source.switch, source.gateway)
         mac = self._request.dst_mac or self._macs.get(key, "")
-        if isinstance(mac, NoDestinationMac):
+        if isinstance(mac, NoDestinationMacError):
             raise mac
         request = replace(self._request, source=source.key, dst_mac=mac)
         try:
             plan = plan_between(self._cluster, request, source, self._destination)
-        except NoDestinationMac as error:
+        except NoDestinationMacError as error:
             self._macs[key] = error
             raise
         self._macs[key] = plan.packet.eth_dst
