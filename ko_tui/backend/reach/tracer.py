@@ -104,7 +104,11 @@ class DestinationTracer:
         except (ComponentNotFoundError, PodUnreachableError, ExecTimeoutError) as error:
             self._lookup_failures[location] = error.what
             return Reach.undecided(source, "", error.what)
-        except (NoDestinationMacError, NotTraceableError, UsageError) as error:  # another IP family or another network
+        except (
+            NoDestinationMacError,
+            NotTraceableError,
+            UsageError,
+        ) as error:  # another IP family or another network
             return Reach.blocked(source, error.reason, error.what)
         result = check.simulate(plan)
         if result.service_endpoints and not self._request.backend and not result.diagnosis.kernel_route:
