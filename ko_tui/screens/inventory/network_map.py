@@ -9,7 +9,11 @@ from typing import TYPE_CHECKING, ClassVar
 from textual import events
 from textual.widget import Widget
 
-from ko_tui.backend.inventory.network_map import MapEntry, network_map
+from ko_tui.backend.inventory.network_map import MapEntry
+from ko_tui.backend.inventory.network_map import network_map
+from ko_tui.backend.inventory.network_map import all_problems
+from ko_tui.backend.inventory.network_map import is_serious
+from ko_tui.backend.query import to_json
 from ko_tui.i18n import N_, plural, tr
 from ko_tui.render.lines import Line, plain
 from ko_tui.render.network_map import MapRow, entry_key, map_lines, map_rows, wrapped_rows
@@ -147,7 +151,7 @@ class MapScreen(BaseScreen):
         self.mark_loaded(count)
 
     def current_object(self) -> ObjectLookup:
-        return self.map.current.thing if self.map.current is not None else None
+        return self.map.current.ref if self.map.current is not None else None
 
     def open_line(self) -> None:
         if self.map.is_closed:
@@ -182,7 +186,7 @@ class MapScreen(BaseScreen):
         return self.raw_text()[0] + "\n" if path.suffix == ".json" else self.save_text()
 
     def raw_text(self) -> tuple[str, str]:
-        return json_text([entry.to_json() for entry in self.entries], indent=2), "plain"
+        return json_text(to_json(self.entries), indent=2), "plain"
 
     def exact_commands(self) -> list[str]:
         return ["ko-tui map"]

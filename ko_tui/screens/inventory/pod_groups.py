@@ -19,6 +19,7 @@ from ko_tui.widgets.panel import ListPanel
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.endpoints import Endpoint
     from ko_tui.backend.finding import Finding
+    from ko_tui.backend.inventory.pod_groups import PodGroup
 
 REFRESH_SECONDS = 1.0
 
@@ -79,6 +80,7 @@ class PodGroupsScreen(TableScreen[PodGroup]):
         self.set_interval(REFRESH_SECONDS, self.load)
 
     def load(self, *, fresh: bool = False) -> None:
+        from ko_tui.backend.inventory.pod_groups import group_pods
         groups = group_pods(self._states(), by_workload=self.by_workload)
         if groups != self.table.rows:
             self.table.show(groups)
