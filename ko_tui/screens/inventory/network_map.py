@@ -9,10 +9,7 @@ from typing import TYPE_CHECKING, ClassVar
 from textual import events
 from textual.widget import Widget
 
-from ko_tui.backend.inventory.network_map import MapEntry
-from ko_tui.backend.inventory.network_map import network_map
-from ko_tui.backend.inventory.network_map import all_problems
-from ko_tui.backend.inventory.network_map import is_serious
+from ko_tui.backend.inventory.network_map import MapEntry, network_map
 from ko_tui.backend.query import to_json
 from ko_tui.i18n import N_, plural, tr
 from ko_tui.render.lines import Line, plain

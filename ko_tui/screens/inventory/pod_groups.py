@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, ClassVar
 
 from textual.widget import Widget
 
-from ko_tui.backend.inventory.port_states import PodGroup, group_pods
+from ko_tui.backend.inventory.port_states import PodGroup
 from ko_tui.i18n import N_, tr
 from ko_tui.render.endpoint import state_piece
 from ko_tui.screens.table import TableScreen, filter_command
@@ -81,6 +81,7 @@ class PodGroupsScreen(TableScreen[PodGroup]):
 
     def load(self, *, fresh: bool = False) -> None:
         from ko_tui.backend.inventory.pod_groups import group_pods
+
         groups = group_pods(self._states(), by_workload=self.by_workload)
         if groups != self.table.rows:
             self.table.show(groups)

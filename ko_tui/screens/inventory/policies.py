@@ -53,9 +53,7 @@ class PoliciesScreen(DetailsScreen["Owner"]):
         )
 
     def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> list[Owner]:
-        return [
-            owner for owner in read_index(session, cancel=cancel).owners if owner.ref.kind in self.kinds
-        ]
+        return [owner for owner in read_index(session, cancel=cancel).owners if owner.ref.kind in self.kinds]
 
     def show_result(self, result: list[Owner]) -> None:
         self.table.empty = tr("The cluster has none.")

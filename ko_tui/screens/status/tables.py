@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING, ClassVar
 
 from textual.widget import Widget
 
-from ko_tui.i18n import N_
 from ko_tui.backend.query import to_json
 from ko_tui.backend.status.query import status_result
+from ko_tui.i18n import N_
 from ko_tui.render.status.health import health_sections
 from ko_tui.screens.base import BaseScreen
 from ko_tui.util.escaping import json_text
