@@ -121,11 +121,6 @@ class BaseScreen(ContentScreen):
     def filter_changed(self, text: str) -> None:
         self.list_search.apply(text)
 
-    def focus_list(self) -> None:
-        """Focus the screen's list, if it has one."""
-        if (view := self.list_view()) is not None:
-            self.set_focus(view)
-
     def run_line(self, line: str) -> None:
         """Run a line as if it was typed after ``:``."""
         # The first paint must not wait for the backend.

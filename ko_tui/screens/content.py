@@ -111,6 +111,11 @@ class ContentScreen(WorkerScreen):
         views = self.query(LineView)
         return views.first() if views else None
 
+    def focus_list(self) -> None:
+        """Focus the screen's list, if it has one."""
+        if (view := self.list_view()) is not None:
+            self.set_focus(view)
+
     def show_details(self) -> None:
         """Show more about the current line. Called when the cursor moves."""
 

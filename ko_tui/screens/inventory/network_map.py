@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, ClassVar
 from textual import events
 from textual.widget import Widget
 
-from ko_tui.backend.inventory.network_map import MapEntry, network_map
+from ko_tui.backend.inventory.network_map import MapEntry, all_problems, is_serious, network_map
 from ko_tui.backend.query import to_json
 from ko_tui.i18n import N_, plural, tr
 from ko_tui.render.lines import Line, plain
@@ -136,15 +136,13 @@ class MapScreen(BaseScreen):
     def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> list[MapEntry]:
         return network_map(session, cancel=cancel)
 
-    def show_result(self, entries: list[MapEntry]) -> None:
-        self.entries = entries
-        self.map.show(entries)
-        is_serious = [
-            problem.serious for top in entries for entry in top.walk() for problem in entry.problems
-        ]
-        count = plural(sum(is_serious), "{count} problem", "{count} problems", none="no problems")
-        if is_serious and not any(is_serious):
-            count = plural(len(is_serious), "{count} warning", "{count} warnings")
+    def show_result(self, result: list[MapEntry]) -> None:
+        self.entries = result
+        self.map.show(result)
+        serious = [is_serious(problem) for problem in all_problems(result)]
+        count = plural(sum(serious), "{count} problem", "{count} problems", none="no problems")
+        if serious and not any(serious):
+            count = plural(len(serious), "{count} warning", "{count} warnings")
         self.mark_loaded(count)
 
     def current_object(self) -> ObjectLookup:

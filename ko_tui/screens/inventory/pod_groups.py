@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, ClassVar
 
 from textual.widget import Widget
 
-from ko_tui.backend.inventory.port_states import PodGroup
+from ko_tui.backend.inventory.pod_groups import PodGroup, group_pods
 from ko_tui.i18n import N_, tr
 from ko_tui.render.endpoint import state_piece
 from ko_tui.screens.table import TableScreen, filter_command
@@ -19,7 +19,6 @@ from ko_tui.widgets.panel import ListPanel
 if TYPE_CHECKING:
     from ko_tui.backend.cluster.endpoints import Endpoint
     from ko_tui.backend.finding import Finding
-    from ko_tui.backend.inventory.pod_groups import PodGroup
 
 REFRESH_SECONDS = 1.0
 
@@ -80,8 +79,6 @@ class PodGroupsScreen(TableScreen[PodGroup]):
         self.set_interval(REFRESH_SECONDS, self.load)
 
     def load(self, *, fresh: bool = False) -> None:
-        from ko_tui.backend.inventory.pod_groups import group_pods
-
         groups = group_pods(self._states(), by_workload=self.by_workload)
         if groups != self.table.rows:
             self.table.show(groups)

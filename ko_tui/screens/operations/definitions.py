@@ -22,8 +22,10 @@ from ko_tui.backend.operations.restart import describe_reload, reload
 from ko_tui.backend.operations.restore.plan import is_in_progress, plan_restore, resume_plan, run_restore
 from ko_tui.backend.operations.temporary.journal import describe_settings
 from ko_tui.backend.operations.temporary.leftovers import find_leftovers, remove_leftovers
+from ko_tui.backend.operations.tuning import tuning_check
 from ko_tui.backend.snapshot.save import save_snapshot
-from ko_tui.backend.status.diagnose import DiagnoseScope, diagnose, diagnose_with_probes, plan_probe
+from ko_tui.backend.status.diagnose import DiagnoseScope, diagnose
+from ko_tui.backend.status.probes import diagnose_with_probes, plan_probe
 from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, join, tr
 from ko_tui.render.lines import plain
@@ -81,8 +83,12 @@ def _diagnose(scope: DiagnoseScope, run: OperationRun) -> Report:
     )
 
 
-def _env_check(run: OperationRun, *, tuning: bool = False) -> Report:
-    return env_check(run.session, tuning=tuning, on_checks=run.on_checks, cancel=run.cancel)
+def _env_check(run: OperationRun) -> Report:
+    return env_check(run.session, on_checks=run.on_checks, cancel=run.cancel)
+
+
+def _tuning(run: OperationRun) -> Report:
+    return tuning_check(run.session, on_checks=run.on_checks, cancel=run.cancel)
 
 
 def _new_file(name: str) -> Path:
@@ -257,7 +263,7 @@ OPERATIONS: tuple[Operation, ...] = (
         hint=N_("a subnet"),
     ),
     Operation("env-check", N_("Find node settings that cause problems"), _env_check),
-    Operation("tuning", N_("Check performance settings of all nodes"), partial(_env_check, tuning=True)),
+    Operation("tuning", N_("Check performance settings of all nodes"), _tuning),
     Operation(
         "logs",
         N_("Collect the logs of all nodes"),

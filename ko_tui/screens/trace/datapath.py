@@ -144,7 +144,7 @@ class DatapathScreen(BaseScreen):
         self.counters.count(self.trace)
 
     def _show_counts(self) -> None:
-        self.steps._show_counts(self.counters.current.steps if self.counters.current is not None else None)
+        self.steps.show_counts(self.counters.current.steps if self.counters.current is not None else None)
         self.show_details(stay=True)
 
     def action_again(self) -> None:
