@@ -30,7 +30,6 @@ CONTAINERS = {
 }
 """The main container of each app."""
 DEFAULT_NAMESPACE = "kube-system"
-NO_OVS = tr("No Open vSwitch pod is ready on node")
 MAX_SUGGESTED_NODES = 5
 
 
@@ -143,7 +142,7 @@ def _not_ready(pods: Sequence[Pod], node: str) -> OvsNotReadyError:
         state = "not ready" if pod.phase == "Running" else pod.phase
         states.append(tr("{name} is {note}", name=pod.name, note=state or "unknown"))
     return OvsNotReadyError(
-        tr("{no_ovs} {node}: {states}.", no_ovs=NO_OVS, node=node, states=", ".join(states)),
+        tr("No Open vSwitch pod is ready on node {node}: {states}.", node=node, states=", ".join(states)),
         tr(
             "See kubectl get node {node} and kubectl describe pod -n {namespace} {name}.",
             node=node,
