@@ -112,7 +112,7 @@ def counting(monkeypatch: pytest.MonkeyPatch) -> Counting:
     found = Counting(session)
     session.close()
     monkeypatch.setattr(
-        "ko_tui.backend.drops.counters.read_drop_counters",
+        "ko_tui.screens.drops.counters.read_drop_counters",
         lambda _, before, cancel: found(before, cancel=cancel),
     )
     monkeypatch.setattr(Session, "live", True)

@@ -24,8 +24,8 @@ async def test_the_effects_of_a_file_open_as_text(
         assert delete
         tried.extend(map(str, manifests))
 
-    monkeypatch.setattr("ko_tui.backend.what_if.trial.prepare_change", applying)
-    monkeypatch.setattr("ko_tui.backend.what_if.trial.try_change", lambda *_: NetworkComparison())
+    monkeypatch.setattr("ko_tui.screens.what_if.prepare_change", applying)
+    monkeypatch.setattr("ko_tui.screens.what_if.try_change", lambda *_: NetworkComparison())
     file = tmp_path / "policy.yaml"
     file.write_text("{kind: NetworkPolicy, metadata: {name: web}}")
     async with running((80, 24), open_session=open_demo) as driven:
@@ -43,7 +43,7 @@ async def test_a_trace_opens_its_repairs(running: Running, monkeypatch: pytest.M
     def find_repairs(_cluster: object, _copy: object, request: TraceRequest, _progress: object) -> object:
         return FixResult(request, False, "", f"asked for {request.destination}", ok=False)
 
-    monkeypatch.setattr("ko_tui.backend.what_if.repairs.find_repairs", find_repairs)
+    monkeypatch.setattr("ko_tui.screens.what_if.find_repairs", find_repairs)
     async with running((80, 24), open_session=open_demo) as driven:
         await driven.traced("default/server prod/api-6b9f7 tcp 80")
         await driven.press("full_stop")
