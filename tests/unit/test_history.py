@@ -224,7 +224,7 @@ def test_who_changed_an_object_is_known_of_its_latest_change(monkeypatch: pytest
     with closing(open_session(SessionOptions(demo=True))) as session:
         monkeypatch.setattr(session.source, "get", lambda *_: item)
         monkeypatch.setattr(
-            "ko_tui.backend.database_log.log.read_database_log", lambda *_, **__: DatabaseLog(known)
+            "ko_tui.backend.database_log.changes.read_database_log", lambda *_, **__: DatabaseLog(known)
         )
         found, _ = changes_since(session, about="NetworkPolicy/prod/np1")
     first, *others = (change.writer for change in found.listed)

@@ -132,7 +132,7 @@ def explain_flows(plan: TracePlan, trace: Trace, facts: ClusterFacts, *, backend
     """Correct a trace by the port bindings, and explain it. ``backend`` is the ``--lb-dst`` that it was made with."""
     _apply_bindings(plan, trace, facts)
     names = facts.names(plan.source, plan.destination)
-    return explain_trace(trace, names=names, backend=backend, words=facts.cluster.explains_stages)
+    return explain_trace(trace, names=names, backend=backend, with_texts=facts.cluster.explains_stages)
 
 
 def _apply_bindings(plan: TracePlan, trace: Trace, facts: ClusterFacts) -> None:

@@ -1,1 +1,1 @@
-"""OVN's flows, traces and states in words."""
+"""Plain-language explanations of OVN's flows, traces, state and history."""

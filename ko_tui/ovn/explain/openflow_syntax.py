@@ -126,7 +126,7 @@ def describe_match(match: str, logical: bool = True) -> str:
     if not protocol and not fields:
         return tr("any packet")
     subject = tr("{protocol} packets", protocol=protocol) if protocol else tr("packets")
-    return text_for("of.join").join([subject, *_describe_fields(fields, logical)])
+    return text_for("join.match").join([subject, *_describe_fields(fields, logical)])
 
 
 def _describe_fields(fields: dict[str, str], logical: bool) -> Iterator[str]:

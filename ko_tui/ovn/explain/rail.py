@@ -103,7 +103,7 @@ class Rail(Struct, frozen=True):
     def _weight(self, index: int) -> Weight:
         """Return the weight of a stage. What every switch does counts only next to the sender and the receiver."""
         stage = self.stages[index]
-        at_end = any(stage.block is self.stages[end].block for end in (self.path[0], self.path[-1]))
+        at_end = any(stage.block is self.stages[edge].block for edge in (self.path[0], self.path[-1]))
         is_routine = stage.effect.key.startswith(_ROUTINE)
         if stage.effect.weight is Weight.MAJOR and not is_routine:
             return Weight.CRUCIAL

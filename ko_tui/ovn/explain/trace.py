@@ -32,17 +32,17 @@ def explain_trace(
     version: OvnVersion | None = None,
     names: ObjectNames | None = None,
     backend: str = "",
-    words: bool = True,
+    with_texts: bool = True,
 ) -> ExplainedTrace:
     """Explain a trace. Malformed text does not raise an error.
 
     Without ``version``, the release is inferred from the table numbers. ``backend`` is the ``--lb-dst`` that the trace
-    was made with. If ``words`` is False, the stages get no sentences, registers or effects, which is faster.
+    was made with. If ``with_texts`` is False, the stages get no sentences, registers or effects: that is faster.
     """
     version = version or infer_version((stage.name, stage.table) for _, stage in trace.stages()) or DEFAULT
     names = names or ObjectNames()
     outcome = verdict.main_outcome(trace)
-    walk = _Walk(trace, version, names, backend, with_texts=words)
+    walk = _Walk(trace, version, names, backend, with_texts=with_texts)
     hops = walk.run(outcome)
     stages = walk.stages
     reason = reason_text(outcome, stages, names) if outcome else ""
@@ -60,7 +60,7 @@ def explain_trace(
     )
     if outcome is not None:
         _add_ending(explained, outcome, names)
-    if words:
+    if with_texts:
         add_effects(stages, explained.outcomes, names)
     return explained
 

@@ -17,7 +17,7 @@ def join_list(items: Iterable[str]) -> str:
 
 
 def in_parentheses(text: str | None) -> str:
-    """Return ``" (text)"``, to be appended to another text; "" if there is no text."""
+    """Return ``" (text)"``, to be appended to another text; "" for an empty text."""
     return tr(" ({text})", text=text) if text else ""
 
 

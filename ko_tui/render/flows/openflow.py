@@ -22,15 +22,15 @@ def openflow_lines(
     logical: tuple[str, str] | None,
     per_second: float | None,
     *,
-    asked: bool = True,
+    is_looked_up: bool = True,
     row: str = "",
-    named: Mapping[str, str] | None = None,
+    names: Mapping[str, str] | None = None,
 ) -> list[Line]:
     """Return the table, origin, counters, match and actions of a flow.
 
     ``decoded`` is the result of ``dump_flows.decode``, or None if that failed. ``table`` is the purpose of its table.
     ``logical`` is the stage and match of the logical flow that it implements; if it has none, ``row`` is the
-    southbound row that it was made from. ``asked`` is whether its cookie has been looked up. ``named`` has the names
+    southbound row that it was made from. ``is_looked_up`` is whether its cookie has been looked up. ``names`` has the names
     behind the values of its fields.
     """
     return [
@@ -39,9 +39,9 @@ def openflow_lines(
             (tr("  priority {priority}", priority=flow.priority), "dim"),
         ],
         [(visible(table), "")],
-        *_origin_lines(flow.cookie, logical, row, is_looked_up=asked),
+        *_origin_lines(flow.cookie, logical, row, is_looked_up=is_looked_up),
         *section(tr("Counters"), [[(f" {_counters(flow, per_second)}", "")]]),
-        *_rule_lines(flow, decoded, named or {}),
+        *_rule_lines(flow, decoded, names or {}),
     ]
 
 

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 
 def preview_lines(result: TraceResult | None, width: int, *, flows_alone: bool) -> list[Line]:
-    """Return the verdict, its cause and the path, for ``width`` cells, or a note if there is no result."""
+    """Return the verdict, its cause and the path, for ``width`` cells; without a result, a note."""
     if result is None:
         return text_lines(tr("No preview: the flows are not loaded. Press Enter to trace."), tone="dim")
     explained = result.whole

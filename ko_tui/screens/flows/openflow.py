@@ -395,9 +395,9 @@ class NodeFlowsScreen(DetailsScreen["Rate"]):
             words,
             logical,
             rate.per_second,
-            asked=self.dump.complete,
+            is_looked_up=self.dump.complete,
             row=(self.behind or {}).get(rate.flow.cookie, ""),
-            named=self._named(rate.flow.match),
+            names=self._named(rate.flow.match),
         )
         self.pane.show_titled(lines)
 

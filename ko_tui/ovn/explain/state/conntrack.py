@@ -25,7 +25,7 @@ def explain_connections(output: ToolOutput) -> ExplainedState | None:
     if not connections:
         return None
     problems = [
-        tr("An ACL blocks the connection {way}.", way=_describe_connection(connection))
+        tr("An ACL blocks the connection {connection}.", connection=_describe_connection(connection))
         for connection in connections
         if connection.zone and connection.mark & BLOCKED_MARK
     ]
@@ -43,10 +43,10 @@ def _older_than_nat_rule(connections: Sequence[Connection]) -> Iterator[str]:
         is_unanswered = connection.state in ("UNREPLIED", "SYN_SENT")
         if is_unanswered and not connection.source_nat and _hosts(connection) in translated:
             yield tr(
-                "{way} is not translated and gets no reply: it began before the NAT rule and keeps its "
+                "{connection} is not translated and gets no reply: it began before the NAT rule and keeps its "
                 "old entry. Start it again, or delete the entry: conntrack -D -s {source} -d "
                 "{destination} --reply-dst {source}",
-                way=_describe_connection(connection),
+                connection=_describe_connection(connection),
                 source=connection.original.source,
                 destination=connection.original.destination,
             )
@@ -57,7 +57,7 @@ def _hosts(connection: Connection) -> tuple[str, int, str, str]:
 
 
 def _connection_row(connection: Connection) -> str:
-    parts = [tr("{way} (zone {zone})", way=_describe_connection(connection), zone=connection.zone)]
+    parts = [tr("{connection} (zone {zone})", connection=_describe_connection(connection), zone=connection.zone)]
     if (destination := connection.destination_nat) and destination[0]:
         parts.append(tr("destination translated to {address}", address=with_port(*destination)))
     if (source := connection.source_nat) and source[0]:
@@ -94,6 +94,6 @@ def explain_ct_state(output: ToolOutput) -> ExplainedState | None:
 def _impossible_flags(flags: Mapping[str, bool]) -> Iterator[str]:
     for first, second in _EXCLUSIVE_FLAGS:
         if flags.get(first) and flags.get(second):
-            yield tr("{one} and {other} are never set together.", one=first, other=second)
+            yield tr("{first} and {second} are never set together.", first=first, second=second)
     if flags.get("trk") is False and any(flags.values()):
         yield tr("Without trk no other flag is set: the packet has not passed the connection tracker.")

@@ -57,7 +57,7 @@ def _explain_acl_log(text: str) -> ExplainedState:
     )
     refused = sum(count for (verdict, _, _), count in counts.items() if verdict in ("drop", "reject"))
     rows = [
-        tr("{count} x {verdict} by {name}: {way}", count=count, verdict=verdict, name=name, way=packet)
+        tr("{count} x {verdict} by {name}: {packet}", count=count, verdict=verdict, name=name, packet=packet)
         for (verdict, name, packet), count in counts.most_common()
     ]
     return ExplainedState(
