@@ -57,7 +57,9 @@ def _hosts(connection: Connection) -> tuple[str, int, str, str]:
 
 
 def _connection_row(connection: Connection) -> str:
-    parts = [tr("{connection} (zone {zone})", connection=_describe_connection(connection), zone=connection.zone)]
+    parts = [
+        tr("{connection} (zone {zone})", connection=_describe_connection(connection), zone=connection.zone)
+    ]
     if (destination := connection.destination_nat) and destination[0]:
         parts.append(tr("destination translated to {address}", address=with_port(*destination)))
     if (source := connection.source_nat) and source[0]:
