@@ -30,8 +30,8 @@ def openflow_lines(
 
     ``decoded`` is the result of ``dump_flows.decode``, or None if that failed. ``table`` is the purpose of its table.
     ``logical`` is the stage and match of the logical flow that it implements; if it has none, ``row`` is the
-    southbound row that it was made from. ``is_looked_up`` is whether its cookie has been looked up. ``names`` has the names
-    behind the values of its fields.
+    southbound row that it was made from. ``is_looked_up`` is whether its cookie has been looked up.
+    ``names`` has the names behind the values of its fields.
     """
     return [
         [
