@@ -181,9 +181,9 @@ class NodeFlowsScreen(DetailsScreen[Rate]):
             self._table_title(dump, rate),
             logical,
             rate.per_second,
-            asked=dump.complete,
+            is_looked_up=dump.complete,
             row=(self.source_rows or {}).get(flow.cookie, ""),
-            named=_key_names(dump, flow.match),
+            names=_key_names(dump, flow.match),
         )
         self.pane.show_titled(lines)
 
