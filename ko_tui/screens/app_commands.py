@@ -54,10 +54,10 @@ class AppCommands:
 
     def take_pick_theme(self, name: str) -> None:
         if name and self._screen.ko.choose_theme(name):
-            self._notices.show(tr("Theme: {words}.", words=name), "good")
+            self._notices.show(tr("Theme: {theme}.", theme=name), "good")
         else:
             names = ", ".join(["ansi", *sorted(self._screen.app.available_themes)])
-            self._notices.warn(tr("Unknown theme: {words}. Themes: {names}", words=name, names=names))
+            self._notices.warn(tr("Unknown theme: {theme}. Themes: {names}", theme=name, names=names))
 
     def action_toggle_mouse(self) -> None:
         if self._screen.ko.toggle_mouse():
@@ -113,4 +113,4 @@ class AppCommands:
             self._screen.ko.change_context(name)
         else:
             names = ", ".join(contexts)
-            self._notices.warn(tr("Unknown context: {words}. Contexts: {names}", words=name, names=names))
+            self._notices.warn(tr("Unknown context: {context}. Contexts: {names}", context=name, names=names))

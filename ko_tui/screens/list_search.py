@@ -66,6 +66,6 @@ class ListSearch:
         prompt = self._screen.prompt
         prompt.understood(prompt.problem, count)
         if hits:
-            self._screen.notices.show(tr("{found}; n next, N previous", found=count))
+            self._screen.notices.show(tr("{matches}; n next, N previous", matches=count))
         else:
-            self._screen.notices.warn(tr("{found}.", found=count))
+            self._screen.notices.warn(tr("{matches}.", matches=count))

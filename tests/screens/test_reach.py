@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from ko_tui.backend.reach import grid
+from ko_tui.screens.reach import grid
 from ko_tui.screens.reach.sources import ReachScreen
 from ko_tui.screens.tasks import TaskResult
 from ko_tui.screens.trace.result import TraceScreen

@@ -116,5 +116,5 @@ class InventoryUpdates:
         if kind == "pods":
             self.live = False
         self._screen.notices.warn(
-            tr("No live updates for {problem}: {unwatched}", problem=kind, unwatched=reason)
+            tr("No live updates for {kind}: {unwatched}", kind=kind, unwatched=reason)
         )

@@ -158,11 +158,11 @@ class PodsScreen(DetailsScreen["Endpoint"]):
                 self.table.show(progress)
                 self._update_pane()
         elif self.inventory is None:
-            self.count_text = tr("{part:,} so far", part=progress)
+            self.count_text = tr("{count:,} so far", count=progress)
             self.update_title()
         else:
             self._notice_is_on_list = True
-            self.notices.show(tr("{part:,} refreshed", part=progress))
+            self.notices.show(tr("{count:,} refreshed", count=progress))
 
     def show_result(self, result: PodListing) -> None:
         is_first = self.inventory is None

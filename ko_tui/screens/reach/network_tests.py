@@ -85,7 +85,7 @@ class NetworkTestsScreen(TableScreen[TestedPath]):
         yield ListPanel(table, title=tr("Connectivity tests, failures first"))
 
     def crumbs(self) -> Sequence[str]:
-        return (tr("tests of {value}", value=self.ko.settings.network_tests),)
+        return (tr("tests of {file}", file=self.ko.settings.network_tests),)
 
     def fetch(self, session: Session, cancel: Cancel, *, fresh: bool) -> list[ConnectivityResult]:
         return session.network_tests(self.ko.settings.network_tests, cancel=cancel)

@@ -82,7 +82,7 @@ class ReachScreen(TableScreen[list[Reach]]):
         return (
             f"{self._origin} -> {destination}"
             if self._origin
-            else tr("reachability of {value}", value=destination),
+            else tr("reachability of {destination}", destination=destination),
         )
 
     def load(self, *, fresh: bool = False) -> None:

@@ -62,7 +62,7 @@ class Board(Vertical):
             part.draw(part)
 
     def show_waiting(self, reason: str = CHECKING) -> None:
-        """Show why there is no result yet."""
+        """Show why the first result is missing."""
         self.banner.show(Headline("unknown", tr(reason)))
 
     @property

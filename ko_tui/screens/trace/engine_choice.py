@@ -62,9 +62,9 @@ class EngineChoice:
         names = BY_NAME["engine"].choices
         notices = self._screen.notices
         if name not in names:
-            notices.warn(tr("Unknown engine: {words}. Engines: {names}", words=name, names=", ".join(names)))
+            notices.warn(tr("Unknown engine: {engine}. Engines: {names}", engine=name, names=", ".join(names)))
             return
         self._screen.field("engine").value = name
         self._on_change()
         meaning = tr(": {auto_engine}", auto_engine=self.auto) if name == "auto" else ""
-        notices.show(tr("Engine: {words}{auto}.", words=name, auto=meaning))
+        notices.show(tr("Engine: {engine}{auto}.", engine=name, auto=meaning))
