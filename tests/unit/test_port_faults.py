@@ -9,9 +9,11 @@ from typing import Any
 
 import pytest
 
+from ko_tui.backend.source import ForbiddenError
+from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.cluster import node_state
 from ko_tui.backend.cluster.cache import TtlCache
-from ko_tui.backend.cluster.node_state import unresponsive_controllers
+from ko_tui.backend.cluster.node_state import ToolOutput, unresponsive_controllers
 from ko_tui.backend.cluster.port_bindings import PortBinding, PortBindings, port_bindings
 from ko_tui.backend.cluster.routes import KernelRoute
 from ko_tui.backend.diagnosis.bindings import (
@@ -241,11 +243,11 @@ def test_nothing_leaves_by_a_bridge_whose_nics_are_down(
     """One that still has a working NIC forwards packets."""
     down = {("kube-ovn-worker2", "list-ifaces"): there, ("kube-ovn-worker2", "find"): NIC_DOWN}
 
-    def ask(_: object, node: str, *argv: str) -> tuple[str, str]:
-        return next((text for (at, word), text in down.items() if at == node and word in argv), ""), ""
+    def run_tool(_: object, node: str, *argv: str) -> ToolOutput:
+        return ToolOutput(next((text for (at, word), text in down.items() if at == node and word in argv), ""))
 
     live: Any = SimpleNamespace(live=True)
-    monkeypatch.setattr(node_state, "_ask", ask)
+    monkeypatch.setattr(node_state, "_run_tool", run_tool)
     uplinks_down = node_state.uplinks_down
     monkeypatch.setattr(node_state, "uplinks_down", lambda _, *rest: uplinks_down(live, *rest))
     mappings = {"other_config": ["map", [["ovn-bridge-mappings", "external:br-provider"]]]}
@@ -395,9 +397,9 @@ def test_nothing_arrives_by_a_node_whose_switch_has_stopped(
     reached: bool | None,
     words: str,
 ) -> None:
-    stopped = "not running: No such process"
+    stopped = ToolOutput(daemon_problem="not running: No such process", daemon_is_stopped=True)
     monkeypatch.setattr(
-        node_state, "_ask_switch", lambda _, node: ("", stopped if node == "kube-ovn-worker" else "")
+        node_state, "_show_routes", lambda _, node: stopped if node == "kube-ovn-worker" else ToolOutput()
     )
     session = opened()
     for line in ("default/server default/client tcp 8080", "default/web-1 default/client tcp 8080"):
@@ -441,7 +443,7 @@ Cached: 0.0.0.0/0 dev eth0 GW 172.18.0.1
 def test_the_routes_of_a_node_tell_its_own_addresses_and_ways(monkeypatch: pytest.MonkeyPatch) -> None:
     own = {"kube-ovn-worker": "172.18.0.3", "kube-ovn-worker2": "172.18.0.99"}
     monkeypatch.setattr(
-        node_state, "_ask_switch", lambda _, node: (ROUTES.format(own=own[node]) if node in own else "", "")
+        node_state, "_show_routes", lambda _, node: ToolOutput(ROUTES.format(own=own[node]) if node in own else "")
     )
     session = changed_demo()
     explained = traced(session, "default/client default/web-0 tcp 8080").explained
@@ -722,3 +724,13 @@ def test_a_limit_of_the_rate_is_told() -> None:
     )
     notes = traced(session, "default/server default/web-1 tcp 8080").explained.notes
     assert notes == ["A QoS rule limits this traffic to 8 kbit/s: packets above that are dropped."]
+
+
+def test_a_node_that_cannot_be_read_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
+    unread = ToolOutput(error=ForbiddenError("pods/exec is forbidden"))
+    monkeypatch.setattr(node_state, "_show_routes", lambda *_: unread)
+    facts = ClusterFacts(changed_demo())
+    assert facts.node_fault("kube-ovn-worker", by_tunnel=True) is None
+    (finding,) = facts.unread.values()
+    assert finding.key == "unread"
+    assert finding.facts == {"name": "Open vSwitch (kube-ovn-worker)"}

@@ -63,14 +63,17 @@ def backend_pods(cluster: Cluster, service: Endpoint) -> dict[str, str]:
 def _backends(cluster: Cluster, service: Endpoint) -> list[Mapping[str, Any]]:
     if service.kind != "service":
         return []
-    slices = _slices(cluster, service.namespace, service.name, SLICES_AGE)
+    try:
+        slices = _slices(cluster, service.namespace, service.name, SLICES_AGE)
+    except KoError:  # optional: these only name the backends, which a trace takes from OVN
+        return []
     return [backend for endpoint_slice in slices for backend in endpoint_slice.endpoints or ()]
 
 
 def current_endpoints(
     cluster: Cluster, namespace: str, name: str, max_age: float = SLICES_AGE
 ) -> set[tuple[str, str]]:
-    """Return the address and port of each backend of a Service; none if they cannot be read.
+    """Return the address and port of each backend of a Service. Raises ClusterError.
 
     Each address also appears with the port "", which matches a backend without a port.
     """
@@ -85,7 +88,7 @@ def current_endpoints(
 def stale_endpoints(cluster: Cluster, namespace: str, name: str, endpoints: Iterable[str]) -> list[str]:
     """Return those backends of a load balancer that are in no EndpointSlice of its Service.
 
-    Returns none if the EndpointSlices cannot be read or are empty.
+    Returns none if the Service has no backends at all. Raises ClusterError.
     """
     stale = list(endpoints)
     # A backend can be newer than the cached slices, so confirm the result with fresh ones.
@@ -108,13 +111,8 @@ def offline_endpoints(cluster: Cluster, namespace: str, name: str) -> list[str]:
 
 
 def _slices(cluster: Cluster, namespace: str, name: str, max_age: float) -> Sequence[KubeObject]:
-    """Return the EndpointSlices of a Service; none if they cannot be read."""
-
     def fetch() -> Sequence[KubeObject]:
         selector = f"{_SERVICE_LABEL}={name}"
         return cluster.source.list(ENDPOINT_SLICES, namespace=namespace, label_selector=selector).items
 
-    try:
-        return cluster.cache.get(("endpoint slices", namespace, name), fetch, max_age=max_age).value
-    except KoError:  # they only add detail: a trace takes its backends from OVN
-        return ()
+    return cluster.cache.get(("endpoint slices", namespace, name), fetch, max_age=max_age).value

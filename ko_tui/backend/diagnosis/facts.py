@@ -52,11 +52,12 @@ class ClusterFacts:
         except NotFoundError:
             return None
         except KoError as error:
-            title = tr("{name} could not be read: {why}", name=name, why=error.what)
-            self.unread[name] = Finding(
-                Severity.UNKNOWN, "unread", title, next_step=error.next_step, facts={"name": name}
-            )
+            self._add_unread(name, error)
             return None
+
+    def _add_unread(self, name: str, error: KoError) -> None:
+        title = tr("{name} could not be read: {why}", name=name, why=error.what)
+        self.unread[name] = Finding(Severity.UNKNOWN, "unread", title, next_step=error.next_step, facts={"name": name})
 
     @property
     def bindings(self) -> PortBindings:
@@ -97,9 +98,9 @@ class ClusterFacts:
 
     def node_fault(self, node: str, *, by_tunnel: bool) -> Finding | None:
         """Return why a node forwards no packets, or none ``by_tunnel``."""
-        return self.read(
-            "Open vSwitch", lambda: node_state.node_fault(self.cluster, node, by_tunnel=by_tunnel)
-        )
+        if error := node_state.node_error(self.cluster, node):
+            self._add_unread(f"Open vSwitch ({node})", error)
+        return self.read("Chassis", lambda: node_state.node_fault(self.cluster, node, by_tunnel=by_tunnel))
 
     def lacks_ovn0(self, node: str) -> bool | None:
         return self.read("Open vSwitch", lambda: node_state.lacks_ovn0(self.cluster, node))
@@ -117,7 +118,7 @@ class ClusterFacts:
 
     def device_to(self, node: str, address: str) -> str | None:
         """Return the device by which a node sends to an address; "" if it has no route."""
-        return self.read("Open vSwitch", lambda: node_state.device_to(self.cluster, node, address))
+        return self.read(f"ip route ({node})", lambda: node_state.device_to(self.cluster, node, address))
 
     def rows(self, table: str, *columns: str) -> Sequence[Row]:
         """Return columns of a northbound table, at most a minute old."""

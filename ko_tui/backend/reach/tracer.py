@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from ko_tui.errors import KoError
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint, by_address
 from ko_tui.backend.cluster.lookup import NotTraceable
@@ -164,7 +165,10 @@ class DestinationTracer:
         service = self._destination
         if service.kind != "service":
             return ()
-        return stale_endpoints(self._cluster, service.namespace, service.name, backends)
+        try:
+            return stale_endpoints(self._cluster, service.namespace, service.name, backends)
+        except KoError:  # the diagnosis of each backend reports what could not be read
+            return ()
 
     def _copy_to_equivalent(
         self,
@@ -231,7 +235,10 @@ class DestinationTracer:
 
 def placement(cluster: Cluster, endpoint: Endpoint) -> Hashable:
     """Return what equivalent endpoints must share besides their flows: kind, network, and the state of their node."""
-    fault = node_fault(cluster, endpoint.node)
+    try:
+        fault = node_fault(cluster, endpoint.node)
+    except KoError:  # the diagnosis of each endpoint reports what could not be read
+        fault = None
     is_down = endpoint.lsp in interfaces_down(cluster, endpoint.node).values()
     network = (endpoint.vpc, endpoint.switch, endpoint.gateway, len(endpoint.ips))
     return endpoint.kind, network, fault and fault.key, is_down
