@@ -9,8 +9,6 @@ from typing import Any
 
 import pytest
 
-from ko_tui.backend.source import ForbiddenError
-from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.cluster import node_state
 from ko_tui.backend.cluster.cache import TtlCache
 from ko_tui.backend.cluster.node_state import ToolOutput, unresponsive_controllers
@@ -20,13 +18,14 @@ from ko_tui.backend.diagnosis.bindings import (
     stop_at_unbound_ports,
     stop_where_misrouted,
 )
+from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.finding import Severity
 from ko_tui.backend.flows.logical import datapaths
 from ko_tui.backend.reach import tracer
 from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.session import Session, SessionOptions
 from ko_tui.backend.snapshot.source import SnapshotSource
-from ko_tui.backend.source import SUBNETS, Listing, NotInSnapshotError, Resource
+from ko_tui.backend.source import SUBNETS, ForbiddenError, Listing, NotInSnapshotError, Resource
 from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.status.diagnose import diagnose
 from ko_tui.backend.status.ports import interface_faults
@@ -244,7 +243,9 @@ def test_nothing_leaves_by_a_bridge_whose_nics_are_down(
     down = {("kube-ovn-worker2", "list-ifaces"): there, ("kube-ovn-worker2", "find"): NIC_DOWN}
 
     def run_tool(_: object, node: str, *argv: str) -> ToolOutput:
-        return ToolOutput(next((text for (at, word), text in down.items() if at == node and word in argv), ""))
+        return ToolOutput(
+            next((text for (at, word), text in down.items() if at == node and word in argv), "")
+        )
 
     live: Any = SimpleNamespace(live=True)
     monkeypatch.setattr(node_state, "_run_tool", run_tool)
@@ -443,7 +444,9 @@ Cached: 0.0.0.0/0 dev eth0 GW 172.18.0.1
 def test_the_routes_of_a_node_tell_its_own_addresses_and_ways(monkeypatch: pytest.MonkeyPatch) -> None:
     own = {"kube-ovn-worker": "172.18.0.3", "kube-ovn-worker2": "172.18.0.99"}
     monkeypatch.setattr(
-        node_state, "_show_routes", lambda _, node: ToolOutput(ROUTES.format(own=own[node]) if node in own else "")
+        node_state,
+        "_show_routes",
+        lambda _, node: ToolOutput(ROUTES.format(own=own[node]) if node in own else ""),
     )
     session = changed_demo()
     explained = traced(session, "default/client default/web-0 tcp 8080").explained

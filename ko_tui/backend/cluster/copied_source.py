@@ -37,30 +37,36 @@ class CopiedSource:
         )
 
     def list(self, resource: Resource, **options: Any) -> Listing:
-        fetch = partial(self._objects.list, resource, **options)
-        if options.get("on_page"):
-            listing = fetch()
-        else:
-            listing = self._lists.get((resource, *options.items()), fetch, max_age=math.inf).value
+        """See Source.list. A list with a selector or namespace has the changes, but not the new objects."""
+        listing = self._unchanged_list(resource, options)
         changed = {key: item for (kind, key), item in self._changed.items() if kind == resource}
         if not changed:
             return listing
         items: dict[str, KubeObject | None] = {item.key: item for item in listing.items}
-        if any(options.values()):  # a filtered list gets no new objects
-            changed = {key: changed[key] for key in changed.keys() & items.keys()}
-        return replace(listing, items=list(filter(None, (items | changed).values())))
+        if any(options.values()):
+            changed = {key: item for key, item in changed.items() if key in items}
+        return replace(listing, items=[item for item in (items | changed).values() if item is not None])
+
+    def _unchanged_list(self, resource: Resource, options: Mapping[str, Any]) -> Listing:
+        read = partial(self._objects.list, resource, **options)
+        if options.get("on_page"):
+            return read()
+        return self._lists.get((resource, *options.items()), read, max_age=math.inf).value
 
     @property
     def info(self) -> SourceInfo:
         return self._info
 
     def get(self, resource: Resource, namespace: str, name: str) -> KubeObject:
+        """See Source.get."""
         key = f"{namespace}/{name}" if namespace else name
         if (resource, key) not in self._changed:
             return self._objects.get(resource, namespace, name)
         item = self._changed[resource, key]
         if item is None:
-            raise NotFoundError(tr("The snapshot holds no {plural} {key}.", plural=resource.plural, key=key))
+            raise NotFoundError(
+                tr("The snapshot holds no {plural} {where}.", plural=resource.plural, where=key)
+            )
         return item
 
     def database(self, name: str) -> Database:

@@ -74,7 +74,9 @@ def unresponsive_controllers(cluster: Cluster, nodes: Iterable[str]) -> list[str
         return []
     outputs = {node: _run_tool(cluster, node, *_CONNECTION_STATUS) for node in filter(None, nodes)}
     return [
-        node for node, output in outputs.items() if output.daemon_problem or output.stdout.strip() == "not connected"
+        node
+        for node, output in outputs.items()
+        if output.daemon_problem or output.stdout.strip() == "not connected"
     ]
 
 
@@ -90,7 +92,9 @@ def node_fault(cluster: Cluster, node: str, *, by_tunnel: bool = True) -> Findin
     """
     if vswitchd_problem(cluster, node):
         return _vswitchd_fault(cluster, node)
-    devices = {route.prefix.partition("/")[0]: route.device for route in _routes(cluster, node) if route.is_local}
+    devices = {
+        route.prefix.partition("/")[0]: route.device for route in _routes(cluster, node) if route.is_local
+    }
     addresses = tunnel_addresses(cluster, node) if devices and by_tunnel else []
     if addresses and misplaced_tunnel_addresses(addresses, devices) == addresses:
         return packet_finding("tunnel_address", Verdict.DROPPED, node=node, address=", ".join(addresses))
@@ -109,7 +113,9 @@ def _vswitchd_fault(cluster: Cluster, node: str) -> Finding | None:
     return None
 
 
-def misplaced_tunnel_addresses(addresses: Iterable[str], devices: Mapping[str, str], device: str = "") -> list[str]:
+def misplaced_tunnel_addresses(
+    addresses: Iterable[str], devices: Mapping[str, str], device: str = ""
+) -> list[str]:
     """Return those tunnel addresses of a node that are not on a suitable device.
 
     ``devices`` has the device of each address of the node. Only ``device`` is suitable if it exists, and otherwise any
@@ -136,7 +142,11 @@ def device_to(cluster: Cluster, node: str, address: str) -> str | None:
     target = ip_address(address)
     if not routes:
         return None
-    matching = [(network.prefixlen, route.device) for route in routes if target in (network := ip_network(route.prefix))]
+    matching = [
+        (network.prefixlen, route.device)
+        for route in routes
+        if target in (network := ip_network(route.prefix))
+    ]
     if matching and max(matching)[1] == "ovn0":
         return "ovn0"
     fetch = partial(route_to, cluster, cluster.ovs(node), address)

@@ -57,7 +57,9 @@ class ClusterFacts:
 
     def _add_unread(self, name: str, error: KoError) -> None:
         title = tr("{name} could not be read: {why}", name=name, why=error.what)
-        self.unread[name] = Finding(Severity.UNKNOWN, "unread", title, next_step=error.next_step, facts={"name": name})
+        self.unread[name] = Finding(
+            Severity.UNKNOWN, "unread", title, next_step=error.next_step, facts={"name": name}
+        )
 
     @property
     def bindings(self) -> PortBindings:

@@ -11,7 +11,6 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from ko_tui.errors import KoError
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint, by_address
 from ko_tui.backend.cluster.lookup import NotTraceable
@@ -27,7 +26,7 @@ from ko_tui.backend.trace.model import TraceFailed, TracePlan, TraceResult
 from ko_tui.backend.trace.next_hop import NoDestinationMac, ProbeNotAllowed
 from ko_tui.backend.trace.plan import plan_between
 from ko_tui.backend.trace.request import TraceRequest
-from ko_tui.errors import UsageError
+from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.output.trace_model import Verdict

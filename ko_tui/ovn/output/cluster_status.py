@@ -48,6 +48,14 @@ def why_silent(stdout: str, stderr: str) -> str:
     return tr("{state}: {words}", state=NOT_RUNNING, words=words) if _NOT_RUNNING.search(words) else words
 
 
+def silence_kind(stdout: str, stderr: str) -> Literal["", "not_running", "stuck"]:
+    """Return why a daemon did not respond as a key; "" for any other reason."""
+    output = stderr.strip() or stdout.strip()
+    if gave_up(output):
+        return "stuck"
+    return "not_running" if _NOT_RUNNING.search(output.rpartition("\n")[2]) else ""
+
+
 Kind = Literal["clustered", "standalone", "unknown cluster", "silent", "unreadable"]
 _SERVER = regex(r"^\s*(?P<nick>\S+) \(\S+ at (?P<address>[^)]*)\)(?P<rest>.*)$")
 _ID = regex(r"^(?P<nick>\S+) \((?P<uuid>[0-9a-f-]{36})\)$")
