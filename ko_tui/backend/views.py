@@ -2,7 +2,7 @@
 
 A view wraps a :class:`KubeObject` and reads a field only when its property is used. A field that is missing or null
 gives the API's default, or an empty value. Field names are from the Kubernetes API reference and from kube-ovn
-pkg/apis/kubeovn/v1. A pod has only the fields that ``kube/lists.py`` decodes.
+pkg/apis/kubeovn/v1. A pod has only the fields that ``kube/decoding.py`` decodes.
 """
 
 from __future__ import annotations

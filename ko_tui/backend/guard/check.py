@@ -156,7 +156,7 @@ def _allow(arguments: Sequence[str], rule: str, *, writes: bool = False) -> Deci
 
 
 def _refuse(reason: str, advice: str, rule: str) -> Decision:
-    reason = tr("{reason} {way}", reason=reason, way=advice)
+    reason = tr("{reason} {advice}", reason=reason, advice=advice)
     return Decision(allowed=False, reason=reason, argv=(), writes=False, rule=rule)
 
 
