@@ -26,7 +26,7 @@ from ko_tui.backend.trace.model import TraceFailedError, TracePlan, TraceResult
 from ko_tui.backend.trace.next_hop import NoDestinationMacError, ProbeNotAllowedError
 from ko_tui.backend.trace.plan import plan_between
 from ko_tui.backend.trace.request import TraceRequest
-from ko_tui.errors import UsageError
+from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.output.trace_model import Verdict
@@ -168,7 +168,10 @@ class DestinationTracer:
         service = self._destination
         if service.kind != "service":
             return ()
-        return stale_endpoints(self._cluster, service.namespace, service.name, backends)
+        try:
+            return stale_endpoints(self._cluster, service.namespace, service.name, backends)
+        except KoError:  # the diagnosis of each backend reports what could not be read
+            return ()
 
     def _copy_to_equivalent(
         self,
@@ -235,7 +238,10 @@ class DestinationTracer:
 
 def placement(cluster: Cluster, endpoint: Endpoint) -> Hashable:
     """Return what equivalent endpoints must share besides their flows: kind, network, and the state of their node."""
-    fault = node_fault(cluster, endpoint.node)
+    try:
+        fault = node_fault(cluster, endpoint.node)
+    except KoError:  # the diagnosis of each endpoint reports what could not be read
+        fault = None
     is_down = endpoint.lsp in interfaces_down(cluster, endpoint.node).values()
     network = (endpoint.vpc, endpoint.switch, endpoint.gateway, len(endpoint.ips))
     return endpoint.kind, network, fault and fault.key, is_down
