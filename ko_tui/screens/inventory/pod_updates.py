@@ -115,6 +115,4 @@ class InventoryUpdates:
             return
         if kind == "pods":
             self.live = False
-        self._screen.notices.warn(
-            tr("No live updates for {kind}: {unwatched}", kind=kind, unwatched=reason)
-        )
+        self._screen.notices.warn(tr("No live updates for {kind}: {unwatched}", kind=kind, unwatched=reason))

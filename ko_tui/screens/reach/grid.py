@@ -93,7 +93,9 @@ class GridScreen(BaseScreen):
         self._services_are_rows = True
 
     def crumbs(self) -> Sequence[str]:
-        return (tr("reachable from {sources}", sources=self.sources.strip("^$")) if self.sources else self.args,)
+        return (
+            tr("reachable from {sources}", sources=self.sources.strip("^$")) if self.sources else self.args,
+        )
 
     def body(self) -> Iterable[Widget]:
         grid = CellGrid(empty=N_("A packet to each Service is traced from every pod and VM."), id="grid")

@@ -62,7 +62,9 @@ class EngineChoice:
         names = BY_NAME["engine"].choices
         notices = self._screen.notices
         if name not in names:
-            notices.warn(tr("Unknown engine: {engine}. Engines: {names}", engine=name, names=", ".join(names)))
+            notices.warn(
+                tr("Unknown engine: {engine}. Engines: {names}", engine=name, names=", ".join(names))
+            )
             return
         self._screen.field("engine").value = name
         self._on_change()
