@@ -72,7 +72,7 @@ async def test_an_address_is_found_in_the_flows_of_all_datapaths(running: Runnin
         await driven.press("enter")
         await driven.until(lambda: isinstance(driven.app.screen, FlowsScreen) and driven.app.screen.taken_at)
         await driven.settled()
-        count = sum(table.count for table in driven.app.screen.shown)
+        count = sum(table.count for table in driven.app.screen.flow_filter.shown)
         await driven.sees(f"{count} of 225 flows", "203.0.113.10")
 
 
@@ -84,11 +84,11 @@ async def test_the_filter_looks_in_all_tables(running: Running) -> None:
         await driven.paste("ip4.dst=10.96.0.10")
         await driven.press("enter")
         await driven.sees("› /ip4.dst=10.96.0.10", "6 of 268 flows", "2 of 37")
-        assert [table.stage for table in screen.shown] == ["ls_in_pre_stateful", "ls_in_lb"]
+        assert [table.stage for table in screen.flow_filter.shown] == ["ls_in_pre_stateful", "ls_in_lb"]
         await driven.press("slash")  # as it was typed, to be changed
         assert screen.query_one(PromptLine).field.value == "ip4.dst=10.96.0.10"
         await driven.press("enter", "j", "A")
-        assert len(screen.shown) == 37
+        assert len(screen.flow_filter.shown) == 37
         assert screen.browser.table.stage == "ls_in_lb", "the table stays selected"
 
 
@@ -160,7 +160,7 @@ async def test_flows_are_found_by_field_and_by_priority(running: Running) -> Non
             await driven.paste(typed)
             await driven.press("enter")
             await driven.sees(" of 268 flows")
-            found = {flow.priority for flow in driven.app.screen.shown_flows()}
+            found = {flow.priority for flow in driven.app.screen.flow_filter.shown_flows()}
             assert (0 not in found and len(found) > 3) if priorities is None else found == priorities, typed
 
 
@@ -172,7 +172,7 @@ async def test_flows_are_found_by_their_object(running: Running) -> None:
         await driven.paste("NetworkPolicy prod")
         await driven.press("enter")
         await driven.sees("Origin NetworkPolicy prod/np1")
-        found = driven.app.screen.shown_flows()
+        found = driven.app.screen.flow_filter.shown_flows()
         assert found and all(driven.app.screen.browser.owners.of(f).owner.name == "np1" for f in found)
 
 
@@ -183,7 +183,9 @@ async def test_flows_of_a_load_balancer_name_their_service(running: Running) -> 
         await driven.paste("kube-dns")
         await driven.press("enter")
         await driven.sees(" of 268 flows")
-        assert all("10.96.0.10" in f.match or "ip6" in f.match for f in driven.app.screen.shown_flows())
+        assert all(
+            "10.96.0.10" in f.match or "ip6" in f.match for f in driven.app.screen.flow_filter.shown_flows()
+        )
         await driven.press("enter")
         await driven.sees("Load_Balancer cluster-", "made from Service kube-system/kube-dns")
         await driven.press("escape", "Y")
@@ -266,7 +268,7 @@ async def test_the_line_takes_datapath_stage_and_filter(running: Running) -> Non
         await driven.command("lflow ovn-default /acl")
         await driven.until(lambda: isinstance(driven.app.screen, FlowsScreen))
         await driven.sees(" of 268 flows", "ls_out_acl")
-        assert all("acl" in f.raw for f in driven.app.screen.shown_flows())
+        assert all("acl" in f.raw for f in driven.app.screen.flow_filter.shown_flows())
         await driven.command("lflow vpc2 lr_in_ip_routing")
         await driven.sees("› vpc2", "─ lr_in_ip_routing")
         await driven.command("lflow nowhere")

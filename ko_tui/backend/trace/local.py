@@ -15,14 +15,15 @@ from ko_tui.backend.diagnosis.bindings import stop_at_unbound_ports, stop_where_
 from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.finding import Finding
 from ko_tui.backend.source import Cancel
-from ko_tui.backend.trace.model import TraceFailed, TracePlan, TraceResult
+from ko_tui.backend.trace.model import TraceFailedError, TracePlan, TraceResult
 from ko_tui.backend.trace.simulator_cache import SIMULATOR_LOCK, load_simulator
 from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace
+from ko_tui.ovn.explain.reasons import reason_text
 from ko_tui.ovn.explain.trace import explain_trace
-from ko_tui.ovn.explain.verdict import headline, main_outcome, reason_text
+from ko_tui.ovn.explain.verdict import headline, main_outcome
 from ko_tui.ovn.output.trace_model import Trace, Verdict
 from ko_tui.ovn.simulate import Options, Simulation, Simulator
 from ko_tui.ovn.simulate.clauses import state_of
@@ -43,7 +44,7 @@ def run_local(
     real: Callable[[], str] | None = None,
     facts: ClusterFacts | None = None,
 ) -> TraceResult:
-    """Simulate a plan and explain the trace. Raises UsageError for an invalid packet, and TraceFailed.
+    """Simulate a plan and explain the trace. Raises UsageError for an invalid packet, and TraceFailedError.
 
     A reply meets the ``connections`` of its request. ``real`` waits for the output of ovn-trace for the same plan;
     random choices are then made as there.
@@ -131,7 +132,7 @@ def explain_flows(plan: TracePlan, trace: Trace, facts: ClusterFacts, *, backend
     """Correct a trace by the port bindings, and explain it. ``backend`` is the ``--lb-dst`` that it was made with."""
     _apply_bindings(plan, trace, facts)
     names = facts.names(plan.source, plan.destination)
-    return explain_trace(trace, names=names, backend=backend, words=facts.cluster.explains_stages)
+    return explain_trace(trace, names=names, backend=backend, with_texts=facts.cluster.explains_stages)
 
 
 def _apply_bindings(plan: TracePlan, trace: Trace, facts: ClusterFacts) -> None:
@@ -169,10 +170,10 @@ def simulator_options(plan: TracePlan, connections: Tracker | None = None) -> Op
 
 
 def check_simulation(simulation: Simulation) -> None:
-    """Raise NotTraceable or TraceFailed if a simulation could not begin."""
+    """Raise NotTraceableError or TraceFailedError if a simulation could not begin."""
     if simulation.failed:
         check_port(simulation.text)
-        raise TraceFailed(
+        raise TraceFailedError(
             simulation.text.strip(), tr("The datapath or the port is not in these southbound contents.")
         )
 
