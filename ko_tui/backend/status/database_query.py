@@ -25,8 +25,8 @@ from ko_tui.backend.operations.restore.plan import plan_restore, result_text, re
 from ko_tui.backend.operations.restore.progress import next_steps
 from ko_tui.backend.query import Frontend, Live, Need, Query, Result, Write, all_ok, argument, option
 from ko_tui.backend.source import Cancel
-from ko_tui.backend.status.raft_rules import check_raft
 from ko_tui.backend.status.model import Health
+from ko_tui.backend.status.raft_rules import check_raft
 from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, tr
 from ko_tui.util.files import output_path
