@@ -39,11 +39,13 @@ def _load(reference: str) -> Any:
 QUERIES: dict[str, CommandEntry] = {
     "trace": CommandEntry(
         N_("trace a packet and explain every stage"),
-        "ko_tui.cli.trace",
+        "ko_tui.backend.trace.query:TraceQuery",
+        "ko_tui.render.trace.command:render_trace",
     ),
     "ovn-trace": CommandEntry(
         N_("alias of trace"),
-        "ko_tui.cli.trace",
+        "ko_tui.backend.trace.query:TraceQuery",
+        "ko_tui.render.trace.command:render_trace",
     ),
     "reach": CommandEntry(
         N_("show which pods can connect to a destination, and why others cannot"),

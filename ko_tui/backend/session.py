@@ -79,23 +79,15 @@ class Session(Cluster):
         self, result: TraceResult, *, views: tuple[OutputForm, ...] = (), cancel: Cancel | None = None
     ) -> TraceResult:
         """Trace the reply of a delivered packet. Raises UsageError when there is none."""
-        from ko_tui.backend.trace.other_cluster import trace_reply_between
-        from ko_tui.backend.trace.return_path import reply_request
+        from ko_tui.backend.trace.whole import trace_whole_reply
 
-        if self.other is None or not any(part.cluster for part in result.parts):
-            plan = self.plan(replace(reply_request(self, result), views=views))
-            # Only ovn-trace prints views, and it takes the reply of any request as that of a known connection.
-            return self.trace(plan, cancel=cancel, connections=None if views else result.connections)
-        return trace_reply_between(self, self.other, result, views=views, cancel=cancel)
+        return trace_whole_reply(self, result, views=views, cancel=cancel)
 
     def return_path(self, result: TraceResult, *, cancel: Cancel | None = None) -> ReturnPath | None:
         """Trace the reply of a delivered packet; return None where it cannot be judged."""
-        from ko_tui.backend.trace.other_cluster import trace_return_path_between
-        from ko_tui.backend.trace.return_path import trace_return_path
+        from ko_tui.backend.trace.whole import check_return_path
 
-        if self.other is not None and any(part.cluster for part in result.parts):
-            return trace_return_path_between(self, self.other, result, cancel=cancel)
-        return trace_return_path(self, result, cancel=cancel)
+        return check_return_path(self, result, cancel=cancel)
 
     def objects(self, uuids: Sequence[str], *, cancel: Cancel | None = None) -> dict[str, ObjectRef]:
         """Return the object behind each logical flow that has one, by the flow's UUID (first eight digits)."""

@@ -37,9 +37,10 @@ def export(result: TraceResult, form: str, info: SourceInfo | None, taken_at: fl
     ``taken_at`` is time.time() seconds.
     """
     if form == "json":
-        from ko_tui.backend.trace.to_json import trace_json
+        from ko_tui.backend.query import to_json
+        from ko_tui.backend.trace.reporting import trace_report
 
-        return json_text(trace_json(result, info, taken_at), indent=2) + "\n"
+        return json_text(to_json(trace_report(result, info, taken_at)), indent=2) + "\n"
     origin = origin_words(result, info.label if info is not None else "", taken_at)
     return {"markdown": as_markdown, "html": as_html}.get(form, as_text)(result, origin)
 

@@ -32,7 +32,8 @@ from ko_tui.backend.status.query import status_result
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.next_hop import NoDestinationMacError, ProbeNotAllowedError
 from ko_tui.backend.trace.request import parse_line, parse_words
-from ko_tui.backend.trace.to_json import trace_json
+from ko_tui.backend.query import to_json
+from ko_tui.backend.trace.reporting import trace_report
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.ovn.output.trace_model import MISROUTED, Outcome, Trace, Verdict
@@ -70,7 +71,7 @@ def test_no_packet_goes_by_a_port_without_a_node(port: str, line: str, owner: st
     assert result.explained.headline == f"Dropped: port {owner} is not bound to any node."
     assert result.explained.hops[-1].name == port
     assert result.explained.next_steps and session.return_path(result) is None
-    document = json.loads(json.dumps(trace_json(result, session.info, 0.0)))
+    document = json.loads(json.dumps(to_json(trace_report(result, session.info, 0.0))))
     assert document["verdict"] == "dropped"
 
 

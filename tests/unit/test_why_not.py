@@ -13,7 +13,7 @@ from ko_tui.backend.diagnosis.model import Diagnosis
 from ko_tui.backend.diagnosis.rules import logical_flows
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.trace.model import TraceResult
-from ko_tui.backend.trace.replay import replay_trace, why_not_json
+from ko_tui.backend.trace.replay import replay_trace
 from ko_tui.backend.trace.request import parse_line
 from ko_tui.backend.trace.simulator_cache import lock_simulator
 from ko_tui.ovn.explain.trace import explain_trace
@@ -52,13 +52,13 @@ def test_the_endpoint_that_was_traced_is_explained(session: Session) -> None:
     refused = traced(session, 1)
     assert refused.explained.verdict is Verdict.DROPPED
     with replay_trace(session, refused) as replay:
-        said = "\n".join(map(plain, why_not_lines(replay)))
+        said = "\n".join(map(plain, why_not_lines(replay.why_not())))
         assert "No rule of NetworkPolicy prod/np1 allows TCP 8080" in said
-        assert why_not_json(replay)["drops"]
+        assert replay.why_not().drops
     allowed = traced(session, 0)
     assert allowed.explained.verdict is Verdict.DELIVERED
     with replay_trace(session, allowed) as replay:
-        assert [plain(line) for line in why_not_lines(replay)] == ["No flow drops this packet."]
+        assert [plain(line) for line in why_not_lines(replay.why_not())] == ["No flow drops this packet."]
 
 
 def test_a_drop_that_has_gone_since_is_told(session: Session) -> None:
@@ -67,7 +67,7 @@ def test_a_drop_that_has_gone_since_is_told(session: Session) -> None:
         allowed, packet_diagnosis=Diagnosis((logical_flows(traced(session, 1).traced, allowed.facts),))
     )
     with replay_trace(session, allowed) as replay:
-        (line,) = why_not_lines(replay)
+        (line,) = why_not_lines(replay.why_not())
     assert plain(line).startswith("The cluster has changed since the trace")
 
 
@@ -90,7 +90,7 @@ def test_a_packet_that_no_flow_drops(line: str, headline: str) -> None:
     result = demo.trace(demo.plan(parse_line(line)))
     assert result.explained.headline == headline
     with replay_trace(demo, result) as replay:
-        assert [plain(each) for each in why_not_lines(replay)] == ["No flow drops this packet."]
+        assert [plain(each) for each in why_not_lines(replay.why_not())] == ["No flow drops this packet."]
         assert plain(stage_why_not_lines(replay, "ls_out_apply_port_sec")[0]).endswith(headline)
     demo.close()
 

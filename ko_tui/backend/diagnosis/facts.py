@@ -28,6 +28,12 @@ BINDINGS_SECONDS = 5.0  # to wait for the port bindings once the trace itself ha
 _NO_BINDINGS = PortBindings({})
 
 
+def unread_finding(name: str, error: KoError) -> Finding:
+    """Return the finding that a table, a kind of object or another fact could not be read."""
+    title = tr("{name} could not be read: {why}", name=name, why=error.what)
+    return Finding(Severity.UNKNOWN, "unread", title, next_step=error.next_step, facts={"name": name})
+
+
 class ClusterFacts:
     """The facts for the diagnosis of one trace.
 
@@ -52,10 +58,7 @@ class ClusterFacts:
         except NotFoundError:
             return None
         except KoError as error:
-            title = tr("{name} could not be read: {why}", name=name, why=error.what)
-            self.unread[name] = Finding(
-                Severity.UNKNOWN, "unread", title, next_step=error.next_step, facts={"name": name}
-            )
+            self.unread[name] = unread_finding(name, error)
             return None
 
     @property

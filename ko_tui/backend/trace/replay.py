@@ -1,6 +1,10 @@
 """Replay a traced packet in the simulator, to find the flows that came closest to passing it."""
 
 from __future__ import annotations
+from collections.abc import Mapping
+from ko_tui.ovn.simulate.drop_reason import NearMiss
+from typing import ClassVar
+from collections.abc import Sequence
 
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -23,6 +27,46 @@ from ko_tui.ovn.simulate.simulator import Simulation, Simulator, closest, in_net
 FRESH = 30.0  # seconds: an explanation after a change must use a current copy
 
 
+class NearestFlow(Struct, frozen=True):
+    """A flow that came close to matching. ``object`` is what it was made from; ``outranked`` that it did match."""
+
+    uuid: str
+    priority: int
+    match: str
+    actions: str
+    object: str
+    outranked: bool
+    clauses: Sequence[Mapping[str, Any]]
+    miss: NearMiss
+
+    not_in_json: ClassVar[tuple[str, ...]] = ("miss",)
+
+
+class ExplainedDrop(Struct, frozen=True):
+    """Where one copy of a packet is dropped, and the other flows of that stage, the closest first."""
+
+    reason: str
+    sentence: str
+    datapath: str
+    pipeline: str
+    table: int
+    stage: str
+    nearest: Sequence[NearestFlow]
+
+
+class WhyNot(Struct, frozen=True):
+    """The drops of a replayed packet.
+
+    ``was_dropped_by_flow`` and ``has_cause`` describe the original trace, which may be older than the replay.
+    """
+
+    drops: Sequence[ExplainedDrop]
+    was_dropped_by_flow: bool
+    has_cause: bool
+
+    not_in_json: ClassVar[tuple[str, ...]] = ("was_dropped_by_flow", "has_cause")
+
+
 class Replay(Struct, frozen=True):
     """A traced packet in the simulator.
 
@@ -37,9 +81,39 @@ class Replay(Struct, frozen=True):
     headline: str = ""
     cause: str = ""
 
-    def drops(self) -> Iterator[Drop]:
-        """Explain each drop, in the order of the trace."""
-        return map(self.explain, lost(self.simulation))
+    def why_not(self) -> WhyNot:
+        """Explain each drop, in the order of the trace. The result needs neither the simulator nor the cluster."""
+        drops = [self._describe(self.explain(end)) for end in lost(self.simulation)]
+        return WhyNot(drops, self.dropped and self.by_flow, bool(self.cause))
+
+    def _describe(self, drop: Drop) -> ExplainedDrop:
+        step = drop.step
+        nearest = self.nearest_flows(drop.nearest)
+        return ExplainedDrop(
+            drop.reason,
+            drop.sentence,
+            step.datapath.friendly,
+            step.pipeline,
+            step.table,
+            step.visited.name,
+            nearest,
+        )
+
+    def nearest_flows(self, misses: Sequence[NearMiss]) -> list[NearestFlow]:
+        """Return flows that nearly matched, each with the name of its object."""
+        return [
+            NearestFlow(
+                uuid=miss.flow.uuid,
+                priority=miss.flow.priority,
+                match=miss.flow.match,
+                actions=miss.flow.actions_text,
+                object=self.names(miss.flow),
+                outranked=miss.outranked,
+                clauses=[clause_json(clause) for clause in miss.clauses],
+                miss=miss,
+            )
+            for miss in misses
+        ]
 
     def explain(self, end: Lost) -> Drop:
         """Explain one of the drops of the simulation."""
@@ -66,28 +140,3 @@ def replay_trace(
             headline=diagnosis.headline,
             cause=result.explained.cause,
         )
-
-
-def why_not_json(replay: Replay) -> dict[str, Any]:
-    """``{"drops": [...]}`` (docs/trace-json.md)."""
-    return {"drops": [_drop_json(drop, replay.names) for drop in replay.drops()]}
-
-
-def _drop_json(drop: Drop, names: FlowNames) -> dict[str, Any]:
-    return {
-        "reason": drop.reason,
-        "sentence": drop.sentence,
-        "datapath": drop.step.datapath.friendly,
-        "pipeline": drop.step.pipeline,
-        "table": drop.step.table,
-        "nearest": [
-            {
-                **fields_of(miss.flow, "uuid priority match"),
-                "actions": miss.flow.actions_text,
-                "object": names(miss.flow),
-                "outranked": miss.outranked,
-                "clauses": [clause_json(c) for c in miss.clauses],
-            }
-            for miss in drop.nearest
-        ],
-    }

@@ -99,9 +99,6 @@ class PacketSetting(Struct, frozen=True):
         """What an empty field of the form stands for; may be ""."""
         return find_text(f"tracing.setting.{self.name}.hint") or ""
 
-    def words(self, part: str) -> str:
-        return find_text(f"tracing.setting.{self.name}.{part}") or ""
-
     @property
     def option(self) -> str:
         """The name on the command line."""

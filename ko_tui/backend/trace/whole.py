@@ -2,11 +2,16 @@
 
 from __future__ import annotations
 
+from msgspec.structs import replace
+
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.source import Cancel
-from ko_tui.backend.trace.model import TracePlan, TraceResult
+from ko_tui.backend.trace.model import ReturnPath, TracePlan, TraceResult
 from ko_tui.backend.trace.neighbour import with_path_after_reply
-from ko_tui.backend.trace.other_cluster import continue_trace
+from ko_tui.backend.trace.other_cluster import continue_trace, trace_reply_between, trace_return_path_between
+from ko_tui.backend.trace.plan import make_plan
+from ko_tui.backend.trace.request import OutputForm
+from ko_tui.backend.trace.return_path import reply_request, trace_return_path
 from ko_tui.backend.trace.run import run_trace
 from ko_tui.backend.trace.service import with_endpoints
 from ko_tui.ovn.simulate.packet_state import Tracker
@@ -20,11 +25,41 @@ def trace_whole_path(
     cancel: Cancel | None = None,
     connections: Tracker | None = None,
 ) -> TraceResult:
-    """Run a plan and follow the packet as far as it can be traced; ``other`` is the cluster behind a transit switch.
+    """Trace a plan as far as the packet can be followed. ``other`` is the cluster behind a transit switch.
 
-    A reply meets the ``connections`` of its request. Raises ClusterError kinds; a dropped packet is a result.
+    A reply meets the ``connections`` of its request. Raises ClusterError; a dropped packet is a result.
     """
     result = run_trace(cluster, plan, cancel=cancel, connections=connections)
     result = with_endpoints(cluster, result, cancel=cancel)
     result = with_path_after_reply(cluster, result, cancel=cancel)
     return result if other is None else continue_trace(cluster, other, result, cancel=cancel)
+
+
+def trace_whole_reply(
+    cluster: Cluster, result: TraceResult, *, views: tuple[OutputForm, ...] = (), cancel: Cancel | None = None
+) -> TraceResult:
+    """Trace the reply of a delivered packet, from either cluster. Raises UsageError if there is none."""
+    if cluster.other is not None and _changes_cluster(result):
+        return trace_reply_between(cluster, cluster.other, result, views=views, cancel=cancel)
+    plan = make_plan(cluster, replace(reply_request(cluster, result), views=views))
+    # Only ovn-trace prints other forms, and it has no conntrack of earlier packets.
+    connections = None if views else result.connections
+    return trace_whole_path(cluster, cluster.other, plan, cancel=cancel, connections=connections)
+
+
+def check_return_path(
+    cluster: Cluster, result: TraceResult, *, cancel: Cancel | None = None
+) -> ReturnPath | None:
+    """Return whether the reply of a packet reaches its sender, from either cluster; None if it cannot be traced."""
+    if cluster.other is not None and _changes_cluster(result):
+        return trace_return_path_between(cluster, cluster.other, result, cancel=cancel)
+    return trace_return_path(cluster, result, cancel=cancel)
+
+
+def cluster_of(cluster: Cluster, part: TraceResult) -> Cluster:
+    """Return the cluster where a part of a trace ran: the open one, or that behind its transit switch."""
+    return cluster.other if part.cluster and cluster.other is not None else cluster
+
+
+def _changes_cluster(result: TraceResult) -> bool:
+    return any(part.cluster for part in result.parts)

@@ -13,23 +13,23 @@ from ko_tui.render.lines import BLANK, Line, Piece, glyphs, text_lines
 from ko_tui.util.escaping import one_line, visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.trace.replay import Replay
+    from ko_tui.backend.trace.replay import NearestFlow, Replay, WhyNot
 
 MAX_NEAR_MISSES = 12  # of a stage that does not drop the packet
 
 
-def why_not_lines(replay: Replay) -> list[Line]:
+def why_not_lines(why_not: WhyNot) -> list[Line]:
     """Return each drop of a trace with the closest flows. A cause that the trace shows is not repeated."""
-    drops = list(replay.drops())
-    if not drops and replay.dropped and replay.by_flow:
+    drops = why_not.drops
+    if not drops and why_not.was_dropped_by_flow:
         return text_lines(tr("The cluster has changed since the trace: this packet is no longer dropped."))
     if not drops:
         return text_lines(tr("No flow drops this packet."))
     lines: list[Line] = []
     for drop in drops:
-        if len(drops) > 1 or not replay.cause:
+        if len(drops) > 1 or not why_not.has_cause:
             lines += _drop_lines(drop.sentence)
-        lines += _other_flow_lines(drop.step.visited.name, drop.nearest, replay)
+        lines += _other_flow_lines(drop.stage, drop.nearest)
     return lines
 
 
@@ -46,7 +46,7 @@ def stage_why_not_lines(replay: Replay, stage: str) -> list[Line]:
         else:
             lines += _drop_lines(drop.sentence)
         if stage in (loss.end.visited.name, loss.decided.visited.name):
-            return lines + _other_flow_lines(loss.decided.visited.name, drop.nearest, replay)
+            return lines + _other_flow_lines(loss.decided.visited.name, replay.nearest_flows(drop.nearest))
     return lines + _passed_stage_lines(replay, stage)
 
 
@@ -54,7 +54,9 @@ def _passed_stage_lines(replay: Replay, stage: str) -> list[Line]:
     step = next((step for step in replay.simulation.steps if step.visited.name == stage), None)
     if step is None:
         return [[(tr("The simulated packet does not pass this stage; choose one that it passes."), "warn")]]
-    return _other_flow_lines(stage, near_misses(replay.simulator, step, limit=MAX_NEAR_MISSES), replay)
+    return _other_flow_lines(
+        stage, replay.nearest_flows(near_misses(replay.simulator, step, limit=MAX_NEAR_MISSES))
+    )
 
 
 def _drop_lines(sentence: str, cause: str = "") -> list[Line]:
@@ -62,11 +64,11 @@ def _drop_lines(sentence: str, cause: str = "") -> list[Line]:
     return [heading, *text_lines(cause, indent="  "), BLANK]
 
 
-def _other_flow_lines(stage: str, misses: Sequence[NearMiss], replay: Replay) -> list[Line]:
+def _other_flow_lines(stage: str, flows: Sequence[NearestFlow]) -> list[Line]:
     lines: list[Line] = [[(tr("Other flows of {stage}, closest first", stage=stage), "head")], BLANK]
-    for miss in misses:
-        lines += near_miss_lines(miss, replay.names(miss.flow))
-    if not misses:
+    for flow in flows:
+        lines += near_miss_lines(flow.miss, flow.object)
+    if not flows:
         lines.append([(tr("No similar flow in this stage."), "dim")])
     return lines
 

@@ -1,0 +1,42 @@
+"""The query ``trace``. It imports the code that traces only when it runs, so that ``--help`` loads little."""
+
+from __future__ import annotations
+
+from importlib import import_module
+from typing import TYPE_CHECKING
+
+from ko_tui.backend.query import Frontend
+from ko_tui.backend.source import Cancel
+from ko_tui.backend.trace.options import TraceOptions
+from ko_tui.backend.trace.reports import AnyTraceReport
+
+if TYPE_CHECKING:
+    from ko_tui.backend.cluster.connection import Cluster
+
+
+class TraceQuery(TraceOptions, frozen=True):
+    """Trace a packet through OVN and explain every stage.
+    The arguments are those of kubectl ko trace; a destination may also be svc/NAMESPACE/NAME[:PORT], a pod or a node.
+    Exit status 0: delivered, or leaves OVN; 1: dropped, reply lost, or a difference by --ovs or --compare;
+    2: invalid request; 3: unknown, or a cluster error."""
+
+    def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> AnyTraceReport:
+        if self.is_offline:
+            from ko_tui.backend.trace.offline import trace_offline  # loads the simulator
+
+            return trace_offline(self, cluster, cancel, frontend)
+        if cluster.live and not self.plan:
+            _start_reading(cluster)
+        from ko_tui.backend.trace.command import run_command  # loads while the cluster responds
+
+        return run_command(self, cluster, cancel, frontend)
+
+
+def _start_reading(cluster: Cluster) -> None:
+    """Begin to fetch the southbound database."""
+    from ko_tui.backend.cluster.southbound import read_ahead  # loads the readers of databases
+
+    import_module(
+        "ko_tui.backend.kube.lists"
+    )  # the first request would otherwise wait behind the other imports
+    cluster.read_ahead = cluster.pool.submit(read_ahead, cluster)

@@ -1,0 +1,83 @@
+"""The output of the command ``trace``."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from msgspec import UNSET
+
+from ko_tui.backend.trace.model import TraceResult
+from ko_tui.backend.trace.options import TraceOptions
+from ko_tui.backend.trace.reports import (
+    AnyTraceReport,
+    ComparisonReport,
+    FlowsReport,
+    PlanReport,
+    SimulatorOutput,
+    TraceReport,
+)
+from ko_tui.i18n import tr
+from ko_tui.render.lines import BLANK
+from ko_tui.render.openflow import datapath_lines
+from ko_tui.render.page import Block, Page, Unfolded, Verbatim
+from ko_tui.render.trace.commands import command_lines, trace_command
+from ko_tui.render.trace.comparison import comparison_lines
+from ko_tui.render.trace.plan import packet_lines
+from ko_tui.render.trace.stages import explained_trace_lines, path_lines
+from ko_tui.render.trace.verdict import entry_point_lines, note_lines, return_path_piece, verdict_line
+from ko_tui.render.trace.why_not import why_not_lines
+from ko_tui.util.escaping import visible
+
+
+def render_trace(report: AnyTraceReport, query: TraceOptions, page: Page) -> Iterator[Block]:
+    """Yield the output for any result of ``trace``."""
+    match report:
+        case TraceReport() if query.prints_raw:
+            yield from _raw_output(report.trace, query)
+        case TraceReport():
+            yield from _explained_output(report.trace, query, page)
+        case FlowsReport():
+            yield from explained_trace_lines(report.explained, page.width)
+        case PlanReport():
+            yield [(visible(report.line), "strong")]
+            yield from packet_lines(report.plan)
+            yield Unfolded(
+                [[(visible(line), "dim")] for line in (trace_command(report.plan), report.command)]
+            )
+        case ComparisonReport():
+            yield from comparison_lines(report.comparison, (report.a, report.b))
+        case SimulatorOutput():
+            yield Verbatim(report.text)
+    if isinstance(report, FlowsReport) and report.why_not is not UNSET:
+        yield from [BLANK, *why_not_lines(report.why_not)]
+
+
+def _raw_output(result: TraceResult, query: TraceOptions) -> Iterator[Block]:
+    """Yield the output of ovn-trace, and that of ofproto/trace."""
+    for part in result.parts:
+        yield Verbatim(part.printed if query.needs_ovn_trace else part.flows.trace.text)
+    if result.datapath is not None:
+        yield Verbatim(f"\n{result.datapath.text}")
+
+
+def _explained_output(result: TraceResult, query: TraceOptions, page: Page) -> Iterator[Block]:
+    explained = result.whole
+    is_verbose = query.verbose or query.objects
+    yield verdict_line(explained, result.return_path)
+    if result.return_path is not None:
+        yield [return_path_piece(result.return_path)]
+    yield from entry_point_lines(result)
+    yield from note_lines(explained)
+    yield from path_lines(explained, page.width, verbose=is_verbose)
+    if result.datapath is not None:
+        yield from [BLANK, *datapath_lines(result.datapath, everything=False)]
+    for difference in result.differences:
+        yield [(visible(difference), "warn")]
+    commands = command_lines(result, next_steps=not query.why_not, commands=is_verbose)
+    if is_verbose:
+        yield Unfolded(commands)
+    else:
+        yield Unfolded(commands[1:])  # without the blank line before them
+        yield [
+            (tr("-v also prints the {count} stages and the commands.", count=len(explained.stages)), "dim")
+        ]
