@@ -20,6 +20,7 @@ from ko_tui.backend.diagnosis.bindings import (
 )
 from ko_tui.backend.finding import Severity
 from ko_tui.backend.flows.logical import datapaths
+from ko_tui.backend.query import to_json
 from ko_tui.backend.reach import tracer
 from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.session import Session, SessionOptions
@@ -31,9 +32,8 @@ from ko_tui.backend.status.ports import interface_faults
 from ko_tui.backend.status.query import status_result
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.next_hop import NoDestinationMacError, ProbeNotAllowedError
-from ko_tui.backend.trace.request import parse_line, parse_words
-from ko_tui.backend.query import to_json
 from ko_tui.backend.trace.reporting import trace_report
+from ko_tui.backend.trace.request import parse_line, parse_words
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.ovn.output.trace_model import MISROUTED, Outcome, Trace, Verdict

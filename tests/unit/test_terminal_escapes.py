@@ -8,8 +8,7 @@ from typing import Any
 
 import pytest
 
-from ko_tui.cli import trace
-from ko_tui.cli.parser import WordParser
+from ko_tui.cli import main
 from ko_tui.util.escaping import json_text
 from tests.changed_demo import changed_demo
 
@@ -25,7 +24,7 @@ def printed(
     monkeypatch.setattr("ko_tui.backend.session.open_session", lambda _options: session)
     monkeypatch.setattr(sys.stdout, "isatty", lambda: terminal, raising=False)
     words = ["--demo", "default/client", "8.8.8.8", "tcp", "80", *options]
-    trace.run(WordParser("trace", trace).parse_intermixed_args(words))
+    main(["trace", *words])
     return capsys.readouterr().out
 
 

@@ -1,8 +1,6 @@
 """Run the command ``trace`` for a packet between two endpoints."""
 
 from __future__ import annotations
-from ko_tui.backend.cluster.packet_findings import verdict_finding
-from ko_tui.backend.diagnosis.facts import unread_finding
 
 import shlex
 import time
@@ -10,9 +8,9 @@ import time
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.packet_findings import packet_finding
+from ko_tui.backend.cluster.packet_findings import packet_finding, verdict_finding
 from ko_tui.backend.cluster.runner import kubectl_line
-from ko_tui.backend.finding import Finding, Severity
+from ko_tui.backend.diagnosis.facts import unread_finding
 from ko_tui.backend.flows.owners import flow_objects
 from ko_tui.backend.query import Frontend
 from ko_tui.backend.source import Cancel

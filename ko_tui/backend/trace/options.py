@@ -1,15 +1,13 @@
-"""The options of the command ``trace``."""
+"""The options of the query ``trace``, and their checks. ``query.py`` adds the code that runs it."""
 
 from __future__ import annotations
 
-from importlib import import_module
 from typing import TYPE_CHECKING, Annotated, ClassVar, Literal
 
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.options import SessionOptions
-from ko_tui.backend.query import ClusterOption, Frontend, Query, argument, option
-from ko_tui.backend.source import Cancel
+from ko_tui.backend.query import ClusterOption, Query, argument, option
 from ko_tui.backend.trace.reports import AnyTraceReport
 from ko_tui.backend.trace.request import (
     GRAMMAR,
@@ -26,7 +24,7 @@ from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, tr
 
 if TYPE_CHECKING:
-    from ko_tui.backend.cluster.connection import Cluster
+    pass
 
 _PACKET = N_("packet")
 _OUTPUT = N_("output and engine")
@@ -34,7 +32,10 @@ _OFFLINE = N_("offline, on a saved SB database")
 
 
 class TraceOptions(Query[AnyTraceReport], frozen=True):
-    """The arguments of :class:`TraceQuery`, and the checks that need no cluster."""
+    """Trace a packet through OVN and explain every stage.
+    The arguments are those of kubectl ko trace; a destination may also be svc/NAMESPACE/NAME[:PORT], a pod or a node.
+    Exit status 0: delivered, or leaves OVN; 1: dropped, reply lost, or a difference by --ovs or --compare;
+    2: invalid request; 3: unknown, or a cluster error."""
 
     words: Annotated[
         tuple[str, ...],

@@ -15,10 +15,7 @@ if TYPE_CHECKING:
 
 
 class TraceQuery(TraceOptions, frozen=True):
-    """Trace a packet through OVN and explain every stage.
-    The arguments are those of kubectl ko trace; a destination may also be svc/NAMESPACE/NAME[:PORT], a pod or a node.
-    Exit status 0: delivered, or leaves OVN; 1: dropped, reply lost, or a difference by --ovs or --compare;
-    2: invalid request; 3: unknown, or a cluster error."""
+    __doc__ = TraceOptions.__doc__  # the text of --help
 
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> AnyTraceReport:
         if self.is_offline:

@@ -1,14 +1,10 @@
 """Replay a traced packet in the simulator, to find the flows that came closest to passing it."""
 
 from __future__ import annotations
-from collections.abc import Mapping
-from ko_tui.ovn.simulate.drop_reason import NearMiss
-from typing import ClassVar
-from collections.abc import Sequence
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from typing import Any
+from typing import Any, ClassVar
 
 from msgspec import Struct
 
@@ -18,10 +14,9 @@ from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.local import simulator_options
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.simulator_cache import lock_simulator
-from ko_tui.ovn.explain.to_json import fields_of
 from ko_tui.ovn.output.trace_model import NOT_IN_TEXT, Verdict
 from ko_tui.ovn.simulate.clauses import clause_json
-from ko_tui.ovn.simulate.drop_reason import Drop, FlowNames, Lost, explain_drop, lost
+from ko_tui.ovn.simulate.drop_reason import Drop, FlowNames, Lost, NearMiss, explain_drop, lost
 from ko_tui.ovn.simulate.simulator import Simulation, Simulator, closest, in_network
 
 FRESH = 30.0  # seconds: an explanation after a change must use a current copy
