@@ -118,7 +118,7 @@ def _with_openflow(cluster: Cluster, result: TraceResult, cancel: Cancel) -> Tra
         last = datapath.passes[-1]
         verdict = Verdict.DROPPED if last.end == "dropped" else Verdict.UNKNOWN
         diagnosis = diagnosis.preceded_by(
-            packet_finding("node_differs", verdict, node=last.node, ends=last.end_text)
+            packet_finding("node_differs", verdict, node=last.node, ends=last.ends)
         )
     return replace(result, datapath=datapath, packet_diagnosis=diagnosis)
 

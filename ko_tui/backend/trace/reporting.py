@@ -133,7 +133,7 @@ def _node_pass(node_pass: NodePass) -> PassRecord:
         flow=node_pass.flow,
         why=node_pass.why,
         end=node_pass.end,
-        ends=node_pass.end_text,
+        ends=node_pass.ends,
         actions=node_pass.actions,
         slow_path=node_pass.slow_path,
         lookups=[_lookup(step) for step in node_pass.steps],
@@ -156,7 +156,7 @@ def _lookup(step: TableLookup) -> LookupRecord:
         switch_pass=step.block,
         logical_match=step.match,
         cookie=step.uuid,
-        trace_stage=step.stage_index,
+        trace_stage=step.at,
     )
 
 

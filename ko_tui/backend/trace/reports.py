@@ -103,7 +103,7 @@ class OpenFlowRecord(Struct, frozen=True):
     stages: int
     notes: Sequence[str]
     stages_met: int
-    findings: Sequence[Finding]
+    findings: Sequence[Struct]
     passes: Sequence[PassRecord]
     commands: Sequence[CommandRecord]
 
