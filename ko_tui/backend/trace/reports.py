@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from msgspec import UNSET, Struct, UnsetType, field
 
-from ko_tui.backend.finding import Finding
 from ko_tui.backend.query import Result
 
 if TYPE_CHECKING:  # ``trace --help`` does not load the code that traces
