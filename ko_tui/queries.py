@@ -61,7 +61,8 @@ _CONNECTION = {"source": "words", **_DESTINATION}
 QUERIES: dict[str, CommandEntry] = {
     "trace": CommandEntry(
         N_("trace a packet and explain every stage"),
-        "ko_tui.cli.trace",
+        "ko_tui.backend.trace.query:TraceQuery",
+        "ko_tui.render.trace.command:render_trace",
         tools=(
             ToolSpec(
                 "Why does a connection fail? Next: fix, when, or follow if it is delivered.",
@@ -79,7 +80,8 @@ QUERIES: dict[str, CommandEntry] = {
     ),
     "ovn-trace": CommandEntry(
         N_("alias of trace"),
-        "ko_tui.cli.trace",
+        "ko_tui.backend.trace.query:TraceQuery",
+        "ko_tui.render.trace.command:render_trace",
     ),
     "reach": CommandEntry(
         N_("show which pods can connect to a destination, and why others cannot"),
