@@ -1,4 +1,4 @@
-"""What screens and the command line may ask of a cluster: one method for each question."""
+"""Open a live or saved cluster."""
 
 from __future__ import annotations
 
@@ -15,9 +15,14 @@ from ko_tui.backend.cluster.cache import Cached
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.options import SessionOptions as SessionOptions
 from ko_tui.backend.source import Cancel, Source
+from ko_tui.backend.cluster.audit import AuditLog
+from ko_tui.backend.cluster.remote_central import RemoteCentralSource
+from ko_tui.backend.flows.logical import DatapathInfo, datapaths, load_flows
+from ko_tui.backend.kube.kubeconfig import Impersonation, load_kubeconfig
+from ko_tui.config import ConfigError, config_path, load
+from functools import partial
 
 if TYPE_CHECKING:
-    from ko_tui.backend.flows.logical import DatapathInfo
     from ko_tui.backend.reach.connectivity import ConnectivityResult
     from ko_tui.backend.trace.model import ReturnPath, TracePlan, TraceResult
     from ko_tui.backend.trace.ofproto_model import DatapathTrace
@@ -28,9 +33,9 @@ if TYPE_CHECKING:
 
 
 class Session(Cluster):
-    """A connection to a cluster, and every question that people have about it.
+    """An open cluster, with the steps that the screens combine in their own ways. Commands are queries instead.
 
-    What answers a question is imported when it is asked for the first time: the first screen does not wait for it.
+    A step imports its modules at its first use, so that the first screen does not wait for the simulator.
     """
 
     other: Session | None = None  # the cluster behind a transit switch (--continue-in)
@@ -43,7 +48,7 @@ class Session(Cluster):
 
     def places(self, result: TraceResult) -> list[tuple[Session, TraceResult]]:
         """Return the parts of a trace, each with its cluster."""
-        return [((part.cluster and self.other) or self, part) for part in result.parts]
+        return [(self.other if part.cluster and self.other else self, part) for part in result.parts]
 
     def plan(self, request: TraceRequest) -> TracePlan:
         """Resolve a request to a packet and commands, with reasons. Raises UsageError or ClusterError kinds."""
@@ -67,23 +72,6 @@ class Session(Cluster):
 
         return trace_whole_path(self, self.other, plan, cancel=cancel, connections=connections)
 
-    def datapath(self, result: TraceResult, *, cancel: Cancel | None = None) -> DatapathTrace:
-        """Trace the same packet through the OpenFlow of its nodes, and compare it with the logical trace.
-
-        Raises ClusterError kinds: on a saved cluster, or when the source has no port on its node.
-        """
-        from ko_tui.backend.trace.ofproto import trace_datapath
-
-        return trace_datapath(self, result, cancel=cancel)
-
-    def trace_reply(
-        self, result: TraceResult, *, views: tuple[OutputForm, ...] = (), cancel: Cancel | None = None
-    ) -> TraceResult:
-        """Trace the reply of a delivered packet. Raises UsageError when there is none."""
-        from ko_tui.backend.trace.whole import trace_whole_reply
-
-        return trace_whole_reply(self, result, views=views, cancel=cancel)
-
     def return_path(self, result: TraceResult, *, cancel: Cancel | None = None) -> ReturnPath | None:
         """Trace the reply of a delivered packet; return None where it cannot be judged."""
         from ko_tui.backend.trace.whole import check_return_path
@@ -98,8 +86,6 @@ class Session(Cluster):
 
     def datapaths(self, *, refresh: bool = False) -> Cached[list[DatapathInfo]]:
         """Return every logical switch and router."""
-        from ko_tui.backend.flows.logical import datapaths
-
         return datapaths(self, 0.0 if refresh else 60.0)
 
     def flows(
@@ -110,11 +96,9 @@ class Session(Cluster):
         cancel: Cancel | None = None,
         on_progress: Callable[[int], None] = lambda _: None,
     ) -> Cached[FlowStore]:
-        """Return the logical flows of one datapath (name or UUID), of all for ."""
-        from ko_tui.backend.flows.logical import load_flows
-
-        ask = lambda: load_flows(self, datapath, cancel=cancel, on_progress=on_progress)  # noqa: E731
-        return self.cache.get(("flows", datapath), ask, max_age=0.0 if refresh else 300.0)
+        """Return the logical flows of one datapath (name or UUID), or of all if it is ""."""
+        read = partial(load_flows, self, datapath, cancel=cancel, on_progress=on_progress)
+        return self.cache.get(("flows", datapath), read, max_age=0.0 if refresh else 300.0)
 
     def network_tests(self, path: str, *, cancel: Cancel | None = None) -> list[ConnectivityResult]:
         """Return the results of a file of connectivity tests, simulated again only when something has changed.
@@ -128,7 +112,7 @@ class Session(Cluster):
 
 
 def open_session(options: SessionOptions) -> Session:
-    """Open a live or saved cluster with the policy and the audit log that the options ask for.
+    """Open a live or saved cluster with the guard and the audit log that the options select.
 
     Raises UsageError for a bad kubeconfig, context or file; the network is not used yet.
     """
@@ -155,13 +139,11 @@ def read_only_view(cluster: Cluster, namespace: str = "") -> Cluster:
 
 
 def in_context(options: SessionOptions, context: str) -> SessionOptions:
-    """Return the options for another context. From the cluster of ``continue_in``, traces go on in the first one."""
-    back = ""
+    """Return the options for another context. From the cluster of ``continue_in``, traces continue in the first one."""
+    previous = ""
     if context == options.continue_in:
-        from ko_tui.backend.kube.kubeconfig import load_kubeconfig
-
-        back = options.context or load_kubeconfig(options.kubeconfig or None).current
-    return replace(options, context=context, continue_in=back or options.continue_in)
+        previous = options.context or load_kubeconfig(options.kubeconfig or None).current
+    return replace(options, context=context, continue_in=previous or options.continue_in)
 
 
 def _options_of_other(options: SessionOptions) -> SessionOptions:
@@ -181,34 +163,28 @@ def _options_of_other(options: SessionOptions) -> SessionOptions:
 
 
 def _open_one(options: SessionOptions) -> Session:
-    from ko_tui.backend.cluster.audit import AuditLog
-
     if options.snapshot or options.demo:
-        from ko_tui.backend.snapshot.source import demo_path, open_snapshot
+        from ko_tui.backend.snapshot.source import demo_path, open_snapshot  # a live cluster does without it
 
         return Session(open_snapshot(options.snapshot or demo_path()), options)
-    from ko_tui.backend.kube.client import open_live
-    from ko_tui.backend.kube.kubeconfig import Impersonation
-
-    impersonate = (
-        Impersonation(options.as_user, options.as_groups, options.as_uid)
-        if options.as_user or options.as_groups or options.as_uid
-        else None
-    )
-    source: Source = open_live(options.kubeconfig or None, options.context or None, impersonate)
+    source = _open_context(options, options.context)
     if central := options.central_context or _configured_central(source.info.label, options.config):
-        from ko_tui.backend.cluster.remote_central import RemoteCentralSource
-
         options = replace(options, central_context=central)
-        remote = open_live(options.kubeconfig or None, central, impersonate)
-        source = cast("Source", RemoteCentralSource(source, remote))
+        source = cast("Source", RemoteCentralSource(source, _open_context(options, central)))
     return Session(source, options, audit=AuditLog(source.info))
+
+
+def _open_context(options: SessionOptions, context: str) -> Source:
+    from ko_tui.backend.kube.client import open_live  # a saved cluster does without HTTP and TLS
+
+    impersonation = None
+    if options.as_user or options.as_groups or options.as_uid:
+        impersonation = Impersonation(options.as_user, options.as_groups, options.as_uid)
+    return open_live(options.kubeconfig or None, context or None, impersonation)
 
 
 def _configured_central(context: str, file: str) -> str:
     """Return the context of ovn-central that a configuration file names for a context; "" for none."""
-    from ko_tui.config import ConfigError, config_path, load
-
     path = Path(file) if file else config_path()
     try:
         return load(path).central_contexts.get(context, "") if path.exists() else ""

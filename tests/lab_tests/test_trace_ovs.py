@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
+from ko_tui.backend.trace.ofproto import trace_datapath
 from ko_tui.backend.cluster.switch_ports import switch_ports
 from ko_tui.backend.guard.expressions import SEPARATOR, read_only_patterns
 from ko_tui.backend.session import Session, SessionOptions, open_session
@@ -40,7 +41,7 @@ def session(running_lab: RunningLab) -> Iterator[Session]:
 def traced(session: Session, line: str, **changes: object) -> TraceResult:
     request = replace(parse_line(line), **changes)  # type: ignore[arg-type]
     result = session.trace(session.plan(request))
-    return replace(result, datapath=session.datapath(result))
+    return replace(result, datapath=trace_datapath(session, result))
 
 
 WAYS = [
@@ -195,7 +196,7 @@ def test_a_saved_cluster_has_no_switch(capsys: pytest.CaptureFixture[str]) -> No
         other = next(e for e in saved.inventory().endpoints if e.kind == "pod" and e.lsp and e is not source)
         result = saved.trace(saved.plan(TraceRequest(source.key, other.key)))
         with pytest.raises(NoDatapathTrace) as caught:
-            saved.datapath(result)
+            trace_datapath(saved, result)
         assert "snapshot" in caught.value.what
     finally:
         saved.close()

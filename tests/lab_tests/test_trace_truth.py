@@ -11,6 +11,7 @@ from contextlib import closing
 import pytest
 from msgspec.structs import replace
 
+from ko_tui.backend.trace.whole import trace_whole_reply
 from ko_tui.backend.cluster.southbound import read_ahead
 from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.session import Session, SessionOptions, open_session
@@ -218,7 +219,7 @@ def test_the_verdict_is_what_happens_in_a_rare_state(running_lab: RunningLab, st
         line = f"default/client {address} tcp {port}"
         against = traced(session, line)
         assert bool(against) is not connects, against
-        reply = session.trace_reply(session.trace(session.plan(parse_line(line)))).explained
+        reply = trace_whole_reply(session, session.trace(session.plan(parse_line(line)))).explained
         assert reply.arrives is connects
     finally:
         session.close()

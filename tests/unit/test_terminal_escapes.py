@@ -21,7 +21,7 @@ def printed(
     """Return what ``trace`` prints when the router is called HOSTILE."""
     columns: dict[str, Any] = {"external_ids": ["map", [["name", HOSTILE]]]}
     session = changed_demo(("sb", "Datapath_Binding", "ovn-cluster", columns))
-    monkeypatch.setattr("ko_tui.backend.session.open_session", lambda _options: session)
+    monkeypatch.setattr("ko_tui.cli.cluster.open_session", lambda _options: session)
     monkeypatch.setattr(sys.stdout, "isatty", lambda: terminal, raising=False)
     words = ["--demo", "default/client", "8.8.8.8", "tcp", "80", *options]
     main(["trace", *words])

@@ -10,6 +10,7 @@ from textual.containers import Container
 from textual.widget import Widget
 from textual.widgets import Static
 
+from ko_tui.backend.trace.ofproto import trace_datapath
 from ko_tui.i18n import N_, tr
 from ko_tui.render.lines import Line, plain
 from ko_tui.render.openflow import datapath_lines, pass_lines, step_lines, summary_lines
@@ -158,7 +159,7 @@ class DatapathScreen(BaseScreen):
 
         self.run_task(
             "datapath",
-            lambda session, cancel: session.datapath(result, cancel=cancel),
+            lambda session, cancel: trace_datapath(session, result, cancel=cancel),
             show,
             label=tr("tracing on the nodes"),
         )

@@ -5,6 +5,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING
 
+from ko_tui.backend.trace.whole import trace_whole_reply
 from ko_tui.backend.follow.packets import CannotFollowError, require_live_cluster, require_sender_in_cluster
 from ko_tui.backend.trace.request import parse_other
 from ko_tui.i18n import tr
@@ -39,7 +40,7 @@ class PacketCommands:
             return
         screen.run_task(
             "trace",
-            lambda session, cancel: session.trace_reply(result, cancel=cancel),
+            lambda session, cancel: trace_whole_reply(session, result, cancel=cancel),
             self._open_reply,
             label=tr("tracing the reply"),
             opens_screen=True,

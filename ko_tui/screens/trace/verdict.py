@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 from textual.widgets import Static
 
+from ko_tui.backend.trace.ofproto import trace_datapath
 from ko_tui.backend.trace.replay import replay_trace
 from ko_tui.backend.trace.simulator_cache import MAX_AGE, southbound_is_cached
 from ko_tui.i18n import N_, tr
@@ -110,7 +111,7 @@ class VerdictScreen(BaseScreen):
 
         self.run_task(
             "datapath",
-            lambda session, cancel: session.datapath(result, cancel=cancel),
+            lambda session, cancel: trace_datapath(session, result, cancel=cancel),
             add,
             label=tr("tracing on the nodes"),
             opens_screen=True,
