@@ -33,11 +33,7 @@ CLUSTER = {
     "ko_tui.backend.objects",
 }
 PRINTING = {"rich", "pygments"}
-COMMAND = CLUSTER - {"msgspec"} | {
-    "inspect",
-    "typing_extensions",
-    "platformdirs",
-}  # each makes its values with msgspec
+COMMAND = CLUSTER - {"msgspec"} | {"platformdirs"}  # every query is a msgspec struct
 LANGUAGE = {"ko_tui.ovn.language.actions", "ko_tui.ovn.language.match"}
 
 

@@ -32,5 +32,9 @@ def test_a_lost_quorum_comes_first(capsys: pytest.CaptureFixture[str]) -> None:
 def test_forms_for_programs_keep_their_output(form: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["--demo", "nb", "status", form]) == 1
     out, err = capsys.readouterr()
-    assert LOST in err and LOST not in out
-    assert form == "--raw" or len(json.loads(out)["OVN_Northbound"]) == 3
+    assert LOST in err
+    if form == "--raw":
+        assert LOST not in out
+    else:
+        assert len(json.loads(out)["OVN_Northbound"]) == 3
+        assert json.loads(out)["findings"][0]["title"] == LOST
