@@ -15,7 +15,7 @@ from ko_tui.backend.capture import pcap
 from ko_tui.backend.capture import tcpdump as capture
 from ko_tui.backend.capture.decode import EndpointPacket
 from ko_tui.backend.capture.merger import PacketMerger
-from ko_tui.backend.capture.packet_text import hexdump, time_of_day
+from ko_tui.render.capture import hexdump, time_of_day
 from ko_tui.cli.messages import note
 from ko_tui.cli.options import Options, opened, refuse_saved, refuse_strict
 from ko_tui.cli.signals import cancelled_by_signals

@@ -206,7 +206,7 @@ MOST_WIDTH = 48  # of a column of names
 
 def _time(packet: DroppedPacket) -> str:
     """Return the node's time in the zone of this machine."""
-    from ko_tui.backend.capture.packet_text import time_of_day
+    from ko_tui.render.capture import time_of_day
 
     return time_of_day(packet.time)[:12]
 

@@ -317,7 +317,7 @@ class CaptureScreen(FormScreen):
         if seen is None:
             self.tell(tr("Select a packet first, or press a to start a capture."), "warn")
             return
-        from ko_tui.backend.capture.packet_text import packet_details
+        from ko_tui.render.capture import packet_details
         from ko_tui.screens.text import TextScreen
 
         self.app.push_screen(
@@ -330,7 +330,7 @@ class CaptureScreen(FormScreen):
         if seen is None:
             self.tell(tr("Select a packet first, or press a to start a capture."), "warn")
             return
-        from ko_tui.backend.capture.packet_text import trace_line
+        from ko_tui.render.capture import trace_line
         from ko_tui.ovn.packet import split_port
 
         address = split_port(seen.decoded.source)[0]
@@ -350,7 +350,7 @@ class CaptureScreen(FormScreen):
 
 
 def _line(seen: EndpointPacket, many: bool) -> str:
-    from ko_tui.backend.capture.packet_text import time_of_day
+    from ko_tui.render.capture import time_of_day
 
     place = f"{seen.endpoint.key}: " if many else ""
     return f"{time_of_day(seen.packet.time)} {place}{seen.decoded.line()}"

@@ -1,205 +1,291 @@
-"""The packets that were seen, sorted to the places of their way: the way is what was seen."""
+"""Assign the captured packets to the points of a path. The path is what was seen, not what the trace predicts."""
 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 
-from ko_tui.backend.cluster.services import host_of
-from ko_tui.backend.follow.model import CapturePoint, ObservedPacket, PacketId, PathCapture
-from ko_tui.i18n import tr
-from ko_tui.ovn.packet import PORT_PROTOCOLS, Packet, split_port
-from ko_tui.util.regex import regex
+from ko_tui.backend.capture.decode import RST, SYN, PacketId
+from ko_tui.backend.cluster.policies import host_of
+from ko_tui.backend.follow.model import CapturePoint, ObservedPacket, PathCapture
+from ko_tui.ovn.packet import PORT_PROTOCOLS
 
-BURST = 30
-BURST_SECONDS = 0.25
+PointsByInterface = Mapping[str, Mapping[str, CapturePoint | None]]
+"""Node -> interface -> its point, or None for an interface that packets only pass between two points."""
 
-# Node -> interface -> its place, None where packets only pass.
-Interfaces = Mapping[str, Mapping[str, CapturePoint | None]]
+_PacketsByPoint = dict[CapturePoint, dict[PacketId, int]]
+_Located = Sequence[tuple[CapturePoint, ObservedPacket]]
+_Client = tuple[str, int, int | None]  # address, port, and ICMP echo identifier
 
-
-def addresses_of(way: PathCapture) -> tuple[set[str], set[str]]:
-    """Return the source and destination addresses that the packet has on its way."""
-    packet = way.result.plan.packet
-    stages = way.result.explained.stages
-    ip = f"ip{packet.family}"
-    sources = {packet.ip_src, *(stage.packet.get(f"{ip}.src", "") for stage in stages)} - {""}
-    if way.endpoint:  # the trace may be that to another one
-        return sources, {packet.ip_dst, split_port(way.endpoint)[0]}
-    return sources, {packet.ip_dst, *(stage.packet.get(f"{ip}.dst", "") for stage in stages)} - {""}
+# The order of the points within the first node of a path, and within the later nodes.
+_FIRST_NODE_ORDER = ("pod", "node", "outside", "tunnel")
+_LATER_NODE_ORDER = ("tunnel", "node", "outside", "pod")
 
 
-def server_ports(way: PathCapture) -> set[int]:
-    """Return the destination ports that the packet has on its way."""
-    packet = way.result.plan.packet
-    found = [stage.packet.get(f"{packet.protocol}.dst", "") for stage in way.result.explained.stages]
-    found.append(split_port(way.endpoint)[1])
-    return {packet.dst_port, *(int(port) for port in found if port.isdigit())}
-
-
-def _of_other_way(one: ObservedPacket, answer: bool, packet: Packet, ports: Collection[int]) -> bool:
-    """Return whether a packet is of a connection that the destination has made to the source."""
-    if packet.protocol in PORT_PROTOCOLS:
-        about = _ABOUT.search(one.info)  # an ICMP error has no ports of its own
-        port = one.ports[0 if answer else 1] if any(one.ports) else int(about[1]) if about and answer else 0
-        return port != 0 and port not in ports
-    return packet.icmp_type is None and (tr("echo request") if answer else tr("echo reply")) in one.info
-
-
-def chosen_endpoints(
-    sightings: Sequence[ObservedPacket], service: str, port: int
-) -> dict[int | PacketId, str]:
-    """Return the endpoint of each packet to and from a Service's address and port, and of each client port."""
-    clients = {one.source for one in sightings if one.target == service}
-    own = {service, *clients}  # a packet to the sender's own endpoint comes from the Service's address
-    chosen: dict[int | PacketId, str] = {}
-    for one in sightings:
-        if (one.source, one.ports[0]) == (service, port):
-            continue
-        if one.source in own and one.target != service:
-            chosen[one.ports[0]] = chosen[one.mark] = one.target
-        elif one.target in clients and one.source != service:
-            chosen[one.mark] = one.source
-    return chosen
-
-
-def count(
-    way: PathCapture, sightings: Sequence[ObservedPacket], interfaces: Interfaces, *, strays: bool = True
+def count_packets(
+    path: PathCapture,
+    packets: Sequence[ObservedPacket],
+    interfaces: PointsByInterface,
+    *,
+    include_unassigned: bool = True,
 ) -> None:
-    """Sort the packets to the places where they were seen. The first and the last place of the way stay.
+    """Update ``path`` with its packets among ``packets``, and with the points where they were seen.
 
-    ``strays``: also those to a Service for which no endpoint was chosen.
+    ``include_unassigned`` also counts the packets to a Service for which no endpoint was chosen.
     """
-    packet = way.result.plan.packet
-    sources, targets = addresses_of(way)
-    balanced = len(targets) > 1 and packet.protocol in PORT_PROTOCOLS
-    chosen = chosen_endpoints(sightings, packet.ip_dst, packet.dst_port) if balanced else {}
-    served = (packet.ip_dst, packet.dst_port)
-    servers = server_ports(way)
-    placed = [(place, one) for one in sightings if (place := _place(one, interfaces)) is not None]
-    # The interface of a pod tells its packets from those of another VPC with the same addresses.
-    first, last = (
-        {one.mark for place, one in placed if place == end}
-        if end.kind in kinds and end.node in interfaces
-        else None
-        for end, kinds in ((way.places[0], ("pod", "node")), (way.places[-1], ("pod",)))
-    )
-    # As whom the source is known behind an address translation.
-    clients = {
-        _client(one, False) for _, one in placed if one.mark in (first or ()) and one.target in targets
-    }
-    requests: dict[CapturePoint, dict[PacketId, int]] = {place: {} for place in way.places}
-    answers: dict[CapturePoint, dict[PacketId, int]] = {place: {} for place in way.places}
-    hops = Counter[tuple[str, str]]()
-    way.itself = 0
-    for place, one in placed:
-        # An address translation that the trace does not know leaves the far end's address.
-        answer = one.source in targets and one.target not in targets
-        # The sender is the endpoint too: what it gets and answers as such is left out.
-        if packet.ip_src in targets:
-            answer = (one.source, one.ports[0]) == served
-            if not answer and (one.target, one.ports[1]) != served:
-                continue
-        if not answer and one.target not in targets:
+    located = [(point, packet) for packet in packets if (point := _point_of(packet, interfaces)) is not None]
+    connection = _ConnectionFilter(path, located, interfaces)
+    endpoints = _EndpointFilter(path, packets, include_unassigned)
+    requests: _PacketsByPoint = {point: {} for point in path.points}
+    replies: _PacketsByPoint = {point: {} for point in path.points}
+    hops = Counter[tuple[str, str]]()  # (node, next node) in the direction of the requests
+    path.hairpin_packets = 0
+    for point, packet, is_reply in connection.packets():
+        path.hairpin_packets += not is_reply and endpoints.is_hairpin(packet)
+        if not endpoints.accepts(packet, is_reply):
             continue
-        if _of_other_way(one, answer, packet, servers):
-            continue
-        known = first is None or one.mark in first or (answer and (last is None or one.mark in last))
-        if not known:
-            continue
-        near, far = (one.target, one.source) if answer else (one.source, one.target)
-        if near not in sources and first is not None and _client(one, answer) not in clients:
-            continue  # of another pod that sends to the same address
-        if far == packet.ip_dst and len(targets) > 1 and packet.ip_src not in targets:
-            client, port = reversed(one.ports) if answer else one.ports
-            endpoint = chosen.get(one.mark) or chosen.get(client) or host_of(way.receivers.get(client, ""))
-            way.itself += endpoint == packet.ip_src and not answer and port == packet.dst_port
-            if port != packet.dst_port or (endpoint not in targets if endpoint else not strays):
-                continue  # to another endpoint
-        (answers if answer else requests).setdefault(place, {}).setdefault(one.mark, one.size)
-        way.headers[one.mark] = one.headers
-        if one.tunnel not in ("", one.node):
-            way.sent_to[one.node, one.mark] = one.tunnel
-            hops[(one.tunnel, one.node) if answer else (one.node, one.tunnel)] += 1
-        way.acknowledged |= not answer and not one.info.startswith("[SYN]")
-        if not answer and place.kind == "outside":
-            way.outside.add(one.source)
-        if answer and place.kind == "outside":
-            way.entry = one.interface
-        if answer and _refuses(one):
-            way.refusal = one.info
-    exits = [place for place, marks in requests.items() if place.kind == "outside" and marks]
-    for place in [place for place in answers if place.kind == "outside" and place not in exits]:
-        if any(answers[place].keys() <= answers.get(left, {}).keys() for left in exits):
-            del answers[place]  # the physical network has flooded them
-    way.places = _in_order(way, requests, answers, hops)
-    way.requests = [requests.get(place, {}) for place in way.places]
-    way.answers = [answers.get(place, {}) for place in way.places]
+        (replies if is_reply else requests).setdefault(point, {}).setdefault(packet.id, packet.size)
+        _record_details(path, point, packet, is_reply)
+        if packet.tunnel_to not in ("", packet.node):
+            path.tunnel_targets[packet.node, packet.id] = packet.tunnel_to
+            hops[_hop(packet, is_reply)] += 1
+    _remove_flooded_replies(requests, replies)
+    _set_points(path, requests, replies, hops)
 
 
-def _in_order(
-    way: PathCapture,
-    requests: Mapping[CapturePoint, Collection[PacketId]],
-    answers: Mapping[CapturePoint, Collection[PacketId]],
-    hops: Counter[tuple[str, str]],
-) -> list[CapturePoint]:
-    """Return all places from the first to the last: the tunnels of the requests tell the order of the nodes."""
-    first = way.places[0]
-    if first.kind == "outside" and not first.node:  # no trace tells where they arrive
-        first = max((one for one in requests if one.kind == "outside"), key=lambda one: len(requests[one]))
-    last = way.places[-1] if len(way.places) > 1 else first
-    if last.kind == "outside" and not requests[last]:  # they leave by another node than the trace tells
-        left = [place for place in requests if place.kind == "outside" and place != first]
-        last = max(left, key=lambda place: len(requests[place]), default=last)
-    nodes = [first.node]
-    while there := next(
-        (to for (here, to), _ in hops.most_common() if here == nodes[-1] and to not in nodes), ""
-    ):
-        nodes.append(there)
-
-    def position(place: CapturePoint) -> tuple[bool, bool, int, int]:
-        there = nodes.index(place.node) if place.node in nodes else len(nodes)
-        kinds = ("tunnel", "node", "outside", "pod") if there else ("pod", "node", "outside", "tunnel")
-        return place == last != first, place != first, there, kinds.index(place.kind)
-
-    seen = {place for found in (requests, answers) for place, marks in found.items() if marks}
-    return sorted({first, last, *seen}, key=position)
-
-
-_ABOUT = regex(r" port (\d+) ")
-_ECHO = regex(r" id (\d+) ")
-Client = tuple[str, int, str]  # address, port, and identifier of an echo
-
-
-def _client(one: ObservedPacket, answer: bool) -> Client:
-    echo = _ECHO.search(one.info)
-    return one.target if answer else one.source, one.ports[answer], echo[1] if echo else ""
-
-
-def _refuses(answer: ObservedPacket) -> bool:
-    """Return whether an answer refuses a connection. A program may also end one with RST, at a later sequence."""
-    too_large = " code 4" in answer.info and ":" not in answer.source  # RFC 792: fragmentation needed
-    return ("RST" in answer.info and answer.mark[1] == 0) or ("unreachable" in answer.info and not too_large)
-
-
-def _place(one: ObservedPacket, interfaces: Interfaces) -> CapturePoint | None:
-    """Return where a packet was seen; None at an interface between two places."""
-    if one.tunnel:
-        return CapturePoint("tunnel", one.node, "tunnel")
-    return interfaces[one.node].get(one.interface, CapturePoint("outside", one.node, ""))
-
-
-def misses_some(way: PathCapture) -> bool:
-    """Return whether a place has not seen a packet that another one has."""
+def has_unmatched_packets(path: PathCapture) -> bool:
+    """Return whether some point has not seen a packet that another one has."""
     return any(
-        len({frozenset(seens[index]) for index in way.watched}) > 1 for seens in (way.requests, way.answers)
+        len({frozenset(packets[index]) for index in path.watched}) > 1 for packets in (path.requests, path.replies)
     )
 
 
-def has_bursts(sightings: Sequence[ObservedPacket]) -> bool:
-    """Return whether a connection has sent BURST packets within BURST_SECONDS: TCP does not where many are lost."""
-    bursts = Counter(
-        (one.node, one.interface, one.tunnel, one.source, one.ports, one.time // BURST_SECONDS)
-        for one in sightings
-    )
-    return max(bursts.values(), default=0) >= BURST
+class _ConnectionFilter:
+    """Selects the requests and replies of a path's client among all captured packets."""
+
+    def __init__(self, path: PathCapture, located: _Located, interfaces: PointsByInterface) -> None:
+        self._located = located
+        self._traced = path.packet
+        self._sources = path.source_addresses()
+        self._targets = path.target_addresses()
+        self._server_ports = path.server_ports()
+        # Pods of two VPCs may have the same addresses. Only the pod's interface distinguishes their packets.
+        self._at_source = _ids_at(path.points[0], ("pod", "node"), located, interfaces)
+        self._at_target = _ids_at(path.points[-1], ("pod",), located, interfaces)
+        # The addresses and ports that the client has before and after NAT.
+        self._clients = {
+            _client_of(packet, is_reply=False)
+            for _, packet in located
+            if packet.id in (self._at_source or ()) and packet.target in self._targets
+        }
+
+    def packets(self) -> Iterator[tuple[CapturePoint, ObservedPacket, bool]]:
+        """Yield each packet of the connection with its point, and whether it is a reply."""
+        for point, packet in self._located:
+            is_reply = self._is_reply(packet)
+            if not (is_reply or self._is_request(packet)) or self._is_of_reverse_connection(packet, is_reply):
+                continue
+            if self._passes_an_end(packet, is_reply) and self._is_of_client(packet, is_reply):
+                yield point, packet, is_reply
+
+    @property
+    def _sender_is_endpoint(self) -> bool:
+        """Whether a Service leads back to the sender. What it receives and sends as the server is not counted."""
+        return self._traced.ip_src in self._targets
+
+    def _is_reply(self, packet: ObservedPacket) -> bool:
+        if self._sender_is_endpoint:
+            return (packet.source, packet.ports[0]) == (self._traced.ip_dst, self._traced.dst_port)
+        # Only the server's address is reliable: a NAT that the trace does not show may change the client's.
+        return packet.source in self._targets and packet.target not in self._targets
+
+    def _is_request(self, packet: ObservedPacket) -> bool:
+        if self._sender_is_endpoint:
+            return (packet.target, packet.ports[1]) == (self._traced.ip_dst, self._traced.dst_port)
+        return packet.target in self._targets
+
+    def _is_of_reverse_connection(self, packet: ObservedPacket, is_reply: bool) -> bool:
+        """Return whether a packet belongs to a connection that the destination opened to the source."""
+        if self._traced.protocol in PORT_PROTOCOLS:
+            port = _server_port(packet, is_reply)
+            return port != 0 and port not in self._server_ports
+        if self._traced.icmp_type is not None or packet.icmp is None:
+            return False
+        return packet.icmp.is_echo_request if is_reply else packet.icmp.is_echo_reply
+
+    def _passes_an_end(self, packet: ObservedPacket, is_reply: bool) -> bool:
+        """Return whether the source's interface saw a packet, or the target's saw a reply, as far as is known."""
+        if self._at_source is None or packet.id in self._at_source:
+            return True
+        return is_reply and (self._at_target is None or packet.id in self._at_target)
+
+    def _is_of_client(self, packet: ObservedPacket, is_reply: bool) -> bool:
+        """Return False for a packet of another pod that connects to the same address."""
+        client = _client_of(packet, is_reply=is_reply)
+        return client[0] in self._sources or self._at_source is None or client in self._clients
+
+
+class _EndpointFilter:
+    """Selects the packets that go to a path's endpoint, among those that still have the Service's address."""
+
+    def __init__(self, path: PathCapture, packets: Sequence[ObservedPacket], include_unassigned: bool) -> None:
+        self._traced = path.packet
+        self._targets = path.target_addresses()
+        self._from_conntrack = path.endpoint_by_client_port
+        self._include_unassigned = include_unassigned
+        self._has_endpoints = len(self._targets) > 1 and self._traced.ip_src not in self._targets
+        self._by_client_port: dict[int, str] = {}
+        self._by_packet: dict[PacketId, str] = {}
+        if path.is_load_balanced:
+            self._learn_endpoints(packets)
+
+    def accepts(self, packet: ObservedPacket, is_reply: bool) -> bool:
+        """Return False for a packet to or from another endpoint, or another port of the Service."""
+        if not self._has_service_address(packet, is_reply):
+            return True
+        if packet.ports[0 if is_reply else 1] != self._traced.dst_port:
+            return False
+        endpoint = self._endpoint_of(packet, is_reply)
+        return endpoint in self._targets if endpoint else self._include_unassigned
+
+    def is_hairpin(self, request: ObservedPacket) -> bool:
+        """Return whether the Service chose the sender itself for a request."""
+        return (
+            self._has_service_address(request, is_reply=False)
+            and request.ports[1] == self._traced.dst_port
+            and self._endpoint_of(request, is_reply=False) == self._traced.ip_src
+        )
+
+    def _has_service_address(self, packet: ObservedPacket, is_reply: bool) -> bool:
+        server = packet.source if is_reply else packet.target
+        return self._has_endpoints and server == self._traced.ip_dst
+
+    def _endpoint_of(self, packet: ObservedPacket, is_reply: bool) -> str:
+        client_port = packet.ports[1 if is_reply else 0]
+        return (
+            self._by_packet.get(packet.id)
+            or self._by_client_port.get(client_port)
+            or host_of(self._from_conntrack.get(client_port, ""))
+        )
+
+    def _learn_endpoints(self, packets: Sequence[ObservedPacket]) -> None:
+        """Note the endpoint of each packet and client port, from the packets that were seen after the DNAT."""
+        service = self._traced.ip_dst
+        clients = {packet.source for packet in packets if packet.target == service}
+        senders = {service, *clients}  # a hairpin request has the Service's address as its source
+        for packet in packets:
+            if (packet.source, packet.ports[0]) == (service, self._traced.dst_port):
+                continue
+            if packet.source in senders and packet.target != service:
+                self._by_client_port[packet.ports[0]] = packet.target
+                self._by_packet[packet.id] = packet.target
+            elif packet.target in clients and packet.source != service:
+                self._by_packet[packet.id] = packet.source
+
+
+def _point_of(packet: ObservedPacket, interfaces: PointsByInterface) -> CapturePoint | None:
+    """Return where a packet was seen; None at an interface between two points."""
+    if packet.tunnel_to:
+        return CapturePoint("tunnel", packet.node, "tunnel")
+    return interfaces[packet.node].get(packet.interface, CapturePoint("outside", packet.node, ""))
+
+
+def _ids_at(
+    point: CapturePoint, kinds: Sequence[str], located: _Located, interfaces: PointsByInterface
+) -> set[PacketId] | None:
+    """Return the packets seen at a point; None if it is not of one of ``kinds``, or its node was not watched."""
+    if point.kind not in kinds or point.node not in interfaces:
+        return None
+    return {packet.id for seen_at, packet in located if seen_at == point}
+
+
+def _client_of(packet: ObservedPacket, *, is_reply: bool) -> _Client:
+    echo_id = packet.icmp.echo_id if packet.icmp else None
+    if is_reply:
+        return packet.target, packet.ports[1], echo_id
+    return packet.source, packet.ports[0], echo_id
+
+
+def _server_port(packet: ObservedPacket, is_reply: bool) -> int:
+    """Return the server's port in a packet, or in the request that an ICMP error quotes; 0 if it has none."""
+    if any(packet.ports):
+        return packet.ports[0 if is_reply else 1]
+    if is_reply and packet.icmp is not None:
+        return packet.icmp.quoted_port or 0
+    return 0
+
+
+def _hop(packet: ObservedPacket, is_reply: bool) -> tuple[str, str]:
+    return (packet.tunnel_to, packet.node) if is_reply else (packet.node, packet.tunnel_to)
+
+
+def _record_details(path: PathCapture, point: CapturePoint, packet: ObservedPacket, is_reply: bool) -> None:
+    path.header_bytes[packet.id] = packet.header_bytes
+    if is_reply:
+        path.refused |= _refuses_connection(packet)
+        if point.kind == "outside":
+            path.reply_interface = packet.interface
+    else:
+        path.past_syn |= packet.tcp_flags != SYN
+        if point.kind == "outside":
+            path.egress_sources.add(packet.source)
+
+
+def _refuses_connection(reply: ObservedPacket) -> bool:
+    if reply.icmp is not None:
+        return reply.icmp.is_unreachable and not reply.icmp.is_fragmentation_needed
+    _, sequence = reply.id
+    return bool(reply.tcp_flags & RST) and sequence == 0  # a later RST only ends a connection
+
+
+def _remove_flooded_replies(requests: _PacketsByPoint, replies: _PacketsByPoint) -> None:
+    """Remove the copies of replies that the physical network flooded to nodes where no request left."""
+    exits = [point for point, packets in requests.items() if point.kind == "outside" and packets]
+    others = [point for point in replies if point.kind == "outside" and point not in exits]
+    for point in others:
+        if any(replies[point].keys() <= replies.get(exit_point, {}).keys() for exit_point in exits):
+            del replies[point]
+
+
+def _set_points(
+    path: PathCapture, requests: _PacketsByPoint, replies: _PacketsByPoint, hops: Counter[tuple[str, str]]
+) -> None:
+    """Store the ends of the path and all points with packets, in order, each with its packets."""
+    first, last = _ends(path.points, requests)
+    nodes = _nodes_in_order(first.node, hops)
+
+    def position(point: CapturePoint) -> tuple[bool, bool, int, int]:
+        node_index = nodes.index(point.node) if point.node in nodes else len(nodes)
+        kinds = _LATER_NODE_ORDER if node_index else _FIRST_NODE_ORDER
+        return point == last != first, point != first, node_index, kinds.index(point.kind)
+
+    with_packets = {point for point, packets in (*requests.items(), *replies.items()) if packets}
+    path.points = sorted({first, last, *with_packets}, key=position)
+    path.requests = [requests.get(point, {}) for point in path.points]
+    path.replies = [replies.get(point, {}) for point in path.points]
+
+
+def _ends(expected: Sequence[CapturePoint], requests: _PacketsByPoint) -> tuple[CapturePoint, CapturePoint]:
+    """Return the first and last point. An end outside of the cluster may be on another node than expected."""
+    outside = [point for point in requests if point.kind == "outside"]
+
+    def request_count(point: CapturePoint) -> int:
+        return len(requests[point])
+
+    first = expected[0]
+    if first.kind == "outside" and not first.node:  # no trace shows where they enter
+        first = max(outside, key=request_count)
+    last = expected[-1] if len(expected) > 1 else first
+    if last.kind == "outside" and not requests[last]:
+        last = max((point for point in outside if point != first), key=request_count, default=last)
+    return first, last
+
+
+def _nodes_in_order(first_node: str, hops: Counter[tuple[str, str]]) -> list[str]:
+    """Return the nodes of a path, following the busiest tunnel out of each."""
+    nodes = [first_node]
+    while True:
+        next_nodes = [to for (origin, to), _ in hops.most_common() if origin == nodes[-1] and to not in nodes]
+        if not next_nodes:
+            return nodes
+        nodes.append(next_nodes[0])

@@ -1,179 +1,213 @@
-"""The places that a packet passes, the packets seen there, and where some are lost."""
+"""The points on a packet's path, the packets that were seen there, and the findings about lost packets."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any, Literal
+from typing import Literal
 
-from msgspec import Struct, field, to_builtins
+from msgspec import Struct, field
+from msgspec.structs import asdict, replace
 
-from ko_tui.backend.capture.decode import DecodedPacket
+from ko_tui.backend.capture.decode import DecodedPacket, IcmpHeader, PacketId
+from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.catalog import text_for
-from ko_tui.i18n import encode_phrase
-from ko_tui.ovn.packet import split_port
+from ko_tui.i18n import Phrase
+from ko_tui.ovn.packet import PORT_PROTOCOLS, Packet, split_port
 
-PlaceKind = Literal["pod", "tunnel", "node", "outside"]
-PacketId = tuple[int, int]  # what is the same in a packet wherever it passes
-Cause = tuple[str, str]  # why packets are lost, and what to do
-ANY_MAC = "0a:00:00:00:00:01"  # stands for a destination MAC address that cannot be found
+PLACEHOLDER_MAC = "0a:00:00:00:00:01"  # the destination MAC of a trace when the real one cannot be found
+ENOUGH = 30  # packets that are needed to name a cause
+ENOUGH_PER_ENDPOINT = 10  # of these, the packets to one endpoint of a Service
+
+PacketSizes = Mapping[PacketId, int]
+"""Packets by their ID, each with the size of its IP packet in bytes."""
 
 
 class CapturePoint(Struct, frozen=True):
-    """A place on the way: the interface of a pod or of the node's kernel, a tunnel's end, or the physical network.
+    """A point on the path where packets are counted.
 
-    Where the gateway pod of a VPC sends packets out, ``name`` is that pod and ``netns`` its network.
+    It is the interface of a pod, the interface of a node's kernel (ovn0), one end of a tunnel, or the physical network
+    ("outside"). Where the gateway pod of a VPC is the exit, ``name`` is that pod and ``netns`` its network namespace.
     """
 
-    kind: PlaceKind
+    kind: Literal["pod", "tunnel", "node", "outside"]
     node: str
     name: str
-    interface: str = ""  # "": any that is no port of br-int
+    interface: str = ""  # "" stands for any interface that is not a port of br-int
     netns: str = ""
 
     @property
     def owner(self) -> str:
-        """Return the pod or node whose kernel gets the packets there."""
+        """The pod or node whose kernel receives the packets here."""
         return self.node if self.kind == "node" else self.name
 
 
 class ObservedPacket(Struct, frozen=True):
-    """A packet seen at an interface of a node. ``size``: of its IP packet in bytes.
-
-    ``tunnel``: the node to which a tunnel takes it there, "" outside of one. ``at``: when it was reported, in
-    time.monotonic(); ``time``: when it passed, by the clock of the node, 0 of a probe's own packets.
-    """
+    """A packet that was seen at an interface of a node."""
 
     node: str
     interface: str
-    tunnel: str
+    tunnel_to: str  # the node at the far end of its tunnel; "" outside of a tunnel
     source: str
     target: str
-    ports: tuple[int, int]
-    size: int
-    mark: PacketId
-    info: str
-    at: float
-    time: float = 0.0
-    headers: int = 0  # of a TCP packet: the bytes of ``size`` that are no data
+    ports: tuple[int, int]  # source and destination; 0 for a protocol without ports
+    size: int  # bytes of the IP packet
+    id: PacketId
+    reported_at: float = 0.0  # when ko-tui received it, in time.monotonic()
+    time: float = 0.0  # when it passed, by the node's clock; 0 for a packet that a probe injected
+    header_bytes: int = 0  # of a TCP packet
+    tcp_flags: int = 0
+    icmp: IcmpHeader | None = None
 
-
-def sighting(
-    node: str, interface: str, decoded: DecodedPacket, at: float, time: float = 0.0, tunnel: str = ""
-) -> ObservedPacket:
-    (source, sport), (target, dport) = map(split_port, (decoded.source, decoded.destination))
-    ports = int(sport or 0), int(dport or 0)
-    return ObservedPacket(
-        node, interface, tunnel, source, target, ports, decoded.size, decoded.mark,
-        decoded.info, at, time, decoded.headers,
-    )  # fmt: skip
-
-
-def cause(key: str, /, **facts: object) -> Cause:
-    """Return why packets are lost and what to do: the texts ``follow.KEY.why`` and ``follow.KEY.next``."""
-    return text_for(f"follow.{key}.why", **facts), text_for(f"follow.{key}.next", **facts)
-
-
-class Loss(Struct, frozen=True):
-    """Packets that one place saw and the next did not. ``at``: the index of the last place that saw them.
-
-    ``answer``: on the way back. ``lost`` of ``count`` packets are missing. ``why`` and ``next_step`` are sentences.
-    """
-
-    at: int
-    answer: bool
-    lost: int
-    count: int
-    why: str
-    next_step: str
-    sent: bool = True  # False: they are answers that never came
-
-    @property
-    def behind(self) -> int:
-        """Return the index of the place behind which they are missing, in the order of the requests."""
-        return self.at - 1 if self.answer and self.sent else self.at
+    @classmethod
+    def from_decoded(
+        cls,
+        decoded: DecodedPacket,
+        node: str,
+        interface: str,
+        *,
+        reported_at: float,
+        time: float = 0.0,
+        tunnel_to: str = "",
+    ) -> ObservedPacket:
+        """Return a decoded packet as seen at an interface."""
+        source, source_port = split_port(decoded.source)
+        target, target_port = split_port(decoded.destination)
+        return cls(
+            node,
+            interface,
+            tunnel_to,
+            source,
+            target,
+            ports=(int(source_port or 0), int(target_port or 0)),
+            size=decoded.size,
+            id=decoded.id,
+            reported_at=reported_at,
+            time=time,
+            header_bytes=decoded.header_bytes,
+            tcp_flags=decoded.tcp_flags,
+            icmp=decoded.icmp,
+        )
 
 
 class PathCapture(Struct):
-    """What became of the packets. ``requests`` and ``answers``: for each place, mark -> size of the packet in bytes.
+    """The packets of one connection at each point of its path. It is updated while the captures run.
 
-    ``places``: first those where packets should start and arrive, then all where they were seen, in order.
-    ``endpoint``: the one of a Service that this is about. ``probed``: packets that were sent for it.
-    ``refusal``: the words of an answer that refuses the connection. ``failed``: node -> why it could not be watched.
+    ``points`` starts as the first and last point that the trace predicts, and then holds every point where packets
+    were seen, in order. ``requests`` and ``replies`` have one entry for each point.
     """
 
     result: TraceResult
-    places: list[CapturePoint]
-    endpoint: str = ""
-    kept: bool = False  # only conntrack or session affinity still takes packets to this endpoint
-    receivers: Mapping[int, str] = field(default_factory=dict)  # client port -> endpoint of a Service
+    points: list[CapturePoint]
+    endpoint: str = ""  # of a Service: the address and port that this path leads to
+    is_stale_endpoint: bool = False  # only conntrack or session affinity still sends packets there
+    endpoint_by_client_port: Mapping[int, str] = field(default_factory=dict)  # from conntrack
+
     requests: list[dict[PacketId, int]] = field(default_factory=list)
-    answers: list[dict[PacketId, int]] = field(default_factory=list)
-    headers: dict[PacketId, int] = field(
-        default_factory=dict
-    )  # TCP packet -> bytes of its IP and TCP headers
-    # Node, packet -> where its tunnel takes it.
-    sent_to: dict[tuple[str, PacketId], str] = field(default_factory=dict)
-    others: int = 0  # packets to other endpoints of the Service
-    probed: int = 0
-    seconds: float = 0.0
-    outside: set[str] = field(default_factory=set)  # source addresses with which requests left the cluster
-    entry: str = ""  # the interface by which replies from outside arrive at the node
-    asking: str = ""  # the node where requests for the MAC address of the next hop leave
-    # Node -> the source of tunnel packets that it gets, where no node has that tunnel address.
-    strangers: dict[str, str] = field(default_factory=dict)
-    refusal: str = ""
-    acknowledged: bool = False  # more was seen than the first packets of TCP connections
-    fast: bool = False  # a TCP connection sends at full speed: it loses some packets, and has replies
-    itself: int = 0  # packets to a Service for which the sender's own endpoint was chosen
-    loss: Loss | None = None
-    differs: Cause | None = None  # why packets arrive that OVN should drop
+    replies: list[dict[PacketId, int]] = field(default_factory=list)
+    header_bytes: dict[PacketId, int] = field(default_factory=dict)
+    tunnel_targets: dict[tuple[str, PacketId], str] = field(default_factory=dict)  # (node, packet) -> next node
+    egress_sources: set[str] = field(default_factory=set)  # the source addresses of requests that left the cluster
+    reply_interface: str = ""  # where replies from outside arrive on the node
+    arp_node: str = ""  # the node that sent ARP requests for the next hop
+    unknown_tunnel_sources: dict[str, str] = field(default_factory=dict)  # node -> address that no node has
+    refused: bool = False  # a reply refused the connection
+    past_syn: bool = False  # a request was seen that is not a TCP SYN
+    hairpin_packets: int = 0  # requests for which the Service chose the sender itself
+    other_endpoint_packets: int = 0  # requests to the other endpoints of the Service
+
+    probe_packets: int = 0  # how many packets were injected
+    seconds: float = 0.0  # for which packets were counted
+    unwatched: Mapping[str, str] = field(default_factory=dict)  # node -> why it could not be watched
+    capture_overflow: bool = False  # more packets passed than a capture may hold
+    is_full_speed: bool = False  # TCP sends as fast as it can, so some loss is normal
+
+    loss: Finding | None = None  # where and why packets are lost; see Gap
+    unexpected_delivery: Finding | None = None  # why packets arrive that OVN should drop
     notes: list[str] = field(default_factory=list)
-    failed: Mapping[str, str] = field(default_factory=dict)
-    crowded: bool = False  # more packets passed than the captures may hold
+
+    @property
+    def packet(self) -> Packet:
+        """The packet that was traced."""
+        return self.result.plan.packet
 
     @property
     def watched(self) -> list[int]:
-        """Return the indices of the places on nodes that could be watched."""
-        return [index for index, place in enumerate(self.places) if place.node not in self.failed]
+        """The indexes of the points on nodes that could be watched."""
+        return [index for index, point in enumerate(self.points) if point.node not in self.unwatched]
 
     @property
-    def sent(self) -> Mapping[PacketId, int]:
-        """Return the requests at the first place that was watched."""
+    def sent(self) -> PacketSizes:
+        """The requests at the first point that was watched."""
         return self.requests[self.watched[0]] if self.requests and self.watched else {}
 
     @property
     def line(self) -> str:
-        """Return the request as a person types it."""
-        return self.result.plan.request.line().replace(f" {ANY_MAC}", "")
+        """The connection as the user would type it."""
+        return self.result.plan.request.line().replace(f" {PLACEHOLDER_MAC}", "")
 
     @property
-    def is_stuck(self) -> bool:
-        """Return whether a TCP client only repeats its first packets, whatever replies it gets."""
-        repeated = len({sequence for _, sequence in self.sent}) < len(self.sent)
-        return repeated and not (self.acknowledged or self.probed or self.refusal or self.crowded)
+    def only_repeats_syn(self) -> bool:
+        """Whether a TCP client only retransmits its SYN, whatever replies it gets."""
+        retransmits = len({sequence for _, sequence in self.sent}) < len(self.sent)
+        return retransmits and not (self.past_syn or self.probe_packets or self.refused or self.capture_overflow)
 
-    def to_json(self) -> dict[str, Any]:
-        loss = self.loss
-        seen = self.watched if self.requests else []
-        return {
-            "packet": self.line,
-            "seconds": round(self.seconds, 1),
-            "probed": self.probed,
-            "places": [
-                {
-                    "kind": place.kind,
-                    "node": place.node,
-                    "name": place.name or None,
-                    "interface": place.interface or None,
-                    "requests": len(self.requests[index]) if index in seen else None,
-                    "answers": len(self.answers[index]) if index in seen else None,
-                }
-                for index, place in enumerate(self.places)
-            ],
-            "loss": to_builtins(loss, enc_hook=encode_phrase) if loss else None,
-            "refused": bool(self.refusal),
-            "differs": self.differs,
-            "notes": list(self.notes),
-            "not_watched": dict(self.failed),
-        }
+    @property
+    def is_load_balanced(self) -> bool:
+        """Whether a load balancer chooses an endpoint for each TCP, UDP or SCTP connection."""
+        return len(self.target_addresses()) > 1 and self.packet.protocol in PORT_PROTOCOLS
+
+    def source_addresses(self) -> set[str]:
+        """Return the source addresses that a request has along its path."""
+        return {self.packet.ip_src, *self._values_of(f"ip{self.packet.family}.src")} - {""}
+
+    def target_addresses(self) -> set[str]:
+        """Return the destination addresses that a request has along its path."""
+        if self.endpoint:  # the trace may lead to another endpoint
+            return {self.packet.ip_dst, split_port(self.endpoint)[0]}
+        return {self.packet.ip_dst, *self._values_of(f"ip{self.packet.family}.dst")} - {""}
+
+    def server_ports(self) -> set[int]:
+        """Return the destination ports that a request has along its path."""
+        ports = [*self._values_of(f"{self.packet.protocol}.dst"), split_port(self.endpoint)[1]]
+        return {self.packet.dst_port, *(int(port) for port in ports if port.isdigit())}
+
+    def _values_of(self, packet_field: str) -> list[str]:
+        return [stage.packet.get(packet_field, "") for stage in self.result.explained.stages]
+
+
+class Gap(Struct, frozen=True):
+    """Packets that one point saw and the next one did not. It is stored in the facts of a loss.
+
+    The default is a source that sends no packets at all.
+    """
+
+    point: int = 0  # the index of the last point that saw them
+    direction: Literal["request", "reply", "no_reply"] = "request"  # "no_reply": replies were never sent
+    lost: int = 0
+    total: int = 0
+
+    @classmethod
+    def of(cls, loss: Finding) -> Gap:
+        """Return the gap of a finding that :meth:`caused_by` returned."""
+        return cls(**loss.facts["gap"])
+
+    def caused_by(self, cause: Finding) -> Finding:
+        """Return a loss: the finding ``cause``, with this gap among its facts."""
+        return replace(cause, severity=Severity.CRITICAL, facts={**cause.facts, "gap": asdict(self)})
+
+    @property
+    def after_point(self) -> int:
+        """The index of the point after which the packets are missing, in the direction of the requests."""
+        return self.point - 1 if self.direction == "reply" else self.point
+
+
+def cause(key: str, /, **facts: object) -> Finding:
+    """Return the finding ``follow.KEY``. Its texts are in texts/follow.toml, and ``facts`` fill them."""
+    return Finding(
+        Severity.WARNING,
+        f"follow.{key}",
+        text_for(f"follow.{key}.why", **facts),
+        next_step=text_for(f"follow.{key}.next", **facts),
+        facts={name: value for name, value in facts.items() if not isinstance(value, Phrase)},
+    )

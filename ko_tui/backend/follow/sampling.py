@@ -1,4 +1,4 @@
-"""Which packets are watched where too many pass: about one of so many, the same ones at all places."""
+"""Sample the packets of a busy connection, so that every point captures the same ones."""
 
 from __future__ import annotations
 
@@ -8,60 +8,79 @@ from collections.abc import Sequence
 from msgspec import Struct
 
 from ko_tui.backend.follow.model import ObservedPacket
-from ko_tui.i18n import tr
 from ko_tui.ovn.packet import PORT_PROTOCOLS, Packet, Protocol
 
-SECONDS = 5.0  # in which so many packets of the share pass:
-PACKETS = 100
-TRANSPORT6 = 40  # bytes of an IPv6 header; pcap-filter(7) has no tcp[] and udp[] for IPv6
-PRIMES = (3, 7, 13, 31, 61, 127, 251, 509, 1021, 2039, 4093, 8191, 16381, 32749)
+_MAX_PACKETS_PER_SECOND = 20
+_IPV6_HEADER_BYTES = 40
+# Primes, so that no regular sender is in step with the sampling.
+_RATES = (3, 7, 13, 31, 61, 127, 251, 509, 1021, 2039, 4093, 8191, 16381, 32749)
 
 
-class Share(Struct, frozen=True):
-    """About one of ``one_of`` packets (a prime, which no regular sender is in step with).
+class SampleRate(Struct, frozen=True):
+    """Selects about one of ``one_in`` packets, by header fields that are the same at every point."""
 
-    Those that begin a TCP connection are chosen by their sequence, which the reply acknowledges, the others by their
-    timestamps (RFC 7323): all segments that a network card joins have the same, and an answer repeats that of its
-    request.
-    """
+    one_in: int
 
-    one_of: int
-
-    @property
-    def note(self) -> str:
-        return tr("Many packets pass: about 1 of {count} was watched.", count=self.one_of)
-
-    def condition(self, packet: Packet, server_port: int | str = "") -> str:
-        """Return the pcap-filter(7) for the packets to and from a port, or for echo requests and replies."""
-        six = packet.family == 6
-        rest = f"% {self.one_of} = 0"
+    def condition(self, packet: Packet, server_port: int = 0) -> str:
+        """Return a pcap-filter(7) expression for the sampled packets to and from a port, or for sampled pings."""
+        is_ipv6 = packet.family == 6
         if packet.protocol not in PORT_PROTOCOLS:
-            return f"icmp6 and ip6[{TRANSPORT6 + 6}:2] {rest}" if six else f"icmp and icmp[6:2] {rest}"
-        words = f"{packet.protocol} port {server_port} and "
+            protocol = "icmp6" if is_ipv6 else "icmp"
+            return f"{protocol} and {self._selects(_field(packet, 6, 2))}"  # the echo sequence
+        port = f"{packet.protocol} port {server_port}"
         if packet.protocol is Protocol.TCP:
-            sequence, acknowledged, kind, value, echo = (
-                f"ip6[{TRANSPORT6 + at}:4]" if six else f"tcp[{at}:4]" for at in (4, 8, 20, 24, 28)
-            )
-            flags = f"ip6[{TRANSPORT6 + 13}]" if six else "tcp[13]"
-            begins = f"{flags} & 18 = 2 and {sequence} {rest}"  # SYN without ACK
-            replies = f"{flags} & 6 != 0 and {flags} & 16 != 0 and ({acknowledged} + {2**32 - 1}) {rest}"  # SYN or RST
-            later = f"{flags} & 6 = 0 and {kind} = 0x0101080a and ({value} {rest} or {echo} {rest})"
-            return f"({words}({begins} or {replies} or {later}))"
-        payload = f"(ip6[{TRANSPORT6 + 8}:4] + ip6[{TRANSPORT6 + 12}:4])"
-        return f"({words}{payload if six else 'ip[4:2]'} {rest})"
+            return f"({port} and ({self._tcp_condition(packet)}))"
+        # IPv6 has no identification field, so the first eight bytes of data are used.
+        identification = f"({_field(packet, 8, 4)} + {_field(packet, 12, 4)})" if is_ipv6 else "ip[4:2]"
+        return f"({port} and {self._selects(identification)})"
+
+    def _tcp_condition(self, packet: Packet) -> str:
+        """Select a SYN by its sequence number, which its reply acknowledges, and later segments by their timestamps.
+
+        All segments that a network card joins have the same timestamp, and a reply echoes it (RFC 7323).
+        """
+        flags = f"ip6[{_IPV6_HEADER_BYTES + 13}]" if packet.family == 6 else "tcp[13]"
+        sequence, acknowledgement, first_options, timestamp, echoed_timestamp = (
+            _field(packet, offset, 4) for offset in (4, 8, 20, 24, 28)
+        )
+        acknowledged_sequence = f"({acknowledgement} + {2**32 - 1})"
+        syn = f"{flags} & 18 = 2 and {self._selects(sequence)}"
+        syn_ack_or_rst = f"{flags} & 6 != 0 and {flags} & 16 != 0 and {self._selects(acknowledged_sequence)}"
+        timestamps = f"{self._selects(timestamp)} or {self._selects(echoed_timestamp)}"
+        later = f"{flags} & 6 = 0 and {first_options} = 0x0101080a and ({timestamps})"
+        return f"{syn} or {syn_ack_or_rst} or {later}"
+
+    def _selects(self, expression: str) -> str:
+        return f"{expression} % {self.one_in} = 0"
 
 
-def share_of(sightings: Sequence[ObservedPacket], before: Share | None = None) -> Share | None:
-    """Return a share of which about PACKETS pass in SECONDS; None when there is none.
+def choose_sample_rate(packets: Sequence[ObservedPacket], current: SampleRate | None = None) -> SampleRate | None:
+    """Return a rate at which the captures no longer overflow; None if there is no lower rate.
 
-    ``before``: the one that was seen, of which too many passed.
+    ``packets`` were captured at the rate ``current``; None means all packets.
     """
-    node = Counter(one.node for one in sightings if one.time).most_common(1)
-    own = [one for one in sightings if one.time and one.node == node[0][0]]
-    if not own or (before and before.one_of == PRIMES[-1]):
+    captured = [packet for packet in packets if packet.time]
+    current_rate = current.one_in if current else 1
+    if not captured or current_rate == _RATES[-1]:
         return None
-    span = max(own[-1].time - own[0].time, 0.0001)
-    expected = SECONDS * len({one.mark for one in own}) / span
-    least = before.one_of if before else 1
-    fitting = (prime for prime in PRIMES if prime > least and expected * least / prime <= PACKETS)
-    return Share(next(fitting, PRIMES[-1]))
+    total_per_second = _packets_per_second(captured) * current_rate
+    for rate in _RATES:
+        if rate > current_rate and total_per_second / rate <= _MAX_PACKETS_PER_SECOND:
+            return SampleRate(rate)
+    return SampleRate(_RATES[-1])
+
+
+def _packets_per_second(packets: Sequence[ObservedPacket]) -> float:
+    """Return the rate of distinct packets on the busiest node."""
+    [(busiest, _)] = Counter(packet.node for packet in packets).most_common(1)
+    on_node = [packet for packet in packets if packet.node == busiest]
+    seconds = max(on_node[-1].time - on_node[0].time, 0.0001)
+    return len({packet.id for packet in on_node}) / seconds
+
+
+def _field(packet: Packet, offset: int, size: int) -> str:
+    """Return the filter expression for bytes of the transport header. tcp[] and icmp[] work only for IPv4."""
+    if packet.family == 6:
+        return f"ip6[{_IPV6_HEADER_BYTES + offset}:{size}]"
+    header = "tcp" if packet.protocol is Protocol.TCP else "icmp"
+    return f"{header}[{offset}:{size}]"

@@ -1,0 +1,115 @@
+"""Captured packets as plain text, in tcpdump's vocabulary."""
+
+from __future__ import annotations
+
+import time
+from typing import TYPE_CHECKING, Literal
+
+from ko_tui.backend.capture.pcap import LINKTYPE_ETHERNET
+
+if TYPE_CHECKING:
+    from ko_tui.backend.capture.decode import EndpointPacket
+
+TimeFormat = Literal["clock", "none", "epoch", "delta", "date", "since"]
+_BYTES_PER_ROW = 16
+_TRACEABLE = frozenset({"tcp", "udp", "sctp", "icmp", "icmp6"})
+
+
+class PacketFormatter:
+    """Formats the packets of one capture in order, as tcpdump does. Times may be relative to earlier packets."""
+
+    def __init__(
+        self,
+        *,
+        show_endpoint: bool = False,
+        time_format: TimeFormat = "clock",
+        show_macs: bool = False,
+        show_bytes: bool = False,
+    ) -> None:
+        self._show_endpoint = show_endpoint
+        self._time_format = time_format
+        self._show_macs = show_macs
+        self._show_bytes = show_bytes
+        self._first_time = 0.0
+        self._previous_time = 0.0
+
+    def lines(self, captured: EndpointPacket) -> list[str]:
+        """Return the line of the next packet, followed by its bytes if they are shown."""
+        packet = captured.packet
+        parts = [self._time(packet.time)]
+        if self._show_endpoint:
+            parts.append(f"{captured.endpoint.key}:")
+        if self._show_macs and packet.linktype == LINKTYPE_ETHERNET and len(packet.content) >= 12:
+            parts.append(f"{packet.content[6:12].hex(':')} > {packet.content[:6].hex(':')},")
+        parts.append(captured.decoded.line())
+        lines = [" ".join(filter(None, parts))]
+        if self._show_bytes:
+            lines += [f"    {row}" for row in hexdump(packet.content)]
+        return lines
+
+    def _time(self, seconds: float) -> str:
+        self._first_time = self._first_time or seconds
+        previous = self._previous_time or seconds
+        self._previous_time = seconds
+        match self._time_format:
+            case "none":
+                return ""
+            case "epoch":
+                return f"{seconds:.6f}"
+            case "delta":
+                return f"{seconds - previous:.6f}"
+            case "since":
+                return f"{seconds - self._first_time:.6f}"
+            case "date":
+                return f"{time.strftime('%Y-%m-%d', time.localtime(seconds))} {time_of_day(seconds)}"
+            case _:
+                return time_of_day(seconds)
+
+
+def packet_details(captured: EndpointPacket) -> str:
+    """Return a packet's fields, one on each line, followed by its bytes."""
+    packet = captured.packet
+    decoded = captured.decoded
+    endpoint = captured.endpoint
+    kept = len(packet.content)
+    truncation = f", {kept} of them kept" if kept < packet.length else ""
+    fields = {
+        "time": time_of_day(packet.time),
+        "seen at": f"{endpoint.key} on {endpoint.node}" if endpoint.node else endpoint.key,
+        "length": f"{packet.length} bytes{truncation}",
+        "tunnel": str(decoded.tunnel or ""),
+        "vlan": "" if decoded.vlan is None else str(decoded.vlan),
+        "protocol": decoded.protocol,
+        "from": decoded.source,
+        "to": decoded.destination,
+        "says": decoded.info,
+    }
+    lines = [f"{name:<9} {value}" for name, value in fields.items() if value]
+    return "\n".join([*lines, "", *hexdump(packet.content)]) + "\n"
+
+
+def hexdump(content: bytes) -> list[str]:
+    """Return rows of offset, hexadecimal bytes and ASCII."""
+    hex_width = _BYTES_PER_ROW * 2 + _BYTES_PER_ROW // 2
+    rows = []
+    for offset in range(0, len(content), _BYTES_PER_ROW):
+        row = content[offset : offset + _BYTES_PER_ROW]
+        printable = "".join(chr(byte) if 32 <= byte < 127 else "." for byte in row)
+        rows.append(f"{offset:04x}  {row.hex(' ', 2):<{hex_width}} {printable}")
+    return rows
+
+
+def time_of_day(seconds: float) -> str:
+    """Return a Unix time as the local time of day: ``13:05:59.000120``."""
+    # Rounding comes first, because a float is often just below the microsecond that it stands for.
+    whole, microseconds = divmod(round(seconds * 1_000_000), 1_000_000)
+    return f"{time.strftime('%H:%M:%S', time.localtime(whole))}.{microseconds:06d}"
+
+
+def trace_line(captured: EndpointPacket, source: str) -> str:
+    """Return the arguments of a trace of this packet from the endpoint ``source``; "" if it cannot be traced."""
+    decoded = captured.decoded
+    if decoded.protocol not in _TRACEABLE:
+        return ""
+    protocol = "icmp" if decoded.protocol == "icmp6" else decoded.protocol
+    return f"{source} -> {decoded.destination} {protocol}"
