@@ -1,4 +1,4 @@
-"""The way of real packets: how many each place saw, and where they are lost."""
+"""The result of ``follow``: how many packets each point of the path saw, and where they are lost."""
 
 from __future__ import annotations
 
@@ -8,185 +8,231 @@ from typing import TYPE_CHECKING
 from rich.cells import cell_len
 
 from ko_tui.backend.cluster.addresses import in_networks
+from ko_tui.backend.follow.model import CapturePoint, Gap, PathCapture
 from ko_tui.backend.follow.segments import arrived_count
-from ko_tui.i18n import tr
-from ko_tui.ovn.packet import is_address
-from ko_tui.render.lines import BLANK, Line, Piece, glyphs, padded, spaced, text_lines, warnings
+from ko_tui.backend.trace.request import is_address
+from ko_tui.i18n import join, tr
+from ko_tui.render.lines import BLANK, Line, glyphs, padded, spaced, text_lines, warnings
 from ko_tui.util.escaping import one_line, visible
 
 if TYPE_CHECKING:
-    from ko_tui.backend.follow.model import CapturePoint, Loss, PathCapture
+    from ko_tui.backend.finding import Finding
+    from ko_tui.backend.follow.query import Follow, FollowResult
+    from ko_tui.render.page import Page
 
-NEARLY_ALL = 0.9  # a capture may miss one of ten packets
-_NONE = tr("No packets from {source} to {target} in {seconds:.0f} s.")
-_NAMES = {"tunnel": tr("tunnel"), "outside": tr("physical network")}
+_NEARLY_ALL = 0.9  # a capture may miss one of ten packets
 
 
-def follow_lines(ways: Sequence[PathCapture]) -> list[Line]:
-    """Each way, those with a loss first: what became of the packets, and the places with their counts."""
+def render_follow(result: FollowResult, query: Follow, page: Page) -> list[Line]:
+    """Return the output of the command ``follow``."""
+    return follow_lines(result.captures)
+
+
+def follow_lines(paths: Sequence[PathCapture]) -> list[Line]:
+    """Return the verdict and the counts of each path, those with a loss first."""
     lines: list[Line] = []
-    for way in sorted(ways, key=lambda way: way.loss is None):
-        lines += [BLANK] if lines else []
-        lines += [*verdict_lines(way), *warnings(way.notes), *spaced(place_lines(way))]
-        failed = way.failed.items()
-        lines += warnings(tr("{node} was not watched: {why}", node=node, why=why) for node, why in failed)
-    probed = next((way for way in ways if way.probed and not (way.loss and way.loss.count)), None)
-    if probed is not None:
-        text = tr(
-            "The probe started at the interface of {source}: its ARP, MAC, routes and firewall were not tested.",
-            source=place_name(probed.places[0]),
-        )
-        lines += spaced(text_lines(text, indent=" "))
-    return lines
+    for path in sorted(paths, key=lambda path: path.loss is None):
+        if lines:
+            lines.append(BLANK)
+        lines += [*verdict_lines(path), *warnings(path.notes), *spaced(point_lines(path)), *_unread_lines(path)]
+    return lines + _probe_note(paths)
 
 
-def count_lines(ways: Sequence[PathCapture]) -> list[Line]:
-    """The places of each way with what was counted so far."""
-    source, target = _ends(ways[0])
+def count_lines(paths: Sequence[PathCapture]) -> list[Line]:
+    """Return the counts of each path while the captures still run."""
+    source, target = _end_names(paths[0])
     text = tr("Counting the packets from {source} to {target}.", source=source, target=target)
     lines = text_lines(text, indent=" ")
-    for way in ways:
-        lines += [BLANK, *place_lines(way)]
+    for path in paths:
+        lines += [BLANK, *point_lines(path)]
     return lines
 
 
-def verdict_lines(way: PathCapture) -> list[Line]:
-    """What became of the packets, why, and what to do next."""
-    g = glyphs()
-    if way.loss is not None:
-        return _loss_lines(way, way.loss)
-    if way.sent and not way.refusal:
-        return _arrival_lines(way)
-    text, step = _not_seen(way)
-    lines = text_lines(text, tone="warn", indent=f" {g.warn if way.refusal else g.unknown} ")
-    return lines + text_lines(step, indent=f" {g.arrow} ")
+def verdict_lines(path: PathCapture) -> list[Line]:
+    """Return what happened to the packets, why, and the next step."""
+    if path.loss is not None:
+        return _loss_lines(path, path.loss)
+    if path.sent and not path.refused:
+        return _arrival_lines(path)
+    text, next_step = _why_none_arrived(path)
+    sign = glyphs().warn if path.refused else glyphs().unknown
+    return text_lines(text, tone="warn", indent=f" {sign} ") + _next_step_lines(next_step)
 
 
-def _arrival_lines(way: PathCapture) -> list[Line]:
-    """Return how many packets arrive, by the counts of the table. Only nearly all of them get a tick."""
-    g = glyphs()
-    count = arrived_count(way)
-    facts = {"target": _ends(way)[1], "count": count, "sent": len(way.sent)}
-    answers = tr("Replies arrive.") if way.answers[way.watched[0]] else tr("No replies were seen.")
-    is_most = count >= len(way.sent) * NEARLY_ALL
-    if is_most:
-        arrived = tr("Packets to {target} arrive: {count} of {sent}.", **facts)
+def point_lines(path: PathCapture) -> list[Line]:
+    """Return a table of the points with their requests and replies, and a mark where packets are lost."""
+    if not path.requests:
+        return []
+    nodes = [one_line(point.node) for point in path.points]
+    names = [one_line(point_name(point)) for point in path.points]
+    node_width = max(map(cell_len, [tr("NODE"), *nodes]))
+    name_width = max(map(cell_len, [tr("PLACE"), *names]))
+    headings = (padded(tr("NODE"), node_width), padded(tr("PLACE"), name_width), tr("REQUESTS"), tr("REPLIES"))
+    lines: list[Line] = [[("   " + "  ".join(headings), "head")]]
+    for index, name in enumerate(names):
+        node = "" if index and nodes[index - 1] == nodes[index] else nodes[index]
+        has_packets = index in path.watched and (path.requests[index] or path.replies[index])
+        counts = f"{padded(name, name_width)}  {_count_cells(path, index)}"
+        lines.append([(f"   {padded(node, node_width)}  ", "name"), (counts, "" if has_packets else "dim")])
+        lines += _gap_mark(path, index)
+    return lines
+
+
+def point_name(point: CapturePoint) -> str:
+    """Return the name of a point as it is shown."""
+    if point.kind == "tunnel":
+        return tr("tunnel")
+    return tr("physical network") if point.kind == "outside" else point.name
+
+
+def _count_cells(path: PathCapture, index: int) -> str:
+    is_watched = index in path.watched
+    requests = len(path.requests[index]) if is_watched else "?"
+    replies = len(path.replies[index]) if is_watched else "?"
+    return f"{requests:>{cell_len(tr('REQUESTS'))}}  {replies:>{cell_len(tr('REPLIES'))}}"
+
+
+def _gap_mark(path: PathCapture, index: int) -> list[Line]:
+    """Return the line that marks the loss, if it comes after the point ``index``."""
+    gap = Gap.of(path.loss) if path.loss else None
+    if gap is None or not gap.total or gap.after_point != index:
+        return []
+    text = tr("no answer") if gap.direction == "no_reply" else tr("lost here")
+    return [[(f" {glyphs().bad} {text}", "bad")]]
+
+
+def _unread_lines(path: PathCapture) -> list[Line]:
+    unwatched = [tr("{node} was not watched: {why}", node=node, why=why) for node, why in path.unwatched.items()]
+    return warnings([*unwatched, *(join(": ", (finding.title, finding.evidence)) for finding in path.unread)])
+
+
+def _probe_note(paths: Sequence[PathCapture]) -> list[Line]:
+    """Return what a probe does not test, unless it found a loss on every path."""
+    for path in paths:
+        if path.probe_packets and not (path.loss and Gap.of(path.loss).total):
+            text = tr(
+                "The probe started at the interface of {source}: its ARP, MAC, routes and firewall were not tested.",
+                source=point_name(path.points[0]),
+            )
+            return spaced(text_lines(text, indent=" "))
+    return []
+
+
+def _arrival_lines(path: PathCapture) -> list[Line]:
+    """Return how many packets arrive. The line is green only if nearly all do, as OVN intends."""
+    _, target = _end_names(path)
+    count = arrived_count(path)
+    sent = len(path.sent)
+    nearly_all = count >= sent * _NEARLY_ALL
+    if nearly_all:
+        arrived = tr("Packets to {target} arrive: {count} of {sent}.", target=target, count=count, sent=sent)
     else:
-        arrived = tr("Only {count} of {sent} packets were seen at {target}.", **facts)
-    lines: list[Line] = [[(f" {g.ok} {visible(arrived)} {answers}", "good")]]
-    if way.differs is not None or not is_most:
-        lines = text_lines(f"{arrived} {answers}", tone="warn", indent=f" {g.warn} ")
-    if way.differs is not None:
-        why, step = way.differs
-        lines += text_lines(why, tone="strong", indent="   ") + text_lines(step, indent=f" {g.arrow} ")
-    if count > len(way.requests[way.watched[-1]]):
+        arrived = tr("Only {count} of {sent} packets were seen at {target}.", target=target, count=count, sent=sent)
+    replies = tr("Replies arrive.") if path.replies[path.watched[0]] else tr("No replies were seen.")
+    unexpected = path.unexpected_delivery
+    if nearly_all and unexpected is None:
+        lines: list[Line] = [[(f" {glyphs().ok} {visible(arrived)} {replies}", "good")]]
+    else:
+        lines = text_lines(f"{arrived} {replies}", tone="warn", indent=f" {glyphs().warn} ")
+    if unexpected is not None:
+        lines += text_lines(unexpected.title, tone="strong", indent="   ") + _next_step_lines(unexpected.next_step)
+    if count > len(path.requests[path.watched[-1]]):
         joined = tr("The counts below differ because TCP segments were joined on the way.")
         lines += text_lines(joined, tone="dim", indent="   ")
     return lines
 
 
-def _not_seen(way: PathCapture) -> tuple[str, str]:
-    """Return why no packets were seen to arrive, or that they were refused, and the next step."""
-    source, target = _ends(way)
-    ends: dict[str, object] = {"source": source, "target": target, "seconds": way.seconds}
-    if not way.watched:
-        return tr("No node on the path could be watched."), tr("")
-    if way.refusal:
-        refused = tr("{target} receives the packets and refuses the connection.", target=target)
-        return refused, tr("Check that a program listens on that port, not only on localhost: ss -lntu")
-    if way.itself:
-        itself = tr("{source} is an endpoint of {target}, and all its packets went to itself.", **ends)
-        return itself, tr("")
-    if way.crowded:
-        crowded = tr("Too many packets pass to follow those from {source} to {target}.", **ends)
-        if way.probed:
-            return crowded, tr("Try again when there is less traffic.")
-        return crowded, tr(
-            "Send probe packets instead: ko-tui --allow-write follow --probe {line}", line=way.line
+def _why_none_arrived(path: PathCapture) -> tuple[str, str]:
+    """Return why no packets were seen or why they were refused, and the next step."""
+    source, target = _end_names(path)
+    if not path.watched:
+        return tr("No node on the path could be watched."), ""
+    if path.refused:
+        return (
+            tr("{target} receives the packets and refuses the connection.", target=target),
+            tr("Check that a program listens on that port, not only on localhost: ss -lntu"),
         )
-    plan = way.result.plan
-    first = way.places[0]
-    # Those to a NAT gateway enter at its pod, those to a NodePort at the node, which may keep the client's address.
-    asked = plan.request.source
-    own = plan.source
-    by_gateway = own.kind == "pod" and bool(own.cidr) and not in_networks(plan.packet.ip_src, own.cidr)
-    by_node = own.kind == "node" and is_address(asked) and (asked not in own.ips or len(own.ips) == 1)
-    if first.kind == "outside" or by_gateway or by_node:
-        node = first.node if by_node else first.name or first.node
-        ends |= {"source": asked, "target": plan.request.destination, "node": node}
-        none = tr("No packets from {source} to {target} arrived at {node} in {seconds:.0f} s.", **ends)
-        return none, tr(
-            "If some were sent, see the network before {node}: its routes, and its ARP entry for the "
-            "address.",
-            node=node,
-        )
-    none = tr(_NONE, **ends)
-    return none, tr(
-        "Start the connection, or send probe packets: ko-tui --allow-write follow --probe {line}",
-        line=way.line,
+    if path.hairpin_packets:
+        text = tr("{source} is an endpoint of {target}, and all its packets went to itself.", source=source, target=target)
+        return text, ""
+    if path.capture_overflow:
+        text = tr("Too many packets pass to follow those from {source} to {target}.", source=source, target=target)
+        if path.probe_packets:
+            return text, tr("Try again when there is less traffic.")
+        return text, tr("Send probe packets instead: ko-tui --allow-write follow --probe {line}", line=path.line)
+    if (entry := _entry_from_outside(path)) is not None:
+        return _none_from_outside(path, entry)
+    return (
+        _no_packets_text(path),
+        tr("Start the connection, or send probe packets: ko-tui --allow-write follow --probe {line}", line=path.line),
     )
 
 
-def _loss_lines(way: PathCapture, loss: Loss) -> list[Line]:
-    g = glyphs()
-    source, target = _ends(way)
-    ends = {
-        "lost": loss.lost,
-        "count": loss.count,
-        "source": source,
-        "target": target,
-        "seconds": way.seconds,
-    }
-    if not loss.count:
-        lost = tr(_NONE, **ends) if way.requests and not way.sent else tr("")
-    elif not loss.sent:
-        lost = tr("{source} gets no reply from {target}.", **ends)
-    elif loss.answer:
-        lost = tr("{lost} of {count} replies from {target} to {source} are lost.", **ends)
+def _entry_from_outside(path: PathCapture) -> str | None:
+    """Return the node or gateway pod where packets of an external client enter; None for a client in the cluster."""
+    plan = path.result.plan
+    source = plan.source
+    first = path.points[0]
+    typed_source = plan.request.source
+    # Packets to a NodePort enter at the node, which may keep the client's address.
+    if source.kind == "node" and is_address(typed_source) and (typed_source not in source.ips or len(source.ips) == 1):
+        return first.node
+    enters_at_gateway = source.kind == "pod" and source.cidr and not in_networks(plan.packet.ip_src, source.cidr)
+    if first.kind == "outside" or enters_at_gateway:
+        return first.name or first.node
+    return None
+
+
+def _none_from_outside(path: PathCapture, entry: str) -> tuple[str, str]:
+    request = path.result.plan.request
+    text = tr(
+        "No packets from {source} to {target} arrived at {node} in {seconds:.0f} s.",
+        source=request.source,
+        target=request.destination,
+        node=entry,
+        seconds=path.seconds,
+    )
+    return text, tr(
+        "If some were sent, see the network before {node}: its routes, and its ARP entry for the address.", node=entry
+    )
+
+
+def _no_packets_text(path: PathCapture) -> str:
+    source, target = _end_names(path)
+    return tr("No packets from {source} to {target} in {seconds:.0f} s.", source=source, target=target, seconds=path.seconds)
+
+
+def _loss_lines(path: PathCapture, loss: Finding) -> list[Line]:
+    sign = f" {glyphs().bad} "
+    if headline := _loss_headline(path, Gap.of(loss)):
+        lines = text_lines(headline, tone="bad", indent=sign) + text_lines(loss.title, tone="strong", indent="   ")
     else:
-        lost = tr("{lost} of {count} packets from {source} to {target} are lost.", **ends)
-    sign = f" {g.bad} "
-    lines = text_lines(lost, tone="bad", indent=sign)
-    lines += text_lines(loss.why, tone="strong" if lines else "bad", indent="   " if lines else sign)
-    return lines + text_lines(loss.next_step, indent=f" {g.arrow} ")
+        lines = text_lines(loss.title, tone="bad", indent=sign)
+    return lines + _next_step_lines(loss.next_step)
 
 
-def _ends(way: PathCapture) -> tuple[str, str]:
-    """Return source and destination as they are shown."""
-    last = way.places[-1]
-    is_pod = last.kind == "pod" and len(way.places) > 1
-    target = place_name(last) if is_pod else way.endpoint or way.result.plan.request.destination
-    first = way.places[0]
-    return way.result.plan.packet.ip_src if first.kind == "outside" else place_name(first), target
+def _loss_headline(path: PathCapture, gap: Gap) -> str:
+    """Return how many packets are lost; "" if the cause was found without counting any."""
+    source, target = _end_names(path)
+    if not gap.total:
+        return _no_packets_text(path) if path.requests and not path.sent else ""
+    if gap.direction == "no_reply":
+        return tr("{source} gets no reply from {target}.", source=source, target=target)
+    values = {"lost": gap.lost, "count": gap.total, "source": source, "target": target}
+    if gap.direction == "reply":
+        return tr("{lost} of {count} replies from {target} to {source} are lost.", **values)
+    return tr("{lost} of {count} packets from {source} to {target} are lost.", **values)
 
 
-def place_lines(way: PathCapture) -> list[Line]:
-    """A line for each place, below its node's name, with the packets seen in both directions."""
-    if not way.requests:
-        return []
-    g = glyphs()
-    loss = way.loss
-    requests = tr("REQUESTS")
-    answers = tr("REPLIES")
-    nodes = [one_line(place.node) for place in way.places]
-    names = [one_line(place_name(place)) for place in way.places]
-    node_width = max(map(cell_len, [tr("NODE"), *nodes]))
-    name_width = max(map(cell_len, [tr("PLACE"), *names]))
-    head = f"   {padded(tr('NODE'), node_width)}  {padded(tr('PLACE'), name_width)}  {requests}  {answers}"
-    lines: list[Line] = [[(head, "head")]]
-    gap = loss.behind if loss and loss.count else -1
-    for index, (node, name) in enumerate(zip(nodes, names, strict=True)):
-        shown = node if not index or nodes[index - 1] != node else ""
-        known = index in way.watched
-        seen = (len(way.requests[index]), len(way.answers[index])) if known else ("?", "?")
-        counts = f"{seen[0]:>{cell_len(requests)}}  {seen[1]:>{cell_len(answers)}}"
-        counted: Piece = (f"{padded(name, name_width)}  {counts}", "" if known and any(seen) else "dim")
-        lines.append([(f"   {padded(shown, node_width)}  ", "name"), counted])
-        if loss and index == gap:
-            lines.append([(f" {g.bad} {tr('lost here') if loss.sent else tr('no answer')}", "bad")])
-    return lines
+def _next_step_lines(next_step: str) -> list[Line]:
+    return text_lines(next_step, indent=f" {glyphs().arrow} ")
 
 
-def place_name(place: CapturePoint) -> str:
-    """Return the name of a place as it is shown."""
-    return tr(_NAMES[place.kind]) if place.kind in _NAMES else place.name
+def _end_names(path: PathCapture) -> tuple[str, str]:
+    """Return the source and the destination as they are shown."""
+    first = path.points[0]
+    last = path.points[-1]
+    source = path.packet.ip_src if first.kind == "outside" else point_name(first)
+    if last.kind == "pod" and len(path.points) > 1:
+        return source, point_name(last)
+    return source, path.endpoint or path.result.plan.request.destination

@@ -20,7 +20,12 @@ from ko_tui.backend.follow import kernel, loss
 from ko_tui.backend.follow.counts import count
 from ko_tui.backend.follow.kernel import Kernel, KernelDrops, explain_silence, read_stale_mac, wrong_settings
 from ko_tui.backend.follow.loss import find_loss
-from ko_tui.backend.follow.model import CapturePoint, Loss, ObservedPacket, PacketId, PathCapture, cause
+from ko_tui.backend.follow.model import CapturePoint
+from ko_tui.backend.follow.model import Loss
+from ko_tui.backend.follow.model import ObservedPacket
+from ko_tui.backend.capture.decode import PacketId
+from ko_tui.backend.follow.model import PathCapture
+from ko_tui.backend.follow.model import cause
 from ko_tui.backend.follow.packets import capture_filter
 from ko_tui.backend.follow.sampling import share_of
 from ko_tui.backend.session import Session, SessionOptions, open_session

@@ -6,9 +6,9 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from ko_tui.backend.capture.errors import NoInterface
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.policies import interface_of
+from ko_tui.backend.cluster.switch_ports import interface_of
 from ko_tui.backend.guard.tables import INTERFACE
 from ko_tui.backend.source import PodRef
 from ko_tui.errors import UsageError
@@ -31,7 +31,7 @@ class CaptureTarget(Struct, frozen=True):
     description: str = ""
 
 
-def find_capture_target(cluster: Connection, endpoint: Endpoint, interface: str = "") -> CaptureTarget:
+def find_capture_target(cluster: Cluster, endpoint: Endpoint, interface: str = "") -> CaptureTarget:
     """Return where to capture an endpoint. ``interface`` selects another interface in the same network namespace.
 
     Raises NoInterface if the endpoint has no interface on its node, and UsageError for an invalid ``interface``.
@@ -66,7 +66,7 @@ def _uses_node_network(endpoint: Endpoint) -> bool:
     return endpoint.host_network or endpoint.kind == "node"
 
 
-def _default_target(cluster: Connection, endpoint: Endpoint) -> CaptureTarget:
+def _default_target(cluster: Cluster, endpoint: Endpoint) -> CaptureTarget:
     if not endpoint.node:
         raise NoInterface(
             tr("{key} is not on any node.", key=endpoint.key),
@@ -97,7 +97,7 @@ def _default_target(cluster: Connection, endpoint: Endpoint) -> CaptureTarget:
     return CaptureTarget(ovs_pod, name, "", description)
 
 
-def _ovs_interface(cluster: Connection, endpoint: Endpoint) -> Row:
+def _ovs_interface(cluster: Cluster, endpoint: Endpoint) -> Row:
     """Return the Interface row of an endpoint's port. Raises NoInterface if tcpdump cannot use that interface."""
     rows = interface_of(cluster, endpoint)
     if not rows:

@@ -14,10 +14,13 @@ from ko_tui.backend.capture.errors import CaptureFailed
 from ko_tui.backend.capture.pcap import MAX_PACKET, CapturedPacket, NotPcap, PcapStream
 from ko_tui.backend.capture.pcap_file import PcapFile
 from ko_tui.backend.capture.targets import CaptureTarget, find_capture_target
-from ko_tui.backend.cluster.connection import Connection
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.long_running import LongCommand, failure, long_command, run_long
-from ko_tui.backend.cluster.routes import inside
+from ko_tui.backend.cluster.long_running import LongCommand
+from ko_tui.backend.cluster.long_running import describe_failure
+from ko_tui.backend.cluster.long_running import long_command
+from ko_tui.backend.cluster.long_running import run_long
+from ko_tui.backend.cluster.routes import in_netns
 from ko_tui.backend.cluster.runner import kubectl_line
 from ko_tui.backend.source import Cancel, PodRef
 from ko_tui.errors import KoError, UsageError
@@ -47,7 +50,7 @@ class CaptureRequest(Struct, frozen=True):
 
 
 def capture(
-    cluster: Connection,
+    cluster: Cluster,
     request: CaptureRequest,
     *,
     cancel: Cancel,
@@ -96,7 +99,7 @@ class _Output:
         self._lock = threading.Lock()
 
     def capture(
-        self, cluster: Connection, endpoint: Endpoint, pod: PodRef, command: LongCommand, cancel: Cancel
+        self, cluster: Cluster, endpoint: Endpoint, pod: PodRef, command: LongCommand, cancel: Cancel
     ) -> None:
         """Run the capture of one endpoint to its end."""
         announced = False
@@ -160,7 +163,7 @@ def check_filter(expression: Sequence[str]) -> tuple[str, ...]:
 
 def tcpdump_command(target: CaptureTarget, request: CaptureRequest) -> LongCommand:
     """Return the command that runs tcpdump in the target's network namespace, with a time limit."""
-    return long_command(inside(target.netns, *tcpdump_argv(target.interface, request)), request.seconds)
+    return long_command(in_netns(target.netns, *tcpdump_argv(target.interface, request)), request.seconds)
 
 
 def tcpdump_argv(interface: str, request: CaptureRequest) -> tuple[str, ...]:
@@ -176,7 +179,7 @@ def tcpdump_argv(interface: str, request: CaptureRequest) -> tuple[str, ...]:
 
 
 def run_tcpdump(
-    cluster: Connection,
+    cluster: Cluster,
     pod: PodRef,
     command: LongCommand,
     *,
@@ -200,5 +203,5 @@ def run_tcpdump(
             on_packets(packets)
 
     run = run_long(cluster, pod, command, cancel=cancel, on_stdout=on_stdout, on_lost=on_lost)
-    if reason := failure(run):
+    if reason := describe_failure(run):
         raise CaptureFailed(reason)

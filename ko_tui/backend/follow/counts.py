@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 
 from ko_tui.backend.capture.decode import RST, SYN, PacketId
-from ko_tui.backend.cluster.policies import host_of
+from ko_tui.backend.cluster.services import host_of
 from ko_tui.backend.follow.model import CapturePoint, ObservedPacket, PathCapture
 from ko_tui.ovn.packet import PORT_PROTOCOLS
 

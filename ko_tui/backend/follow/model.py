@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from typing import Literal
 
 from msgspec import Struct, field
 from msgspec.structs import asdict, replace
 
 from ko_tui.backend.capture.decode import DecodedPacket, IcmpHeader, PacketId
-from ko_tui.backend.finding import Finding, Severity
+from ko_tui.backend.finding import Finding, Severity, unread
+from ko_tui.errors import KoError
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.catalog import text_for
 from ko_tui.i18n import Phrase
@@ -125,6 +127,7 @@ class PathCapture(Struct):
     loss: Finding | None = None  # where and why packets are lost; see Gap
     unexpected_delivery: Finding | None = None  # why packets arrive that OVN should drop
     notes: list[str] = field(default_factory=list)
+    unread: list[Finding] = field(default_factory=list)  # evidence that could not be read
 
     @property
     def packet(self) -> Packet:
@@ -172,8 +175,47 @@ class PathCapture(Struct):
         ports = [*self._values_of(f"{self.packet.protocol}.dst"), split_port(self.endpoint)[1]]
         return {self.packet.dst_port, *(int(port) for port in ports if port.isdigit())}
 
+    @contextmanager
+    def recording_unread(self, name: str, node: str = "") -> Iterator[None]:
+        """Catch a KoError in the block, and record in ``unread`` that the evidence ``name`` is missing.
+
+        Nothing is recorded for a ``node`` that is already reported as not watched.
+        """
+        try:
+            yield
+        except KoError as error:
+            finding = unread(name, error.what, about=node)
+            if node not in self.unwatched and finding not in self.unread:
+                self.unread.append(finding)
+
     def _values_of(self, packet_field: str) -> list[str]:
         return [stage.packet.get(packet_field, "") for stage in self.result.explained.stages]
+
+
+class Leg(Struct, frozen=True):
+    """The part of a path between two neighbouring points, in the direction of the requests or of the replies."""
+
+    path: PathCapture
+    start_index: int
+    end: CapturePoint
+    is_reply: bool
+    missing: PacketSizes
+    arrived_sizes: Sequence[int]  # bytes of each packet that passed
+
+    @property
+    def start(self) -> CapturePoint:
+        return self.path.points[self.start_index]
+
+    @property
+    def addresses(self) -> tuple[str, str]:
+        """The source and destination address of the packets, before any NAT."""
+        packet = self.path.packet
+        return (packet.ip_dst, packet.ip_src) if self.is_reply else (packet.ip_src, packet.ip_dst)
+
+    @property
+    def loses_only_large_packets(self) -> bool:
+        """Whether some packets pass, and every missing one is larger than all of those."""
+        return bool(self.arrived_sizes) and min(self.missing.values()) > max(self.arrived_sizes)
 
 
 class Gap(Struct, frozen=True):

@@ -1,0 +1,76 @@
+"""Use the checks of ``status`` to explain lost packets."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Collection
+
+from msgspec.structs import replace
+
+from ko_tui.backend.cluster.addresses import in_networks
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.finding import Finding
+from ko_tui.backend.follow.model import PathCapture
+from ko_tui.backend.status.collect import collect_health
+from ko_tui.backend.status.model import Health, UnreadyObject
+from ko_tui.i18n import join
+
+_CACHE_KEY = "health for follow"
+# Prefixes of the keys of findings that lose packets: on a node, and at a pod or its subnet.
+_NODE_CHECKS = ("chassis.", "bfd.", "mtu.", "node.address", "node.interface")
+_ENDPOINT_CHECKS = ("port.", "object.", "subnet.tag", "subnet.gateway")
+
+
+def prefetch_health(cluster: Cluster, nodes: Collection[str]) -> None:
+    """Start to read the health of these nodes in the background, so that it is ready when the packets are counted."""
+    cluster.cache.forget(_CACHE_KEY)
+    cluster.pool.submit(_cached_health, cluster, nodes)
+
+
+def read_health(cluster: Cluster, path: PathCapture, nodes: Collection[str]) -> Health:
+    """Return the health of these nodes. If it cannot be read, it is empty and ``path.unread`` has the reason."""
+    with path.recording_unread("ko-tui status"):
+        return _cached_health(cluster, nodes)
+    return Health(time.time())
+
+
+def cause_from_status(cluster: Cluster, path: PathCapture, *nodes: str) -> Finding | None:
+    """Return the first finding of ``status`` that loses packets on one of ``nodes``, or at an end of the path."""
+    plan = path.result.plan
+    ends = {name for end in (plan.source, plan.destination) for name in (end.key, end.lsp, end.switch)} - {""}
+    passes_ovn0 = any(point.kind == "node" for point in path.points)
+    health = read_health(cluster, path, {*nodes, *(point.node for point in path.points), *path.tunnel_targets.values()})
+    for finding in health.findings:
+        if finding.key == "node.address" and not passes_ovn0:
+            continue
+        if _concerns(finding, _NODE_CHECKS, nodes) or _concerns(finding, _ENDPOINT_CHECKS, ends):
+            return replace(finding, title=join(". ", (finding.title, finding.evidence)), evidence="")
+    return None
+
+
+def find_unready_nat_rule(cluster: Cluster, path: PathCapture) -> UnreadyObject | None:
+    """Return a NAT rule for the path's source that is not ready."""
+    source = path.result.plan.source
+    address = path.packet.ip_src
+    for rule in read_health(cluster, path, [source.node]).unready:
+        covers_address = "/" in rule.serves and in_networks(address, rule.serves)
+        if covers_address or rule.serves in (address, source.switch, source.lsp, source.cidr):
+            return rule
+    return None
+
+
+def northd_notes(health: Health) -> list[str]:
+    """Return a note if ovn-northd is paused everywhere, since the flows may then be out of date."""
+    if any(northd.state == "active" for northd in health.northd):
+        return []
+    paused = (finding for finding in health.findings if finding.key == "northd.paused")
+    return [join(". ", (finding.title, finding.effect)) for finding in paused]
+
+
+def _cached_health(cluster: Cluster, nodes: Collection[str]) -> Health:
+    return cluster.cache.get(_CACHE_KEY, lambda: collect_health(cluster, nodes=nodes, packets=True)).value
+
+
+def _concerns(finding: Finding, checks: tuple[str, ...], names: Collection[str]) -> bool:
+    objects = (finding.object, *finding.facts.get("objects", ()))
+    return finding.key.startswith(checks) and any(name in names for name in objects if name)

@@ -1,0 +1,97 @@
+"""Explain why requests reach their destination, or leave the cluster, and get no reply."""
+
+from __future__ import annotations
+
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.services import host_of
+from ko_tui.backend.cluster.switch_ports import BRIDGE
+from ko_tui.backend.finding import Finding, Severity
+from ko_tui.backend.follow.evidence import LossEvidence
+from ko_tui.backend.follow.health import cause_from_status, find_unready_nat_rule
+from ko_tui.backend.follow.kernel import Kernel
+from ko_tui.backend.follow.model import PLACEHOLDER_MAC, PathCapture, cause
+from ko_tui.backend.follow.netns_checks import check_receiver_settings, check_sender_netns
+from ko_tui.backend.follow.prediction import FROM_TRACE, predict_drop
+from ko_tui.i18n import tr
+from ko_tui.ovn.packet import Protocol
+from ko_tui.ovn.verdict import Verdict
+
+_UDP_PORTS_WITH_REPLIES = {53, 123}  # DNS and NTP
+
+
+def explain_no_reply(path: PathCapture, evidence: LossEvidence, requests: int) -> Finding | None:
+    """Return why ``requests`` packets get no reply; None for UDP that may not need one."""
+    server = path.points[-1]
+    if server.kind == "outside":
+        return _explain_no_reply_from_outside(path, evidence)
+    packet = path.packet
+    kernels = evidence.kernels
+    interface = "" if server.kind == "pod" else server.interface
+    finding = kernels.diagnose(
+        server.owner, requests, source=packet.ip_src, interface=interface, sender=path.points[0].name, path=path
+    ) or check_receiver_settings(kernels, server.owner, packet)
+    if finding is not None:
+        return finding
+    if packet.protocol is Protocol.UDP and path.server_ports().isdisjoint(_UDP_PORTS_WITH_REPLIES):
+        return None
+    server_address, client_address = _addresses_at_server(path)
+    finding = check_sender_netns(kernels, server.owner, server_address, client_address, interface)
+    return finding or _explain_silent_server(evidence.cluster, path)
+
+
+def _addresses_at_server(path: PathCapture) -> tuple[str, str]:
+    """Return the source and destination address of the reply that the server should send."""
+    packet = path.packet
+    traced_server = path.result.explained.last_packet.get(f"ip{packet.family}.dst")
+    is_hairpin = packet.ip_src in path.target_addresses()
+    return host_of(path.endpoint) or traced_server or packet.ip_dst, packet.ip_dst if is_hairpin else packet.ip_src
+
+
+def _explain_silent_server(cluster: Cluster, path: PathCapture) -> Finding:
+    """Return the cause when the server's kernel shows no fault."""
+    end = path.result.explained.end
+    if end is not None and end.by_kernel:
+        return Finding(Severity.WARNING, FROM_TRACE, end.text(), next_step=end.next_step())
+    server = path.points[-1]
+    endpoint = next((endpoint for endpoint in cluster.inventory().endpoints if endpoint.key == server.name), None)
+    is_gateway = endpoint is not None and path.target_addresses().isdisjoint(endpoint.ips)
+    return cause("gateway_answer" if is_gateway else "no_answer", name=server.owner)
+
+
+def _explain_no_reply_from_outside(path: PathCapture, evidence: LossEvidence) -> Finding:
+    cluster = evidence.cluster
+    predicted = predict_drop(cluster, path, evidence.cancel)
+    if predicted and path.result.explained.verdict is Verdict.DROPPED:
+        return predicted
+    exit_point = path.points[-1]
+    exit_name = exit_point.name or exit_point.node
+    return (
+        _check_next_hop_mac(cluster, path)
+        or _check_snat(cluster, path, exit_name)
+        or cause_from_status(cluster, path, exit_point.node)
+        or cause("outside", node=exit_name, source=", ".join(sorted(path.egress_sources)))
+    )
+
+
+def _check_next_hop_mac(cluster: Cluster, path: PathCapture) -> Finding | None:
+    """Return a finding if no provider bridge of the exit node has learned the MAC address that OVN sends to."""
+    exit_point = path.points[-1]
+    mac = path.result.explained.stages[-1].packet.get("eth.dst", "") if path.result.explained.stages else ""
+    if mac in ("", PLACEHOLDER_MAC) or exit_point.name:  # a gateway pod resolves its next hop itself
+        return None
+    kernel = Kernel.of_node(cluster, exit_point.node)
+    bridges = set(kernel.read(cluster, "ovs-vsctl", "--timeout=10", "list-br").split()) - {BRIDGE}
+    learned = "".join(kernel.read(cluster, "ovs-appctl", "fdb/show", bridge) for bridge in bridges)
+    return cause("unknown_mac", node=exit_point.node, mac=mac) if learned and mac not in learned else None
+
+
+def _check_snat(cluster: Cluster, path: PathCapture, exit_name: str) -> Finding | None:
+    """Return a finding if the source's NAT rule is not ready, or packets leave with their overlay address."""
+    if rule := find_unready_nat_rule(cluster, path):
+        reason = rule.reason or tr("its status gives no reason")
+        return cause(
+            "not_ready", node=exit_name, name=rule.name, reason=reason, kind=rule.kind, resource=rule.kind.lower()
+        )
+    if path.packet.ip_src in path.egress_sources and not path.result.plan.source.vlan:
+        return cause("own_address", node=exit_name, source=path.packet.ip_src)
+    return None

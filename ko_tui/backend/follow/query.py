@@ -1,0 +1,168 @@
+"""The command ``follow``."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import Annotated, ClassVar
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.options import SessionOptions
+from ko_tui.backend.finding import Finding, Severity, unread
+from ko_tui.backend.follow.model import PLACEHOLDER_MAC, PathCapture
+from ko_tui.backend.follow.packets import follow, require_sender_in_cluster
+from ko_tui.backend.query import Frontend, Live, Need, Probe, Query, Result, Write, argument, option
+from ko_tui.backend.source import Cancel
+from ko_tui.backend.trace.model import TraceResult
+from ko_tui.backend.trace.next_hop import NoDestinationMac
+from ko_tui.backend.trace.plan import make_plan
+from ko_tui.backend.trace.request import TraceRequest, check_request, parse_words
+from ko_tui.backend.trace.whole import trace_whole_path
+from ko_tui.errors import ClusterError, UsageError
+from ko_tui.i18n import tr
+from ko_tui.ovn.explain.model import ExplainedTrace
+from ko_tui.ovn.output.trace_model import Trace
+from ko_tui.ovn.verdict import Verdict
+
+_MAX_SECONDS = 300
+
+
+class PointCounts(Struct, frozen=True):
+    """The packets at one point of a path. The counts are None if its node could not be watched."""
+
+    kind: str
+    node: str
+    name: str | None
+    interface: str | None
+    requests: int | None
+    replies: int | None
+
+
+class PathCounts(Struct, frozen=True):
+    """The packets to one destination, or to one endpoint of a Service."""
+
+    packet: str
+    seconds: float
+    probed: int  # packets that were sent as a probe
+    points: Sequence[PointCounts]
+    loss: Finding | None
+    refused: bool
+    unexpected_delivery: Finding | None
+    notes: Sequence[str]
+    not_watched: dict[str, str]  # node -> reason
+
+
+class FollowResult(Result, frozen=True):
+    """``ok`` is True if packets arrive, False if they are lost or refused, and None if none was seen."""
+
+    paths: Sequence[PathCounts]
+    captures: Sequence[PathCapture]  # the same paths, with every packet
+
+    not_in_json: ClassVar = ("captures",)
+
+
+class Follow(Query[FollowResult], frozen=True):
+    """Count the real packets of a connection wherever they pass, and name the place where they are lost.
+    The arguments are those of trace. Exit status 0: packets arrive; 1: packets are lost or refused; 3: none was seen,
+    or cluster error."""
+
+    words: Annotated[
+        tuple[str, ...],
+        argument("SOURCE DESTINATION [PROTOCOL] [PORT] [SETTING=VALUE ...]; for IPv6, family=6", metavar="WORD"),
+    ]
+    seconds: Annotated[
+        int,
+        option("watch for so long at most; without it for 60 s, or 10 s when no packet comes", "--for", metavar="SECONDS"),
+    ] = 0
+    probe: Annotated[bool, option("send a few packets as the source; needs --allow-write")] = False
+
+    cluster_options = ("--namespace",)
+
+    def needs(self) -> Iterator[Need]:
+        yield Live("follow")
+        yield Probe(tr("A capture reads the payload of packets"))
+        if self.probe:
+            yield Write(
+                tr("follow --probe sends packets"),
+                tr("Start it with --allow-write, or make the connection yourself and leave --probe out."),
+            )
+
+    def validate(self, options: SessionOptions) -> None:
+        if not 0 <= self.seconds <= _MAX_SECONDS:
+            raise UsageError(tr("--for takes 1 to 300 seconds."), tr("{value} was given.", value=self.seconds))
+        check_request(parse_words(self.words))
+
+    def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> FollowResult:
+        request = replace(check_request(parse_words(self.words)), namespace=cluster.default_namespace)
+        with frontend.interruptible(tr("stopping")):
+            result = trace_to_follow(cluster, request, cancel)
+        if self.probe:
+            require_sender_in_cluster(result)
+            source = result.plan.source.key
+            frontend.confirm(tr("Sends a few packets as {source}.", source=source), target=source)
+        with frontend.interruptible(tr("stopping")):
+            paths = follow(
+                cluster, result, probe=self.probe, seconds=self.seconds or None, cancel=cancel, on_text=frontend.note
+            )
+        findings = [finding for path in paths for finding in _findings(path)]
+        return FollowResult([_path_counts(path) for path in paths], paths, ok=_arrives(paths), findings=findings)
+
+
+def trace_to_follow(cluster: Cluster, request: TraceRequest, cancel: Cancel) -> TraceResult:
+    """Return the trace of the packets to follow. If they cannot be traced, it has no stages."""
+    try:
+        plan = make_plan(cluster, request)
+    except NoDestinationMac:  # real packets can be captured without knowing it
+        plan = make_plan(cluster, replace(request, dst_mac=PLACEHOLDER_MAC))
+    try:
+        return trace_whole_path(cluster, None, plan, cancel=cancel)
+    except ClusterError as error:
+        return TraceResult(plan, ExplainedTrace(Trace(""), Verdict.UNKNOWN, error.what), (), 0.0)
+
+
+def _arrives(paths: Sequence[PathCapture]) -> bool | None:
+    if any(path.loss or path.refused for path in paths):
+        return False
+    return True if any(path.sent for path in paths) else None
+
+
+def _findings(path: PathCapture) -> Iterator[Finding]:
+    if path.loss:
+        yield path.loss
+    elif path.refused:
+        target = path.endpoint or path.result.plan.request.destination
+        title = tr("{target} receives the packets and refuses the connection.", target=target)
+        yield Finding(Severity.CRITICAL, "follow.refused", title, facts={"target": target})
+    if path.unexpected_delivery:
+        yield path.unexpected_delivery
+    for node, reason in path.unwatched.items():
+        yield unread(node, reason, about=node)
+    yield from path.unread
+
+
+def _path_counts(path: PathCapture) -> PathCounts:
+    watched = path.watched if path.requests else []
+    points = [
+        PointCounts(
+            point.kind,
+            point.node,
+            point.name or None,
+            point.interface or None,
+            requests=len(path.requests[index]) if index in watched else None,
+            replies=len(path.replies[index]) if index in watched else None,
+        )
+        for index, point in enumerate(path.points)
+    ]
+    return PathCounts(
+        packet=path.line,
+        seconds=round(path.seconds, 1),
+        probed=path.probe_packets,
+        points=points,
+        loss=path.loss,
+        refused=path.refused,
+        unexpected_delivery=path.unexpected_delivery,
+        notes=tuple(path.notes),
+        not_watched=dict(path.unwatched),
+    )
