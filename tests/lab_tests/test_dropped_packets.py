@@ -11,7 +11,7 @@ import pytest
 
 from ko_tui.backend.drops.packets import DroppedPacket
 from ko_tui.backend.drops.sampling import SamplingSummary, sample_dropped_packets
-from ko_tui.backend.operations.temporary_objects import plan_sampling
+from ko_tui.backend.operations.temporary.drop_sampling import plan_sampling
 from ko_tui.backend.session import SessionOptions, open_session
 from ko_tui.backend.source import Cancel
 from ko_tui.ovn.explain.objects import owner_label

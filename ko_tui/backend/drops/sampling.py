@@ -27,12 +27,8 @@ from ko_tui.backend.drops.packets import (
     Sample,
 )
 from ko_tui.backend.finding import OnText, quiet
-from ko_tui.backend.operations.temporary_objects import (
-    SamplingPlan,
-    TemporaryObjects,
-    turn_on,
-    wait_for_flows,
-)
+from ko_tui.backend.operations.temporary.drop_sampling import SamplingPlan, enable_sampling, wait_for_flows
+from ko_tui.backend.operations.temporary.run import TemporaryObjects
 from ko_tui.backend.source import Cancel
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.i18n import plural, tr
@@ -235,7 +231,7 @@ def sample_dropped_packets(
     with _Listeners(cluster, plan.nodes, seconds + 60) as listeners:
         with TemporaryObjects(cluster, "drops --packets", seconds=seconds + 60, on_text=on_text) as run:
             ports = listeners.ports()
-            failed = turn_on(run, plan, ports)
+            failed = enable_sampling(run, plan, ports)
             ready = [node for node in ports if node not in failed]
             late = wait_for_flows(cluster, ready, plan.number, cancel)
             listeners.failed |= failed

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.operations.temporary_objects import find_leftovers, remove
+from ko_tui.backend.operations.temporary.leftovers import find_leftovers, remove_leftovers
 from ko_tui.backend.query import Frontend
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
@@ -36,5 +36,5 @@ def offer_cleanup(cluster: Cluster, frontend: Frontend) -> None:
     if answer is None:
         frontend.note(tr("to remove it, run ko-tui --allow-write cleanup"))
     elif answer == "remove":
-        for problem in remove(cluster, leftovers, on_text=frontend.note):
+        for problem in remove_leftovers(cluster, leftovers, on_text=frontend.note):
             frontend.note(tr("left in the cluster: {problem}", problem=problem))
