@@ -6,64 +6,31 @@ import time
 from typing import TYPE_CHECKING, Literal
 
 from ko_tui.backend.capture.pcap import LINKTYPE_ETHERNET
+from ko_tui.render.page import Block, Page, Verbatim
+from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
     from ko_tui.backend.capture.decode import EndpointPacket
+    from ko_tui.backend.capture.query import ListedPacket, Tcpdump
+    from ko_tui.backend.capture.tcpdump_options import TimeFormat
 
-TimeFormat = Literal["clock", "none", "epoch", "delta", "date", "since"]
 _BYTES_PER_ROW = 16
 _TRACEABLE = frozenset({"tcp", "udp", "sctp", "icmp", "icmp6"})
 
 
-class PacketFormatter:
-    """Formats the packets of one capture in order, as tcpdump does. Times may be relative to earlier packets."""
-
-    def __init__(
-        self,
-        *,
-        show_endpoint: bool = False,
-        time_format: TimeFormat = "clock",
-        show_macs: bool = False,
-        show_bytes: bool = False,
-    ) -> None:
-        self._show_endpoint = show_endpoint
-        self._time_format = time_format
-        self._show_macs = show_macs
-        self._show_bytes = show_bytes
-        self._first_time = 0.0
-        self._previous_time = 0.0
-
-    def lines(self, captured: EndpointPacket) -> list[str]:
-        """Return the line of the next packet, followed by its bytes if they are shown."""
-        packet = captured.packet
-        parts = [self._time(packet.time)]
-        if self._show_endpoint:
-            parts.append(f"{captured.endpoint.key}:")
-        if self._show_macs and packet.linktype == LINKTYPE_ETHERNET and len(packet.content) >= 12:
-            parts.append(f"{packet.content[6:12].hex(':')} > {packet.content[:6].hex(':')},")
-        parts.append(captured.decoded.line())
-        lines = [" ".join(filter(None, parts))]
-        if self._show_bytes:
-            lines += [f"    {row}" for row in hexdump(packet.content)]
-        return lines
-
-    def _time(self, seconds: float) -> str:
-        self._first_time = self._first_time or seconds
-        previous = self._previous_time or seconds
-        self._previous_time = seconds
-        match self._time_format:
-            case "none":
-                return ""
-            case "epoch":
-                return f"{seconds:.6f}"
-            case "delta":
-                return f"{seconds - previous:.6f}"
-            case "since":
-                return f"{seconds - self._first_time:.6f}"
-            case "date":
-                return f"{time.strftime('%Y-%m-%d', time.localtime(seconds))} {time_of_day(seconds)}"
-            case _:
-                return time_of_day(seconds)
+def render_tcpdump(item: ListedPacket, query: Tcpdump, page: Page) -> list[Block]:
+    """Return the line of a packet as tcpdump would print it, followed by its bytes with ``--hex``."""
+    packet = item.captured.packet
+    parts = [_format_time(item, query.time)]
+    if query.also:
+        parts.append(f"{item.captured.endpoint.key}:")
+    if query.macs and packet.linktype == LINKTYPE_ETHERNET and len(packet.content) >= 12:
+        parts.append(f"{packet.content[6:12].hex(':')} > {packet.content[:6].hex(':')},")
+    parts.append(item.captured.decoded.line())
+    lines = [" ".join(filter(None, parts))]
+    if query.hex:
+        lines += [f"    {row}" for row in hexdump(packet.content)]
+    return [Verbatim("".join(f"{visible(line)}\n" for line in lines))]
 
 
 def packet_details(captured: EndpointPacket) -> str:
@@ -113,3 +80,20 @@ def trace_line(captured: EndpointPacket, source: str) -> str:
         return ""
     protocol = "icmp" if decoded.protocol == "icmp6" else decoded.protocol
     return f"{source} -> {decoded.destination} {protocol}"
+
+
+def _format_time(item: ListedPacket, time_format: TimeFormat) -> str:
+    seconds = item.captured.packet.time
+    match time_format:
+        case "none":
+            return ""
+        case "epoch":
+            return f"{seconds:.6f}"
+        case "delta":
+            return f"{seconds - item.previous_time:.6f}"
+        case "since":
+            return f"{seconds - item.first_time:.6f}"
+        case "date":
+            return f"{time.strftime('%Y-%m-%d', time.localtime(seconds))} {time_of_day(seconds)}"
+        case _:
+            return time_of_day(seconds)

@@ -1,15 +1,18 @@
-"""Dropped packets: a line for each rule that drops, the hottest first."""
+"""Dropped packets: a line for each rule that drops them, or for each packet."""
 
 from __future__ import annotations
 
-from itertools import groupby
+from collections import Counter
+from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
 
-from ko_tui.catalog import has_text, text_for
+from ko_tui.backend.drops.query import DropsResult, PacketRow
+from ko_tui.catalog import find_text
 from ko_tui.i18n import N_, plural, tr
 from ko_tui.ovn.explain.objects import owner_label
+from ko_tui.render.capture import time_of_day
 from ko_tui.render.flows.logical import logical_flow_lines
 from ko_tui.render.highlight import code_line
 from ko_tui.render.lines import (
@@ -26,220 +29,241 @@ from ko_tui.render.lines import (
     text_lines,
     warnings,
 )
+from ko_tui.render.page import Block, Page, Verbatim
 from ko_tui.util.escaping import one_line, visible
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
-
     from ko_tui.backend.cluster.endpoints import Endpoint
+    from ko_tui.backend.drops.acl_samples import AclSample, DecodedSample
     from ko_tui.backend.drops.counters import DropReport, RuleDrops
     from ko_tui.backend.drops.details import DropDetails
     from ko_tui.backend.drops.packets import DroppedPacket
+    from ko_tui.backend.drops.query import Drops
 
-HEADINGS = ("RATE", N_("TOTAL"), "NODE", N_("WHERE"), "RULE", N_("OBJECT"), "AGE")
-PODS = 8  # that are named
-NODES = 3
-NUMBERS = 2  # columns that are aligned at the right
-
-
-def rate_text(drop: RuleDrops) -> str:
-    """Packets a second since the last look; "" when there was none."""
-    if drop.per_second is None:
-        return ""
-    return (
-        f"{drop.per_second:,.0f}/s" if drop.per_second >= 10 or not drop.new else f"{drop.per_second:.1f}/s"
-    )
-
-
-def since_text(drop: RuleDrops) -> str:
-    """For how long the total has been counted, as kubectl writes an age; "" when the switch does not tell."""
-    if not drop.seconds:
-        return ""
-    for unit, size in (("d", 86400), ("h", 3600), ("m", 60)):
-        if drop.seconds >= 2 * size:
-            return f"{drop.seconds / size:.0f}{unit}"
-    return f"{drop.seconds:.0f}s"
+HEADINGS = (N_("RATE"), N_("TOTAL"), N_("NODE"), N_("WHERE"), N_("RULE"), N_("OBJECT"), N_("AGE"))
+NUMERIC_COLUMNS = 2  # the first ones, which are right-aligned
+PACKET_HEADINGS = (N_("TIME"), N_("FROM"), N_("TO"), N_("PROTO"), N_("NODE"), N_("DROPPED BY"))
+PACKET_CELLS: tuple[Callable[[DroppedPacket], str], ...] = (
+    lambda packet: time_of_day(packet.timestamp)[:12],
+    lambda packet: packet.source,
+    lambda packet: packet.destination,
+    lambda packet: packet.protocol,
+    lambda packet: packet.node,
+    lambda packet: packet.dropped_by,
+)
+_MAX_NAMED_PODS = 8
+_MAX_NAMED_NODES = 3
+_MAX_ENDPOINT_WIDTH = 48
 
 
-def drop_tone(drop: RuleDrops) -> Tone:
-    """Red for what drops now, dim for what every network drops."""
-    return "dim" if drop.routine else "bad" if drop.new else ""
+def render_drops(item: DropsResult | PacketRow, query: Drops, page: Page) -> Sequence[Block]:
+    """Return the output of the command ``drops``: a table of counters, or the line of one packet."""
+    if isinstance(item, DropsResult):
+        return drops_lines(item.report, everything=query.all, new_only=bool(query.duration))
+    columns = PacketColumns(item.endpoints)
+    rows = [columns.heading()] if item.is_first else []
+    return [Verbatim(f"{visible(row)}\n") for row in (*rows, columns.row(item.packet))]
 
 
-def cells(drop: RuleDrops) -> tuple[str, ...]:
-    """The columns of a drop."""
-    return (
-        rate_text(drop),
-        f"{drop.packets:,}",
-        drop.node,
-        drop.where,
-        tr(drop.rule),
-        drop.object,
-        since_text(drop),
-    )
+def render_acl_sample(sample: DecodedSample, query: AclSample, page: Page) -> list[Block]:
+    """Return the output of the command ``acl-sample`` for one sample."""
+    acl = sample.acl_row
+    rule = sample.rule
+    fields = {
+        "OBJECT": owner_label(sample.owner),
+        "ACL": f"{acl.uuid[:8]}  {acl.detail}" if acl else "",
+        "DROPPED BY": f"{rule.text}, {rule.where}" if rule else "",
+        "APPLICATION": f"{sample.application_id or ''} {sample.application or ''}".strip(),
+        "DATAPATH": sample.datapath,
+        "METADATA": f"{sample.metadata} ({sample.metadata:#x})",
+    }
+    lines = [] if sample.ok else [tr("No ACL and no logical flow has this number.")]
+    lines += [f"{name:<12} {visible(value)}" for name, value in fields.items() if value]
+    return [Verbatim("\n".join(lines) + "\n")]
 
 
-def drop_lines(drop: RuleDrops, details: DropDetails | None, rows: Iterable[RuleDrops] = ()) -> list[Line]:
-    """Return the details of a drop: counters, the total of its rule among ``rows``, what it allows, and its flow."""
-    counted = tr(plural(drop.packets, "{count:,} packet", "{count:,} packets"))
-    if drop.bytes:
-        counted = tr("{packets}, {bytes:,} bytes", packets=counted, bytes=drop.bytes)
-    rate = tr("  {rate} now", rate=rate_text(drop)) if drop.new else ""
-    counters: list[Line] = [[(f" {counted}{rate}", "")]]
-    if drop.idle is not None:
-        counters.append([(tr(" last packet {seconds} s before this count", seconds=drop.idle), "dim")])
-    if len(alike := [row for row in rows if _rule(row) == _rule(drop)]) > 1:
-        count = sum(row.packets for row in alike)
-        nodes = named(sorted({row.node for row in alike}), NODES)
-        total = tr("Total of this rule: {count:,} on {nodes}", count=count, nodes=nodes)
-        counters += text_lines(total, indent=" ")
-    addresses = details.addresses if details is not None and drop.reason == "port_security" else ()
-    match = visible(drop.flow.match)
-    table = drop.flow.table
-    meaning = f"drops.meaning.{drop.reason}"
-    return [
-        *text_lines(drop.rule, tone="strong"),
-        *([[(one_line(drop.object), "accent")]] if drop.object else ()),
-        *text_lines(text_for(meaning) if has_text(meaning) else ""),
-        *section(tr("Counters"), counters),
-        *section(tr("Allowed addresses"), ([(one_line(f" {address}"), "")] for address in addresses)),
-        *_rule_lines(details),
-        *(
-            section(tr("Counter of Open vSwitch"), [[("   ", ""), (match, "")]])
-            if table is None
-            else section(
-                f"OpenFlow  {tr('Table {table}', table=table)}",
-                [code_line(match or tr("any packet"), "openflow")],
-            )
-        ),
-    ]
+def drops_lines(report: DropReport, *, everything: bool = False, new_only: bool = False) -> list[Line]:
+    """Return a summary, what could not be read, and the table of rules.
+
+    Routine drops are listed only with ``everything``. ``new_only`` leaves out the rules without new drops.
+    """
+    rows = [row for row in report.rows if row.new] if new_only else report.rows
+    shown = rows if everything else [row for row in rows if not row.routine]
+    lines = [summary_line(report)]
+    if not new_only:
+        lines += text_lines(top_rule(shown))
+    lines += warnings((finding.title for finding in report.unread), "")
+    return lines + _table_lines(shown) + _hidden_note(len(rows) - len(shown))
 
 
-def _rule(drop: RuleDrops) -> str:
-    """Return the name of a rule, which its counters of all nodes and pods have in common."""
-    return drop.rule if not drop.owner or drop.owner.kind in ("Node", "Pod") else drop.object or drop.rule
+def summary_line(report: DropReport) -> Line:
+    """Return how many packets were dropped, and how many nodes were read."""
+    read = report.nodes - len(report.failed)
+    if report.nodes and not read:
+        return [(tr("None of {count:,} nodes could be read", count=report.nodes), "bad")]
+    if report.seconds is None:
+        dropped = plural(report.dropped, "{count:,} packet dropped in total", "{count:,} packets dropped in total")
+    else:
+        dropped = plural(
+            report.dropped,
+            "{count:,} packet dropped in {seconds:.0f} s",
+            "{count:,} packets dropped in {seconds:.0f} s",
+            seconds=report.seconds,
+        )
+    nodes = tr("{count:,} of {all:,} nodes read", count=read, all=report.nodes)
+    return [(dropped, "strong" if report.dropped else "good"), (f"  {nodes}", "warn" if report.failed else "dim")]
 
 
 def top_rule(rows: Iterable[RuleDrops]) -> str:
-    """Return which rule has dropped the most packets in total; "" when there is only one."""
-    rules = [[*alike] for _, alike in groupby(sorted(rows, key=_rule), _rule)]
-    if len(rules) < 2:
+    """Return which rule has dropped the most packets in total; "" unless there are several rules."""
+    totals = Counter[str]()
+    for row in rows:
+        totals[_rule_name(row)] += row.packets
+    if len(totals) < 2:
         return ""
-    top = max(rules, key=lambda alike: sum(row.packets for row in alike))
-    return tr("Most drops: {rule} ({count:,})", rule=_rule(top[0]), count=sum(row.packets for row in top))
+    rule = max(sorted(totals), key=totals.__getitem__)
+    return tr("Most drops: {rule} ({count:,})", rule=rule, count=totals[rule])
 
 
-def _rule_lines(details: DropDetails | None) -> list[Line]:
-    """What a NetworkPolicy allows, the pods that it selects, and the logical flow that drops."""
+def cells(drops: RuleDrops) -> tuple[str, ...]:
+    """Return the cells of a rule's row, in the order of HEADINGS."""
+    return rate_text(drops), f"{drops.packets:,}", drops.node, drops.where, drops.rule, drops.owner_label, age_text(drops)
+
+
+def drop_tone(drops: RuleDrops) -> Tone:
+    """Return the tone of a row: red if the rule drops now, dim for routine drops."""
+    if drops.routine:
+        return "dim"
+    return "bad" if drops.new else ""
+
+
+def rate_text(drops: RuleDrops) -> str:
+    """Return the packets per second since the previous reading; "" at the first one."""
+    if drops.per_second is None:
+        return ""
+    return f"{drops.per_second:.1f}/s" if drops.new and drops.per_second < 10 else f"{drops.per_second:,.0f}/s"
+
+
+def age_text(drops: RuleDrops) -> str:
+    """Return the age of the counter as kubectl writes an age; "" if it is not known."""
+    if not drops.seconds:
+        return ""
+    for unit, size in (("d", 86400), ("h", 3600), ("m", 60)):
+        if drops.seconds >= 2 * size:
+            return f"{drops.seconds / size:.0f}{unit}"
+    return f"{drops.seconds:.0f}s"
+
+
+def drop_lines(drops: RuleDrops, details: DropDetails | None, rows: Iterable[RuleDrops] = ()) -> list[Line]:
+    """Return the details of one row. ``rows`` are all rows, for the total of its rule."""
+    addresses = details.addresses if details and drops.reason == "port_security" else ()
+    return [
+        *_title_lines(drops.rule, drops.owner_label),
+        *text_lines(find_text(f"drops.meaning.{drops.reason}") or ""),
+        *section(tr("Counters"), _counter_lines(drops, rows)),
+        *section(tr("Allowed addresses"), ([(one_line(f" {address}"), "")] for address in addresses)),
+        *_policy_lines(details),
+        *_openflow_lines(drops),
+    ]
+
+
+def packet_lines(packet: DroppedPacket, details: DropDetails | None) -> list[Line]:
+    """Return the details of one dropped packet: its ends, the place, and the rule that dropped it."""
+    arrow = glyphs().arrow
+    lines: list[Line] = [[(one_line(f" {packet.source} {arrow} {packet.destination}  {packet.protocol}"), "")]]
+    if packet.source_address or packet.destination_address:
+        lines.append([(one_line(f" {packet.source_address} {arrow} {packet.destination_address}"), "dim")])
+    lines.append([(one_line(f" {packet.where}  {packet.node}"), "dim")])
+    return [*_title_lines(packet.rule, owner_label(packet.owner)), *section(tr("Packet"), lines), *_policy_lines(details)]
+
+
+class PacketColumns:
+    """Formats dropped packets as rows whose columns are wide enough for any of the ``endpoints``."""
+
+    def __init__(self, endpoints: Iterable[Endpoint]) -> None:
+        endpoint_width = 24
+        node_width = 16
+        for endpoint in endpoints:
+            endpoint_width = max(endpoint_width, cell_len(f"{endpoint.key}:65535"))
+            node_width = max(node_width, cell_len(endpoint.node))
+        endpoint_width = min(endpoint_width, _MAX_ENDPOINT_WIDTH)
+        self._widths = (12, endpoint_width, endpoint_width, 5, node_width, 0)
+
+    def heading(self) -> str:
+        """Return the row of headings."""
+        return self._join(map(tr, PACKET_HEADINGS))
+
+    def row(self, packet: DroppedPacket) -> str:
+        """Return the row of a packet."""
+        return self._join(one_line(cell(packet)) for cell in PACKET_CELLS)
+
+    def _join(self, row: Iterable[str]) -> str:
+        return "  ".join(map(padded, row, self._widths)).rstrip()
+
+
+def _table_lines(rows: Sequence[RuleDrops]) -> list[Line]:
+    if not rows:
+        return []
+    headings = [tr(heading) for heading in HEADINGS]
+    return [BLANK, *table_lines(headings, map(cells, rows), right=NUMERIC_COLUMNS, tones=map(drop_tone, rows))]
+
+
+def _hidden_note(count: int) -> list[Line]:
+    if not count:
+        return []
+    text = plural(
+        count,
+        "{count} routine drop is not listed (--all): copies of multicast packets and the like",
+        "{count} routine drops are not listed (--all): copies of multicast packets and the like",
+    )
+    return [BLANK, [(text, "dim")]]
+
+
+def _rule_name(drops: RuleDrops) -> str:
+    """Return the name that the rows of one rule share, on all nodes and for all pods."""
+    if drops.owner is None or drops.owner.kind in ("Node", "Pod"):
+        return drops.rule
+    return drops.owner_label or drops.rule
+
+
+def _title_lines(rule: str, owner: str) -> list[Line]:
+    lines = text_lines(rule, tone="strong")
+    if owner:
+        lines.append([(one_line(owner), "accent")])
+    return lines
+
+
+def _counter_lines(drops: RuleDrops, rows: Iterable[RuleDrops]) -> list[Line]:
+    counted = plural(drops.packets, "{count:,} packet", "{count:,} packets")
+    if drops.bytes:
+        counted = tr("{packets}, {bytes:,} bytes", packets=counted, bytes=drops.bytes)
+    rate = tr("  {rate} now", rate=rate_text(drops)) if drops.new else ""
+    lines: list[Line] = [[(f" {counted}{rate}", "")]]
+    if drops.idle is not None:
+        lines.append([(tr(" last packet {seconds} s before this count", seconds=drops.idle), "dim")])
+    same_rule = [row for row in rows if _rule_name(row) == _rule_name(drops)]
+    if len(same_rule) > 1:
+        nodes = named(sorted({row.node for row in same_rule}), _MAX_NAMED_NODES)
+        total = tr("Total of this rule: {count:,} on {nodes}", count=sum(row.packets for row in same_rule), nodes=nodes)
+        lines += text_lines(total, indent=" ")
+    return lines
+
+
+def _policy_lines(details: DropDetails | None) -> list[Line]:
+    """Return what a NetworkPolicy allows, the pods that it selects, and the logical flow that drops."""
     if details is None:
         return []
     flow = logical_flow_lines(details.flow, details.match) if details.flow is not None else ()
     return [
         *section(tr("Allowed traffic"), points(details.allows)),
-        *section(tr("Selected pods"), text_lines(named(details.pods, PODS), indent=" ")),
+        *section(tr("Selected pods"), text_lines(named(details.pods, _MAX_NAMED_PODS), indent=" ")),
         *spaced(flow),
     ]
 
 
-def packet_lines(packet: DroppedPacket, details: DropDetails | None) -> list[Line]:
-    """All that is known of one dropped packet: its ends, the place, and the rule that dropped it."""
-    behind = owner_label(packet.owner)
-    arrow = glyphs().arrow
-    ends: list[Line] = [[(one_line(f" {packet.source} {arrow} {packet.destination}  {packet.protocol}"), "")]]
-    if any(packet.addresses):
-        ends.append([(one_line(f" {packet.addresses[0]} {arrow} {packet.addresses[1]}"), "dim")])
-    return [
-        *text_lines(packet.rule, tone="strong"),
-        *([[(one_line(behind), "accent")]] if behind else ()),
-        *section(tr("Packet"), [*ends, [(one_line(f" {packet.where}  {packet.node}"), "dim")]]),
-        *_rule_lines(details),
-    ]
-
-
-def drops_lines(drops: DropReport, *, everything: bool = False, new_only: bool = False) -> list[Line]:
-    """A summary, what is missing, and the table. Routine drops are only counted without ``everything``.
-
-    With ``new_only`` rules that have dropped nothing since the last look are left out.
-    """
-    from ko_tui.backend.drops.counters import failure_words
-
-    rows = [drop for drop in drops.rows if drop.new or not new_only]
-    shown = [drop for drop in rows if everything or not drop.routine]
-    lines: list[Line] = [
-        summary_line(drops),
-        *text_lines("" if new_only else top_rule(shown)),
-        *warnings(failure_words(drops), ""),
-    ]
-    if shown:
-        tones = map(drop_tone, shown)
-        lines += [BLANK, *table_lines(list(map(tr, HEADINGS)), map(cells, shown), right=NUMBERS, tones=tones)]
-    if hidden := len(rows) - len(shown):
-        one = N_("{count} routine drop is not listed (--all): copies of multicast packets and the like")
-        many = N_("{count} routine drops are not listed (--all): copies of multicast packets and the like")
-        words = plural(hidden, one, many)
-        lines += [BLANK, [(tr(words), "dim")]]
-    return lines
-
-
-def summary_line(drops: DropReport) -> Line:
-    """How many packets were dropped, and where."""
-    if drops.nodes and len(drops.failed) == drops.nodes:
-        return [(tr("None of {count:,} nodes could be read", count=drops.nodes), "bad")]
-    counted = [drop for drop in drops.rows if not drop.routine]
-    if drops.seconds is None:
-        packets = sum(drop.packets for drop in counted)
-        words = plural(packets, "{count:,} packet dropped in total", "{count:,} packets dropped in total")
-    else:
-        packets = sum(drop.new or 0 for drop in counted)
-        one = N_("{count:,} packet dropped in {seconds:.0f} s")
-        many = N_("{count:,} packets dropped in {seconds:.0f} s")
-        words = plural(packets, one, many, seconds=drops.seconds)
-    nodes = tr("{count:,} of {all:,} nodes read", count=drops.nodes - len(drops.failed), all=drops.nodes)
-    return [(tr(words), "strong" if packets else "good"), (f"  {nodes}", "warn" if drops.failed else "dim")]
-
-
-# -- Dropped packets, a line each --
-
-PACKET_HEADINGS = ("TIME", "FROM", "TO", N_("PROTO"), "NODE", N_("DROPPED BY"))
-MOST_WIDTH = 48  # of a column of names
-
-
-def _time(packet: DroppedPacket) -> str:
-    """Return the node's time in the zone of this machine."""
-    from ko_tui.render.capture import time_of_day
-
-    return time_of_day(packet.time)[:12]
-
-
-PACKET_CELLS: tuple[Callable[[DroppedPacket], str], ...] = (
-    _time,
-    lambda packet: packet.source,
-    lambda packet: packet.destination,
-    lambda packet: packet.protocol,
-    lambda packet: packet.node,
-    lambda packet: tr(packet.dropped_by),
-)
-"""What each column shows of a dropped packet."""
-
-
-class PacketLines:
-    """Dropped packets as lines of text. They are printed as they come, so columns have room for all ``ends``."""
-
-    def __init__(self, ends: Iterable[Endpoint]) -> None:
-        name = 24
-        node = 16
-        for end in ends:
-            name = max(name, cell_len(f"{end.key}:65535"))
-            node = max(node, cell_len(end.node))
-        self._widths = [12, min(name, MOST_WIDTH), min(name, MOST_WIDTH), 5, node, 0]
-
-    def title(self) -> str:
-        """Return the headings."""
-        return self._row(tuple(map(tr, PACKET_HEADINGS)))
-
-    def line(self, packet: DroppedPacket) -> str:
-        """Return a packet below them."""
-        return self._row(tuple(one_line(cell(packet)) for cell in PACKET_CELLS))
-
-    def _row(self, row: tuple[str, ...]) -> str:
-        return "  ".join(map(padded, row, self._widths)).rstrip()
+def _openflow_lines(drops: RuleDrops) -> list[Line]:
+    match = visible(drops.flow.match)
+    if drops.flow.table is None:
+        return section(tr("Counter of Open vSwitch"), [[("   ", ""), (match, "")]])
+    table = tr("Table {table}", table=drops.flow.table)
+    return section(f"OpenFlow  {table}", [code_line(match or tr("any packet"), "openflow")])

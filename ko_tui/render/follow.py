@@ -10,7 +10,7 @@ from rich.cells import cell_len
 from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.follow.model import CapturePoint, Gap, PathCapture
 from ko_tui.backend.follow.segments import arrived_count
-from ko_tui.backend.trace.request import is_address
+from ko_tui.ovn.packet import is_address
 from ko_tui.i18n import join, tr
 from ko_tui.render.lines import BLANK, Line, glyphs, padded, spaced, text_lines, warnings
 from ko_tui.util.escaping import one_line, visible

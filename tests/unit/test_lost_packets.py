@@ -18,7 +18,11 @@ from ko_tui.backend.cluster.switch_ports import SwitchPort, SwitchPorts
 from ko_tui.backend.drops.counters import DropReport, RuleDrops
 from ko_tui.backend.follow import kernel, loss
 from ko_tui.backend.follow.counts import count
-from ko_tui.backend.follow.kernel import Kernel, KernelDrops, explain_silence, read_stale_mac, wrong_settings
+from ko_tui.backend.follow.kernel import Kernel
+from ko_tui.backend.follow.kernel_drops import KernelDrops
+from ko_tui.backend.follow.kernel import explain_silence
+from ko_tui.backend.follow.kernel import read_stale_mac
+from ko_tui.backend.follow.kernel import wrong_settings
 from ko_tui.backend.follow.loss import find_loss
 from ko_tui.backend.follow.model import CapturePoint
 from ko_tui.backend.follow.model import Loss
@@ -26,7 +30,7 @@ from ko_tui.backend.follow.model import ObservedPacket
 from ko_tui.backend.capture.decode import PacketId
 from ko_tui.backend.follow.model import PathCapture
 from ko_tui.backend.follow.model import cause
-from ko_tui.backend.follow.packets import capture_filter
+from ko_tui.backend.follow.capture_filter import capture_filter
 from ko_tui.backend.follow.sampling import share_of
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.source import Cancel, PodRef

@@ -1,258 +1,297 @@
-"""Packets."""
+"""Resolve the sample of a dropped packet: who sent it to whom, and which rule dropped it."""
 
 from __future__ import annotations
 
 import time
-from collections.abc import Hashable, Mapping, Sequence
+from collections import defaultdict
+from collections.abc import Hashable, Iterable, Mapping, Sequence
 from contextlib import suppress
-from typing import Any
+from typing import Any, ClassVar
 
-from msgspec import Struct
+from msgspec import Struct, field
 
 from ko_tui.backend.cluster.background import background_work
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.inventory import Inventory
-from ko_tui.backend.drops.counters import (
-    CARRIED_OUT,
-    DENY_ALL,
-    LOG_TO_PHY,
-    OWN,
-    ROUTINE,
-    Rule,
-    Rules,
+from ko_tui.backend.cluster.endpoints import Endpoint, Inventory
+from ko_tui.backend.drops.node_counters import LOG_TO_PHY, NO_COOKIE
+from ko_tui.backend.drops.rules import (
+    ENFORCING_STAGE,
+    ROUTINE_REASONS,
+    SECURITY_GROUP_DENY_ALL,
+    DropRule,
+    RuleResolver,
+    stand_in_flow,
 )
 from ko_tui.backend.trace.plan import make_plan
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.backend.trace.run import run_trace
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.model import ObjectRef, fields_of
 from ko_tui.ovn.explain.objects import object_json, owner_label, port_object
 from ko_tui.ovn.explain.verdict import main_outcome
+from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.dump_flows import OpenFlow
 from ko_tui.ovn.packet import IP_PROTOCOLS, Protocol
 from ko_tui.util.escaping import utc_time
 
-TRACE_SECONDS = 1.5  # for the traces of packets that arrived together
-_PROTOCOLS = {1: "icmp", 2: "igmp", 6: "tcp", 17: "udp", 58: "icmp6", 132: "sctp"}
-_ETHERTYPES = {0x0806: "arp", 0x88CC: "lldp", 0x86DD: "ipv6", 0x0800: "ip"}
-_MOST_TABLES = 256  # an observation point below is a table's number
+TRACE_SECONDS = 1.5  # the budget for tracing one batch of samples
+_IP_PROTOCOL_NAMES = {1: "icmp", 2: "igmp", 6: "tcp", 17: "udp", 58: "icmp6", 132: "sctp"}
+_ETHERTYPE_NAMES = {0x0806: "arp", 0x88CC: "lldp", 0x86DD: "ipv6", 0x0800: "ip"}
+_OPENFLOW_TABLES = 256
 
 
-class Sample(Struct, frozen=True):
-    """One record. ``fields`` are named in ``ovn.output.ipfix``; ``time`` in seconds since the epoch."""
+class DropSample(Struct, frozen=True):
+    """One IPFIX record of a dropped packet. The names of its ``fields`` are in ``ovn.output.ipfix``."""
 
     node: str
-    time: float
-    datapath: int
+    time: float  # seconds since the epoch
+    datapath: int  # its tunnel key
     fields: Mapping[str, Any]
 
     @property
-    def rule(self) -> int:
-        """The cookie of the flow that dropped it."""
+    def observation_point(self) -> int:
+        """The cookie of the flow that dropped it, or its table if ovn-controller made the flow by itself."""
         return int(self.fields.get("observation_point_id") or 0)
+
+    @property
+    def flow(self) -> OpenFlow:
+        """The flow that dropped it, as far as the record shows."""
+        point = self.observation_point
+        if point >= _OPENFLOW_TABLES:
+            return stand_in_flow(f"{point:08x}", self.datapath)
+        # Inside the pipeline, the only sampled flow of this kind drops the copies that would return to the sender.
+        match = "reg14=0x0,reg15=0x0" if 0 < point < LOG_TO_PHY else ""
+        return OpenFlow("", NO_COOKIE, point, 0, match, "drop")
+
+    @property
+    def source(self) -> str:
+        return str(self.fields.get("src_addr", ""))
+
+    @property
+    def destination(self) -> str:
+        return str(self.fields.get("dst_addr", ""))
+
+    @property
+    def source_mac(self) -> str:
+        return str(self.fields.get("src_mac") or "")
+
+    @property
+    def destination_mac(self) -> str:
+        return str(self.fields.get("dst_mac") or "")
+
+    @property
+    def destination_port(self) -> int:
+        return int(self.fields.get("dst_port") or 0)
+
+    @property
+    def protocol(self) -> str:
+        """The name of the IP protocol, or else of the EtherType."""
+        if (number := self.fields.get("proto")) is not None:
+            return _IP_PROTOCOL_NAMES.get(number, f"ip proto {number}")
+        ethertype = int(self.fields.get("ethertype") or 0)
+        return _ETHERTYPE_NAMES.get(ethertype, f"{ethertype:#06x}")
+
+    @property
+    def trace_protocol(self) -> str:
+        """The protocol as a trace names it; "" if it cannot be traced."""
+        protocol = self.protocol.replace("icmp6", "icmp")
+        return protocol if protocol in IP_PROTOCOLS else ""
 
 
 class DroppedPacket(Struct, frozen=True):
-    """``source`` and ``destination``: a pod, VM, node or Service with its port where there is one, else an address."""
+    """A dropped packet. Each end is a pod, VM, node or Service, or else an address; the destination has its port."""
 
-    time: float
+    timestamp: float  # seconds since the epoch
     node: str
-    source: str
-    destination: str
+    source: str = field(name="from")
+    destination: str = field(name="to")
     protocol: str
     where: str
     stage: str
     reason: str
     rule: str
     owner: ObjectRef | None
-    cookie: str
+    cookie: str = field(name="uuid")
     datapath: int = 0  # its tunnel key
-    addresses: tuple[str, str] = ("", "")
-    question: str = ""  # the packet for the trace form: ``edit default/client 10.16.0.5 tcp 80``
+    source_address: str = ""
+    destination_address: str = ""
+    trace_form_line: str = ""  # such as "edit default/client 10.16.0.5 tcp 80"
+
+    not_in_json: ClassVar = ("timestamp", "owner", "datapath", "trace_form_line")
+    also_in_json: ClassVar = ("time", "object")
 
     @property
     def routine(self) -> bool:
         """Whether every network drops such packets."""
-        return self.reason in ROUTINE
+        return self.reason in ROUTINE_REASONS
 
     @property
     def dropped_by(self) -> str:
-        """Return the rule, with its object when the rule does not name it."""
-        behind = owner_label(self.owner)
-        if not behind or behind.rpartition(" ")[2] in self.rule:
+        """The rule, with its object unless the rule's text names that."""
+        owner = self.owner and (self.owner.owner or self.owner)
+        label = owner_label(self.owner)
+        if owner is None or not label or owner.path in self.rule:
             return self.rule
-        return tr("{rule} ({object})", rule=self.rule, object=behind)
+        return tr("{rule} ({object})", rule=self.rule, object=label)
 
-    def to_json(self) -> dict[str, Any]:
-        return {
-            "time": utc_time(self.time),
-            "node": self.node,
-            "from": self.source,
-            "to": self.destination,
-            "protocol": self.protocol,
-            "source_address": self.addresses[0],
-            "destination_address": self.addresses[1],
-            **fields_of(self, "where stage reason rule"),
-            "object": object_json(self.owner),
-            "uuid": self.cookie,
-        }
+    @property
+    def time(self) -> str | None:
+        """The time in RFC 3339 form."""
+        return utc_time(self.timestamp)
+
+    @property
+    def object(self) -> Mapping[str, str] | None:
+        """The kind, namespace and name of the object behind the rule."""
+        return object_json(self.owner)
 
 
-class PacketNames:
-    """Gives samples their names: the ends from the inventory, the rules as the drop counters have them."""
+class _EndpointIndex:
+    """Finds the sender and the receiver of a sample."""
+
+    def __init__(self, endpoints: Iterable[Endpoint] = ()) -> None:
+        self._by_mac: dict[str, Endpoint] = {}
+        self._by_ip: dict[str, list[Endpoint]] = defaultdict(list)
+        for endpoint in endpoints:
+            if endpoint.mac:
+                self._by_mac[endpoint.mac] = endpoint
+            for ip in endpoint.ips:
+                self._by_ip[ip].append(endpoint)
+
+    def sender(self, sample: DropSample, datapath: str) -> Endpoint | None:
+        return self._by_mac.get(sample.source_mac) or self._with_address(sample.source, datapath)
+
+    def receiver(self, sample: DropSample, datapath: str) -> Endpoint | None:
+        return self._with_address(sample.destination, datapath) or self._by_mac.get(sample.destination_mac)
+
+    def _with_address(self, address: str, datapath: str) -> Endpoint | None:
+        """Return the owner of an address. Where VPCs share it, that is the one in the dropping switch or router."""
+        owners = self._by_ip.get(address, [])
+        if len(owners) == 1:
+            return owners[0]
+        return next((endpoint for endpoint in owners if datapath in (endpoint.switch, endpoint.vpc)), None)
+
+
+class SampleResolver:
+    """Turns samples into packets with the names of their ends, and with the same rules as the drop counters."""
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
-        self._rules = Rules(cluster)
-        self._known: dict[tuple[str, int, int], Rule] = {}
-        self._traced: dict[Hashable, Rule | None] = {}
-        self._until = 0.0  # no trace begins after this
+        self._resolver = RuleResolver(cluster)
+        self._rules: dict[tuple[str, int, int], DropRule] = {}
+        self._traced_acls: dict[Hashable, DropRule | None] = {}
+        self._trace_deadline = 0.0
         self._inventory: Inventory | None = None
-        self._by_mac: dict[str, Endpoint] = {}
-        self._by_ip: dict[str, list[Endpoint]] = {}
+        self._endpoints = _EndpointIndex()
 
-    def name(self, samples: Sequence[Sample]) -> list[DroppedPacket]:
-        """Return the packets of these samples. Raises the errors of the source."""
+    def resolve(self, samples: Sequence[DropSample]) -> list[DroppedPacket]:
+        """Return the packet of each sample. Raises ClusterError if the databases cannot be read."""
         if not samples:
             return []
-        new = {
-            (s.node, s.datapath, s.rule): s
-            for s in samples
-            if (s.node, s.datapath, s.rule) not in self._known
-        }
+        new = {_rule_key(sample): sample for sample in samples if _rule_key(sample) not in self._rules}
         if new:
-            flows = {key: _flow_of(sample) for key, sample in new.items()}
-            self._rules.learn(flows.values())
-            self._known |= {key: self._rules.of(flow, key[0]) for key, flow in flows.items()}
-        self._read_inventory()
-        self._until = time.monotonic() + TRACE_SECONDS
+            self._resolver.load(sample.flow for sample in new.values())
+            self._rules |= {key: self._resolver.rule_of(sample.flow, sample.node) for key, sample in new.items()}
+        with suppress(KoError):  # addresses are then shown instead of names
+            self._index_endpoints(self._cluster.inventory())
+        self._trace_deadline = time.monotonic() + TRACE_SECONDS
         return [self._packet(sample) for sample in samples]
 
-    def _read_inventory(self) -> None:
-        try:
-            inventory = self._cluster.inventory()
-        except KoError:
-            return  # addresses will do
-        if inventory is self._inventory:
-            return
-        self._inventory = inventory
-        self._by_mac = {}
-        self._by_ip = {}
-        for end in inventory.endpoints:
-            if end.mac:
-                self._by_mac[end.mac] = end
-            for ip in end.ips:
-                self._by_ip.setdefault(ip, []).append(end)
+    def _index_endpoints(self, inventory: Inventory) -> None:
+        if inventory is not self._inventory:
+            self._inventory = inventory
+            self._endpoints = _EndpointIndex(inventory.endpoints)
 
-    def _packet(self, sample: Sample) -> DroppedPacket:
-        record = sample.fields
-        rule = self._known[sample.node, sample.datapath, sample.rule]
-        addresses = (str(record.get("src_addr", "")), str(record.get("dst_addr", "")))
-        sender = self._by_mac.get(str(record.get("src_mac"))) or self._at(addresses[0], rule.where)
-        receiver = self._at(addresses[1], rule.where) or self._by_mac.get(str(record.get("dst_mac")))
-        if "_acl" in rule.stage and CARRIED_OUT.search(rule.stage):
-            rule = self._decided(sample, rule.stage, sender, receiver) or rule
-        owner = rule.owner
-        if rule.reason == "port_security" or DENY_ALL in rule.match:  # one rule for all ports
-            port = receiver if rule.stage.startswith("ls_out") else sender
-            owner = port_object(port.lsp) if port is not None and port.lsp else owner
+    def _packet(self, sample: DropSample) -> DroppedPacket:
+        rule = self._rules[_rule_key(sample)]
+        datapath = rule.where.partition(" ")[0]
+        sender = self._endpoints.sender(sample, datapath)
+        receiver = self._endpoints.receiver(sample, datapath)
+        if "_acl" in rule.stage and ENFORCING_STAGE.search(rule.stage):
+            rule = self._deciding_acl(sample, rule.stage, sender, receiver) or rule
         return DroppedPacket(
             sample.time,
             sample.node,
-            _end(sender, addresses[0], record.get("src_mac"), 0),
-            _end(receiver, addresses[1], record.get("dst_mac"), int(record.get("dst_port") or 0)),
-            _protocol(record),
+            _end_label(sender, sample.source, sample.source_mac),
+            _end_label(receiver, sample.destination, sample.destination_mac, sample.destination_port),
+            sample.protocol,
             rule.where,
             rule.stage,
             rule.reason,
             rule.text,
-            owner,
-            _flow_of(sample).cookie,
-            sample.datapath,
-            addresses,
-            _question(sender, addresses[1], record),
+            _owner(rule, sender, receiver),
+            cookie=sample.flow.cookie,
+            datapath=sample.datapath,
+            source_address=sample.source,
+            destination_address=sample.destination,
+            trace_form_line=_trace_form_line(sample, sender),
         )
 
-    def _decided(
-        self, sample: Sample, stage: str, sender: Endpoint | None, receiver: Endpoint | None
-    ) -> Rule | None:
-        """Return the ACL behind a drop: since OVN 23.06 one flow drops for all of them. A trace of the packet tells.
+    def _deciding_acl(
+        self, sample: DropSample, stage: str, sender: Endpoint | None, receiver: Endpoint | None
+    ) -> DropRule | None:
+        """Trace a packet to find its ACL, since from OVN 23.06 one flow drops for all ACLs.
 
-        A packet from outside is traced from the node. None when the trace ends elsewhere, or there was no time for it.
+        Returns None if the trace ends elsewhere, or if the time for traces is used up.
         """
-        record = sample.fields
-        source = str(record.get("src_addr", ""))
-        address = str(record.get("dst_addr", ""))
-        protocol = _protocol(record).replace("icmp6", "icmp")
-        port = int(record.get("dst_port") or 0)
-        start = sender.key if sender is not None else f"node//{sample.node}"
-        key = (sample.datapath, sample.rule, start, source, address, protocol, port)
-        if key not in self._traced:
-            if protocol not in IP_PROTOCOLS or time.monotonic() > self._until:
-                return None
-            request = TraceRequest(
-                start,
-                receiver.key if receiver is not None else address,
-                Protocol(protocol),
-                dst_port=port,
-                family=6 if ":" in address else 4,
-                src_ip=source if sender is None or source not in sender.ips else "",
-                engine="local",
-            )
-            self._traced[key] = None
-            with suppress(KoError), background_work():
-                self._traced[key] = self._trace(request, sample, stage)
-        return self._traced[key]
-
-    def _trace(self, request: TraceRequest, sample: Sample, dropped_in: str) -> Rule | None:
-        explained = run_trace(self._cluster, make_plan(self._cluster, request)).explained
-        outcome = main_outcome(explained.trace)
-        if outcome is None or outcome.stage is None or outcome.stage.name != dropped_in:
+        if not sample.trace_protocol:
             return None
-        stage = outcome.decided
-        if stage is None or stage is outcome.stage:
+        request = _trace_request(sample, sender, receiver)
+        key = (sample.datapath, sample.observation_point, request.source, sample.source, sample.destination)
+        key_with_port = (*key, request.protocol, request.dst_port)
+        if key_with_port not in self._traced_acls and time.monotonic() <= self._trace_deadline:
+            self._traced_acls[key_with_port] = None
+            with suppress(KoError), background_work():  # the flow that is shared by all ACLs is named instead
+                self._traced_acls[key_with_port] = self._trace(request, sample, stage)
+        return self._traced_acls.get(key_with_port)
+
+    def _trace(self, request: TraceRequest, sample: DropSample, dropping_stage: str) -> DropRule | None:
+        outcome = main_outcome(run_trace(self._cluster, make_plan(self._cluster, request)).explained.trace)
+        if outcome is None or outcome.stage is None or outcome.stage.name != dropping_stage:
             return None
-        flow = OpenFlow("", stage.uuid[:8], 0, 0, f"metadata={sample.datapath:#x}", "drop")
-        self._rules.learn([flow])
-        return self._rules.of(flow, sample.node)
-
-    def _at(self, address: str, where: str) -> Endpoint | None:
-        """Return who has an address in the switch or router that dropped the packet; VPCs may use the same ones."""
-        found = self._by_ip.get(address, [])
-        place = where.partition(" ")[0]
-        near = [end for end in found if place in (end.switch, end.vpc)]
-        return near[0] if near else found[0] if len(found) == 1 else None
+        if outcome.decided is None or outcome.decided is outcome.stage:
+            return None
+        flow = stand_in_flow(outcome.decided.uuid[:8], sample.datapath)
+        self._resolver.load([flow])
+        return self._resolver.rule_of(flow, sample.node)
 
 
-def _flow_of(sample: Sample) -> OpenFlow:
-    """Return the flow that dropped a packet, as far as its sample tells."""
-    if sample.rule < _MOST_TABLES:
-        # Within the pipeline, and with the last flow behind the tunnels kept out, only copies to the sender are left.
-        match = "reg14=0x0,reg15=0x0" if 0 < sample.rule < LOG_TO_PHY else ""
-        return OpenFlow("", OWN, sample.rule, 0, match, "drop")
-    return OpenFlow("", f"{sample.rule:08x}", 0, 0, f"metadata={sample.datapath:#x}", "drop")
+def _rule_key(sample: DropSample) -> tuple[str, int, int]:
+    return sample.node, sample.datapath, sample.observation_point
 
 
-def _end(end: Endpoint | None, address: str, mac: object, port: int) -> str:
-    name = end.short_key if end is not None else address or str(mac or "")
-    if end is not None and address and address not in end.ips:
-        name = f"{name} ({address})"
-    if not port:
-        return name
-    return f"[{name}]:{port}" if end is None and ":" in address else f"{name}:{port}"
+def _owner(rule: DropRule, sender: Endpoint | None, receiver: Endpoint | None) -> ObjectRef | None:
+    """Return the object behind a rule. Of a rule that all ports share, it is the pod at that port."""
+    if rule.reason != "port_security" and SECURITY_GROUP_DENY_ALL not in rule.match:
+        return rule.owner
+    endpoint = receiver if rule.stage.startswith("ls_out") else sender
+    return port_object(endpoint.lsp) if endpoint and endpoint.lsp else rule.owner
 
 
-def _question(sender: Endpoint | None, address: str, record: Mapping[str, Any]) -> str:
-    protocol = _protocol(record).removesuffix("6")
-    port = int(record.get("dst_port") or 0)
-    served = f" {protocol} {port or ''}".rstrip() if protocol in IP_PROTOCOLS else ""
-    return f"edit {sender.key} {address}{served}" if sender is not None else f"only to {address}{served}"
+def _trace_request(sample: DropSample, sender: Endpoint | None, receiver: Endpoint | None) -> TraceRequest:
+    """Return the request to simulate a sampled packet. One from outside of the cluster starts at the node."""
+    return TraceRequest(
+        sender.key if sender else f"node//{sample.node}",
+        receiver.key if receiver else sample.destination,
+        Protocol(sample.trace_protocol),
+        dst_port=sample.destination_port,
+        family=6 if ":" in sample.destination else 4,
+        src_ip="" if sender and sample.source in sender.ips else sample.source,
+        engine="local",
+    )
 
 
-def _protocol(record: Mapping[str, Any]) -> str:
-    if (number := record.get("proto")) is not None:
-        return _PROTOCOLS.get(number, f"ip proto {number}")
-    kind = int(record.get("ethertype") or 0)
-    return _ETHERTYPES.get(kind, f"{kind:#06x}")
+def _end_label(endpoint: Endpoint | None, address: str, mac: str, port: int = 0) -> str:
+    if endpoint is None:
+        label = f"[{address}]" if port and ":" in address else address or mac
+    elif address and address not in endpoint.ips:
+        label = f"{endpoint.short_key} ({address})"
+    else:
+        label = endpoint.short_key
+    return f"{label}:{port}" if port else label
+
+
+def _trace_form_line(sample: DropSample, sender: Endpoint | None) -> str:
+    line = f"edit {sender.key} {sample.destination}" if sender else f"only to {sample.destination}"
+    if not sample.trace_protocol:
+        return line
+    return f"{line} {sample.trace_protocol} {sample.destination_port or ''}".rstrip()

@@ -1,12 +1,12 @@
-"""The OpenFlow of a node, its tables named by logical stages.
+"""Read the OpenFlow of a node, and name its tables by their logical stages.
 
-Table numbers move between OVN releases. The cookies tell: each is the beginning of a Logical_Flow's UUID
-(ovn-architecture(7)). The stages found so give the release, and the release gives the purpose of the other tables.
+Table numbers differ between OVN releases, but each cookie is the start of a Logical_Flow's UUID (ovn-architecture(7)).
+The stages of those rows identify the release, and the release gives the purpose of the other tables.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 
 from msgspec import Struct, field
 from msgspec.structs import replace
@@ -14,25 +14,25 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.database_size import is_large
 from ko_tui.backend.cluster.tool_errors import require_success
-from ko_tui.backend.flows.logical import DatapathInfo, datapaths, flow_rows
+from ko_tui.backend.flows.logical import DatapathInfo, cookie_of, datapaths, flow_rows, stage_name
 from ko_tui.backend.source import Cancel, ContainerNotFoundError
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
+from ko_tui.ovn.explain.catalogue import infer_version
 from ko_tui.ovn.explain.openflow_release import release_of_stages
 from ko_tui.ovn.explain.openflow_tables import openflow_table
-from ko_tui.ovn.explain.releases import infer_version
 from ko_tui.ovn.output.dump_flows import OpenFlow, parse_dump
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
 from ko_tui.util.clock import now
 
-DUMP_SECONDS = 120
-MAX_AGE = 120.0  # seconds for which southbound rows are used again
-"""Up to so many logical flows all are read; beyond that a few of each table, and others when they are looked at."""
-SAMPLE = 4  # flows of a table
-COLUMNS = ("_uuid", "external_ids", "match", "table_id")
-# Southbound table -> the columns that name a row of it to a person.
-NAMED_BY: dict[str, tuple[str, ...]] = {
+DUMP_FLOWS = ("ovs-ofctl", "--timeout=60", "--no-names", "dump-flows", "br-int")
+_DUMP_SECONDS = 120
+_MAX_AGE = 120.0  # seconds for which southbound rows are cached
+_COOKIES_PER_TABLE = 4
+_FLOW_COLUMNS = ("_uuid", "external_ids", "match", "table_id")
+# The other southbound tables that flows are made from, each with the columns that describe a row.
+_DESCRIBING_COLUMNS = {
     "Port_Binding": ("logical_port",),
     "Multicast_Group": ("name", "datapath"),
     "MAC_Binding": ("logical_port", "ip", "mac"),
@@ -43,148 +43,122 @@ NAMED_BY: dict[str, tuple[str, ...]] = {
 
 
 class NodeFlows(Struct, frozen=True):
-    """A dump of a node's flows, and the names of what is in it.
-
-    ``taken_at`` is by ``clock.now``. ``stages``: table -> the logical stages of its flows, or its purpose.
-    ``by_cookie``: cookie -> (stage, match) of the logical flow; of all flows in the cluster when ``complete``.
-    ``datapaths``: ``metadata`` of a flow -> switch or router. ``ports``: (``metadata``, ``reg14`` or ``reg15``) ->
-    logical port. ``version`` is None for a release whose tables are unknown. ``unnamed`` says why
-    all these are empty: a node's flows can be read without the databases.
-    """
+    """The flows of a node's br-int, and the names of what they refer to."""
 
     flows: tuple[OpenFlow, ...]
-    taken_at: float
-    stages: dict[int, str] = field(default_factory=dict)
-    by_cookie: dict[str, tuple[str, str]] = field(default_factory=dict)
-    complete: bool = True
-    version: OvnVersion | None = DEFAULT
-    datapaths: dict[int, str] = field(default_factory=dict)
-    ports: dict[tuple[int, int], str] = field(default_factory=dict)
+    taken_at: float  # by clock.now()
+    stages: dict[int, str] = field(default_factory=dict)  # table -> its logical stages, or its purpose
+    by_cookie: dict[str, tuple[str, str]] = field(default_factory=dict)  # the stage and match of each logical flow
+    complete: bool = True  # False in a large cluster, where ``by_cookie`` has only a few flows of each table
+    version: OvnVersion | None = DEFAULT  # None for a release whose tables are not known
+    datapaths: dict[int, str] = field(default_factory=dict)  # metadata -> switch or router
+    ports: dict[tuple[int, int], str] = field(default_factory=dict)  # (metadata, reg14 or reg15) -> logical port
     command: str = ""
-    unnamed: str = ""
+    unnamed: str = ""  # why the databases could not be read, so that all names are missing
 
 
 def dump_flows(cluster: Cluster, node: str, *, named: bool = True, cancel: Cancel | None = None) -> NodeFlows:
-    """Return the flows of br-int, with ``named`` its tables by their logical stages.
-
-    Raises ClusterError kinds.
-    """
-    argv = ("ovs-ofctl", "--timeout=60", "--no-names", "dump-flows", "br-int")
+    """Return the flows of a node; with ``named``, also the names from the southbound database. Raises ClusterError."""
     try:
-        run = require_success(cluster.run(cluster.ovs(node), argv, timeout=DUMP_SECONDS, cancel=cancel))
-    except ContainerNotFoundError:  # its pod was replaced since the pods were listed
-        run = require_success(
-            cluster.run(cluster.ovs(node, max_age=0.0), argv, timeout=DUMP_SECONDS, cancel=cancel)
-        )
-    flows = tuple(parse_dump(run.stdout))
-    taken_at = now()
-    unnamed = NodeFlows(flows, taken_at, command=run.kubectl())
+        run = cluster.run(cluster.ovs(node), DUMP_FLOWS, timeout=_DUMP_SECONDS, cancel=cancel)
+    except ContainerNotFoundError:  # the pod was replaced after the pods were listed
+        run = cluster.run(cluster.ovs(node, max_age=0.0), DUMP_FLOWS, timeout=_DUMP_SECONDS, cancel=cancel)
+    dump = NodeFlows(tuple(parse_dump(require_success(run).stdout)), now(), command=run.kubectl())
     if not named:
-        return unnamed
+        return dump
     try:
-        rows, complete = _logical_flows(cluster, flows)
-        switches_and_routers = datapaths(cluster).value
-        ports = port_names(cluster, switches_and_routers) if complete else {}
+        return _with_names(cluster, dump)
     except KoError as error:
         if cancel is not None and cancel.cancelled:
             raise
-        return replace(unnamed, unnamed=error.what)
-    by_cookie = _by_cookie(rows)
-    version = release_of_stages(
-        ((flow.table or 0, by_cookie[flow.cookie][0]) for flow in flows if flow.cookie in by_cookie),
-        infer_version((_stage(row), int(row["table_id"])) for row in rows) or DEFAULT,
-    )
-    return replace(
-        unnamed,
-        stages=table_stages(flows, by_cookie, version),
-        by_cookie=by_cookie,
-        complete=complete,
-        version=version,
-        datapaths={d.tunnel_key: f"{d.kind} {d.name}" for d in switches_and_routers},
-        ports=ports,
-    )
+        return replace(dump, unnamed=error.what)
 
 
 def logical_flow(cluster: Cluster, cookie: str) -> tuple[str, str] | None:
-    """Return stage and match of the logical flow behind a cookie; None when the flow is ovn-controller's own."""
-    ask = lambda: flows_by_cookie(cluster, [cookie])  # noqa: E731
-    return cluster.cache.get(("cookie", cookie), ask, max_age=600.0).value.get(cookie)
+    """Return the stage and match of the logical flow with this cookie; None if there is none."""
+    flows = cluster.cache.get(("cookie", cookie), lambda: flows_by_cookie(cluster, [cookie]), max_age=600.0)
+    return flows.value.get(cookie)
 
 
 def flows_by_cookie(cluster: Cluster, cookies: Sequence[str]) -> dict[str, tuple[str, str]]:
-    """Return cookie -> stage and match of the logical flow behind it; cookies without one are left out."""
-    return _by_cookie(flow_rows(cluster, cookies, COLUMNS))
+    """Return the stage and match of the logical flow of each cookie that has one."""
+    return _by_cookie(flow_rows(cluster, cookies, _FLOW_COLUMNS))
 
 
 def southbound_rows(cluster: Cluster) -> dict[str, str]:
-    """Return cookie -> the row behind it (``Port_Binding client.default``), for tables other than Logical_Flow."""
-    names = {d.uuid: d.name for d in datapaths(cluster).value}
-    return {
-        str(row["_uuid"])[:8]: " ".join([table, *_naming_values(row, columns, names)])
-        for table, columns in NAMED_BY.items()
-        for row in cluster.rows("sb", table, ("_uuid", *columns), max_age=MAX_AGE).value
-    }
+    """Return a description such as ``Port_Binding client.default`` by cookie, for tables other than Logical_Flow."""
+    datapath_names = {datapath.uuid: datapath.name for datapath in datapaths(cluster).value}
+    descriptions = {}
+    for table, columns in _DESCRIBING_COLUMNS.items():
+        for row in cluster.rows("sb", table, ("_uuid", *columns), max_age=_MAX_AGE).value:
+            cells = (_describe_cell(column, str(row.get(column) or ""), datapath_names) for column in columns)
+            descriptions[cookie_of(row)] = " ".join([table, *filter(None, cells)])
+    return descriptions
 
 
 def table_stages(
-    flows: Sequence[OpenFlow], by_cookie: dict[str, tuple[str, str]], version: OvnVersion | None = DEFAULT
+    flows: Sequence[OpenFlow], by_cookie: Mapping[str, tuple[str, str]], version: OvnVersion | None = DEFAULT
 ) -> dict[int, str]:
-    """Return OpenFlow table -> stage. A switch's and a router's stage of the same number share a table."""
+    """Return the stages or the purpose of each OpenFlow table. A switch's and a router's stage may share a table."""
     stages: dict[int, set[str]] = {}
     for flow in flows:
         if flow.table is not None:
-            of_table = stages.setdefault(flow.table, set())
+            names = stages.setdefault(flow.table, set())
             if flow.cookie in by_cookie:
-                of_table.add(by_cookie[flow.cookie][0])
+                names.add(by_cookie[flow.cookie][0])
     return {
-        table: " / ".join(sorted(names)) or openflow_table(table, version).key
-        for table, names in sorted(stages.items())
+        table: " / ".join(sorted(names)) or openflow_table(table, version).key for table, names in sorted(stages.items())
     }
 
 
 def sample_cookies(flows: Sequence[OpenFlow]) -> list[str]:
-    """Return a few cookies of each table, without 0, the cookie of flows that ovn-controller makes by itself."""
-    cookies: dict[int | None, dict[str, None]] = {}
+    """Return a few cookies of each table, but not 0, the cookie of flows that have no southbound row."""
+    by_table: dict[int | None, list[str]] = {}
     for flow in flows:
-        of_table = cookies.setdefault(flow.table, {})
-        if len(of_table) < SAMPLE and flow.cookie.strip("0"):
-            of_table[flow.cookie] = None
-    return list(dict.fromkeys(cookie for of_table in cookies.values() for cookie in of_table))
+        cookies = by_table.setdefault(flow.table, [])
+        if len(cookies) < _COOKIES_PER_TABLE and flow.cookie.strip("0") and flow.cookie not in cookies:
+            cookies.append(flow.cookie)
+    return list(dict.fromkeys(cookie for cookies in by_table.values() for cookie in cookies))
 
 
-def _logical_flows(cluster: Cluster, flows: Sequence[OpenFlow]) -> tuple[list[Row], bool]:
-    """Return rows of Logical_Flow, and whether they are all."""
-    if not is_large(cluster):
-        return cluster.rows("sb", "Logical_Flow", COLUMNS, max_age=MAX_AGE).value, True
-    return flow_rows(cluster, sample_cookies(flows), COLUMNS), False
-
-
-def port_names(cluster: Cluster, switches_and_routers: Sequence[DatapathInfo]) -> dict[tuple[int, int], str]:
-    """Return (tunnel key of the datapath, of the port) -> logical port."""
-    keys = {d.uuid: d.tunnel_key for d in switches_and_routers}
-    columns = ("datapath", "tunnel_key", "logical_port")
+def port_names(cluster: Cluster, all_datapaths: Sequence[DatapathInfo]) -> dict[tuple[int, int], str]:
+    """Return the logical ports by the tunnel keys of their datapath and of themselves."""
+    keys = {datapath.uuid: datapath.tunnel_key for datapath in all_datapaths}
+    rows = cluster.rows("sb", "Port_Binding", ("datapath", "tunnel_key", "logical_port"), max_age=_MAX_AGE).value
     return {
         (keys[str(row["datapath"])], int(row["tunnel_key"])): str(row["logical_port"])
-        for row in cluster.rows("sb", "Port_Binding", columns, max_age=MAX_AGE).value
+        for row in rows
         if str(row["datapath"]) in keys
     }
 
 
-def _by_cookie(rows: Iterable[Row]) -> dict[str, tuple[str, str]]:
-    return {str(row["_uuid"])[:8]: (_stage(row), str(row["match"])) for row in rows}
+def _with_names(cluster: Cluster, dump: NodeFlows) -> NodeFlows:
+    complete = not is_large(cluster)
+    if complete:
+        rows = cluster.rows("sb", "Logical_Flow", _FLOW_COLUMNS, max_age=_MAX_AGE).value
+    else:
+        rows = flow_rows(cluster, sample_cookies(dump.flows), _FLOW_COLUMNS)
+    all_datapaths = datapaths(cluster).value
+    by_cookie = _by_cookie(rows)
+    logical_version = infer_version((stage_name(row), int(row["table_id"])) for row in rows) or DEFAULT
+    tables = ((flow.table or 0, by_cookie[flow.cookie][0]) for flow in dump.flows if flow.cookie in by_cookie)
+    version = release_of_stages(tables, logical_version)
+    return replace(
+        dump,
+        stages=table_stages(dump.flows, by_cookie, version),
+        by_cookie=by_cookie,
+        complete=complete,
+        version=version,
+        datapaths={datapath.tunnel_key: f"{datapath.kind} {datapath.name}" for datapath in all_datapaths},
+        ports=port_names(cluster, all_datapaths) if complete else {},
+    )
 
 
-def _stage(row: Row) -> str:
-    return str((row["external_ids"] or {}).get("stage-name", ""))
+def _by_cookie(flows: Iterable[Row]) -> dict[str, tuple[str, str]]:
+    return {cookie_of(flow): (stage_name(flow), str(flow["match"])) for flow in flows}
 
 
-def _naming_values(row: Row, columns: Sequence[str], names: dict[str, str]) -> list[str]:
-    values = []
-    for column in columns:
-        value = str(row.get(column) or "")
-        if column == "datapath":
-            value = tr("of {names}", names=names[value]) if value in names else ""
-        elif column in ("dp_key", "port_key"):
-            value = f"{column} {value}"
-        values.append(value)
-    return [value for value in values if value]
+def _describe_cell(column: str, value: str, datapath_names: Mapping[str, str]) -> str:
+    if column == "datapath":
+        return tr("of {names}", names=datapath_names[value]) if value in datapath_names else ""
+    return f"{column} {value}" if column in ("dp_key", "port_key") else value

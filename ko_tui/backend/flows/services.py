@@ -1,4 +1,4 @@
-"""Services."""
+"""Find the Service behind the address in a load balancer's flow."""
 
 from __future__ import annotations
 
@@ -7,15 +7,17 @@ from collections.abc import Mapping
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import service_endpoint
 from ko_tui.backend.source import SERVICES
-from ko_tui.ovn.explain.model import ObjectRef
+from ko_tui.ovn.object_ref import ObjectRef
 
 
 def services_by_address(cluster: Cluster) -> Mapping[str, ObjectRef]:
-    """Return the Services by each of their addresses, at most a minute old. Raises ClusterError kinds."""
+    """Return the Services by each of their addresses, cached for a minute. Raises ClusterError."""
 
-    def ask() -> dict[str, ObjectRef]:
-        ends = [service_endpoint(service) for service in cluster.source.list(SERVICES).items]
-        things = [(end, ObjectRef("Service", end.name, namespace=end.namespace)) for end in ends]
-        return {address: thing for end, thing in things for address in (*end.ips, *end.outside)}
+    def read() -> dict[str, ObjectRef]:
+        return {
+            address: ObjectRef("Service", service.name, namespace=service.namespace)
+            for service in map(service_endpoint, cluster.source.list(SERVICES).items)
+            for address in (*service.ips, *service.outside)
+        }
 
-    return cluster.cache.get("services by address", ask, max_age=60).value
+    return cluster.cache.get("services by address", read, max_age=60).value

@@ -1,27 +1,24 @@
-"""Subjects."""
+"""Find the endpoints that a flow filter names, and the words that stand for them in logical flows."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
+from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.flows.logical import ROWS_SECONDS
 from ko_tui.ovn.ovsdb.rows import many
 
-if TYPE_CHECKING:
-    from ko_tui.backend.cluster.connection import Cluster
-
-LEAST_PREFIX = 3  # characters from which the beginning of a name finds a pod
-MOST_SUBJECTS = 200  # endpoints whose flows are searched for at once
+_MIN_PREFIX = 3  # characters from which the start of a name finds a pod
+_MAX_ENDPOINTS = 200
+_GROUPS_MAX_AGE = 60  # seconds
 
 
 class Subjects(Struct, frozen=True):
     """The pods, NICs, VMs, nodes or Services that a filter names.
 
-    ``names`` stand for them in flows: their ports and addresses, and the sets and groups that have one.
+    ``names`` stand for them in flows: their ports and addresses, and the address sets and port groups with these.
     """
 
     endpoints: Sequence[Endpoint] = ()
@@ -29,49 +26,57 @@ class Subjects(Struct, frozen=True):
 
     @property
     def datapaths(self) -> set[str]:
-        """Return the names of their switches and routers."""
-        nics = (nic for end in self.endpoints for nic in (end, *end.attached))
+        """The names of their switches and routers."""
+        nics = (nic for endpoint in self.endpoints for nic in (endpoint, *endpoint.attached))
         return {name for nic in nics for name in (nic.switch, nic.vpc) if name}
 
 
 def find_subjects(cluster: Cluster, text: str) -> Subjects:
-    """Return what ``text`` names: by a port or address, a name or workload, or else the beginning of a name."""
+    """Return the endpoints with this port, address, name or workload, or else with this start of a name.
+
+    Returns none if there are too many. Raises ClusterError.
+    """
     endpoints = cluster.inventory().endpoints
-    if holders := [end for end in endpoints if text in (end.lsp, end.mac, *end.ips)]:
-        return Subjects(holders, _with_groups(cluster, {text}))
-    named = _named(endpoints, text)
-    if not named or len(named) > MOST_SUBJECTS:
+    if owners := [endpoint for endpoint in endpoints if text in _identifiers(endpoint)]:
+        return Subjects(owners, _with_groups(cluster, {text}))
+    named = _find_by_name(endpoints, text)
+    if not 0 < len(named) <= _MAX_ENDPOINTS:
         return Subjects()
-    own = {name for end in named for name in (end.lsp, end.mac, *end.ips) if name}
-    return Subjects(named, _with_groups(cluster, own))
+    identifiers = {identifier for endpoint in named for identifier in _identifiers(endpoint)}
+    return Subjects(named, _with_groups(cluster, identifiers - {""}))
 
 
-def _named(endpoints: Sequence[Endpoint], text: str) -> list[Endpoint]:
-    # A pod in the host's network has no flows of its own: its address is the node's.
-    candidates = [end for end in endpoints if not end.host_network]
-    exact = [end for end in candidates if text in (end.key, end.name)]
-    # A Service and its pods often share a name: that finds both.
-    if len(text) < LEAST_PREFIX or any(_is_whole_name(end, text) for end in exact):
+def _identifiers(endpoint: Endpoint) -> tuple[str, ...]:
+    return endpoint.lsp, endpoint.mac, *endpoint.ips
+
+
+def _find_by_name(endpoints: Sequence[Endpoint], text: str) -> list[Endpoint]:
+    # A pod in the host's network has no flows of its own, since its address is the node's.
+    candidates = [endpoint for endpoint in endpoints if not endpoint.host_network]
+    exact = [endpoint for endpoint in candidates if text in (endpoint.key, endpoint.name)]
+    if len(text) < _MIN_PREFIX or any(_is_unambiguous(endpoint, text) for endpoint in exact):
         return exact
-    return [end for end in candidates if _begins(end, text)]
+    return [endpoint for endpoint in candidates if _starts_with(endpoint, text)]
 
 
-def _is_whole_name(endpoint: Endpoint, text: str) -> bool:
+def _is_unambiguous(endpoint: Endpoint, text: str) -> bool:
+    """Return False for the bare name of a Service: its pods' names often start with it, and should be found too."""
     return endpoint.key == text or endpoint.kind != "service"
 
 
-def _begins(endpoint: Endpoint, text: str) -> bool:
+def _starts_with(endpoint: Endpoint, text: str) -> bool:
     names = (endpoint.key, endpoint.title) if "/" in text else (endpoint.short_name,)
     return any(name.startswith(text) for name in names)
 
 
-def _with_groups(cluster: Cluster, own: set[str]) -> list[str]:
-    """Return ports and addresses together with the address sets and port groups that have one."""
-    names = sorted(own)
-    for table, column in (("Address_Set", "addresses"), ("Port_Group", "ports")):
-        for row in cluster.rows("sb", table, ("name", column), max_age=ROWS_SECONDS).value:
-            if not own.isdisjoint(many(row[column])):
-                # The name of a port group begins with the key of its datapath there.
-                name = str(row["name"])
-                names.append(f"${name}" if table == "Address_Set" else f"@{name.partition('_')[2]}")
-    return names
+def _with_groups(cluster: Cluster, identifiers: set[str]) -> list[str]:
+    """Return ports and addresses, followed by the address sets and port groups that contain one of them."""
+
+    def containing(table: str, column: str) -> list[str]:
+        rows = cluster.rows("sb", table, ("name", column), max_age=_GROUPS_MAX_AGE).value
+        return [str(row["name"]) for row in rows if not identifiers.isdisjoint(many(row[column]))]
+
+    address_sets = [f"${name}" for name in containing("Address_Set", "addresses")]
+    # In the southbound database, the name of a port group starts with the key of its datapath.
+    port_groups = [f"@{name.partition('_')[2]}" for name in containing("Port_Group", "ports")]
+    return [*sorted(identifiers), *address_sets, *port_groups]

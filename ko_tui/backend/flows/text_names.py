@@ -1,60 +1,80 @@
-"""Names."""
+"""Resolve the addresses, ports and UUIDs in a pasted text to the objects of a cluster."""
 
 from __future__ import annotations
 
+from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING
+from typing import NamedTuple
 
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.trace_names import trace_names
+from ko_tui.backend.cluster.endpoints import trace_names
+from ko_tui.backend.flows.logical import UUIDS_PER_COMMAND, cookie_of, datapaths, flow_rows
+from ko_tui.backend.flows.owners import OWNER_AGE, NorthboundRows, flow_objects
 from ko_tui.errors import KoError
-from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.explain.northbound import find_owner
 from ko_tui.ovn.explain.objects import ObjectNames, object_tokens, owner_label
+from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.versions import OvnVersion, known_release
 from ko_tui.util.regex import regex
 
-if TYPE_CHECKING:
-    pass
-from ko_tui.backend.flows.logical import UUIDS_AT_ONCE, datapaths, flow_rows
-from ko_tui.backend.flows.owners import OWNER_AGE, NorthboundRows, flow_objects
-
 NAMES_SECONDS = 10
-_UUID = regex(r"[\da-f]{8}(?:-[\da-f-]{27})?")  # whole, or as a cookie has it
+_UUID = regex(r"[\da-f]{8}(?:-[\da-f-]{27})?")  # whole, or as a cookie
 
 
-ResolvedNames = tuple[OvnVersion | None, ObjectNames | None, dict[str, ObjectRef]]
+class ResolvedNames(NamedTuple):
+    """What a cluster adds to the explanation of a text. What could not be read is None or missing."""
+
+    version: OvnVersion | None
+    names: ObjectNames | None
+    objects: dict[str, ObjectRef]  # by the word of the text
 
 
 def resolve_names(cluster: Cluster, text: str) -> ResolvedNames:
-    """Return the cluster's OVN release, its names, and the objects that words of a text stand for, as far as known."""
-    with suppress(TimeoutError):  # a text is also explained while the cluster does not respond
-        return cluster.pool.submit(_known, cluster, text).result(NAMES_SECONDS if cluster.live else None)
-    return None, None, {}
+    """Return the cluster's OVN release, its names, and the objects that the words of a text stand for.
+
+    Names are optional: a text is explained even if the cluster fails, or does not respond within NAMES_SECONDS.
+    """
+    try:
+        return cluster.pool.submit(_resolve, cluster, text).result(NAMES_SECONDS if cluster.live else None)
+    except TimeoutError:
+        return ResolvedNames(None, None, {})
 
 
-def _known(cluster: Cluster, text: str) -> ResolvedNames:
+def _resolve(cluster: Cluster, text: str) -> ResolvedNames:
     version = None
     names = None
-    found = dict[str, ObjectRef | None]()
-    words = dict.fromkeys(object_tokens(text))
-    with suppress(KoError):
+    objects = {}
+    with suppress(KoError):  # the release is then inferred from the text
         for row in cluster.rows("sb", "SB_Global", ("options",), max_age=OWNER_AGE).value:
             version = known_release((row["options"] or {}).get("northd_internal_version", ""))
-    with suppress(KoError):
+    with suppress(KoError):  # the objects that were found before the error are kept
         names = trace_names(cluster.inventory().endpoints)
-        rows = NorthboundRows(cluster)
-        found |= {word: names.addresses.get(word) or names.ports.get(word) for word in words}
-        uuids = [word for word in words if _UUID.fullmatch(word)][:UUIDS_AT_ONCE]
-        prefixes = [uuid[:8] for uuid in uuids]
-        south = dict[str, ObjectRef | None](flow_objects(cluster, prefixes))
-        for row in flow_rows(cluster, prefixes, ("_uuid", "logical_port"), "Port_Binding"):
-            south[row["_uuid"][:8]] = names.port(row["logical_port"])
-        for row in flow_rows(cluster, prefixes, ("_uuid", "hostname"), "Chassis"):
-            south[row["_uuid"][:8]] = ObjectRef("Node", row["hostname"])
-        south |= {one.uuid[:8]: names.datapaths.get(one.name) for one in datapaths(cluster).value}
-        for uuid in uuids:
-            found[uuid] = south.get(uuid[:8]) or (find_owner(uuid, rows) if uuid[8:] else None)
-        chassis = cluster.rows("sb", "Chassis", ("name", "hostname"), max_age=OWNER_AGE).value
-        found |= {row["name"]: ObjectRef("Node", row["hostname"]) for row in chassis if row["name"] in words}
-    return version, names, {word: one for word, one in found.items() if one and owner_label(one)}
+        for word, ref in _find_objects(cluster, dict.fromkeys(object_tokens(text)), names):
+            objects[word] = ref
+    return ResolvedNames(version, names, {word: ref for word, ref in objects.items() if ref and owner_label(ref)})
+
+
+def _find_objects(cluster: Cluster, words: Collection[str], names: ObjectNames) -> Iterator[tuple[str, ObjectRef | None]]:
+    """Yield words with their objects, the cheapest lookups first. A later entry for a word replaces an earlier one."""
+    for word in words:
+        yield word, names.addresses.get(word) or names.ports.get(word)
+    uuids = list(filter(_UUID.fullmatch, words))[:UUIDS_PER_COMMAND]
+    southbound = _southbound_objects(cluster, [uuid[:8] for uuid in uuids], names)
+    northbound = NorthboundRows(cluster)
+    for uuid in uuids:
+        yield uuid, southbound.get(uuid[:8]) or (find_owner(uuid, northbound) if len(uuid) > 8 else None)
+    for row in cluster.rows("sb", "Chassis", ("name", "hostname"), max_age=OWNER_AGE).value:
+        if row["name"] in words:
+            yield row["name"], ObjectRef("Node", row["hostname"])
+
+
+def _southbound_objects(cluster: Cluster, cookies: list[str], names: ObjectNames) -> Mapping[str, ObjectRef | None]:
+    """Return the objects behind logical flows, ports, chassis and datapaths, by the first digits of their UUIDs."""
+    objects = dict[str, ObjectRef | None](flow_objects(cluster, cookies))
+    for row in flow_rows(cluster, cookies, ("_uuid", "logical_port"), "Port_Binding"):
+        objects[cookie_of(row)] = names.port(row["logical_port"])
+    for row in flow_rows(cluster, cookies, ("_uuid", "hostname"), "Chassis"):
+        objects[cookie_of(row)] = ObjectRef("Node", row["hostname"])
+    for datapath in datapaths(cluster).value:
+        objects[datapath.uuid[:8]] = names.datapaths.get(datapath.name)
+    return objects

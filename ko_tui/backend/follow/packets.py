@@ -31,7 +31,7 @@ from ko_tui.backend.follow.prediction import (
 )
 from ko_tui.backend.follow.sampling import SampleRate
 from ko_tui.backend.follow.switch import check_duplicate_port
-from ko_tui.backend.operations.temporary_objects import need_write
+from ko_tui.backend.operations.temporary.run import require_write_access
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.plan import make_plan
@@ -84,7 +84,7 @@ def follow(
     """
     require_live_cluster(cluster)
     if probe:
-        need_write(cluster, tr("A probe sends packets as the pod"))
+        require_write_access(cluster, tr("A probe sends packets as the pod"))
         require_sender_in_cluster(result)
     cancel = cancel or Cancel()
     if result.balanced:  # with session affinity, the trace is that of a later packet to one endpoint

@@ -1,0 +1,205 @@
+"""Read the drop counters of one node: of the OpenFlow flows that drop, of tables, and of the datapath."""
+
+from __future__ import annotations
+
+import math
+import threading
+import time
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import NamedTuple
+
+from msgspec import Struct, field
+
+from ko_tui.backend.cluster.all_nodes import run_unless_late
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.runner import CommandRun
+from ko_tui.backend.cluster.tool_errors import ToolFailedError, require_success
+from ko_tui.backend.flows.openflow import dump_flows
+from ko_tui.backend.guard.modes import STRICT
+from ko_tui.backend.guard.tables import ALL_FLOWS, COMPLETE, DROP_ACTIONS, DROPPING, OWN_FLOWS
+from ko_tui.backend.source import Cancel, ForbiddenError, ProgramStartError
+from ko_tui.i18n import tr
+from ko_tui.ovn.output.dump_flows import OpenFlow, parse_line
+from ko_tui.util.regex import regex
+
+NO_COOKIE = "0" * 8  # of the flows that ovn-controller makes without a southbound row
+TABLE_MISS = -1  # the priority of a pseudo-flow that counts the packets for which a table had no flow
+PORT_SECURITY_ACTIONS = "load:0x1->NXM_NX_REG10[12]"  # they mark a packet whose addresses are not allowed
+# OpenFlow tables that are the same in every release (OFTABLE_* in controller/lflow.h):
+LOG_TO_PHY = 64  # the first one after the logical pipelines
+_MAC_BINDING = 66  # the first one that is only used for lookups
+
+SMALL_NODE_FLOWS = 10_000  # up to this many, reading all flows is cheaper than selecting some
+FULL_READ_SECONDS = 60.0  # after which all flows are read again
+_MAX_SELECTORS = 60  # each starts one ovs-ofctl
+_TIMEOUT_SECONDS = 90
+_COMMAND_NOT_FOUND = 127  # exit status of a shell
+
+_DROP_ACTIONS = regex(DROP_ACTIONS)
+_SELECTOR = regex(r"(table|reg0|ct_mark|cookie)=[0-9a-fx/-]+")
+_DROP_MARK = regex(r",((?:reg0|ct_mark)=0x[0-9a-f]+/0x[0-9a-f]+),")
+_MISSING_PROGRAM = regex(r"\b(grep|sed|sort): (command )?not found")
+_TABLE_HEADER = regex(r"^  tables? (\d+)(?:\.\.\.(\d+))?:( ditto)?$")
+_TABLE_FIGURES = regex(r"^    active=(\d+), lookup=(\d+), matched=(\d+)$")
+_COVERAGE = regex(r"^(\w+) .* total: ([1-9]\d*)$")
+_UPCALLS_LOST = regex(r"^  lookups: .*\blost:([1-9]\d*)")
+_PORT_HEADER = regex(r"^  port \d+: (\S+)(?: \((\w+))?")
+_PORT_DROPPED = regex(r"^    (RX|TX) .*\bdropped:([1-9]\d*)")
+# The flows count these packets too. In the second, a userspace datapath counts each packet that it passes to
+# ovn-controller or a collector (EAGAIN of process_upcall in ofproto-dpif-upcall.c).
+_COUNTED_BY_FLOWS = frozenset({"drop_action_of_pipeline", "datapath_drop_userspace_action_error"})
+
+FlowKey = tuple[int | None, int, str]  # table, priority, match
+
+
+class NodeCounters(Struct, frozen=True):
+    """The flows of a node that have dropped packets, and what is needed to read them more cheaply next time.
+
+    A counter of the datapath appears as a pseudo-flow without a table, whose match is the counter's name. Times are
+    values of time.monotonic().
+    """
+
+    read_at: float
+    flows: Mapping[FlowKey, OpenFlow]
+    selectors: frozenset[str] = frozenset()  # matches for ovs-ofctl that together select all flows that can drop
+    fully_read_at: float = 0.0
+    sizes_when_read: Mapping[int, int] = field(default_factory=dict)  # table -> its flows when all were last read
+    sizes: Mapping[int, int] = field(default_factory=dict)  # table -> its flows now
+    command: str = ""
+
+
+class TableStatistics(NamedTuple):
+    """One table in the output of ``ovs-ofctl dump-tables``."""
+
+    table: int
+    flows: int
+    lookups: int
+    matched: int
+
+
+def read_node(cluster: Cluster, node: str, previous: NodeCounters | None, late: Cancel) -> NodeCounters:
+    """Return the drop counters of a node. ``late`` gives up on it. Raises ClusterError.
+
+    The flows are filtered in the node's pod where that is possible, since a node may have very many.
+    """
+    cannot_filter: threading.Event = cluster.cache.get("cannot filter flows", threading.Event, max_age=math.inf).value
+    if cluster.live and not cannot_filter.is_set() and cluster.options.mode != STRICT:
+        selection = choose_selection(previous)
+        if run := _run_filter(cluster, node, selection, late):
+            return parse_filtered(run, selection, previous)
+        cannot_filter.set()
+    dump = dump_flows(cluster, node, named=False, cancel=late)
+    return NodeCounters(time.monotonic(), _by_key(filter(has_dropped, dump.flows)), command=dump.command)
+
+
+def has_dropped(flow: OpenFlow) -> bool:
+    """Return whether a flow has dropped packets, or has marked them for a later table to drop.
+
+    In a lookup table, "drop" only ends the lookup, as in the flows that count how often a MAC binding is used. That
+    includes table 254, which belongs to Open vSwitch.
+    """
+    is_lookup = (flow.table or 0) >= _MAC_BINDING and flow.actions != PORT_SECURITY_ACTIONS
+    return bool(flow.packets) and not is_lookup and _DROP_ACTIONS.match(flow.actions) is not None
+
+
+def choose_selection(previous: NodeCounters | None) -> str:
+    """Return which flows to read: all, or on a large node those that can drop and the tables that have changed."""
+    if previous is None or not previous.selectors or sum(previous.sizes.values()) < SMALL_NODE_FLOWS:
+        return ALL_FLOWS
+    if time.monotonic() - previous.fully_read_at > FULL_READ_SECONDS:
+        return ALL_FLOWS
+    changed = (table for table, size in previous.sizes.items() if size != previous.sizes_when_read.get(table))
+    selectors = previous.selectors | {f"table={table}" for table in changed}
+    return " ".join(sorted(selectors)) if len(selectors) <= _MAX_SELECTORS else ALL_FLOWS
+
+
+def parse_filtered(run: CommandRun, selection: str, previous: NodeCounters | None) -> NodeCounters:
+    """Return the counters in the output of the filter script. Raises ToolFailedError if it is incomplete."""
+    lines = run.stdout.splitlines()
+    if not COMPLETE.issubset(lines):
+        require_success(run)
+        raise ToolFailedError(tr("ovs-ofctl in {pod} ended early: {why}", pod=run.pod, why=run.stderr.strip()))
+    flows = _by_key(filter(has_dropped, (parse_line(line) for line in lines if "actions=" in line)))
+    selectors = frozenset((*filter(_SELECTOR.fullmatch, lines), *map(_selector_of, flows.values())))
+    tables = list(parse_tables(run.stdout))
+    flows |= _by_key(_pseudo_flows(tables, lines))
+    sizes = {statistics.table: statistics.flows for statistics in tables}
+    now = time.monotonic()
+    if selection == ALL_FLOWS or previous is None:
+        return NodeCounters(now, flows, selectors, now, sizes, sizes, run.kubectl())
+    selected = selection.split()
+    sizes_when_read = {
+        table: size if f"table={table}" in selected else previous.sizes_when_read.get(table, 0)
+        for table, size in sizes.items()
+    }
+    selectors |= previous.selectors
+    return NodeCounters(now, flows, selectors, previous.fully_read_at, sizes_when_read, sizes, run.kubectl())
+
+
+def parse_tables(text: str) -> Iterator[TableStatistics]:
+    """Yield the tables in the output of ``ovs-ofctl dump-tables``."""
+    tables = range(0)
+    figures = (0, 0, 0)
+    for line in text.splitlines():
+        if header := _TABLE_HEADER.match(line):
+            tables = range(int(header[1]), int(header[2] or header[1]) + 1)
+            if header[3]:  # "ditto": the same figures as the table before
+                yield from (TableStatistics(table, *figures) for table in tables)
+        elif match := _TABLE_FIGURES.match(line):
+            figures = (int(match[1]), int(match[2]), int(match[3]))
+            yield from (TableStatistics(table, *figures) for table in tables)
+
+
+def parse_counters(lines: Sequence[str]) -> Iterator[tuple[str, int]]:
+    """Yield the drop counters of the datapath and its ports, such as ``conntrack_full`` or ``rx_dropped eth0``.
+
+    ``lines`` are the output of ``coverage/show`` and ``dpctl/show -s`` of ovs-appctl.
+    """
+    for line in lines:
+        if (counter := _COVERAGE.match(line)) and counter[1] not in _COUNTED_BY_FLOWS:
+            yield counter[1], int(counter[2])
+    yield from _parse_datapaths(lines)
+
+
+def _parse_datapaths(lines: Iterable[str]) -> Iterator[tuple[str, int]]:
+    port = ""
+    is_kernel_datapath = False
+    for line in lines:
+        if line.startswith(("netdev@", "system@")):
+            is_kernel_datapath = line.startswith("system@")
+        elif is_kernel_datapath and (lost := _UPCALLS_LOST.match(line)):
+            yield "upcalls_lost", int(lost[1])
+        elif header := _PORT_HEADER.match(line):
+            port = "" if header[2] in ("tap", "internal") else header[1]  # a bridge's own interface is often down
+        elif port and (dropped := _PORT_DROPPED.match(line)):
+            yield f"{dropped[1].lower()}_dropped {port}", int(dropped[2])
+
+
+def _run_filter(cluster: Cluster, node: str, selection: str, late: Cancel) -> CommandRun | None:
+    """Run the filter script on a node; return None if it cannot run in this cluster."""
+    try:
+        run = run_unless_late(cluster, cluster.ovs(node), (*DROPPING, selection), timeout=_TIMEOUT_SECONDS, late=late)
+    except (ForbiddenError, ProgramStartError):  # the admission policy of an older ko-tui, or no shell in the image
+        return None
+    return None if run.exit_code == _COMMAND_NOT_FOUND or _MISSING_PROGRAM.search(run.stderr) else run
+
+
+def _pseudo_flows(tables: Iterable[TableStatistics], lines: Sequence[str]) -> Iterator[OpenFlow]:
+    """Yield the drops that no flow counts: misses in the logical tables, and the counters of the datapath."""
+    for table, _, lookups, matched in tables:
+        if lookups > matched and table < LOG_TO_PHY:
+            yield OpenFlow("", NO_COOKIE, table, TABLE_MISS, "", "drop", packets=lookups - matched)
+    for name, packets in parse_counters(lines):
+        yield OpenFlow("", NO_COOKIE, None, TABLE_MISS, name, "drop", packets=packets)
+
+
+def _selector_of(flow: OpenFlow) -> str:
+    """Return a match for ovs-ofctl that selects a flow and similar ones: by OVN's mark, or else by the table."""
+    if flow.cookie == NO_COOKIE:
+        return OWN_FLOWS
+    mark = _DROP_MARK.search(f",{flow.match},")
+    return mark[1] if mark else f"table={flow.table}"
+
+
+def _by_key(flows: Iterable[OpenFlow]) -> dict[FlowKey, OpenFlow]:
+    return {flow.key: flow for flow in flows}
