@@ -1,97 +1,125 @@
-"""Changes."""
+"""List what changed in the network, from the logs of OVN's databases."""
 
 from __future__ import annotations
 
 import heapq
-from contextlib import suppress
+from collections.abc import Sequence
 from datetime import datetime
 from functools import partial
-from typing import Any
 
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.cluster.southbound import AHEAD_MB
-from ko_tui.backend.database_log.log import DELAY, DatabaseLog, read_database_log
+from ko_tui.backend.database_log.log import PROPAGATION_SECONDS, DatabaseLog, read_database_log
 from ko_tui.backend.database_log.times import cluster_time, parse_time
-from ko_tui.backend.source import SERVICES
+from ko_tui.backend.source import SERVICES, Cancel
+from ko_tui.backend.views import Service
 from ko_tui.errors import KoError
 from ko_tui.ovn.explain.changes import ChangeSet, ObjectChange, find_changes, find_learned_macs, find_moves
-from ko_tui.ovn.explain.model import ObjectRef
+from ko_tui.ovn.object_ref import ObjectRef
 
 
 def changes_since(
-    cluster: Cluster, since: str = "", about: str = "", *, everything: bool = False, **options: Any
+    cluster: Cluster,
+    since: str = "",
+    about: str = "",
+    *,
+    everything: bool = False,
+    limit: float = 0,
+    cancel: Cancel | None = None,
 ) -> tuple[ChangeSet, DatabaseLog]:
-    """Return what changed, all of it or after a time: what concerns the pod ``about``, or whose name contains that.
+    """Return the changes after the time ``since``, or all for "", and the northbound log from that time on.
 
-    Ports that changed their node are included if the southbound log is small, or with ``everything``; not with a
-    ``limit``, which asks for a quick look: then only the newest change names its writer.
+    ``about`` selects those that concern a pod, or else those whose kind and name contain it. ``everything`` also lists
+    pods and learned MAC addresses. With a ``limit`` on the log's size in MB this is a quick summary: the southbound log
+    is not read, and only the newest change names its writer. Raises what :func:`read_database_log` raises.
     """
     start = parse_time(since, cluster_time(cluster)) if since else 0.0
-    known = read_database_log(cluster, "nb", **options)
+    log = read_database_log(cluster, "nb", limit=limit, cancel=cancel)
     if start:
-        known = replace(known, history=known.history.after(start))
-    ends = cluster.inventory().endpoints if "/" in about else ()
-    port = next((end.lsp for end in ends if about in (end.key, end.short_key)), "")
-    with_pods = everything or bool(about and not port)
-    found = find_changes(known.history, services(cluster), everything=with_pods, port=port)
-    found.without_moves = True
-    if "limit" not in options:
-        with suppress(KoError):
-            south = read_database_log(cluster, "sb", limit=0 if everything else AHEAD_MB, **options).history
-            south = south.after(known.history.since)
-            macs = [] if port else find_learned_macs(south)
-            lists = found.listed, find_moves(south, port), macs if everything else []
-            found.listed = [*heapq.merge(*lists, key=lambda change: -change.time)]
-            found.learned = len(macs)
-            found.without_moves = False
-    wanted = "" if port else about.lower().replace("svc/", "service/")
-    found.listed = [c for c in found.listed if wanted in f"{c.object.kind}/{c.object.path}".lower()]
-    _add_writers(cluster, found.listed[:1] if "limit" in options else found.listed)
-    return found, known
+        log = replace(log, history=log.history.after(start))
+    port = _port_of(cluster, about)
+    name_filter = "" if port else about.lower().replace("svc/", "service/")
+    changes = find_changes(log.history, service_refs(cluster), everything=everything or bool(name_filter), port=port)
+    changes.without_moves = True
+    if not limit:
+        changes = _with_southbound_changes(cluster, changes, log.history.since, port, everything, cancel)
+    changes.listed = _with_name(changes.listed, name_filter)
+    _add_writers(cluster, changes.listed[:1] if limit else changes.listed, cancel or Cancel())
+    return changes, log
 
 
-def in_namespace(listed: list[ObjectChange], namespace: str) -> list[ObjectChange]:
-    """Return the changes that may concern a namespace, all for "". A Subnet or a Vpc has none, and may concern each."""
-    return [change for change in listed if not namespace or change.object.namespace in ("", namespace)]
+def in_namespace(changes: Sequence[ObjectChange], namespace: str) -> list[ObjectChange]:
+    """Return the changes that may concern a namespace, or all for "". A cluster-wide object may concern any."""
+    return [change for change in changes if not namespace or change.object.namespace in ("", namespace)]
 
 
-def _add_writers(cluster: Cluster, listed: list[ObjectChange]) -> None:
-    """Name the writer of each object's latest change. That takes a request for each object."""
-    latest = {(c.object.kind, c.object.path): c for c in reversed(listed) if not c.commands}
-    for change, writer in zip(
-        latest.values(), cluster.pool.map(partial(_writer, cluster), latest.values()), strict=True
-    ):
-        change.writer = writer
-
-
-def _writer(cluster: Cluster, change: ObjectChange) -> str:
-    """Return the program that wrote an object just before OVN's databases changed; "" when it is not known."""
-    if change.object.kind not in KINDS:
-        return ""
+def service_refs(cluster: Cluster) -> dict[str, ObjectRef]:
+    """Return the Services by their cluster and external IPs; none if they cannot be listed."""
     try:
-        item = cluster.source.get(KINDS[change.object.kind], change.object.namespace, change.object.name)
-    except KoError:  # it is gone, or may not be read
-        return ""
-    written = [
-        (datetime.fromisoformat(each.time).timestamp(), each.manager)
-        for each in item.metadata.managed_fields
-        if each.time and not each.subresource and not each.manager.startswith("kube-ovn")
-    ]
-    time, manager = max(written, default=(0.0, ""))
-    return manager if abs(change.time - time) < DELAY else ""
-
-
-def services(cluster: Cluster) -> dict[str, ObjectRef]:
-    """Return the Services by their addresses; none where they cannot be listed."""
-    try:
-        services = cluster.source.list(SERVICES).items
-    except KoError:
+        services = [Service(item) for item in cluster.source.list(SERVICES).items]
+    except KoError:  # their changes are then listed by address
         return {}
     return {
         address: ObjectRef("Service", service.name, namespace=service.namespace)
         for service in services
-        for address in [*(service.spec.get("clusterIPs") or ()), *(service.spec.get("externalIPs") or ())]
+        for address in (*service.cluster_ips, *service.external_ips)
     }
+
+
+def _port_of(cluster: Cluster, name: str) -> str:
+    """Return the logical port of the endpoint ``NAMESPACE/NAME``; "" if there is none."""
+    if "/" not in name:
+        return ""
+    endpoints = cluster.inventory().endpoints
+    return next((endpoint.lsp for endpoint in endpoints if name in (endpoint.key, endpoint.short_key)), "")
+
+
+def _with_name(changes: Sequence[ObjectChange], text: str) -> list[ObjectChange]:
+    return [change for change in changes if text in f"{change.object.kind}/{change.object.path}".lower()]
+
+
+def _with_southbound_changes(
+    cluster: Cluster, changes: ChangeSet, since: float, port: str, everything: bool, cancel: Cancel | None
+) -> ChangeSet:
+    """Add the ports that moved to another node, and count the learned MAC addresses.
+
+    A large southbound log is read only with ``everything``. If it is not read, ``without_moves`` stays set.
+    """
+    try:
+        log = read_database_log(cluster, "sb", limit=0 if everything else AHEAD_MB, cancel=cancel)
+        history = log.history.after(since)
+        macs = [] if port else find_learned_macs(history)
+        moves = find_moves(history, port)
+    except KoError:
+        return changes
+    listed = heapq.merge(changes.listed, moves, macs if everything else [], key=lambda change: -change.time)
+    return replace(changes, listed=list(listed), learned=len(macs), without_moves=False)
+
+
+def _add_writers(cluster: Cluster, changes: Sequence[ObjectChange], cancel: Cancel) -> None:
+    """Set the writer of each object's latest change. That takes one request for each object."""
+    by_object = {(change.object.kind, change.object.path): change for change in reversed(changes) if not change.commands}
+    latest = list(by_object.values())
+    for change, writer in zip(latest, cluster.pool.map(partial(_find_writer, cluster, cancel), latest), strict=True):
+        change.writer = writer
+
+
+def _find_writer(cluster: Cluster, cancel: Cancel, change: ObjectChange) -> str:
+    """Return the field manager that wrote an object just before the change; "" if it is not known."""
+    ref = change.object
+    if ref.kind not in KINDS or cancel.cancelled:
+        return ""
+    try:
+        item = cluster.source.get(KINDS[ref.kind], ref.namespace, ref.name)
+    except KoError:  # it was deleted, or may not be read
+        return ""
+    writes = [
+        (datetime.fromisoformat(entry.time).timestamp(), entry.manager)
+        for entry in item.metadata.managed_fields
+        if entry.time and not entry.subresource and not entry.manager.startswith("kube-ovn")
+    ]
+    time, manager = max(writes, default=(0.0, ""))
+    return manager if abs(change.time - time) < PROPAGATION_SECONDS else ""

@@ -1,4 +1,7 @@
-"""Files."""
+"""Fetch the database file of an ovn-central member.
+
+The file holds the member's last compaction and every transaction since. Each member compacts at its own times.
+"""
 
 from __future__ import annotations
 
@@ -17,90 +20,110 @@ from ko_tui.errors import ClusterError, UsageError
 from ko_tui.i18n import N_, tr
 
 ASK_MB = 100
-"""A larger file is read only after a question."""
-OVERLAP = 4096  # bytes that are read again, to see that a file is still the same
-BEHIND = 100  # entries by which a member may be behind the others: they are not asked at the same moment
+"""A larger file is read only after a confirmation."""
+_OVERLAP_BYTES = 4096  # that are read again, to check that the file was not compacted
+_MAX_GROWTH = 1.2  # beyond this factor, the whole file in compressed form is smaller than its new part
+_MAX_LAG = 100  # log entries by which a member may seem behind, since the members are not read at the same moment
+_GZIP_WARNING = 2  # exit status when the file grew while it was compressed
 
 
 class NoHistory(ClusterError):
-    """No member's log can be read."""
+    """The log of a database cannot be read, or does not reach back far enough."""
 
     title = N_("The history is not available")
 
 
 class LargeLog(UsageError):
-    """The file is larger than ASK_MB, and nobody has agreed to read it."""
+    """The file is too large to be read without a confirmation."""
 
     title = N_("The log is large")
 
 
 def database_path(database: DatabaseName) -> str:
+    """Return the path of a database's file in an ovn-central pod."""
     return f"/etc/ovn/ovn{database}_db.db"
 
 
-def fetch_log(
-    cluster: Cluster, database: DatabaseName, *, limit: float = 0, cancel: Cancel | None = None
-) -> tuple[str, bytes]:
-    """Return the name of a member's pod, and the file of its database, compressed.
+def log_cache_key(database: DatabaseName) -> tuple[str, str]:
+    """Return the key of a database's log in the cluster's cache."""
+    return "history", database
 
-    Of the file that was read before only what is new is read. Above ASK_MB ``cluster.confirm_large_read`` is asked;
-    above a
-    ``limit`` in MB nothing is read. Raises ClusterError kinds and LargeLog.
+
+def fetch_log(cluster: Cluster, database: DatabaseName, *, limit: float = 0, cancel: Cancel | None = None) -> tuple[str, bytes]:
+    """Return the name of a member's pod, and its database file compressed with gzip.
+
+    If the file was fetched before, only its new part is read. A file above ``limit`` MB is not read; without a limit,
+    one above ASK_MB needs the user's confirmation. Raises ClusterError and LargeLog.
     """
     pod = member_with_longest_log(cluster, database)
-    before = cluster.cache.peek(("history", database))
-    size = int(require_success(cluster.run(pod, ("stat", "-c", "%s", database_path(database)))).stdout)
-    kept = gzip.decompress(before.value.packed) if before and before.value.pod == pod.name else b""
-    # else the whole is less to send
-    if before and len(kept) > OVERLAP and len(kept) <= size < len(kept) * 1.2:
-        new = _appended(cluster, pod, database, kept, cancel)
-        if new is not None:
-            return pod.name, before.value.packed + gzip.compress(new, 1)
+    size = int(require_success(cluster.run(pod, ("stat", "-c", "%s", database_path(database)), cancel=cancel)).stdout)
+    if (updated := _update_cached_file(cluster, pod, database, size, cancel)) is not None:
+        return pod.name, updated
     if size > (limit or ASK_MB) * 1e6 and (limit or not cluster.confirm_large_read(size, pod.name)):
         raise LargeLog(
-            tr(
-                "The log of {schema} on {pod} has {size:.0f} MB.",
-                schema=SCHEMA[database],
-                pod=pod.name,
-                size=size / 1e6,
-            ),
+            tr("The log of {schema} on {pod} has {size:.0f} MB.", schema=SCHEMA[database], pod=pod.name, size=size / 1e6),
             tr("To read it, add --large on the command line, or confirm the question."),
         )
-    packed = bytearray()
+    compressed = bytearray()
     argv = ("nice", "gzip", "-c", database_path(database))
-    run = cluster.run(pod, argv, timeout=BACKUP_SECONDS, cancel=cancel, on_stdout=packed.extend)
-    if run.exit_code != 2 or not packed:  # a warning: the file grew meanwhile
+    run = cluster.run(pod, argv, timeout=BACKUP_SECONDS, cancel=cancel, on_stdout=compressed.extend)
+    if run.exit_code != _GZIP_WARNING or not compressed:
         require_success(run)
-    return pod.name, bytes(packed)
+    return pod.name, bytes(compressed)
 
 
-def _appended(
-    cluster: Cluster, pod: PodRef, database: DatabaseName, kept: bytes, cancel: Cancel | None = None
+def read_appended(
+    cluster: Cluster, pod: PodRef, database: DatabaseName, earlier: bytes, cancel: Cancel | None = None
 ) -> bytes | None:
-    """Return what a member's file has behind ``kept``; None when it was compacted or may not be read in part."""
-    overlap = kept[-OVERLAP:]
-    new = bytearray()
-    tail = ("tail", "-c", f"+{len(kept) - len(overlap) + 1}", database_path(database))
-    with suppress(ForbiddenError):  # by an older admission policy
-        require_success(cluster.run(pod, tail, cancel=cancel, on_stdout=new.extend))
-    return bytes(new[len(overlap) :]) if new.startswith(overlap) else None
+    """Return what was appended to a member's file since it had the content ``earlier``.
+
+    Returns None if the file was compacted since, or if it may not be read in part.
+    """
+    overlap = earlier[-_OVERLAP_BYTES:]
+    tail = bytearray()
+    argv = ("tail", "-c", f"+{len(earlier) - len(overlap) + 1}", database_path(database))
+    with suppress(ForbiddenError):  # the admission policy of an older ko-tui does not allow tail
+        require_success(cluster.run(pod, argv, cancel=cancel, on_stdout=tail.extend))
+    return bytes(tail[len(overlap) :]) if tail.startswith(overlap) else None
 
 
 def member_with_longest_log(cluster: Cluster, database: DatabaseName) -> PodRef:
-    """Return the member whose log reaches back farthest, a follower if it will do.
+    """Return the up-to-date member whose log reaches back farthest, preferring a follower. Raises NoHistory.
 
-    By the numbers in the log, not by clocks: all members of a cluster give an entry the same one.
+    Members are compared by their log indexes, which unlike clocks are the same across a Raft cluster.
     """
-    members = [m for m in probe_members(cluster, database) if m.is_healthy]
-    clusters = Counter(member.status.cluster_id for member in members)
-    own = [
-        member for member in members if member.status.cluster_id == max(clusters, key=clusters.__getitem__)
-    ]
-    if not own:
+    statuses = {member.pod: member.status for member in probe_members(cluster, database) if member.is_healthy}
+    if not statuses:
         raise NoHistory(
             tr("No member of {schema} responds, so its log cannot be read.", schema=SCHEMA[database]),
             tr("See ko-tui status."),
         )
-    current = max(member.status.log_next for member in own) - BEHIND
-    best = min(own, key=lambda m: (m.status.log_next < current, m.status.log_first, m.status.is_leader))
-    return next(tool_container(pod) for pod in cluster.app_pods(CENTRAL) if pod.name == best.pod)
+    [(cluster_id, _)] = Counter(status.cluster_id for status in statuses.values()).most_common(1)
+    statuses = {pod: status for pod, status in statuses.items() if status.cluster_id == cluster_id}
+    current = max(status.log_next for status in statuses.values()) - _MAX_LAG
+
+    def rank(pod: str) -> tuple[bool, int, bool]:
+        status = statuses[pod]
+        return status.log_next < current, status.log_first, status.is_leader
+
+    return central_pods(cluster)[min(statuses, key=rank)]
+
+
+def central_pods(cluster: Cluster) -> dict[str, PodRef]:
+    """Return the ovn-central pods by name."""
+    return {pod.name: tool_container(pod) for pod in cluster.app_pods(CENTRAL)}
+
+
+def _update_cached_file(
+    cluster: Cluster, pod: PodRef, database: DatabaseName, size: int, cancel: Cancel | None
+) -> bytes | None:
+    """Return the cached file with its new part added; None if the whole file of ``size`` bytes must be read."""
+    cached = cluster.cache.peek(log_cache_key(database))
+    if cached is None or cached.value.pod != pod.name:
+        return None
+    compressed: bytes = cached.value.packed
+    earlier = gzip.decompress(compressed)
+    if not _OVERLAP_BYTES < len(earlier) <= size < len(earlier) * _MAX_GROWTH:
+        return None
+    appended = read_appended(cluster, pod, database, earlier, cancel)
+    return None if appended is None else compressed + gzip.compress(appended, 1)

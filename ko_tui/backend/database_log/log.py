@@ -1,7 +1,4 @@
-"""The past of a cluster's databases, from the files of its ovn-central members or of a saved cluster.
-
-A member's file has its last compaction and every transaction since, and each member compacts at another time.
-"""
+"""Read the transaction history of a cluster's databases, live or saved."""
 
 from __future__ import annotations
 
@@ -9,95 +6,122 @@ import gzip
 import io
 import zlib
 from math import inf
-from typing import Any
+from pathlib import Path
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.databases import SCHEMA, DatabaseName
-from ko_tui.backend.cluster.pods import CENTRAL, tool_container
 from ko_tui.backend.database_log.consistency import differing_rows, is_far_from_saved
 from ko_tui.backend.database_log.files import (
     NoHistory,
-    _appended,
+    central_pods,
     database_path,
     fetch_log,
+    log_cache_key,
+    read_appended,
 )
 from ko_tui.backend.database_log.times import cluster_time
-from ko_tui.backend.source import NotInSnapshotError
+from ko_tui.backend.source import Cancel, NotInSnapshotError
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.northbound import HINT_LENGTH
 from ko_tui.ovn.ovsdb.history import JUMP, History, read_history
 from ko_tui.util.regex import regex
 
-MAX_AGE = 60.0
-DELAY = 10.0
-"""Seconds that Kube-OVN may take to bring an object's change into OVN's databases."""
-_WRITTEN = regex(rb'"([\da-f]{8})-[\da-f-]{27}": ?{')
-_HINT = regex(rb'"stage-hint", ?"([\da-f]{8})"')
+MAX_AGE = 60.0  # seconds for which the log of a live cluster is cached
+PROPAGATION_SECONDS = 10.0
+"""How long Kube-OVN may take to bring the change of an object into OVN's databases."""
+_WRITTEN_ROW = regex(rb'"([\da-f]{8})-[\da-f-]{27}": ?{')
+_STAGE_HINT = regex(rb'"stage-hint", ?"([\da-f]{8})"')
 
 
 class DatabaseLog(Struct, frozen=True):
-    """A history, and the pod whose file it is from: "" for a file of this machine."""
+    """The history of a database, and where it was read."""
 
     history: History
-    pod: str = ""
-    packed: bytes = b""  # the file
-    skew: float = 0.0  # of a southbound one: seconds by which its clock is ahead of the northbound one
+    pod: str = ""  # "" for a local file
+    packed: bytes = b""  # the file, compressed with gzip
+    skew: float = 0.0  # of a southbound log: the seconds by which its clock was ahead of the northbound one
     unverified: bool = False  # its end could not be compared with the database
 
 
-def read_database_log(cluster: Cluster, database: DatabaseName, **options: Any) -> DatabaseLog:
-    """Return the history of a database, read at most a minute ago. Raises DatabaseFileError, and as ``fetch_log``."""
+def read_database_log(
+    cluster: Cluster, database: DatabaseName, *, limit: float = 0, cancel: Cancel | None = None
+) -> DatabaseLog:
+    """Return the log of a database, preceded by that of any ``--history`` snapshots.
+
+    For ``limit``, see :func:`fetch_log`. Raises NoHistory, LargeLog, DatabaseFileError and ClusterError.
+    """
 
     def read() -> DatabaseLog:
         if (path := getattr(cluster.source, "log_file", None)) is not None:
-            with path.open("rb") as stream:
-                history = read_history(stream, path.name)
-            if history.begin.name != SCHEMA[database]:
-                cluster.source.database(database)  # type: ignore[attr-defined]  # raises an error that says what it holds
-            return DatabaseLog(history)
-        try:
-            pod, packed = fetch_log(cluster, database, **options)
-        except NotInSnapshotError:
-            raise NoHistory(
-                tr("{name} has no history.", name=cluster.info.label),
-                tr("ko-tui snapshot save keeps it in new snapshots."),
-            ) from None
-        try:
-            with gzip.open(io.BytesIO(packed)) as stream:
-                history = read_history(stream, database_path(database))  # type: ignore[arg-type]
-        except (OSError, EOFError, zlib.error) as error:
-            raise NoHistory(
-                tr("The log of {pod} did not arrive whole: {error}", pod=pod, error=error),
-                tr("Run the command again."),
-            ) from None
-        return _verified(cluster, database, DatabaseLog(history, pod, packed))
+            log = _read_local_file(cluster, database, path)
+        else:
+            log = _verified(cluster, database, _read_member_file(cluster, database, limit, cancel))
+        for snapshot in sorted(cluster.earlier_snapshots, key=cluster_time, reverse=True):
+            log = replace(log, history=_prepend(snapshot, cluster, database, log.history))
+        return log
 
-    def ask() -> DatabaseLog:
-        known = read()
-        root = f"{database.upper()}_Global"
-        for saved in sorted(cluster.earlier_snapshots, key=cluster_time, reverse=True):
-            older = read_database_log(saved, database, limit=inf).history
-            roots = {uuid for each in (older, known.history) for uuid in each.at(1).table(root)}
-            if len(roots) > 1 or cluster_time(saved) > cluster_time(cluster):
-                raise NoHistory(
-                    tr("{name} is not an earlier snapshot of these databases.", name=saved.info.label),
-                    tr("Give --history only older snapshots of the same cluster."),
-                )
-            known = replace(known, history=older.continued(cluster_time(saved), known.history))
-        return known
-
-    age = MAX_AGE if cluster.live else inf
-    return cluster.cache.get(("history", database), ask, max_age=age).value
+    return cluster.cache.get(log_cache_key(database), read, max_age=MAX_AGE if cluster.live else inf).value
 
 
-def _verified(cluster: Cluster, database: DatabaseName, known: DatabaseLog) -> DatabaseLog:
-    """Return a history whose end is the database of now, or mark it ``unverified``. Raises NoHistory if they differ."""
+def read_database_logs(cluster: Cluster, *, cancel: Cancel | None = None) -> tuple[DatabaseLog, DatabaseLog]:
+    """Return the northbound and the southbound log, read in parallel. All times are by the northbound clock."""
+    reading_north = cluster.pool.submit(read_database_log, cluster, "nb", cancel=cancel)
+    south = read_database_log(cluster, "sb", cancel=cancel)
+    north = reading_north.result()
+    if skew := _clock_skew(north.history, south.history):
+        transactions = [replace(transaction, time=transaction.time - skew) for transaction in south.history.transactions]
+        history = replace(south.history, since=south.history.since - skew, transactions=transactions)
+        south = replace(south, history=history, skew=skew)
+    return north, south
+
+
+def _read_local_file(cluster: Cluster, database: DatabaseName, path: Path) -> DatabaseLog:
+    with path.open("rb") as stream:
+        history = read_history(stream, path.name)
+    if history.begin.name != SCHEMA[database]:
+        # This raises an error that names the database in the file.
+        cluster.source.database(database)  # type: ignore[attr-defined]
+    return DatabaseLog(history)
+
+
+def _read_member_file(cluster: Cluster, database: DatabaseName, limit: float, cancel: Cancel | None) -> DatabaseLog:
     try:
-        differs = _differs(cluster, database, known)
+        pod, packed = fetch_log(cluster, database, limit=limit, cancel=cancel)
+    except NotInSnapshotError:
+        raise NoHistory(
+            tr("{name} has no history.", name=cluster.info.label), tr("ko-tui snapshot save keeps it in new snapshots.")
+        ) from None
+    try:
+        with gzip.open(io.BytesIO(packed)) as stream:
+            history = read_history(stream, database_path(database))  # type: ignore[arg-type]
+    except (OSError, EOFError, zlib.error) as error:
+        raise NoHistory(
+            tr("The log of {pod} did not arrive whole: {error}", pod=pod, error=error), tr("Run the command again.")
+        ) from None
+    return DatabaseLog(history, pod, packed)
+
+
+def _prepend(snapshot: Cluster, cluster: Cluster, database: DatabaseName, history: History) -> History:
+    """Return the history of an earlier snapshot, continued by ``history``. Raises NoHistory if they do not fit."""
+    older = read_database_log(snapshot, database, limit=inf).history
+    # The UUID of the one row in NB_Global or SB_Global identifies the database.
+    roots = {uuid for part in (older, history) for uuid in part.at(1).table(f"{database.upper()}_Global")}
+    if len(roots) > 1 or cluster_time(snapshot) > cluster_time(cluster):
+        raise NoHistory(
+            tr("{name} is not an earlier snapshot of these databases.", name=snapshot.info.label),
+            tr("Give --history only older snapshots of the same cluster."),
+        )
+    return older.continued(cluster_time(snapshot), history)
+
+
+def _verified(cluster: Cluster, database: DatabaseName, log: DatabaseLog) -> DatabaseLog:
+    """Return the log, marked ``unverified`` if it cannot be compared with the database. Raises NoHistory if it differs."""
+    try:
+        differs = _differs_from_database(cluster, database, log)
     except KoError:
         differs = None
     if differs:
@@ -105,48 +129,45 @@ def _verified(cluster: Cluster, database: DatabaseName, known: DatabaseLog) -> D
             tr(
                 "The log of {schema} on {pod} does not match the database, so its history is not used.",
                 schema=SCHEMA[database],
-                pod=known.pod,
+                pod=log.pod,
             ),
             tr("Check the members with ko-tui status, then run the command again."),
         )
-    return replace(known, unverified=differs is None)
+    return replace(log, unverified=differs is None)
 
 
-def _differs(cluster: Cluster, database: DatabaseName, known: DatabaseLog) -> bool | None:
-    """Return whether the end of a history differs from the database; None when that is unknown. Raises KoError."""
+def _differs_from_database(cluster: Cluster, database: DatabaseName, log: DatabaseLog) -> bool | None:
+    """Return whether the end of a log differs from the database; None if that is not known. Raises KoError."""
     if not cluster.live:
-        return is_far_from_saved(cluster, database, known.history)
-    differing = differing_rows(cluster, database, known.history)
+        return is_far_from_saved(cluster, database, log.history)
+    differing = differing_rows(cluster, database, log.history)
     if not differing:
         return False
-    # The database was read after the file: rows that were written meanwhile are no difference.
-    pod = next((tool_container(pod) for pod in cluster.app_pods(CENTRAL) if pod.name == known.pod), None)
-    new = _appended(cluster, pod, database, gzip.decompress(known.packed)) if pod else None
-    return None if new is None else any(uuid.encode() not in new for uuid in differing)
+    # The database was read after the file, so rows that were written in between do not count.
+    pod = central_pods(cluster).get(log.pod)
+    appended = read_appended(cluster, pod, database, gzip.decompress(log.packed)) if pod else None
+    return None if appended is None else any(uuid.encode() not in appended for uuid in differing)
 
 
-def read_database_logs(cluster: Cluster, **options: Any) -> tuple[DatabaseLog, DatabaseLog]:
-    """Return the histories of the northbound and of the southbound database, read at the same time.
+def _clock_skew(north: History, south: History) -> float:
+    """Return the seconds by which the southbound clock is ahead; 0 if the clocks agree or there is too little evidence.
 
-    The times of both are by the northbound clock.
+    The estimate is the shortest delay from a new northbound row to its flows, if the three shortest agree.
     """
-    north = cluster.pool.submit(read_database_log, cluster, "nb", **options)
-    south = read_database_log(cluster, "sb", **options)
-    if skew := _skew(north.result().history, old := south.history):
-        moved = [replace(each, time=each.time - skew) for each in old.transactions]
-        south = replace(south, history=replace(old, since=old.since - skew, transactions=moved), skew=skew)
-    return north.result(), south
+    delays = sorted(_flow_delays(north, south))
+    if len(delays) < 3 or delays[2] - delays[0] >= JUMP or -JUMP < delays[0] < PROPAGATION_SECONDS:
+        return 0.0
+    return delays[0] - JUMP / 10  # the margin keeps flows after their rows
 
 
-def _skew(north: History, south: History) -> float:
-    """Return how far the southbound clock is ahead: by the least time from a new row to its flows, if three agree."""
-    made = {uuid[:HINT_LENGTH].encode(): 0.0 for table in north.begin.tables.values() for uuid in table}
-    for each in north.transactions:
-        for hint in _WRITTEN.findall(each.data):
-            made.setdefault(hint, each.time)
-    lags = []
-    for each in south.transactions:
-        if row := max([made.pop(hint, 0.0) for hint in _HINT.findall(each.data)], default=0.0):
-            lags.append(each.time - row)
-    least, _, third, *_ = *sorted(lags), inf, inf, inf
-    return least - JUMP / 10 if third - least < JUMP and not -JUMP < least < DELAY else 0.0
+def _flow_delays(north: History, south: History) -> list[float]:
+    """Return, for each southbound transaction with the first flows of northbound rows, the time since those rows."""
+    created = {uuid[:HINT_LENGTH].encode(): 0.0 for table in north.begin.tables.values() for uuid in table}
+    for transaction in north.transactions:
+        for hint in _WRITTEN_ROW.findall(transaction.data):
+            created.setdefault(hint, transaction.time)
+    delays = []
+    for transaction in south.transactions:
+        if newest := max((created.pop(hint, 0.0) for hint in _STAGE_HINT.findall(transaction.data)), default=0.0):
+            delays.append(transaction.time - newest)
+    return delays

@@ -15,7 +15,7 @@ from ko_tui.backend.drops.counters import DropReport, RuleDrops, read_drop_count
 from ko_tui.backend.drops.packets import DroppedPacket
 from ko_tui.backend.drops.sampling import MAX_SECONDS, SamplingSummary, sample_dropped_packets
 from ko_tui.backend.finding import unread
-from ko_tui.backend.operations.leftover_notes import note_leftovers
+from ko_tui.backend.operations.leftover_notes import note_left
 from ko_tui.backend.operations.temporary.drop_sampling import plan_sampling
 from ko_tui.backend.query import Frontend, Live, Need, Query, Result, Write, option
 from ko_tui.backend.source import Cancel
@@ -180,4 +180,4 @@ def _note_problems(summary: SamplingSummary, frontend: Frontend) -> None:
         frontend.note(tr("{node}: no packets: {why}", node=node, why=reason))
     if summary.lost:
         frontend.note(tr("{lost:,} packets are missing: their records were lost on a node", lost=summary.lost))
-    note_leftovers(frontend, summary.left)
+    note_left(summary.left, frontend)

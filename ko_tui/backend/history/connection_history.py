@@ -1,204 +1,153 @@
-"""Since when a connection works or not: the same trace on every state of the databases that can change it."""
+"""Find since when a connection works or not, by tracing it on each state of the databases that can change it."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from itertools import pairwise
-from typing import Any
 
-from msgspec import Struct, field
+from msgspec import Struct
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.database_log.changes import services
+from ko_tui.backend.database_log.changes import service_refs
 from ko_tui.backend.database_log.log import DatabaseLog, read_database_logs
-from ko_tui.backend.history.past_state import (
-    LAG,
-    NORTHD,
-    SKEW,
-    TICK,
-    cluster_with_databases,
-)
-from ko_tui.backend.trace.local import simulate_verdict
+from ko_tui.backend.history.past_state import CLOCK_TOLERANCE, NORTHD, NORTHD_SECONDS, TICK
+from ko_tui.backend.history.replay import PastTrace, trace_on_state
+from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.model import TracePlan, TraceResult
 from ko_tui.backend.trace.plan import make_plan
 from ko_tui.backend.trace.request import TraceRequest
-from ko_tui.backend.trace.return_path import trace_return_path
-from ko_tui.backend.trace.simulator_cache import use_simulator
-from ko_tui.errors import KoError
 from ko_tui.ovn.explain.changes import MERGE_SECONDS, ObjectChange, find_changes
-from ko_tui.ovn.explain.model import ObjectRef
-from ko_tui.ovn.explain.northbound import HINT_LENGTH, NbRows, find_owner
+from ko_tui.ovn.explain.northbound import NbRows, find_owner
 from ko_tui.ovn.explain.objects import describe_object
-from ko_tui.ovn.ovsdb.file import Database
+from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.history import History, Transaction
-from ko_tui.ovn.simulate.flow_index import Flow, Passed, tables_passed
-from ko_tui.ovn.simulate.simulator import Simulator
-from ko_tui.ovn.simulate.southbound import READ
-from ko_tui.util.regex import regex
+from ko_tui.ovn.simulate import Simulator
 
-_OF_DATAPATHS = ("Logical_DP_Group", "Datapath_Binding")
-_NAMES = regex(r'"[\w.-]+"|[\da-f]*[.:][\da-f.:]+')  # ports and addresses in the actions of a flow
+_KINDS = {"service": "Service", "node": "Node"}  # any other endpoint is a Pod
 
 
 class StateChange(Struct, frozen=True):
-    """What became of a connection from a time on. ``comment`` tells who changed the southbound database.
-
-    ``works`` is None when the trace does not tell. ``brief`` are its seconds, if it only interrupts a longer one.
-    """
+    """The outcome of a connection from a time on."""
 
     time: float
-    works: bool | None
+    works: bool | None  # None if the trace has no verdict
     text: str
     result: TraceResult | None
-    comment: str = ""
+    comment: str = ""  # of the southbound transaction; it names the program that wrote it
     causes: Sequence[ObjectChange] = ()
-    brief: float = 0.0
+    brief: float = 0.0  # its duration in seconds, if it only interrupts a longer state
 
 
 class ConnectionHistory(Struct, frozen=True):
-    """The turns of a connection, newest first; the last one is from the begin of the history, or of its ports."""
+    """The states of a connection, newest first. The oldest starts with the log, or when its ports were created."""
 
-    turns: Sequence[StateChange]
-    past: DatabaseLog
+    states: Sequence[StateChange]
+    log: DatabaseLog  # the southbound one
 
 
-def connection_history(cluster: Cluster, request: TraceRequest, **options: Any) -> ConnectionHistory:
-    """Return since when a connection works or not, and what it was before. Raises as ``past`` and ``Session.plan`` do.
+class _Retrace(Struct, frozen=True):
+    """The traces before and after a southbound transaction that may have changed the outcome."""
 
-    Only after transactions that can concern the packet it is traced again: those that write a flow which it may meet,
-    or a row that names one of its ports or addresses.
+    transaction: Transaction
+    before: PastTrace
+    after: PastTrace
+    recent_north: History  # the northbound transactions that may have led to it
+    ports_existed: bool  # both ends had their ports before it
+
+
+def connection_history(cluster: Cluster, request: TraceRequest, *, cancel: Cancel | None = None) -> ConnectionHistory:
+    """Return since when a connection works or not, and its earlier states.
+
+    Raises what ``make_plan`` and ``read_database_log`` raise, and CancelledError.
     """
     plan = make_plan(cluster, request)
-    kinds = {"service": "Service", "node": "Node"}
-    ends = (plan.source, plan.destination)
-    things = {
-        describe_object(ObjectRef(kinds.get(end.kind, "Pod"), end.name, namespace=end.namespace))
-        for end in ends
-    }
-    northern, south = read_database_logs(cluster, **options)
-    north = northern.history
-    database = south.history.begin
-    simulator = Simulator(database)
-    one = _traced(cluster, plan, simulator, database, north.begin)
-    turns = [replace(one.turn, time=south.history.since)]
-    waiting = list[Transaction]()
-    for transaction in south.history.transactions:
-        waiting.append(transaction)
-        if not one.may_change(simulator, database, transaction):
+    north_log, south_log = read_database_logs(cluster, cancel=cancel)
+    replay = _Replay(cluster, plan, north_log.history, south_log.history)
+    first = replay.trace
+    states = [StateChange(south_log.history.since, first.works, first.text, first.result)]
+    for retrace in replay.run(cancel or Cancel()):
+        # States are shown by their text, so one that would look the same is not a new state.
+        if (retrace.after.works, retrace.after.text) == (states[-1].works, states[-1].text):
             continue
-        if len(turns) == 1 and any(end.lsp and end.lsp not in simulator.southbound.ports for end in ends):
-            one.turn = replace(one.turn, text="")  # not broken: the pod did not exist yet
-        database = database.after(each.data for each in waiting)
-        simulator = simulator.updated(database, {row[:2] for each in waiting for row in each.rows()})
-        waiting.clear()
-        before = one
-        time = transaction.time
-        north = north.after(time - LAG)
-        recent = replace(north, transactions=north.transactions[: north.count_until(time + SKEW)])
-        one = _traced(cluster, plan, simulator, database, recent.at())
-        if (one.turn.works, one.turn.text) != (turns[-1].works, turns[-1].text):
-            by_northd = transaction.comment == NORTHD  # not the node of a port, for example
-            causes = _causes(cluster, recent, time, before.hints ^ one.hints, things) if by_northd else ()
-            turn = replace(one.turn, time=time, comment=transaction.comment, causes=causes)
-            turns = [*turns, turn] if before.turn.text else [turn]
-    lasting = turns[0].works
-    for number, (turn, following) in enumerate(pairwise(turns)):
-        if turn.works is not lasting is following.works and 0 <= following.time - turn.time < MERGE_SECONDS:
-            turns[number] = replace(turn, brief=max(following.time - turn.time, TICK))
-        else:
-            lasting = turn.works
-    return ConnectionHistory(turns[::-1], south)
+        if len(states) == 1 and not retrace.ports_existed:
+            states.clear()  # the connection was not broken before: its pod did not exist yet
+        states.append(_state_change(cluster, plan, retrace))
+    return ConnectionHistory(_mark_brief_states(states)[::-1], south_log)
 
 
-def _causes(
-    cluster: Cluster, recent: History, time: float, hints: frozenset[str], ends: set[str]
-) -> Sequence[ObjectChange]:
-    """Return the northbound change behind a southbound one: the nearest of both ends, or of what the flows are of."""
-    known = find_changes(recent, services(cluster), everything=True, together=0.0).listed
-    states = (recent.begin, recent.at())
+class _Replay:
+    """Applies the southbound transactions in order. ``trace`` is the trace on the current state."""
+
+    def __init__(self, cluster: Cluster, plan: TracePlan, north: History, south: History) -> None:
+        self._cluster = cluster
+        self._plan = plan
+        self._north = north
+        self._transactions = south.transactions
+        self._database = south.begin
+        self._simulator = Simulator(south.begin)
+        self.trace = trace_on_state(cluster, plan, self._simulator, south.begin, north.begin)
+
+    def run(self, cancel: Cancel) -> Iterator[_Retrace]:
+        """Trace again after each transaction that touches the trace's footprint. Others are applied in batches."""
+        pending: list[Transaction] = []
+        for transaction in self._transactions:
+            cancel.check()
+            pending.append(transaction)
+            if self.trace.footprint.is_touched_by(transaction, self._simulator, self._database):
+                yield self._retrace(pending)
+                pending = []
+
+    def _retrace(self, transactions: Sequence[Transaction]) -> _Retrace:
+        ports = self._simulator.southbound.ports
+        ports_existed = all(end.lsp in ports for end in (self._plan.source, self._plan.destination) if end.lsp)
+        self._database = self._database.after(transaction.data for transaction in transactions)
+        changed_rows = {(table, uuid) for transaction in transactions for table, uuid, _ in transaction.rows()}
+        self._simulator = self._simulator.updated(self._database, changed_rows)
+
+        time = transactions[-1].time
+        self._north = self._north.after(time - NORTHD_SECONDS)
+        recent_count = self._north.count_until(time + CLOCK_TOLERANCE)
+        recent_north = replace(self._north, transactions=self._north.transactions[:recent_count])
+        before = self.trace
+        self.trace = trace_on_state(self._cluster, self._plan, self._simulator, self._database, recent_north.at())
+        return _Retrace(transactions[-1], before, self.trace, recent_north, ports_existed)
+
+
+def _state_change(cluster: Cluster, plan: TracePlan, retrace: _Retrace) -> StateChange:
+    transaction = retrace.transaction
+    trace = retrace.after
+    # Other writers, such as a node that claims a port, do not act on a northbound change.
+    causes = _northbound_cause(cluster, plan, retrace) if transaction.comment == NORTHD else ()
+    return StateChange(transaction.time, trace.works, trace.text, trace.result, transaction.comment, causes)
+
+
+def _northbound_cause(cluster: Cluster, plan: TracePlan, retrace: _Retrace) -> Sequence[ObjectChange]:
+    """Return the northbound change that is closest in time, among those of both ends and of the flows that differ."""
+    hints = retrace.before.footprint.hints ^ retrace.after.footprint.hints
+    ends = [ObjectRef(_KINDS.get(end.kind, "Pod"), end.name, namespace=end.namespace) for end in (plan.source, plan.destination)]
+    objects = set(map(describe_object, [*ends, *_owners(retrace.recent_north, hints)]))
+    changes = find_changes(retrace.recent_north, service_refs(cluster), everything=True, together=0.0).listed
+    related = [change for change in changes if change.rows & hints or describe_object(change.object) in objects]
+    return sorted(related, key=lambda change: abs(retrace.transaction.time - change.time))[:1]
+
+
+def _owners(north: History, hints: frozenset[str]) -> list[ObjectRef]:
+    """Return the objects behind northbound rows that exist at the start or at the end of a history."""
+    states = (north.begin, north.at())
     rows = NbRows(lambda table: [row for state in states for row in state.table(table).rows()])
-    things = ends | {
-        describe_object(one.owner or one) for hint in hints if (one := find_owner(hint, rows)) is not None
-    }
-    related = [each for each in known if each.rows & hints or describe_object(each.object) in things]
-    return sorted(related, key=lambda each: abs(time - each.time))[:1]
+    return [row.owner or row for hint in hints if (row := find_owner(hint, rows)) is not None]
 
 
-class _Traced(Struct):
-    """A trace on one state, with what it met: the visits to tables, and the names of ports and addresses."""
-
-    turn: StateChange
-    names: frozenset[bytes]
-    passed: Passed = field(default_factory=dict)
-    datapaths: frozenset[bytes] = frozenset()
-    hit: Mapping[str, Flow] = field(default_factory=dict)  # by UUID
-
-    @property
-    def hints(self) -> frozenset[str]:
-        """Return the first digits of the northbound rows behind the flows that were hit."""
-        return frozenset(
-            flow.external_ids.get("stage-hint", "")[:HINT_LENGTH] for flow in self.hit.values()
-        ) - {""}
-
-    def may_change(self, simulator: Simulator, database: Database, transaction: Transaction) -> bool:
-        """Return whether a transaction may change the trace; False only where it cannot."""
-        for table, uuid, written in transaction.rows():
-            row = bytes(written)
-            if table == "Logical_Flow":
-                if uuid in self.hit:
-                    return True
-                if row != b"null" and simulator.index.may_hit(self.passed, row):
-                    return True
-            elif table in _OF_DATAPATHS:
-                if uuid.encode() in self.datapaths or any(each in row for each in self.datapaths):
-                    return True
-            elif table in READ or table == "Chassis":
-                # A difference to a port's row does not name it; what has a network may concern any address.
-                old = database.table(table).raw(uuid) if row == b"null" or table == "Port_Binding" else b""
-                if any(name in row or name in old for name in self.names) or (
-                    table == "Address_Set" and b"/" in row
-                ):
-                    return True
-        return False
-
-
-def _traced(
-    cluster: Cluster, plan: TracePlan, simulator: Simulator, database: Database, north: Database
-) -> _Traced:
-    """Trace a packet, and its reply, on one state of the databases."""
-    session = cluster_with_databases(cluster, {"sb": database, "nb": north})
-    use_simulator(session, simulator, database)
-    names = {text for end in (plan.source, plan.destination) for text in (end.lsp, end.mac, *end.ips)}
-    try:
-        result = session.trace(session.plan(plan.request))
-        back = session.return_path(result) if result.explained.arrives else None
-        made = [*result.parts, *([back.result] if back else ())]
-        for endpoint in result.explained.endpoints:  # each decides on the verdict
-            other = simulate_verdict(session, session.plan(replace(plan.request, backend=endpoint)))
-            reply = trace_return_path(session, other, run=simulate_verdict)
-            made += [other, reply.result] if reply else [other]
-    except KoError as error:
-        works = (
-            False if error.reason else None
-        )  # a reason is a diagnosis, such as a port that did not exist yet
-        return _Traced(StateChange(0.0, works, error.what, None), _encoded(names))
-    finally:
-        session.close()
-    runs = [run for each in made for run in each.steps]
-    steps = [step for run in runs for step in run]
-    hit = {step.flow.uuid: step.flow for step in steps if step.flow is not None}
-    names |= {found.strip('"') for flow in hit.values() for found in _NAMES.findall(flow.actions_text)}
-    return _Traced(
-        StateChange(
-            0.0, replace(result, return_path=back).works, (back and back.why) or result.whole.headline, result
-        ),
-        _encoded(names),
-        tables_passed(runs),
-        _encoded({step.datapath.uuid for step in steps}),
-        hit,
-    )
-
-
-def _encoded(names: set[str]) -> frozenset[bytes]:
-    return frozenset(name.encode() for name in names if len(name) > 3)
+def _mark_brief_states(states: Sequence[StateChange]) -> list[StateChange]:
+    """Return the states, oldest first, with ``brief`` set for each that only interrupts a longer one."""
+    marked = []
+    lasting = states[0].works
+    for state, following in pairwise(states):
+        seconds = following.time - state.time
+        if state.works is not lasting and following.works is lasting and 0 <= seconds < MERGE_SECONDS:
+            marked.append(replace(state, brief=max(seconds, TICK)))
+        else:
+            marked.append(state)
+            lasting = state.works
+    return [*marked, states[-1]]

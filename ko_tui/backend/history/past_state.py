@@ -1,80 +1,103 @@
-"""Past."""
+"""Open a cluster with the OVN databases of an earlier time."""
 
 from __future__ import annotations
 
 from datetime import UTC, datetime
-from functools import partial
-from typing import Any
-
-from msgspec.structs import replace
+from typing import Any, TypeVar
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.copied_source import CopiedSource
-from ko_tui.backend.database_log.files import NoHistory
+from ko_tui.backend.database_log.files import NoHistory, log_cache_key
 from ko_tui.backend.database_log.log import read_database_logs
 from ko_tui.backend.database_log.times import cluster_time, parse_time
-from ko_tui.backend.session import Session
+from ko_tui.backend.source import Cancel
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.file import Database
 from ko_tui.ovn.ovsdb.history import History
 
-LAG = 30.0  # seconds that ovn-northd may take to compute the flows of a change
-SKEW = 1.0
-TICK = 0.001
-SHOWN = 0.999  # times are shown in whole seconds: what has the time of a change comes after it
-NORTHD = "ovn-northd"
+NORTHD = "ovn-northd"  # the comment of its transactions
+NORTHD_SECONDS = 30.0  # that it may take to compute the flows of a change
+CLOCK_TOLERANCE = 1.0  # seconds
+TICK = 0.001  # the resolution of transaction times, in seconds
+_END_OF_SECOND = 0.999  # times are shown in whole seconds, so a typed time includes the changes within its second
+
+ClusterT = TypeVar("ClusterT", bound=Cluster)
 
 
-def cluster_with_databases(cluster: Cluster, databases: dict[str, Database], taken_at: str = "") -> Session:
-    """Return a session on other OVN databases, with the Kubernetes objects of now."""
-    source: Any = CopiedSource(cluster.source, databases, {}, taken_at)
-    session = Session(source, cluster.options)
-    session.cache.get("inventory", cluster.inventory)
-    return session
+def cluster_at(cluster: ClusterT, at: str, *, cancel: Cancel | None = None) -> ClusterT:
+    """Return the cluster as it was at a time (see ``parse_time``), or just after the change ``#NUMBER``.
 
-
-def cluster_at(cluster: Cluster, at: str, **options: Any) -> Session:
-    """Return a session on the OVN databases of an earlier time, or after a change; see ``moment`` and ``past``."""
-    pasts = read_database_logs(cluster, **options)
-    now = cluster_time(cluster)
-    north, south = (each.history for each in pasts)
-    if (number := at.removeprefix("#")).isdecimal():
-        if not (count := north.count_to(int(number))) or int(number) > north.transactions[-1].number:
-            raise UsageError(
-                tr("The history has no change {number}.", number=at), tr("ko-tui changes shows the numbers.")
-            )
-        time = north.transactions[count - 1].time
-        flows = _computed(north, south, count)
-    elif (time := parse_time(at, now) + SHOWN) > now + SKEW:
-        raise UsageError(tr("{text} is in the future.", text=at), tr("Name an earlier time."))
+    Only the OVN databases are those of that time. The caller closes the result. Raises UsageError and NoHistory.
+    """
+    north_log, south_log = read_database_logs(cluster, cancel=cancel)
+    north = north_log.history
+    south = south_log.history
+    if at.removeprefix("#").isdecimal():
+        north_count = _count_through_change(north, at)
+        time = north.transactions[north_count - 1].time
+        south_count = southbound_count_after(north, south, north_count)
     else:
-        count = north.count_until(time)
-        flows = south.count_until(time)
-    if time < (since := max(north.known_from(time), south.known_from(time))):
+        time = _parse_past_time(at, cluster_time(cluster))
+        north_count = north.count_until(time)
+        south_count = south.count_until(time)
+    if time < (known_from := both_known_from(north, south, time)):
         raise NoHistory(
             tr(
                 "OVN's history does not have that time; it begins or continues at {time}.",
-                time=f"{datetime.fromtimestamp(since):%Y-%m-%d %H:%M:%S}",
+                time=f"{datetime.fromtimestamp(known_from):%Y-%m-%d %H:%M:%S}",
             ),
             tr("Name a later time."),
         )
-    databases = {"nb": north.at(count), "sb": south.at(flows)}
-    session = cluster_with_databases(cluster, databases, datetime.fromtimestamp(time, UTC).isoformat())
-    session.is_past = True
-    for name, known in zip(databases, pasts, strict=True):
-        session.cache.get(("history", name), partial(replace, known))
-    return session
+    databases = {"nb": north.at(north_count), "sb": south.at(south_count)}
+    past = cluster_with_databases(cluster, databases, datetime.fromtimestamp(time, UTC).isoformat())
+    past.is_past = True
+    past.cache.get(log_cache_key("nb"), lambda: north_log)
+    past.cache.get(log_cache_key("sb"), lambda: south_log)
+    return past
 
 
-def _computed(north: History, south: History, count: int) -> int:
-    """Return how many southbound transactions there were when the first ``count`` northbound ones had their flows.
+def cluster_with_databases(cluster: ClusterT, databases: dict[str, Database], taken_at: str = "") -> ClusterT:
+    """Return a saved cluster with other OVN databases and the current Kubernetes objects. The caller closes it."""
+    source: Any = CopiedSource(cluster.source, databases, {}, taken_at)
+    copy = type(cluster)(source, cluster.options)
+    copy.cache.get("inventory", cluster.inventory)
+    return copy
 
-    That is all that ovn-northd wrote until the next change, but at least once if it wrote within LAG.
+
+def both_known_from(north: History, south: History, time: float) -> float:
+    """Return from when both histories are without a gap up to ``time``. It is later if they do not cover ``time``."""
+    return max(north.known_from(time), south.known_from(time))
+
+
+def southbound_count_after(north: History, south: History, north_count: int) -> int:
+    """Return how many southbound transactions hold the flows for the first ``north_count`` northbound ones.
+
+    They include everything up to the next change, and at least the first transaction of ovn-northd within
+    NORTHD_SECONDS.
     """
-    time = north.transactions[count - 1].time
-    later = [each.time for each in north.transactions[count:] if each.comment != NORTHD]
-    first = south.count_until(time - TICK)
-    last = south.count_until(time + LAG)
-    written = (n + 1 for n in range(first, last) if south.transactions[n].comment == NORTHD)
-    return max(south.count_until(min([*later, time + LAG])), next(written, first))
+    time = north.transactions[north_count - 1].time
+    deadline = time + NORTHD_SECONDS
+    later_changes = [transaction.time for transaction in north.transactions[north_count:] if transaction.comment != NORTHD]
+    until_next_change = south.count_until(min([deadline, *later_changes]))
+    before = south.count_until(time - TICK)
+    for index in range(before, south.count_until(deadline)):
+        if south.transactions[index].comment == NORTHD:
+            return max(until_next_change, index + 1)
+    return max(until_next_change, before)
+
+
+def _count_through_change(north: History, text: str) -> int:
+    """Return the number of transactions up to and including the change ``#NUMBER``. Raises UsageError."""
+    number = int(text.removeprefix("#"))
+    count = north.count_to(number)
+    if not count or number > north.transactions[-1].number:
+        raise UsageError(tr("The history has no change {number}.", number=text), tr("ko-tui changes shows the numbers."))
+    return count
+
+
+def _parse_past_time(text: str, now: float) -> float:
+    time = parse_time(text, now) + _END_OF_SECOND
+    if time > now + CLOCK_TOLERANCE:
+        raise UsageError(tr("{text} is in the future.", text=text), tr("Name an earlier time."))
+    return time

@@ -1,288 +1,314 @@
-"""Comparison."""
+"""Compare the OpenFlow trace of a packet with its logical trace, stage by stage.
+
+Both come from the same rows, since an OpenFlow cookie is the start of a Logical_Flow's UUID. Some differences are
+harmless: ovn-trace keeps the conntrack state after a commit, whereas the switch clears it.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Hashable, Mapping, Sequence
 
-from ko_tui.backend.trace.ofproto_model import DatapathTrace, NodeDifference, NodePass, TableLookup
+from msgspec.structs import replace
+
+from ko_tui.backend.finding import Finding, Severity
+from ko_tui.backend.trace.ofproto_model import DatapathTrace, Fit, NodePass, TableLookup
 from ko_tui.i18n import join, tr
 from ko_tui.ovn.explain.model import ExplainedStage
-from ko_tui.ovn.output.trace_model import Verdict
+from ko_tui.ovn.verdict import Verdict
 
-#
-# Both come from the same rows: an OpenFlow cookie is the beginning of a Logical_Flow's UUID. Some differences are no
-# fault: ovn-trace keeps the conntrack state after a commit, the switch does not.
-
-_STATES = frozenset({"trk", "new", "est", "rel", "rpl", "inv"})
-_DIFFERS = tr("The node's OpenFlow differs from the SB database")
-_STALE = tr(
-    "Check in Status whether ovn-controller is connected and up to date there, and read its "
-    "log. The exact flows: kubectl ko ofctl {node} dump-flows br-int table={table}"
-)
+_CT_STATES = frozenset({"trk", "new", "est", "rel", "rpl", "inv"})
 
 
-def compare(
+def compare_with_logical(
     trace: DatapathTrace, stages: Sequence[ExplainedStage], verdict: Verdict, *, unbound: bool = False
-) -> None:
-    """Set ``fit`` of every step, and ``compared``, ``findings``, ``agrees`` and ``summary`` of the trace.
+) -> DatapathTrace:
+    """Return the trace with the ``fit`` of each lookup, its differences from the logical ``stages``, and a summary.
 
-    ``unbound``: the packet is for a port that no node hosts, so the nodes have no flows for its last stages.
+    ``verdict`` is that of the logical trace. ``unbound`` means that no node hosts the destination port, so that no node
+    has flows for the last stages.
     """
-    # A lookup is in a logical table, whatever flow it found there.
-    lookups = [
-        (part, step)
-        for part in trace.passes
-        for step in part.steps
-        if step.logical or step.stage[:3] in ("ls_", "lr_")
+    comparable = _before_flooding(stages)
+    is_flooded = len(comparable) < len(stages)
+    walk = _Walk(comparable, _first_tables(trace.passes, stages))
+    passes = [
+        replace(node_pass, steps=[walk.compare(node_pass, step) for step in node_pass.steps]) for node_pass in trace.passes
     ]
-    # The copies of a flooded packet come in any order.
-    flood = next((n for n, s in enumerate(stages, 1) if "_MC_" in " ".join(s.stage.actions)), len(stages))
-    copies = (n for n, s in enumerate(stages) if s.block is not None and s.block.kind == "multicast")
-    trace.stages = len(stages)
-    tables = {s.stage.uuid: s.stage.table for s in stages if s.stage.uuid}
-    # The OpenFlow table of logical table 0, for ``in`` and ``out``, by the rows that both traces have.
-    first = {
-        _direction(step.stage): step.rule.table - tables[step.uuid]
-        for _, step in lookups
-        if step.uuid in tables
-    }
-    walk = _Walk(trace, stages[: min(flood, next(copies, flood))], first)
-    for part, step in lookups:
-        if not walk.take(part, step):
-            break
-    trace.compared = walk.at
-    walk.judge(verdict, flooded=len(walk.stages) < len(stages), unbound=unbound)
+    findings = list(walk.findings)
+    if finding := _compare_ends(walk, passes[-1], verdict, is_flooded=is_flooded, unbound=unbound):
+        findings.append(finding)
+    notes = list(trace.notes)
+    if walk.lost_after_choice:
+        notes.append(tr("Behind the choice of a backend the switch's way could not be followed."))
+    agrees = not findings if walk.position else None
+    if agrees and is_flooded:
+        notes.append(tr("It is flooded: the copies come in any order and are not compared."))
+    compared = replace(
+        trace, passes=passes, agrees=agrees, compared=walk.position, stages=len(stages), findings=findings, notes=notes
+    )
+    return replace(compared, summary=_summary(compared, is_flooded=is_flooded, is_partial=bool(walk.remaining)))
 
 
 class _Walk:
-    """Goes along the lookups of the nodes and the stages of the logical trace; ``at`` is the next of these."""
+    """Steps through the lookups of the nodes and the stages of the logical trace together."""
 
-    def __init__(
-        self, trace: DatapathTrace, stages: Sequence[ExplainedStage], first: Mapping[str, int]
-    ) -> None:
-        self.trace = trace
-        self.stages = stages
-        self.at = 0
-        self._first = first
-        self._parted = self._beyond = self._lost = False
-        self._assumed: NodePass | None = None
-        self._choice: object = None  # the pipeline pass in which the logical trace's choice is followed
-        self._excused: object = None  # the pipeline pass in which flows may differ since conntrack did
+    def __init__(self, stages: Sequence[ExplainedStage], first_tables: Mapping[str, int]) -> None:
+        self.position = 0  # the index of the next stage
+        self.findings: list[Finding] = []
+        self.diverged = False
+        self.overran = False  # the nodes have more lookups than the logical trace has stages
+        self.lost_after_choice = False
+        self._stages = stages
+        self._first_tables = first_tables
+        self._choice_pipeline: Hashable = None  # in which the logical trace's choice of a backend is assumed
+        self._excused_pipeline: Hashable = None  # in which other flows may match, because the conntrack state differs
 
-    def take(self, part: NodePass, step: TableLookup) -> bool:
-        """Compare one lookup; False when there is nothing more to compare."""
-        # A flow that only goes on to the next table is not printed by ovn-trace.
-        quiet = step.rule.actions == [f"resubmit(,{step.rule.table + 1})"]
-        if self.at >= len(self.stages):
-            self._beyond = not quiet
-            return quiet
-        expected = self.stages[self.at]
-        own = expected.stage
-        here = step.logical and step.stage == expected.stage.name
-        if part.assumed and self._assumed is not part:
-            self._assumed = part
-            self._choice = _pipeline_pass(expected)
-            self._excused = self._choice
-        if (step.logical and step.uuid == own.uuid) or (step.rule.no_match and own.no_match):
-            step.fit = "same"
-        elif here:
-            self._other_flow(part, step, expected)
-        elif quiet:
-            step.fit = "quiet"
-            return True
-        elif step.logical and any("group:" in action for action in step.rule.actions):
-            step.fit = "follows"
-            step.why = tr("The logical trace was given this choice.")
-            return True
-        elif step.logical and self._is_before(step, expected):
-            self._other_flow(part, step, expected, printed=False)
-            return True
-        else:
-            self._part(part, step, expected)
-            return False
-        step.at = self.at
-        self.at += 1
-        return True
+    @property
+    def remaining(self) -> Sequence[ExplainedStage]:
+        """The stages that no lookup has reached."""
+        return self._stages[self.position :]
 
-    def _is_before(self, step: TableLookup, expected: ExplainedStage) -> bool:
-        """Return whether the lookup is in a stage before the expected one, which ovn-trace passed without printing."""
-        first = self._first.get(_direction(step.stage))
-        same = step.stage[:6] == expected.stage.name[:6]
-        return same and first is not None and step.rule.table < first + expected.stage.table
+    @property
+    def stage_index(self) -> int:
+        """The stage that a finding refers to: the next one, or else the last."""
+        return min(self.position, len(self._stages) - 1)
 
-    def _differ(self, what: str, node: str, table: int) -> None:
-        at = min(self.at, len(self.stages) - 1)
-        self.trace.findings.append(NodeDifference(_DIFFERS, what, tr(_STALE, node=node, table=table), at))
+    def compare(self, node_pass: NodePass, step: TableLookup) -> TableLookup:
+        """Compare the next lookup, and return it with its ``fit``."""
+        is_in_logical_table = step.logical or step.stage.startswith(("ls_", "lr_"))
+        if self.diverged or self.overran or not is_in_logical_table:
+            return step
+        if self.position == len(self._stages):
+            self.overran = not _only_continues(step)
+            return step
+        expected = self._stages[self.position]
+        if node_pass.assumed and self._choice_pipeline is None:
+            self._choice_pipeline = self._excused_pipeline = _pipeline_of(expected)
+        if _is_same_flow(step, expected):
+            return self._advance(replace(step, fit="same"))
+        if step.logical and step.stage == expected.stage.name:
+            return self._advance(self._other_flow(node_pass.node, step, expected, is_printed=True))
+        return self._other_stage(node_pass.node, step, expected)
 
-    def _other_flow(
-        self, part: NodePass, step: TableLookup, expected: ExplainedStage, *, printed: bool = True
-    ) -> None:
-        block = _pipeline_pass(expected)
+    def difference(self, key: str, evidence: str, node: str, table: int) -> Finding:
+        """Return the finding that a node's flows differ from the southbound database at the current stage."""
+        next_step = tr(
+            "Check in Status whether ovn-controller is connected and up to date there, and read its "
+            "log. The exact flows: kubectl ko ofctl {node} dump-flows br-int table={table}",
+            node=node,
+            table=table,
+        )
+        title = tr("The node's OpenFlow differs from the SB database")
+        facts = {"stage": self.stage_index, "table": table}
+        return Finding(Severity.CRITICAL, key, title, evidence, next_step=next_step, object=node, facts=facts)
+
+    def _advance(self, step: TableLookup) -> TableLookup:
+        self.position += 1
+        return replace(step, stage_index=self.position - 1)
+
+    def _other_stage(self, node: str, step: TableLookup, expected: ExplainedStage) -> TableLookup:
+        """Compare a lookup in a stage that the logical trace does not print here."""
+        if _only_continues(step):
+            return replace(step, fit="quiet")
+        if step.logical and step.uses_group:
+            return replace(step, fit="follows", why=tr("The logical trace was given this choice."))
+        if step.logical and self._is_in_skipped_stage(step, expected):
+            return self._other_flow(node, step, expected, is_printed=False)
+        self.diverged = True
+        if step.logical and _pipeline_of(expected) == self._choice_pipeline:
+            self.lost_after_choice = True  # a load-balanced packet takes another path than one sent to the backend
+            return step
+        evidence = _describe_divergence(node, step, expected, self.position)
+        self.findings.append(self.difference("openflow.diverges", evidence, node, step.rule.table))
+        why = tr("The logical trace is in {name} here.", name=expected.stage.name)
+        return replace(step, fit="parts", stage_index=self.position, why=why)
+
+    def _is_in_skipped_stage(self, step: TableLookup, expected: ExplainedStage) -> bool:
+        """Return whether a lookup is in an earlier stage of the same pipeline, which ovn-trace passed silently."""
+        first_table = self._first_tables.get(_direction(step.stage))
+        is_same_pipeline = step.stage[:6] == expected.stage.name[:6]  # "ls_in_", "lr_out"
+        return is_same_pipeline and first_table is not None and step.rule.table < first_table + expected.stage.table
+
+    def _other_flow(self, node: str, step: TableLookup, expected: ExplainedStage, *, is_printed: bool) -> TableLookup:
+        """Compare a lookup that matches another flow than the logical trace, which may not have printed its flow."""
+        if excuse := self._excuse(step, expected):
+            fit, why = excuse
+            return replace(step, fit=fit, why=why)
         logical = expected.stage
-        state = self.stages[self.at - 1].packet.get("ct_state", "") if self.at else ""
-        tracked = step.tracking != frozenset(state.replace(",", "|").split("|")) & _STATES
-        if tracked or self._excused == block:
-            step.fit = "follows" if self._excused == block else "other-flow"
-            self._excused = block
-            step.why = tr("It follows from the conntrack state before.")
-            if tracked:
-                step.why = tr(
-                    "The conntrack state differs: the switch forgets it with a commit, ovn-trace keeps it."
-                )
-            elif block == self._choice:
-                step.why = tr("The switch's choice of a backend was not followed, but the logical trace's.")
-            return
-        step.fit = "other-flow"
         takes = tr("one that only goes on")
-        if printed:
-            flow = {"uuid": logical.uuid, "match": logical.match, "priority": logical.priority}
-            takes = tr("{uuid} ({match}, priority {priority})", **flow)
-        step.why = tr("The logical trace takes the flow {takes}.", takes=takes)
-        what = tr(
-            "In {stage} node {node} takes the flow {uuid} ({match}, priority {priority}), the "
-            "logical trace {takes}.",
+        if is_printed:
+            takes = tr("{uuid} ({match}, priority {priority})", uuid=logical.uuid, match=logical.match, priority=logical.priority)
+        evidence = tr(
+            "In {stage} node {node} takes the flow {uuid} ({match}, priority {priority}), the logical trace {takes}.",
             stage=step.stage,
-            node=part.node,
+            node=node,
             uuid=step.uuid or tr("of no row"),
             match=step.rule.match,
             priority=step.rule.priority,
             takes=takes,
         )
-        self._differ(what, part.node, step.rule.table)
+        self.findings.append(self.difference("openflow.other_flow", evidence, node, step.rule.table))
+        return replace(step, fit="other-flow", why=tr("The logical trace takes the flow {takes}.", takes=takes))
 
-    def _part(self, part: NodePass, step: TableLookup, expected: ExplainedStage) -> None:
-        self._parted = True
-        if step.logical and _pipeline_pass(expected) == self._choice:
-            self._lost = True  # the switch takes another way here than a packet to the backend itself
-            return
-        step.fit = "parts"
-        step.at = self.at
-        where = step.stage or tr("table {table}", table=step.rule.table)
-        if step.rule.no_match:
-            here = tr("finds no flow in {where}", where=where)
-        elif step.logical:
-            here = tr("is in {where} (flow {uuid})", where=where, uuid=step.uuid)
-        else:
-            match = step.rule.match or tr("any packet")
-            flow = tr("{match}, priority {priority}", match=match, priority=step.rule.priority)
-            gone: str = tr("that OVN did not make")
-            if step.uuid:
-                gone = tr("whose row {uuid} is not in the southbound database", uuid=step.uuid)
-            here = tr("takes a flow of {where} {gone} ({flow})", where=where, gone=gone, flow=flow)
-        step.why = tr("The logical trace is in {name} here.", name=expected.stage.name)
-        what = tr(
-            "Paths diverge after {matched} stages: node {node} {here} where the logical trace is in "
-            "{name} of {datapath} (flow {uuid}).",
-            matched=self.at,
-            node=part.node,
-            here=here,
-            name=expected.stage.name,
-            datapath=expected.datapath,
-            uuid=expected.stage.uuid or tr("none"),
-        )
-        self._differ(what, part.node, step.rule.table)
+    def _excuse(self, step: TableLookup, expected: ExplainedStage) -> tuple[Fit, str] | None:
+        """Return the fit of a harmless difference, and why it is harmless. It excuses the rest of its pipeline."""
+        pipeline = _pipeline_of(expected)
+        is_excused = pipeline == self._excused_pipeline
+        state = self._stages[self.position - 1].packet.get("ct_state", "") if self.position else ""
+        if step.tracking != frozenset(state.replace(",", "|").split("|")) & _CT_STATES:
+            self._excused_pipeline = pipeline
+            why = tr("The conntrack state differs: the switch forgets it with a commit, ovn-trace keeps it.")
+            return "follows" if is_excused else "other-flow", why
+        if not is_excused:
+            return None
+        if pipeline == self._choice_pipeline:
+            return "follows", tr("The switch's choice of a backend was not followed, but the logical trace's.")
+        return "follows", tr("It follows from the conntrack state before.")
 
-    def judge(self, verdict: Verdict, *, flooded: bool, unbound: bool) -> None:
-        """Compare how both traces end, and sum up."""
-        trace = self.trace
-        last = self.trace.passes[-1]
-        left = self.stages[self.at :]
-        what = ""
-        drops = last.end == "dropped"
-        sends = last.end == "delivered"
-        if self._parted:
-            pass
-        elif self._beyond and not flooded:
-            what = tr("the logical trace ends, node {node} goes on", node=last.node)
-        elif last.no_neighbour:  # of a userspace switch
-            silent = tr(
-                "Node {node} has no MAC address for the tunnel's next hop {no_neighbour}: its ARP "
-                "requests are unanswered.",
-                node=last.node,
-                no_neighbour=last.no_neighbour,
-            )
-            step = tr(
-                "Check the other node and the network between the nodes. On the node: ovs-appctl "
-                "tnl/neigh/show, and ping the address."
-            )
-            at = min(self.at, len(self.stages) - 1)
-            trace.findings.append(
-                NodeDifference(tr("The tunnel's next hop does not respond"), silent, step, at)
-            )
-        elif unbound and drops:
-            pass
-        elif (
-            left
-            and (drops or sends)
-            and last.steps
-            and (rule := last.steps[-1].rule).table == 0
-            and rule.match
-        ):
-            # Behind table 0 the flows of OVN begin: none of them ends there.
-            flow = {"match": rule.match, "actions": ",".join(rule.actions)}
-            what = tr(
-                "node {node} has a flow that OVN did not make: {match} actions={actions}",
-                node=last.node,
-                **flow,
-            )
-        elif left and (drops or sends):
-            how = tr("drops it") if drops else tr("sends it out")
-            there = left[0]
-            on = tr(
-                "the logical trace goes on in {name} of {datapath}",
-                name=there.stage.name,
-                datapath=there.datapath,
-            )
-            what = tr("node {node} {how}, {on}", node=last.node, how=how, on=on)
-        elif not left and drops and verdict in (Verdict.DELIVERED, Verdict.REPLIED):
-            what = tr(
-                "the logical trace delivers it, node {node} drops it: {ends}", node=last.node, ends=last.ends
-            )
-        elif not left and sends and verdict is Verdict.DROPPED:
-            what = tr(
-                "the logical trace drops it, node {node} sends it out: {ends}", node=last.node, ends=last.ends
-            )
-        if what:
-            what = tr("After {matched} stages {problem}.", matched=self.at, problem=what)
-            self._differ(what, last.node, last.steps[-1].rule.table if last.steps else 0)
-        if self._lost:
-            trace.notes.append(tr("Behind the choice of a backend the switch's way could not be followed."))
-        trace.agrees = not trace.findings if trace.compared else None
-        trace.summary = self._summary(last, flooded=flooded)
 
-    def _summary(self, last: NodePass, *, flooded: bool) -> str:
-        trace = self.trace
-        nodes = list(dict.fromkeys(part.node for part in self.trace.passes))
-        if trace.findings:
-            first = trace.findings[0]
-            return tr("{heading}: {problem}", heading=first.title, problem=first.what)
-        if not trace.compared:
-            return tr("No stages could be compared.")
-        summary = tr(
-            "OpenFlow of {who} agrees: {compared} of {stages} stages met",
-            who=tr("nodes {nodes}", nodes=join(" and ", nodes))
-            if nodes[1:]
-            else tr("node {node}", node=nodes[0]),
-            compared=trace.compared,
-            stages=trace.stages,
-        )
-        if flooded:
-            summary = tr("{summary}, up to where it is flooded", summary=summary)
-            trace.notes.append(tr("It is flooded: the copies come in any order and are not compared."))
-        if self.at < len(self.stages):
-            why = {
-                "controller": tr("then ovn-controller answers"),
-                "tunnel": tr("then it is in the tunnel"),
-                "chosen": tr("then a bucket of a group is chosen"),
-            }.get(last.end, tr("the rest could not be followed"))
-            summary = tr("{summary}, {why}", summary=summary, why=why)
-        return tr("{summary}.", summary=summary)
+def _before_flooding(stages: Sequence[ExplainedStage]) -> Sequence[ExplainedStage]:
+    """Return the stages up to where the packet is flooded, since its copies come in any order."""
+    for index, stage in enumerate(stages):
+        if stage.block is not None and stage.block.kind == "multicast":
+            return stages[:index]
+        if "_MC_" in " ".join(stage.stage.actions):
+            return stages[: index + 1]
+    return stages
+
+
+def _first_tables(passes: Sequence[NodePass], stages: Sequence[ExplainedStage]) -> dict[str, int]:
+    """Return the OpenFlow table of logical table 0, for "in" and "out", from the flows that both traces have."""
+    tables = {stage.stage.uuid: stage.stage.table for stage in stages if stage.stage.uuid}
+    steps = (step for node_pass in passes for step in node_pass.steps if step.logical and step.uuid in tables)
+    return {_direction(step.stage): step.rule.table - tables[step.uuid] for step in steps}
+
+
+def _is_same_flow(step: TableLookup, expected: ExplainedStage) -> bool:
+    return (step.logical and step.uuid == expected.stage.uuid) or (step.rule.no_match and expected.stage.no_match)
+
+
+def _only_continues(step: TableLookup) -> bool:
+    """Return whether a flow only continues to the next table. ovn-trace does not print such flows."""
+    return step.rule.actions == [f"resubmit(,{step.rule.table + 1})"]
 
 
 def _direction(stage: str) -> str:
     return stage[3:].partition("_")[0]  # ls_in_acl -> in
 
 
-def _pipeline_pass(stage: ExplainedStage) -> object:
-    """Return a value that identifies one pass through a pipeline of a datapath."""
+def _pipeline_of(stage: ExplainedStage) -> Hashable:
+    """Return a value that identifies one pass through one pipeline of a datapath."""
     return stage.datapath, stage.pipeline, id(stage.block)
+
+
+def _describe_divergence(node: str, step: TableLookup, expected: ExplainedStage, matched: int) -> str:
+    return tr(
+        "Paths diverge after {matched} stages: node {node} {here} where the logical trace is in "
+        "{name} of {datapath} (flow {uuid}).",
+        matched=matched,
+        node=node,
+        here=_describe_lookup(step),
+        name=expected.stage.name,
+        datapath=expected.datapath,
+        uuid=expected.stage.uuid or tr("none"),
+    )
+
+
+def _describe_lookup(step: TableLookup) -> str:
+    where = step.stage or tr("table {table}", table=step.rule.table)
+    if step.rule.no_match:
+        return tr("finds no flow in {where}", where=where)
+    if step.logical:
+        return tr("is in {where} (flow {uuid})", where=where, uuid=step.uuid)
+    flow = tr("{match}, priority {priority}", match=step.rule.match or tr("any packet"), priority=step.rule.priority)
+    origin = tr("that OVN did not make")
+    if step.uuid:
+        origin = tr("whose row {uuid} is not in the southbound database", uuid=step.uuid)
+    return tr("takes a flow of {where} {gone} ({flow})", where=where, gone=origin, flow=flow)
+
+
+def _compare_ends(walk: _Walk, last: NodePass, verdict: Verdict, *, is_flooded: bool, unbound: bool) -> Finding | None:
+    """Return a finding if the last pass ends differently from the logical trace."""
+    if walk.diverged:
+        return None
+    if walk.overran and not is_flooded:
+        problem = tr("the logical trace ends, node {node} goes on", node=last.node)
+    elif last.no_neighbour:
+        return _no_neighbour_finding(last, walk.stage_index)
+    elif unbound and last.end == "dropped":
+        return None
+    elif walk.remaining:
+        problem = _describe_early_end(last, walk.remaining[0])
+    else:
+        problem = _describe_other_verdict(last, verdict)
+    if not problem:
+        return None
+    evidence = tr("After {matched} stages {problem}.", matched=walk.position, problem=problem)
+    return walk.difference("openflow.other_end", evidence, last.node, last.steps[-1].rule.table if last.steps else 0)
+
+
+def _describe_early_end(last: NodePass, next_stage: ExplainedStage) -> str:
+    """Return that a node is done with the packet before the logical trace is; "" if the node's trace is unfinished."""
+    if last.end not in ("dropped", "delivered"):
+        return ""
+    rule = last.steps[-1].rule if last.steps else None
+    if rule is not None and rule.table == 0 and rule.match:  # OVN's own flows there all continue to another table
+        return tr(
+            "node {node} has a flow that OVN did not make: {match} actions={actions}",
+            node=last.node,
+            match=rule.match,
+            actions=",".join(rule.actions),
+        )
+    how = tr("drops it") if last.end == "dropped" else tr("sends it out")
+    logical = tr("the logical trace goes on in {name} of {datapath}", name=next_stage.stage.name, datapath=next_stage.datapath)
+    return tr("node {node} {how}, {on}", node=last.node, how=how, on=logical)
+
+
+def _describe_other_verdict(last: NodePass, verdict: Verdict) -> str:
+    if last.end == "dropped" and verdict in (Verdict.DELIVERED, Verdict.REPLIED):
+        return tr("the logical trace delivers it, node {node} drops it: {ends}", node=last.node, ends=last.end_text)
+    if last.end == "delivered" and verdict is Verdict.DROPPED:
+        return tr("the logical trace drops it, node {node} sends it out: {ends}", node=last.node, ends=last.end_text)
+    return ""
+
+
+def _no_neighbour_finding(last: NodePass, stage_index: int) -> Finding:
+    """Return that a userspace switch cannot resolve the next hop of its tunnel."""
+    return Finding(
+        Severity.CRITICAL,
+        "openflow.no_neighbour",
+        tr("The tunnel's next hop does not respond"),
+        tr(
+            "Node {node} has no MAC address for the tunnel's next hop {no_neighbour}: its ARP requests are unanswered.",
+            node=last.node,
+            no_neighbour=last.no_neighbour,
+        ),
+        next_step=tr(
+            "Check the other node and the network between the nodes. On the node: ovs-appctl "
+            "tnl/neigh/show, and ping the address."
+        ),
+        object=last.node,
+        facts={"stage": stage_index, "next_hop": last.no_neighbour},
+    )
+
+
+def _summary(trace: DatapathTrace, *, is_flooded: bool, is_partial: bool) -> str:
+    if trace.findings:
+        return tr("{heading}: {problem}", heading=trace.findings[0].title, problem=trace.findings[0].evidence)
+    if not trace.compared:
+        return tr("No stages could be compared.")
+    if len(trace.nodes) > 1:
+        nodes = tr("nodes {nodes}", nodes=join(" and ", trace.nodes))
+    else:
+        nodes = tr("node {node}", node=trace.nodes[0])
+    summary = tr("OpenFlow of {who} agrees: {compared} of {stages} stages met", who=nodes, compared=trace.compared, stages=trace.stages)
+    if is_flooded:
+        summary = tr("{summary}, up to where it is flooded", summary=summary)
+    if is_partial:
+        reasons = {
+            "controller": tr("then ovn-controller answers"),
+            "tunnel": tr("then it is in the tunnel"),
+            "chosen": tr("then a bucket of a group is chosen"),
+        }
+        reason = reasons.get(trace.passes[-1].end, tr("the rest could not be followed"))
+        summary = tr("{summary}, {why}", summary=summary, why=reason)
+    return tr("{summary}.", summary=summary)

@@ -1,105 +1,100 @@
-"""Packet counters."""
+"""Read how many packets the flows on a traced packet's path have counted."""
 
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Iterator, Mapping
 
 from msgspec import Struct, field
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.runner import CommandRun
+from ko_tui.backend.cluster.switch_ports import BRIDGE
 from ko_tui.backend.cluster.tool_errors import require_success
+from ko_tui.backend.flows.openflow import DUMP_FLOWS
 from ko_tui.backend.source import Cancel
-from ko_tui.backend.trace.ofproto_model import DatapathTrace
+from ko_tui.backend.trace.ofproto_model import DatapathTrace, TableLookup
 from ko_tui.ovn.output.dump_flows import parse_dump
 from ko_tui.util.clock import now
 
-#
-# A flow is found in a node's dump as ofproto/trace named it: by table, priority and match. If it was replaced since,
-# the flows with the same cookie are counted instead.
-
-DUMP_SECONDS = 90
-MOST_RATES = 8
+_DUMP_SECONDS = 90
+MAX_RATES = 8
 
 
 class FlowCount(Struct, frozen=True):
-    """Packets of one lookup's flow; ``grown`` by how many since the last look, None at the first.
-
-    ``rates``: packets a second between the last looks, MOST_RATES at most.
-    """
+    """The packets of the flow that one lookup matched."""
 
     packets: int
-    grown: int | None = None
-    rates: tuple[float, ...] = ()
+    grown: int | None = None  # since the previous reading; None at the first one
+    rates: tuple[float, ...] = ()  # packets per second between the latest readings, oldest first
 
 
-class LiveCounts(Struct):
-    """``stages``: stage of the logical trace -> count; ``steps``: (pass, lookup) -> count. ``taken_at`` is
-    by ``clock.now``."""
+class LiveCounts(Struct, frozen=True):
+    """One reading of the counters along a trace."""
 
-    taken_at: float
-    stages: dict[int, FlowCount] = field(default_factory=dict)
-    steps: dict[tuple[int, int], FlowCount] = field(default_factory=dict)
+    taken_at: float  # by clock.now()
+    stages: Mapping[int, FlowCount] = field(default_factory=dict)  # by the index of the logical stage
+    steps: Mapping[tuple[int, int], FlowCount] = field(default_factory=dict)  # by the indexes of pass and lookup
     nodes: tuple[str, ...] = ()
     runs: tuple[CommandRun, ...] = ()
-    seconds: float | None = None  # since the last look
+    seconds: float | None = None  # since the previous reading
 
     @property
     def grown(self) -> bool:
-        """Whether any packet was counted since the last look."""
+        """Whether any packet was counted since the previous reading."""
         return any(count.grown for count in self.steps.values())
 
 
 def live_counts(
-    cluster: Cluster,
-    trace: DatapathTrace,
-    before: LiveCounts | None = None,
-    *,
-    cancel: Cancel | None = None,
+    cluster: Cluster, trace: DatapathTrace, previous: LiveCounts | None = None, *, cancel: Cancel | None = None
 ) -> LiveCounts:
-    """Return the packet counts of every flow of a trace; ``before`` is the last look at the same trace.
-
-    Raises ClusterError kinds.
-    """
-    nodes = tuple(dict.fromkeys(part.node for part in trace.passes))
-    runs = []
-    for node in nodes:
-        argv = ("ovs-ofctl", "--timeout=60", "--no-names", "dump-flows", "br-int")
-        runs.append(
-            require_success(cluster.run(cluster.ovs(node), argv, timeout=DUMP_SECONDS, cancel=cancel))
-        )
-    counts = LiveCounts(now(), nodes=nodes, runs=tuple(runs))
-    if before is not None:
-        counts.seconds = counts.taken_at - before.taken_at
-    for node, run in zip(nodes, runs, strict=True):
-        flows = tuple(parse_dump(run.stdout))
-        by_match = {(flow.table, flow.priority, _plain(flow.match)): flow.packets or 0 for flow in flows}
-        by_cookie: Counter[tuple[int | None, str]] = Counter()
-        for flow in flows:
-            by_cookie[flow.table, flow.cookie] += flow.packets or 0
-        for number, part in enumerate(trace.passes):
-            for at, step in enumerate(part.steps if part.node == node else ()):
-                rule = step.rule
-                if step.bridge != "br-int" or rule.no_match or rule.priority is None:
-                    continue
-                packets = by_match.get((rule.table, rule.priority, _plain(rule.match)))
-                if packets is None and step.uuid:
-                    packets = by_cookie.get((rule.table, rule.cookie))
-                if packets is None:
-                    continue
-                last = before.steps.get((number, at)) if before is not None else None
-                counts.steps[number, at] = _count(packets, last, counts.seconds)
-                if step.at >= 0:
-                    counts.stages[step.at] = counts.steps[number, at]
-    return counts
+    """Return the packet counts of a trace's flows, and their growth since ``previous``. Raises ClusterError."""
+    runs = {
+        node: require_success(cluster.run(cluster.ovs(node), DUMP_FLOWS, timeout=_DUMP_SECONDS, cancel=cancel))
+        for node in trace.nodes
+    }
+    taken_at = now()
+    seconds = taken_at - previous.taken_at if previous else None
+    earlier = previous.steps if previous else {}
+    stages = {}
+    steps = {}
+    for key, step, packets in _counted_lookups(trace, runs):
+        steps[key] = _flow_count(packets, earlier.get(key), seconds)
+        if step.stage_index >= 0:
+            stages[step.stage_index] = steps[key]
+    return LiveCounts(taken_at, stages, steps, trace.nodes, tuple(runs.values()), seconds)
 
 
-def _count(packets: int, last: FlowCount | None, seconds: float | None) -> FlowCount:
-    if last is None:
+class _FlowCounters:
+    """The packet counts in one node's flow dump."""
+
+    def __init__(self, dump: str) -> None:
+        self._by_match = {}
+        self._by_cookie = Counter[tuple[int | None, str]]()
+        for flow in parse_dump(dump):
+            self._by_match[flow.table, flow.priority, flow.match.strip(" ,")] = flow.packets or 0
+            self._by_cookie[flow.table, flow.cookie] += flow.packets or 0
+
+    def packets_of(self, step: TableLookup) -> int | None:
+        """Return the packets of a lookup's flow. If it was replaced since, those of the flows with its cookie."""
+        rule = step.rule
+        if step.bridge != BRIDGE or rule.no_match or rule.priority is None:
+            return None
+        packets = self._by_match.get((rule.table, rule.priority, rule.match.strip(" ,")))
+        return self._by_cookie.get((rule.table, rule.cookie)) if packets is None and step.uuid else packets
+
+
+def _counted_lookups(trace: DatapathTrace, runs: Mapping[str, CommandRun]) -> Iterator[tuple[tuple[int, int], TableLookup, int]]:
+    """Yield the indexes, the lookup and the packets of each lookup whose flow is in its node's dump."""
+    counters = {node: _FlowCounters(run.stdout) for node, run in runs.items()}
+    for pass_index, node_pass in enumerate(trace.passes):
+        for step_index, step in enumerate(node_pass.steps):
+            if (packets := counters[node_pass.node].packets_of(step)) is not None:
+                yield (pass_index, step_index), step, packets
+
+
+def _flow_count(packets: int, previous: FlowCount | None, seconds: float | None) -> FlowCount:
+    if previous is None:
         return FlowCount(packets)
-    grown = max(0, packets - last.packets)  # a flow that was replaced begins to count from 0
-    return FlowCount(packets, grown, (*last.rates, grown / (seconds or 1.0))[-MOST_RATES:])
-
-
-def _plain(match: str) -> str:
-    return match.strip(" ,")
+    grown = max(0, packets - previous.packets)  # a flow that was replaced counts from 0 again
+    return FlowCount(packets, grown, (*previous.rates, grown / (seconds or 1.0))[-MAX_RATES:])

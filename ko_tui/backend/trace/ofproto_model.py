@@ -2,87 +2,92 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Literal
 
 from msgspec import Struct, field
 
 from ko_tui.backend.cluster.runner import CommandRun
+from ko_tui.backend.finding import Finding
 from ko_tui.errors import ClusterError
 
 if TYPE_CHECKING:
     from ko_tui.ovn.output.ofproto_trace import OfRule
 
-
 Fit = Literal["same", "quiet", "other-flow", "follows", "parts", ""]
+"""How a lookup compares with the logical trace.
+
+same: the same flow matches. quiet: the flow only continues to the next table, which ovn-trace does not print.
+other-flow: another flow of the same stage matches. follows: it differs as a result of an earlier, harmless difference.
+parts: the paths diverge here. "": it was not compared.
+"""
 
 
-class TableLookup(Struct):
-    """One table lookup. ``stage`` is the logical stage or the table's own purpose (``phy_to_log``).
-
-    ``logical`` says that a row of Logical_Flow is behind it; ``at`` is then the stage of the logical trace that it
-    stands for (-1: none), and ``fit`` how well it does. ``match`` is the logical one.
-    """
+class TableLookup(Struct, frozen=True):
+    """The lookup of a packet in one OpenFlow table."""
 
     rule: OfRule
     bridge: str
-    block: int  # the pass through the switch, from 0: conntrack begins another
+    block: int  # the pass through the switch, from 0; conntrack starts a new one
     depth: int
-    stage: str = ""
+    stage: str = ""  # the logical stage, or the table's own purpose, such as phy_to_log
     title: str = ""
-    match: str = ""
-    logical: bool = False
-    at: int = -1
+    match: str = ""  # of the logical flow
+    logical: bool = False  # the flow was made from a Logical_Flow
+    stage_index: int = -1  # of the corresponding stage in the logical trace; -1 for none
     fit: Fit = ""
-    why: str = ""
-    tracking: frozenset[str] = frozenset()  # the conntrack state at the lookup; empty: not tracked
+    why: str = ""  # explains ``fit``
+    tracking: frozenset[str] = frozenset()  # the conntrack state at the lookup; empty if it is not tracked
 
     @property
     def uuid(self) -> str:
-        """The beginning of the southbound row's UUID, or ""."""
+        """The first digits of the southbound row's UUID; "" if the flow has no row."""
         return self.rule.cookie if self.rule.cookie.strip("0") else ""
 
+    @property
+    def uses_group(self) -> bool:
+        """Whether the flow sends the packet to a group, which chooses one of its buckets."""
+        return any("group:" in action for action in self.rule.actions)
 
-class NodePass(Struct):
-    """One ofproto/trace on one node. ``why`` is there when it goes on from another; ``text`` is what was printed."""
+
+class NodePass(Struct, frozen=True):
+    """One run of ofproto/trace on one node."""
 
     node: str
     in_port: int
-    port: str  # the name behind in_port
-    flow: str
-    text: str
-    why: str = ""
-    steps: list[TableLookup] = field(default_factory=list)
-    actions: list[str] = field(default_factory=list)  # of the datapath, in words
-    end: str = "unknown"  # "delivered", "chosen" (a bucket of a group), or another OfVerdict
-    ends: str = ""  # the same as a sentence
-    slow_path: list[str] = field(default_factory=list)
-    no_neighbour: str = ""  # see OfTrace; set where the answer did not come
-    assumed: bool = False  # it goes on with what the logical trace chose, not with what the switch did
+    port: str  # the name of ``in_port``
+    flow: str  # the packet, as it was given to ofproto/trace
+    text: str  # the output
+    why: str = ""  # how it continues the previous pass
+    steps: Sequence[TableLookup] = ()
+    actions: Sequence[str] = ()  # descriptions of the datapath actions
+    end: str = "unknown"  # "delivered", "chosen" (a hash chooses the bucket of a group), or another OfVerdict
+    end_text: str = ""
+    slow_path: Sequence[str] = ()
+    no_neighbour: str = ""  # the tunnel's next hop, if it did not reply to ARP
+    assumed: bool = False  # it continues with the logical trace's choice of a bucket, not with the switch's
 
 
-class NodeDifference(Struct, frozen=True):
-    """Where the node differs: what, and what to do about it. ``at`` is the stage of the logical trace, or -1."""
+class DatapathTrace(Struct, frozen=True):
+    """All passes of a packet in order, compared with its logical trace."""
 
-    title: str
-    what: str
-    next_step: str
-    at: int = -1
+    passes: Sequence[NodePass]
+    summary: str = ""  # one sentence
+    agrees: bool | None = None  # None if nothing could be compared
+    compared: int = 0  # the stages of the logical trace that were reached
+    stages: int = 0  # all stages of the logical trace
+    findings: Sequence[Finding] = ()  # the differences; the fact ``stage`` is an index into the logical trace
+    notes: Sequence[str] = ()
+    commands: Sequence[CommandRun] = ()
+    unread: Mapping[str, ClusterError] = field(default_factory=dict)  # node -> why it could not be traced
+    sender_fault: Finding | None = None  # why the kernel of the sending pod does not send the packet
 
-
-class DatapathTrace(Struct):
-    """All passes in order. ``agrees`` is None when too little could be compared; ``summary`` is one sentence."""
-
-    passes: list[NodePass]
-    summary: str = ""
-    agrees: bool | None = None
-    compared: int = 0  # stages of the logical trace that were met
-    stages: int = 0  # how many it has
-    findings: list[NodeDifference] = field(default_factory=list)
-    notes: list[str] = field(default_factory=list)
-    commands: list[CommandRun] = field(default_factory=list)
-    unread: dict[str, ClusterError] = field(default_factory=dict)  # node -> why its OpenFlow is unknown
+    @property
+    def nodes(self) -> tuple[str, ...]:
+        """The nodes of the passes, each once."""
+        return tuple(dict.fromkeys(node_pass.node for node_pass in self.passes))
 
     @property
     def text(self) -> str:
-        """What ovs-appctl printed, the passes one after the other."""
-        return "\n".join(part.text.rstrip("\n") for part in self.passes) + "\n"
+        """The output of all passes."""
+        return "\n".join(node_pass.text.rstrip("\n") for node_pass in self.passes) + "\n"

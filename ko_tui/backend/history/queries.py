@@ -1,0 +1,162 @@
+"""The commands ``changes`` and ``when``."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Annotated, ClassVar
+
+from msgspec import UNSET, Struct, UnsetType
+from msgspec.structs import replace
+
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.database_log.changes import changes_since, in_namespace
+from ko_tui.backend.database_log.log import DatabaseLog
+from ko_tui.backend.database_log.times import cluster_time
+from ko_tui.backend.finding import Finding, Severity
+from ko_tui.backend.history.connection_history import ConnectionHistory, StateChange, connection_history
+from ko_tui.backend.history.effect import change_effect
+from ko_tui.backend.query import Frontend, Query, Result, argument, option
+from ko_tui.backend.reach.comparison import NetworkComparison
+from ko_tui.backend.source import Cancel
+from ko_tui.backend.trace.request import parse_words
+from ko_tui.i18n import tr
+from ko_tui.ovn.explain.changes import ChangeSet, ObjectChange
+from ko_tui.util.escaping import utc_time
+
+
+class ChangeEntry(Struct, frozen=True):
+    """The change of one object. ``effect`` is set only with ``--effects``, and None if it is not known."""
+
+    time: str | None  # in RFC 3339 form
+    number: int
+    kind: str
+    namespace: str
+    name: str
+    text: Sequence[str]  # one phrase for each difference
+    commands: Sequence[str]  # of ovn-nbctl, if it was changed by hand
+    writer: str
+    effect: NetworkComparison | UnsetType | None = UNSET
+
+
+class ChangesResult(Result, frozen=True):
+    """``ok`` is True if nothing changed."""
+
+    since: str | None
+    pod: str  # whose log was read
+    pods_created: int
+    pods_deleted: int
+    changes: Sequence[ChangeEntry]
+    change_set: ChangeSet
+    log: DatabaseLog
+    now: float
+
+    not_in_json: ClassVar = ("change_set", "log", "now")
+
+
+class Changes(Query[ChangesResult], frozen=True):
+    """Show what changed in the network, newest first: a line for each Kubernetes object, with the command where
+    it was changed by hand with ovn-nbctl. OVN's databases remember the last hours by themselves; no recording is needed.
+    Exit status 0: no changes; 1: some."""
+
+    object: Annotated[
+        str, argument("only what concerns this pod, or objects whose kind, namespace or name contains this", metavar="OBJECT")
+    ] = ""
+    since: Annotated[str, option("only later changes: 2h, 14:00, or '2026-12-22 14:00'", metavar="TIME")] = ""
+    all: Annotated[bool, option("also list each pod that was created or deleted, and each MAC address that was learned")] = False
+    effects: Annotated[bool, option("also show which connections each change broke or allowed; takes seconds for each")] = False
+
+    cluster_options = ("--namespace", "--large")
+
+    def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> ChangesResult:
+        with frontend.interruptible(tr("stopping")):
+            changes, log = changes_since(cluster, self.since, self.object, everything=self.all, cancel=cancel)
+            changes = replace(changes, listed=in_namespace(changes.listed, cluster.options.namespace))
+            entries = [
+                _change_entry(change, change_effect(cluster, change, cancel=cancel) if self.effects else UNSET)
+                for change in changes.listed
+            ]
+        return ChangesResult(
+            since=utc_time(log.history.since),
+            pod=log.pod,
+            pods_created=changes.pods_added,
+            pods_deleted=changes.pods_removed,
+            changes=entries,
+            change_set=changes,
+            log=log,
+            now=cluster_time(cluster),
+            ok=not entries,
+            findings=_log_findings(log),
+        )
+
+
+class StateEntry(Struct, frozen=True):
+    """The outcome of a connection from a time on."""
+
+    time: str | None  # in RFC 3339 form
+    works: bool | None
+    brief: bool  # it only interrupts a longer state
+    text: str
+    by: str  # the program that wrote the southbound database
+    changes: Sequence[ChangeEntry]
+
+
+class WhenResult(Result, frozen=True):
+    """``ok`` is whether the connection works now. ``turns`` are its states, newest first."""
+
+    since: str | None
+    pod: str  # whose log was read
+    turns: Sequence[StateEntry]
+    history: ConnectionHistory
+    now: float
+
+    not_in_json: ClassVar = ("history", "now")
+
+
+class When(Query[WhenResult], frozen=True):
+    """Show since when a connection works or not, by which change, and what the trace was before. OVN's databases
+    remember the last hours by themselves; no recording is needed. Exit status 0: it works; 1: it does not; 3: unknown."""
+
+    words: Annotated[tuple[str, ...], argument("SOURCE DESTINATION [PROTOCOL] [PORT], as for trace", metavar="WORD")]
+    compare: Annotated[bool, option("also compare the traces before and after the last change")] = False
+
+    cluster_options = ("--namespace", "--large")
+
+    def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> WhenResult:
+        request = parse_words(self.words, namespace=cluster.default_namespace)
+        with frontend.interruptible(tr("stopping")):
+            history = connection_history(cluster, request, cancel=cancel)
+        return WhenResult(
+            since=utc_time(history.log.history.since),
+            pod=history.log.pod,
+            turns=[_state_entry(state) for state in history.states],
+            history=history,
+            now=cluster_time(cluster),
+            ok=history.states[0].works,
+            findings=_log_findings(history.log),
+        )
+
+
+def _log_findings(log: DatabaseLog) -> list[Finding]:
+    if not log.unverified:
+        return []
+    title = tr("The history could not be compared with the database: it may be incomplete.")
+    return [Finding(Severity.UNKNOWN, "history.unverified", title, object=log.pod)]
+
+
+def _change_entry(change: ObjectChange, effect: NetworkComparison | UnsetType | None = UNSET) -> ChangeEntry:
+    return ChangeEntry(
+        time=utc_time(change.time),
+        number=change.number,
+        kind=change.object.kind,
+        namespace=change.object.namespace,
+        name=change.object.name,
+        text=change.parts,
+        commands=change.commands,
+        writer=change.writer,
+        effect=effect,
+    )
+
+
+def _state_entry(state: StateChange) -> StateEntry:
+    changes = [_change_entry(change) for change in state.causes]
+    return StateEntry(utc_time(state.time), state.works, bool(state.brief), state.text, state.comment, changes)

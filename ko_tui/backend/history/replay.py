@@ -1,0 +1,127 @@
+"""Trace a connection on a past state of the databases, and decide which transactions can change that trace."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import closing
+
+from msgspec import Struct, field
+from msgspec.structs import replace
+
+from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.history.past_state import cluster_with_databases
+from ko_tui.backend.trace.local import simulate_verdict
+from ko_tui.backend.trace.model import TracePlan, TraceResult
+from ko_tui.backend.trace.plan import make_plan
+from ko_tui.backend.trace.request import TraceRequest
+from ko_tui.backend.trace.return_path import trace_return_path
+from ko_tui.backend.trace.simulator_cache import use_simulator
+from ko_tui.backend.trace.whole import trace_whole_path
+from ko_tui.errors import KoError
+from ko_tui.ovn.explain.northbound import HINT_LENGTH
+from ko_tui.ovn.ovsdb.file import Database
+from ko_tui.ovn.ovsdb.history import Transaction
+from ko_tui.ovn.simulate import Simulator
+from ko_tui.ovn.simulate.flow_index import Flow, Passed, tables_passed
+from ko_tui.ovn.simulate.southbound import READ
+from ko_tui.util.regex import regex
+
+_DELETED = b"null"  # a row in a transaction
+_PORT_OR_ADDRESS = regex(r'"[\w.-]+"|[\da-f]*[.:][\da-f.:]+')  # in the actions of a flow
+_MIN_NAME_LENGTH = 4  # a shorter one would be found in almost any row
+
+
+class Footprint(Struct, frozen=True):
+    """The parts of the southbound database that a trace depends on."""
+
+    names: frozenset[bytes]  # ports and addresses
+    tables: Passed = field(default_factory=dict)  # the logical tables that it visited
+    datapaths: frozenset[bytes] = frozenset()  # their UUIDs
+    flows: Mapping[str, Flow] = field(default_factory=dict)  # those that matched, by UUID
+
+    @property
+    def hints(self) -> frozenset[str]:
+        """The first digits of the UUIDs of the northbound rows behind the flows."""
+        return frozenset(flow.external_ids.get("stage-hint", "")[:HINT_LENGTH] for flow in self.flows.values()) - {""}
+
+    def is_touched_by(self, transaction: Transaction, simulator: Simulator, database: Database) -> bool:
+        """Return False only if a transaction cannot change the trace. The other arguments are the state before it."""
+        for table, uuid, written in transaction.rows():
+            row = bytes(written)
+            if table == "Logical_Flow":
+                is_touched = uuid in self.flows or (row != _DELETED and simulator.index.may_hit(self.tables, row))
+            elif table in ("Logical_DP_Group", "Datapath_Binding"):
+                is_touched = uuid.encode() in self.datapaths or _contains_any(row, self.datapaths)
+            else:
+                is_touched = self._is_named_in(table, uuid, row, database)
+            if is_touched:
+                return True
+        return False
+
+    def _is_named_in(self, table: str, uuid: str, row: bytes, database: Database) -> bool:
+        if table not in READ and table != "Chassis":
+            return False
+        if _contains_any(row, self.names) or (table == "Address_Set" and b"/" in row):  # a CIDR may hold any address
+            return True
+        # A deletion does not repeat the row, and an update of a port does not repeat its name.
+        needs_old_row = row == _DELETED or table == "Port_Binding"
+        return needs_old_row and _contains_any(database.table(table).raw(uuid), self.names)
+
+
+class PastTrace(Struct, frozen=True):
+    """The outcome of a connection on one state of the databases. ``result`` is None if it could not be traced."""
+
+    works: bool | None
+    text: str
+    result: TraceResult | None
+    footprint: Footprint
+
+
+def trace_on_state(cluster: Cluster, plan: TracePlan, simulator: Simulator, south: Database, north: Database) -> PastTrace:
+    """Trace a packet and its reply on these databases. ``simulator`` must hold ``south``."""
+    names = {name for end in (plan.source, plan.destination) for name in (end.lsp, end.mac, *end.ips)}
+    with closing(cluster_with_databases(cluster, {"sb": south, "nb": north})) as past:
+        use_simulator(past, simulator, south)
+        try:
+            result = trace_whole_path(past, None, make_plan(past, plan.request))
+            return_path = trace_return_path(past, result) if result.explained.arrives else None
+            traces = [*result.parts, *_endpoint_traces(past, plan.request, result.explained.endpoints)]
+        except KoError as error:
+            # An error with a reason is a diagnosis, such as a port that did not exist yet.
+            return PastTrace(False if error.reason else None, error.what, None, Footprint(_encoded(names)))
+    text = result.whole.headline
+    if return_path is not None:
+        traces.append(return_path.result)
+        text = return_path.why or text
+    return PastTrace(replace(result, return_path=return_path).works, text, result, _footprint(traces, names))
+
+
+def _endpoint_traces(cluster: Cluster, request: TraceRequest, endpoints: Iterable[str]) -> list[TraceResult]:
+    """Return the traces to and from each endpoint of a Service, since each of them affects the verdict."""
+    traces = []
+    for endpoint in endpoints:
+        result = simulate_verdict(cluster, make_plan(cluster, replace(request, backend=endpoint)))
+        traces.append(result)
+        if reply := trace_return_path(cluster, result, run=simulate_verdict):
+            traces.append(reply.result)
+    return traces
+
+
+def _footprint(traces: Sequence[TraceResult], names_of_ends: set[str]) -> Footprint:
+    simulations = [simulation for trace in traces for simulation in trace.steps]
+    steps = [step for simulation in simulations for step in simulation]
+    flows = {step.flow.uuid: step.flow for step in steps if step.flow is not None}
+    datapaths = _encoded(step.datapath.uuid for step in steps)
+    return Footprint(_encoded(names_of_ends | _names_in_actions(flows.values())), tables_passed(simulations), datapaths, flows)
+
+
+def _names_in_actions(flows: Iterable[Flow]) -> set[str]:
+    return {name.strip('"') for flow in flows for name in _PORT_OR_ADDRESS.findall(flow.actions_text)}
+
+
+def _encoded(names: Iterable[str]) -> frozenset[bytes]:
+    return frozenset(name.encode() for name in names if len(name) >= _MIN_NAME_LENGTH)
+
+
+def _contains_any(row: bytes, names: Iterable[bytes]) -> bool:
+    return any(name in row for name in names)

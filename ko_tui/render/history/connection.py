@@ -1,0 +1,97 @@
+"""Since when a connection works or not."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING
+
+from ko_tui.i18n import N_, tr
+from ko_tui.render.history.log import change_line, moment_text, origin_notes, shortened
+from ko_tui.render.lines import BLANK, Line, Tone, text_lines
+from ko_tui.render.trace import two_traces_lines
+from ko_tui.util.escaping import one_line
+
+if TYPE_CHECKING:
+    from ko_tui.backend.history.connection_history import ConnectionHistory, StateChange
+    from ko_tui.backend.history.queries import When, WhenResult
+    from ko_tui.render.page import Page
+
+# All by StateChange.works:
+TONES: dict[bool | None, Tone] = {True: "good", False: "bad", None: "warn"}
+_SINCE = {True: N_("Works since {time}."), False: N_("Broken since {time}."), None: N_("Unknown since {time}.")}
+_SINCE_BEFORE = {
+    True: N_("Works since before {time}."),
+    False: N_("Broken since before {time}."),
+    None: N_("Unknown since before {time}."),
+}
+_UNTIL = {True: N_("Worked until {time}."), False: N_("Broken until {time}."), None: N_("Unknown until {time}.")}
+
+
+def render_when(result: WhenResult, query: When, page: Page) -> list[Line]:
+    """Return the output of the command ``when``."""
+    lines = connection_history_lines(result.history, result.now)
+    return lines + _comparison_lines(result.history, result.now) if query.compare else lines
+
+
+def connection_history_lines(history: ConnectionHistory, now: float) -> list[Line]:
+    """Return the periods in which a connection worked or not, newest first, each with its states."""
+    lines: list[Line] = []
+    end = 0.0
+    for period in _periods(history.states):
+        oldest = period[-1]
+        if lines:
+            lines += text_lines(tr(_UNTIL[oldest.works], time=moment_text(end or oldest.time, now)))
+        else:
+            templates = _SINCE_BEFORE if oldest.time == history.log.history.since else _SINCE
+            lines += text_lines(tr(templates[oldest.works], time=moment_text(oldest.time, now)), tone="strong")
+        for state in period:
+            lines += state_change_lines(state, now)
+        end = oldest.time
+    if len(history.states) == 1:
+        lines += text_lines(
+            tr(
+                "OVN has treated this connection alike all the time. A node, the physical network or the "
+                "pod itself may have changed: that is not in OVN's databases."
+            )
+        )
+    return [*lines, BLANK, *text_lines(*origin_notes(history.log, now), tone="dim")]
+
+
+def state_change_lines(state: StateChange, now: float) -> list[Line]:
+    """Return the verdict of one state, and the change that led to it."""
+    time = moment_text(state.time, now)
+    text = state.text
+    if state.brief:
+        text = tr("At {time}, for {seconds:.1f} s: {text}", time=time, seconds=state.brief, text=text)
+    lines = text_lines(text, tone=TONES[state.works], indent="  ")
+    lines += [[("  ", ""), *change_line(change, now)] for change in state.causes]
+    if state.comment and not state.causes:
+        author = tr("by {program}", program=shortened(one_line(state.comment)))
+        lines.append([(f"  {time}  {author}", "dim")])
+    return lines
+
+
+def _periods(states: Sequence[StateChange]) -> list[list[StateChange]]:
+    """Group the states, newest first, into periods with the same outcome. A brief state does not end a period."""
+    periods: list[list[StateChange]] = []
+    brief: list[StateChange] = []
+    for state in states:
+        if state.brief:
+            brief.append(state)
+            continue
+        if not periods or periods[-1][-1].works != state.works:
+            periods.append([])
+        periods[-1] += [*brief, state]
+        brief = []
+    return periods
+
+
+def _comparison_lines(history: ConnectionHistory, now: float) -> list[Line]:
+    """Return the traces before and after the last lasting change, side by side."""
+    lasting = [state for state in history.states if not state.brief]
+    if len(lasting) < 2:
+        return []
+    new, old = lasting[:2]
+    if new.result is None or old.result is None:
+        return []
+    return [BLANK, *two_traces_lines(old.result, new.result, (moment_text(old.time, now), moment_text(new.time, now)))]
