@@ -8,8 +8,8 @@ from itertools import combinations
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.kinds import KINDS
 from ko_tui.backend.cluster.lookup import owner_of_address
-from ko_tui.backend.diagnosis.cause import Cause
-from ko_tui.backend.diagnosis.policy_rules import SIDES, matches_peer
+from ko_tui.backend.diagnosis.cause import Blocker
+from ko_tui.backend.diagnosis.network_policies import SIDES, matches_peer
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.source import PODS
 from ko_tui.backend.what_if.edits import Edit, edit_pod_metadata, edit_spec
@@ -54,7 +54,7 @@ def _edits_of_cause(connection: FailedConnection) -> Iterator[Edit]:
     """Yield edits for the object or row that drops the packet."""
     cluster = connection.cluster
     cause = connection.cause
-    culprit = cause.thing
+    culprit = cause.object
     already_leaves = connection.reach.reached is None and connection.destination.kind == "address"
     if culprit is None or already_leaves:
         return
@@ -82,7 +82,7 @@ def _row_removals(cluster: Cluster, row: ObjectRef) -> Iterator[Edit]:
             )
 
 
-def _peer_labels(cluster: Cluster, policy: KubeObject, cause: Cause) -> Iterator[Edit]:
+def _peer_labels(cluster: Cluster, policy: KubeObject, cause: Blocker) -> Iterator[Edit]:
     """Yield the peer pod with the labels that a rule for the packet's port requires."""
     peer = cause.peer
     for rule in policy.spec.get(cause.direction) or ():
@@ -101,7 +101,7 @@ def _security_group_memberships(connection: FailedConnection) -> Iterator[Edit]:
     cluster = connection.cluster
     cause = connection.cause
     nic = owner_of_address(cluster, cause.target) if cause.direction == "ingress" else connection.source
-    if nic is None or cause.thing is None or cause.thing.name not in nic.security_groups:
+    if nic is None or cause.object is None or cause.object.name not in nic.security_groups:
         return
     current = nic.security_groups
     pod = cluster.source.get(PODS, nic.namespace, nic.name)
