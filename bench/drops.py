@@ -12,7 +12,8 @@ from threading import Thread
 from typing import Any
 
 from bench._terminal import Pty
-from ko_tui.backend.drops.counters import DropReport, read_drop_counters, read_node
+from ko_tui.backend.drops.counters import DropReport, read_drop_counters
+from ko_tui.backend.drops.node_counters import read_node
 from ko_tui.backend.kube.client import LiveSource
 from ko_tui.backend.kube.kubeconfig import load_kubeconfig
 from ko_tui.backend.session import Session, SessionOptions, open_session

@@ -84,23 +84,28 @@ QUERIES: dict[str, CommandEntry] = {
     ),
     "follow": CommandEntry(
         N_("count real packets at each point of the path, and show where they are lost"),
-        "ko_tui.cli.follow",
+        "ko_tui.backend.follow.query:Follow",
+        "ko_tui.render.follow:render_follow",
     ),
     "when": CommandEntry(
         N_("show since when a connection works or not, and by which change"),
-        "ko_tui.cli.when",
+        "ko_tui.backend.history.queries:When",
+        "ko_tui.render.history.connection:render_when",
     ),
     "changes": CommandEntry(
         N_("show what changed in the network, and when"),
-        "ko_tui.cli.changes",
+        "ko_tui.backend.history.queries:Changes",
+        "ko_tui.render.history.changes:render_changes",
     ),
     "drops": CommandEntry(
         N_("show dropped packets on all nodes, with the rule behind each drop"),
-        "ko_tui.cli.drops",
+        "ko_tui.backend.drops.query:Drops",
+        "ko_tui.render.drops:render_drops",
     ),
     "acl-sample": CommandEntry(
         N_("show the NetworkPolicy behind an ACL sample of OVN"),
-        "ko_tui.cli.acl_sample",
+        "ko_tui.backend.drops.acl_samples:AclSample",
+        "ko_tui.render.drops:render_acl_sample",
     ),
     "explain": CommandEntry(
         N_("explain OVN or OVS output, a match or an action; works offline"),
@@ -157,7 +162,8 @@ QUERIES: dict[str, CommandEntry] = {
     ),
     "tcpdump": CommandEntry(
         N_("capture packets of pods, VMs and nodes"),
-        "ko_tui.cli.tcpdump",
+        "ko_tui.backend.capture.query:Tcpdump",
+        "ko_tui.render.capture:render_tcpdump",
     ),
     "diagnose": CommandEntry(
         N_("check the health of Kube-OVN"),

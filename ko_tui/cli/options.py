@@ -176,7 +176,7 @@ def opened(args: argparse.Namespace) -> Iterator[Session]:
                 from ko_tui.backend.database_log.log import read_database_logs
                 from ko_tui.backend.database_log.times import cluster_time
                 from ko_tui.backend.history.past_state import cluster_at
-                from ko_tui.render.history import clock_notes, moment_text
+                from ko_tui.render.history.log import clock_notes, moment_text
 
                 with closing(cluster_at(session, args.at)) as earlier:
                     text = N_("--at {time}: OVN databases of that time, Kubernetes objects of now")

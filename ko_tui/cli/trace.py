@@ -166,7 +166,7 @@ def _by_nodes(result: TraceResult, datapath: DatapathTrace) -> TraceResult:
     if datapath.findings:
         verdict = Verdict.DROPPED if last.end == "dropped" else Verdict.UNKNOWN
         diagnosis = diagnosis.preceded_by(
-            packet_finding("node_differs", verdict, node=last.node, ends=last.ends)
+            packet_finding("node_differs", verdict, node=last.node, ends=last.end_text)
         )
     return replace(result, datapath=datapath, packet_diagnosis=diagnosis)
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from typing import TYPE_CHECKING, Literal
+from typing import TYPE_CHECKING
 
 from ko_tui.backend.capture.pcap import LINKTYPE_ETHERNET
 from ko_tui.render.page import Block, Page, Verbatim

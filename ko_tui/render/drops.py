@@ -102,7 +102,9 @@ def summary_line(report: DropReport) -> Line:
     if report.nodes and not read:
         return [(tr("None of {count:,} nodes could be read", count=report.nodes), "bad")]
     if report.seconds is None:
-        dropped = plural(report.dropped, "{count:,} packet dropped in total", "{count:,} packets dropped in total")
+        dropped = plural(
+            report.dropped, "{count:,} packet dropped in total", "{count:,} packets dropped in total"
+        )
     else:
         dropped = plural(
             report.dropped,
@@ -111,7 +113,10 @@ def summary_line(report: DropReport) -> Line:
             seconds=report.seconds,
         )
     nodes = tr("{count:,} of {all:,} nodes read", count=read, all=report.nodes)
-    return [(dropped, "strong" if report.dropped else "good"), (f"  {nodes}", "warn" if report.failed else "dim")]
+    return [
+        (dropped, "strong" if report.dropped else "good"),
+        (f"  {nodes}", "warn" if report.failed else "dim"),
+    ]
 
 
 def top_rule(rows: Iterable[RuleDrops]) -> str:
@@ -127,7 +132,15 @@ def top_rule(rows: Iterable[RuleDrops]) -> str:
 
 def cells(drops: RuleDrops) -> tuple[str, ...]:
     """Return the cells of a rule's row, in the order of HEADINGS."""
-    return rate_text(drops), f"{drops.packets:,}", drops.node, drops.where, drops.rule, drops.owner_label, age_text(drops)
+    return (
+        rate_text(drops),
+        f"{drops.packets:,}",
+        drops.node,
+        drops.where,
+        drops.rule,
+        drops.owner_label,
+        age_text(drops),
+    )
 
 
 def drop_tone(drops: RuleDrops) -> Tone:
@@ -141,7 +154,9 @@ def rate_text(drops: RuleDrops) -> str:
     """Return the packets per second since the previous reading; "" at the first one."""
     if drops.per_second is None:
         return ""
-    return f"{drops.per_second:.1f}/s" if drops.new and drops.per_second < 10 else f"{drops.per_second:,.0f}/s"
+    return (
+        f"{drops.per_second:.1f}/s" if drops.new and drops.per_second < 10 else f"{drops.per_second:,.0f}/s"
+    )
 
 
 def age_text(drops: RuleDrops) -> str:
@@ -170,11 +185,17 @@ def drop_lines(drops: RuleDrops, details: DropDetails | None, rows: Iterable[Rul
 def packet_lines(packet: DroppedPacket, details: DropDetails | None) -> list[Line]:
     """Return the details of one dropped packet: its ends, the place, and the rule that dropped it."""
     arrow = glyphs().arrow
-    lines: list[Line] = [[(one_line(f" {packet.source} {arrow} {packet.destination}  {packet.protocol}"), "")]]
+    lines: list[Line] = [
+        [(one_line(f" {packet.source} {arrow} {packet.destination}  {packet.protocol}"), "")]
+    ]
     if packet.source_address or packet.destination_address:
         lines.append([(one_line(f" {packet.source_address} {arrow} {packet.destination_address}"), "dim")])
     lines.append([(one_line(f" {packet.where}  {packet.node}"), "dim")])
-    return [*_title_lines(packet.rule, owner_label(packet.owner)), *section(tr("Packet"), lines), *_policy_lines(details)]
+    return [
+        *_title_lines(packet.rule, owner_label(packet.owner)),
+        *section(tr("Packet"), lines),
+        *_policy_lines(details),
+    ]
 
 
 class PacketColumns:
@@ -205,7 +226,10 @@ def _table_lines(rows: Sequence[RuleDrops]) -> list[Line]:
     if not rows:
         return []
     headings = [tr(heading) for heading in HEADINGS]
-    return [BLANK, *table_lines(headings, map(cells, rows), right=NUMERIC_COLUMNS, tones=map(drop_tone, rows))]
+    return [
+        BLANK,
+        *table_lines(headings, map(cells, rows), right=NUMERIC_COLUMNS, tones=map(drop_tone, rows)),
+    ]
 
 
 def _hidden_note(count: int) -> list[Line]:
@@ -244,7 +268,11 @@ def _counter_lines(drops: RuleDrops, rows: Iterable[RuleDrops]) -> list[Line]:
     same_rule = [row for row in rows if _rule_name(row) == _rule_name(drops)]
     if len(same_rule) > 1:
         nodes = named(sorted({row.node for row in same_rule}), _MAX_NAMED_NODES)
-        total = tr("Total of this rule: {count:,} on {nodes}", count=sum(row.packets for row in same_rule), nodes=nodes)
+        total = tr(
+            "Total of this rule: {count:,} on {nodes}",
+            count=sum(row.packets for row in same_rule),
+            nodes=nodes,
+        )
         lines += text_lines(total, indent=" ")
     return lines
 

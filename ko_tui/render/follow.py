@@ -10,8 +10,8 @@ from rich.cells import cell_len
 from ko_tui.backend.cluster.addresses import in_networks
 from ko_tui.backend.follow.model import CapturePoint, Gap, PathCapture
 from ko_tui.backend.follow.segments import arrived_count
-from ko_tui.ovn.packet import is_address
 from ko_tui.i18n import join, tr
+from ko_tui.ovn.packet import is_address
 from ko_tui.render.lines import BLANK, Line, glyphs, padded, spaced, text_lines, warnings
 from ko_tui.util.escaping import one_line, visible
 
@@ -34,7 +34,12 @@ def follow_lines(paths: Sequence[PathCapture]) -> list[Line]:
     for path in sorted(paths, key=lambda path: path.loss is None):
         if lines:
             lines.append(BLANK)
-        lines += [*verdict_lines(path), *warnings(path.notes), *spaced(point_lines(path)), *_unread_lines(path)]
+        lines += [
+            *verdict_lines(path),
+            *warnings(path.notes),
+            *spaced(point_lines(path)),
+            *_unread_lines(path),
+        ]
     return lines + _probe_note(paths)
 
 
@@ -67,7 +72,12 @@ def point_lines(path: PathCapture) -> list[Line]:
     names = [one_line(point_name(point)) for point in path.points]
     node_width = max(map(cell_len, [tr("NODE"), *nodes]))
     name_width = max(map(cell_len, [tr("PLACE"), *names]))
-    headings = (padded(tr("NODE"), node_width), padded(tr("PLACE"), name_width), tr("REQUESTS"), tr("REPLIES"))
+    headings = (
+        padded(tr("NODE"), node_width),
+        padded(tr("PLACE"), name_width),
+        tr("REQUESTS"),
+        tr("REPLIES"),
+    )
     lines: list[Line] = [[("   " + "  ".join(headings), "head")]]
     for index, name in enumerate(names):
         node = "" if index and nodes[index - 1] == nodes[index] else nodes[index]
@@ -102,7 +112,9 @@ def _gap_mark(path: PathCapture, index: int) -> list[Line]:
 
 
 def _unread_lines(path: PathCapture) -> list[Line]:
-    unwatched = [tr("{node} was not watched: {why}", node=node, why=why) for node, why in path.unwatched.items()]
+    unwatched = [
+        tr("{node} was not watched: {why}", node=node, why=why) for node, why in path.unwatched.items()
+    ]
     return warnings([*unwatched, *(join(": ", (finding.title, finding.evidence)) for finding in path.unread)])
 
 
@@ -127,7 +139,9 @@ def _arrival_lines(path: PathCapture) -> list[Line]:
     if nearly_all:
         arrived = tr("Packets to {target} arrive: {count} of {sent}.", target=target, count=count, sent=sent)
     else:
-        arrived = tr("Only {count} of {sent} packets were seen at {target}.", target=target, count=count, sent=sent)
+        arrived = tr(
+            "Only {count} of {sent} packets were seen at {target}.", target=target, count=count, sent=sent
+        )
     replies = tr("Replies arrive.") if path.replies[path.watched[0]] else tr("No replies were seen.")
     unexpected = path.unexpected_delivery
     if nearly_all and unexpected is None:
@@ -135,7 +149,9 @@ def _arrival_lines(path: PathCapture) -> list[Line]:
     else:
         lines = text_lines(f"{arrived} {replies}", tone="warn", indent=f" {glyphs().warn} ")
     if unexpected is not None:
-        lines += text_lines(unexpected.title, tone="strong", indent="   ") + _next_step_lines(unexpected.next_step)
+        lines += text_lines(unexpected.title, tone="strong", indent="   ") + _next_step_lines(
+            unexpected.next_step
+        )
     if count > len(path.requests[path.watched[-1]]):
         joined = tr("The counts below differ because TCP segments were joined on the way.")
         lines += text_lines(joined, tone="dim", indent="   ")
@@ -153,18 +169,29 @@ def _why_none_arrived(path: PathCapture) -> tuple[str, str]:
             tr("Check that a program listens on that port, not only on localhost: ss -lntu"),
         )
     if path.hairpin_packets:
-        text = tr("{source} is an endpoint of {target}, and all its packets went to itself.", source=source, target=target)
+        text = tr(
+            "{source} is an endpoint of {target}, and all its packets went to itself.",
+            source=source,
+            target=target,
+        )
         return text, ""
     if path.capture_overflow:
-        text = tr("Too many packets pass to follow those from {source} to {target}.", source=source, target=target)
+        text = tr(
+            "Too many packets pass to follow those from {source} to {target}.", source=source, target=target
+        )
         if path.probe_packets:
             return text, tr("Try again when there is less traffic.")
-        return text, tr("Send probe packets instead: ko-tui --allow-write follow --probe {line}", line=path.line)
+        return text, tr(
+            "Send probe packets instead: ko-tui --allow-write follow --probe {line}", line=path.line
+        )
     if (entry := _entry_from_outside(path)) is not None:
         return _none_from_outside(path, entry)
     return (
         _no_packets_text(path),
-        tr("Start the connection, or send probe packets: ko-tui --allow-write follow --probe {line}", line=path.line),
+        tr(
+            "Start the connection, or send probe packets: ko-tui --allow-write follow --probe {line}",
+            line=path.line,
+        ),
     )
 
 
@@ -175,9 +202,15 @@ def _entry_from_outside(path: PathCapture) -> str | None:
     first = path.points[0]
     typed_source = plan.request.source
     # Packets to a NodePort enter at the node, which may keep the client's address.
-    if source.kind == "node" and is_address(typed_source) and (typed_source not in source.ips or len(source.ips) == 1):
+    if (
+        source.kind == "node"
+        and is_address(typed_source)
+        and (typed_source not in source.ips or len(source.ips) == 1)
+    ):
         return first.node
-    enters_at_gateway = source.kind == "pod" and source.cidr and not in_networks(plan.packet.ip_src, source.cidr)
+    enters_at_gateway = (
+        source.kind == "pod" and source.cidr and not in_networks(plan.packet.ip_src, source.cidr)
+    )
     if first.kind == "outside" or enters_at_gateway:
         return first.name or first.node
     return None
@@ -193,19 +226,27 @@ def _none_from_outside(path: PathCapture, entry: str) -> tuple[str, str]:
         seconds=path.seconds,
     )
     return text, tr(
-        "If some were sent, see the network before {node}: its routes, and its ARP entry for the address.", node=entry
+        "If some were sent, see the network before {node}: its routes, and its ARP entry for the address.",
+        node=entry,
     )
 
 
 def _no_packets_text(path: PathCapture) -> str:
     source, target = _end_names(path)
-    return tr("No packets from {source} to {target} in {seconds:.0f} s.", source=source, target=target, seconds=path.seconds)
+    return tr(
+        "No packets from {source} to {target} in {seconds:.0f} s.",
+        source=source,
+        target=target,
+        seconds=path.seconds,
+    )
 
 
 def _loss_lines(path: PathCapture, loss: Finding) -> list[Line]:
     sign = f" {glyphs().bad} "
     if headline := _loss_headline(path, Gap.of(loss)):
-        lines = text_lines(headline, tone="bad", indent=sign) + text_lines(loss.title, tone="strong", indent="   ")
+        lines = text_lines(headline, tone="bad", indent=sign) + text_lines(
+            loss.title, tone="strong", indent="   "
+        )
     else:
         lines = text_lines(loss.title, tone="bad", indent=sign)
     return lines + _next_step_lines(loss.next_step)

@@ -71,10 +71,17 @@ def pass_lines(node_pass: NodePass) -> list[Line]:
     ]
 
 
-def step_lines(trace: DatapathTrace, node_pass: NodePass, step: TableLookup, count: FlowCount | None = None) -> list[Line]:
+def step_lines(
+    trace: DatapathTrace, node_pass: NodePass, step: TableLookup, count: FlowCount | None = None
+) -> list[Line]:
     """Return the details of one lookup: how it fits the logical trace, its counters, its flow and its actions."""
     title = step.title or step.stage or tr("A table of bridge {bridge}", bridge=step.bridge)
-    place = tr("OpenFlow table {table} of {bridge} on {node}", table=step.rule.table, bridge=step.bridge, node=node_pass.node)
+    place = tr(
+        "OpenFlow table {table} of {bridge} on {node}",
+        table=step.rule.table,
+        bridge=step.bridge,
+        node=node_pass.node,
+    )
     return [
         [(one_line(title), "head")],
         [(one_line(step.stage or step.bridge), "name"), (f"  {one_line(place)}", "dim")],
@@ -101,7 +108,9 @@ def _lookup_row(step: TableLookup) -> list[Line]:
     if rule.no_match:
         flow = tr("no flow matches")
     else:
-        flow = tr("{match}, priority {priority}", match=rule.match or tr("any packet"), priority=rule.priority)
+        flow = tr(
+            "{match}, priority {priority}", match=rule.match or tr("any packet"), priority=rule.priority
+        )
     row: Line = [
         (f"   {'  ' * min(step.depth, 4)}{rule.table:>3} ", "dim"),
         (f"{one_line(step.stage or step.bridge):<25} ", "name"),
@@ -127,7 +136,9 @@ def _count_lines(count: FlowCount | None) -> list[Line]:
     if count is None:
         return []
     grown = "" if count.grown is None else tr(", {grown:,} since the last refresh", grown=count.grown)
-    return section(tr("Counters"), [[(tr(" {packets:,} packets{grown}", packets=count.packets, grown=grown), "")]])
+    return section(
+        tr("Counters"), [[(tr(" {packets:,} packets{grown}", packets=count.packets, grown=grown), "")]]
+    )
 
 
 def _match_lines(step: TableLookup) -> list[Line]:
@@ -140,9 +151,13 @@ def _match_lines(step: TableLookup) -> list[Line]:
 
 def _origin_lines(step: TableLookup) -> list[Line]:
     if step.match:
-        return section(tr("Created from logical flow"), [code_line(step.match, "match")], (f"  {step.uuid}", "dim"))
+        return section(
+            tr("Created from logical flow"), [code_line(step.match, "match")], (f"  {step.uuid}", "dim")
+        )
     if step.uuid:
-        text = tr("No logical flow has cookie {uuid}: ovn-controller created this flow itself.", uuid=step.uuid)
+        text = tr(
+            "No logical flow has cookie {uuid}: ovn-controller created this flow itself.", uuid=step.uuid
+        )
         return [BLANK, [(text, "dim")]]
     return []
 
@@ -156,4 +171,9 @@ def _action_lines(step: TableLookup) -> Iterator[Line]:
 
 
 def _end_line(node_pass: NodePass, prefix: str) -> Line:
-    return [(f"{prefix}{visible(node_pass.end_text)}", "bad" if node_pass.end in ("dropped", "unknown") else "good")]
+    return [
+        (
+            f"{prefix}{visible(node_pass.end_text)}",
+            "bad" if node_pass.end in ("dropped", "unknown") else "good",
+        )
+    ]

@@ -9,7 +9,8 @@ from textual.app import ComposeResult
 from textual.containers import Horizontal, Vertical
 
 from ko_tui.backend.flows.logical import DatapathInfo
-from ko_tui.backend.flows.pipeline import FlowOwners, Pipelines, RuleTable
+from ko_tui.backend.flows.owners import FlowOwners
+from ko_tui.backend.flows.pipeline import Pipelines, RuleTable
 from ko_tui.i18n import plural, tr
 from ko_tui.render.flows.pipeline import rule_details, rule_heading, rule_row, table_details, table_title
 from ko_tui.render.lines import glyphs

@@ -156,10 +156,12 @@ class StepList(FoldingList[tuple[int, int]]):
         steps = [(i, step) for i, row in enumerate(self.rows) if (step := self.step_at(row)) is not None]
         if trace.findings:
             at = trace.findings[0].at
-            wanted = [i for i, step in steps if step.fit == "parts" or (at >= 0 and step.at == at)]
+            wanted = [i for i, step in steps if step.fit == "parts" or (at >= 0 and step.stage_index == at)]
             row = next(iter(wanted), steps[-1][0] if steps else 0)
         else:
-            wanted = [i for i, step in steps if self.rows[i].kind == "stage" and step.at == stage >= 0]
+            wanted = [
+                i for i, step in steps if self.rows[i].kind == "stage" and step.stage_index == stage >= 0
+            ]
             row = next(iter(wanted), min(1, len(self.rows) - 1))
         self.lines_changed(cursor=row)
 
@@ -179,7 +181,7 @@ class StepList(FoldingList[tuple[int, int]]):
             self.fold(quiet)
             actions = [*part.actions, *(f"slow path: {words}" for words in part.slow_path)]
             self.rows += [TraceRow("action", here, text=words) for words in actions]
-            self.rows.append(TraceRow("end", here, text=part.ends))
+            self.rows.append(TraceRow("end", here, text=part.end_text))
 
     def step_at(self, row: TraceRow[tuple[int, int]]) -> TableLookup | None:
         """Return the lookup of a row; None for titles and ends."""

@@ -20,7 +20,7 @@ from ko_tui.backend.history.effect import change_effect
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.trace.request import parse_words
 from ko_tui.backend.what_if.ovn_copy import OvnCopy
-from ko_tui.render.history import connection_history_lines
+from ko_tui.render.history.connection import connection_history_lines
 from ko_tui.render.lines import plain
 from tests.differential.history import one_history
 from tests.lab.topology import NODES, mac

@@ -14,11 +14,11 @@ from dataclasses import dataclass
 
 from ko_tui.backend.follow.model import PathCapture
 from ko_tui.backend.follow.packets import follow
+from ko_tui.backend.follow.query import trace_to_follow
 from ko_tui.backend.session import Session
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.request import parse_line
-from ko_tui.cli.follow import trace_to_follow
-from ko_tui.render.follow import follow_lines, place_name
+from ko_tui.render.follow import follow_lines, point_name
 from ko_tui.render.lines import plain
 from tests.lab.places import LabFailed, environment, script
 from tests.lab.running import RunningLab
@@ -160,7 +160,7 @@ def problem(fault: Fault, ways: tuple[PathCapture, ...], text: str) -> str:
     if not fault.cause:
         return text if losses or any(way.differs or way.refusal for way in ways) or not ways[0].sent else ""
     gaps = [way.places[way.loss.behind] for way in losses if way.loss]
-    places = [f"{gap.node} {place_name(gap)}" for gap in gaps]
+    places = [f"{gap.node} {point_name(gap)}" for gap in gaps]
     if fault.place and fault.place not in places:
         return f"lost behind {places}, not {fault.place}\n{text}"
     return "" if fault.cause in text else f"{fault.cause!r} is missing\n{text}"

@@ -6,9 +6,7 @@ import subprocess
 
 import pytest
 
-from ko_tui.backend.drops.counters import (
-    drops_packets,
-)
+from ko_tui.backend.drops.node_counters import has_dropped
 from ko_tui.backend.guard.tables import DROP_ACTIONS
 from ko_tui.ovn.output.dump_flows import parse_line
 
@@ -54,7 +52,7 @@ def test_which_flows_drop(actions: str, drops: bool) -> None:
     line = (
         f" cookie=0x1, duration=1.0s, table=46, n_packets=1, n_bytes=60, priority=2000,ip actions={actions}"
     )
-    assert drops_packets(parse_line(line)) == drops
+    assert has_dropped(parse_line(line)) == drops
     found = subprocess.run(
         ("grep", "-E", f"actions={DROP_ACTIONS}"), input=line, text=True, capture_output=True
     )

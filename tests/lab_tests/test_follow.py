@@ -15,8 +15,7 @@ from textual.message import Message
 
 from ko_tui.app import KoTuiApp
 from ko_tui.backend.follow import packets
-from ko_tui.backend.follow.model import ENOUGH
-from ko_tui.backend.follow.model import PathCapture
+from ko_tui.backend.follow.model import ENOUGH, PathCapture
 from ko_tui.backend.follow.packets import follow
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.source import Cancel

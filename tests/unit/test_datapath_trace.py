@@ -10,9 +10,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from ko_tui.backend.trace.ofproto import name_steps, read_steps
-from ko_tui.backend.trace.ofproto_comparison import compare
+from ko_tui.backend.reach.comparison import compare
+from ko_tui.backend.trace.ofproto import name_steps
 from ko_tui.backend.trace.ofproto_model import DatapathTrace, NodePass
+from ko_tui.backend.trace.ofproto_passes import read_lookups
 from ko_tui.i18n import set_language
 from ko_tui.ovn.explain.datapath_actions import describe_datapath_actions
 from ko_tui.ovn.explain.trace import explain_trace
@@ -89,7 +90,7 @@ def compared(
     traced = parse(openflow)
     explained = explain_trace(parse_logical(logical))
     part = NodePass(
-        "n1", 6, "a", traced.blocks[0].flow, openflow, steps=read_steps(traced), end=end, ends=end
+        "n1", 6, "a", traced.blocks[0].flow, openflow, steps=read_lookups(traced), end=end, ends=end
     )  # type: ignore[arg-type]
     name_steps(part.steps, KNOWN, "23.03")
     trace = DatapathTrace([part])
@@ -219,7 +220,7 @@ def recorded() -> list[tuple[str, str]]:
 def test_every_recorded_trace_has_steps_and_words() -> None:
     for version, text in recorded():
         traced = parse(text)
-        steps = read_steps(traced)
+        steps = read_lookups(traced)
         assert len(steps) == sum(1 for block in traced.blocks for _ in block.rules)
         name_steps(steps, {}, version)
         assert all(step.stage for step in steps if step.bridge == "br-int")

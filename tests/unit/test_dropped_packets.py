@@ -11,8 +11,8 @@ from msgspec.structs import replace
 
 from ko_tui.backend.cluster.cache import Cached
 from ko_tui.backend.drops.acl_samples import decode_acl_sample, listen_to_acls
-from ko_tui.backend.drops.packets import PacketNames, Sample
-from ko_tui.backend.drops.sampling import SampleStream
+from ko_tui.backend.drops.listeners import SampleStream
+from ko_tui.backend.drops.packets import DropSample, SampleResolver
 from ko_tui.backend.operations.temporary.collectors import COLLECTOR_SET, DOMAIN
 from ko_tui.backend.operations.temporary.drop_sampling import plan_sampling, table_behind_tunnels
 from ko_tui.backend.session import Session, SessionOptions
@@ -25,7 +25,7 @@ RECORDED = (Path(__file__).parents[1] / "fixtures/ipfix/ovs-3.1.bin").read_bytes
 """The output of a listener: the templates of one observation domain, and records of four."""
 
 
-def read(size: int) -> tuple[SampleStream, list[Sample]]:
+def read(size: int) -> tuple[SampleStream, list[DropSample]]:
     stream = SampleStream("worker")
     parts = (RECORDED[at : at + size] for at in range(0, len(RECORDED), size))
     return stream, [sample for part in parts for sample in stream.feed(part)]
@@ -73,7 +73,7 @@ def test_lost_records_are_counted() -> None:
     assert stream.lost == numbers[-1] - numbers[0] + 1 - len(numbers)
 
 
-def sample(stage: str, source: str, destination: str, **fields: object) -> Sample:
+def sample(stage: str, source: str, destination: str, **fields: object) -> DropSample:
     """A packet between addresses of the switch ovn-default, dropped by the flow that carries verdicts out."""
     session, southbound = open_recorded(kind="snapshot"), recording()[0]["sb"]
     flows = southbound.find("Logical_Flow", ("_uuid", "match", "external_ids"), (), "")
@@ -90,13 +90,13 @@ def sample(stage: str, source: str, destination: str, **fields: object) -> Sampl
         "src_addr": source,
         "dst_addr": destination,
     }
-    return Sample("kube-ovn-worker", 0.0, datapath, {**known, **fields})
+    return DropSample("kube-ovn-worker", 0.0, datapath, {**known, **fields})
 
 
 def test_the_acl_behind_a_common_drop_is_found() -> None:
     """Since OVN 23.06 a flow sets the verdict and another one drops: it is the same for all ACLs."""
     to_api = sample("ls_out_acl_action", "10.16.0.12", "10.16.0.21", proto=6, dst_port=80)
-    (packet,) = PacketNames(open_recorded(kind="snapshot")).name([to_api])
+    (packet,) = SampleResolver(open_recorded(kind="snapshot")).name([to_api])
     assert (packet.source, packet.protocol) == ("default/web-1", "tcp")
     assert packet.destination == "prod/api-6b9f7c5d4-zt8wq:80"
     assert owner_label(packet.owner) == "NetworkPolicy prod/np1"
@@ -107,7 +107,7 @@ def test_the_acl_behind_a_common_drop_is_found() -> None:
 def test_a_packet_from_outside_has_its_acl_too(monkeypatch: pytest.MonkeyPatch) -> None:
     to_api = sample("ls_out_acl_action", "10.16.0.12", "10.16.0.21", proto=6, dst_port=80)
     outside = replace(to_api, fields={**to_api.fields, "src_mac": "", "src_addr": "192.0.2.7"})
-    names = PacketNames(open_recorded(kind="snapshot"))
+    names = SampleResolver(open_recorded(kind="snapshot"))
     monkeypatch.setattr("ko_tui.backend.drops.packets.TRACE_SECONDS", 0.0)
     (packet,) = names.name([outside])
     assert packet.dropped_by == "denied by an ACL (Subnet ovn-default)"  # there was no time for a trace
@@ -161,11 +161,11 @@ def sampling(monkeypatch: pytest.MonkeyPatch) -> Session:
     northbound = recording()[0]["nb"]
     denied = northbound.find("ACL", ("_uuid",), ("name=prod/np1", "direction=to-lport"), "")[0]["_uuid"]
     rows: dict[str, list[dict[str, object]]] = {
-        "Sample": [{"_uuid": "5a"}],
+        "DropSample": [{"_uuid": "5a"}],
         "Sampling_App": [{"id": 102, "type": "acl-new"}, {"id": 103, "type": "acl-est"}],
         "ACL": [{"_uuid": denied}],
     }
-    wanted = {"Sample": ("metadata=200",), "Sampling_App": (), "ACL": ("sample_new=5a",)}
+    wanted = {"DropSample": ("metadata=200",), "Sampling_App": (), "ACL": ("sample_new=5a",)}
     session = open_recorded(kind="snapshot")
     ask = session.rows
 

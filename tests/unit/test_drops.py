@@ -10,24 +10,21 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.cluster.tool_errors import ToolFailedError
-from ko_tui.backend.drops.counters import (
-    NO_FLOW,
-    OWN,
-    SMALL,
-    WHOLE_SECONDS,
-    DropReport,
-    Reading,
-    RuleDrops,
-    Rules,
-    _filtered,
-    _grown,
-    _selection,
-    drops_packets,
+from ko_tui.backend.drops.counters import DropReport, RuleDrops, new_packets, read_drop_counters
+from ko_tui.backend.drops.node_counters import (
+    FULL_READ_SECONDS,
+    NO_COOKIE,
+    SMALL_NODE_FLOWS,
+    TABLE_MISS,
+    NodeCounters,
+    choose_selection,
+    has_dropped,
     parse_counters,
+    parse_filtered,
     parse_tables,
-    read_drop_counters,
 )
 from ko_tui.backend.drops.packets import DroppedPacket
+from ko_tui.backend.drops.rules import RuleResolver
 from ko_tui.backend.flows.logical import datapaths
 from ko_tui.backend.guard.tables import ALL_FLOWS
 from ko_tui.backend.session import Session, SessionOptions, open_session
@@ -35,13 +32,12 @@ from ko_tui.backend.snapshot.source import SnapshotSource
 from ko_tui.backend.source import Cancel, PodRef
 from ko_tui.backend.trace.request import parse_words
 from ko_tui.cli import main
-from ko_tui.cli.drops import seconds
 from ko_tui.errors import UsageError
 from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.explain.objects import owner_label
 from ko_tui.ovn.explain.verdict import main_outcome
 from ko_tui.ovn.output.dump_flows import OpenFlow, parse_line
-from ko_tui.render.drops import PacketLines, drop_lines, drops_lines
+from ko_tui.render.drops import PacketColumns, drop_lines, drops_lines
 from ko_tui.render.lines import plain
 from ko_tui.util.clock import now
 from tests.changed_demo import changed_demo
@@ -103,35 +99,37 @@ def test_what_the_datapath_and_its_ports_drop(datapath: str, lost: int) -> None:
 
 
 def test_a_large_node_is_asked_only_for_flows_that_can_drop() -> None:
-    whole = _filtered(run(FLOWS + TABLES.format(11, SMALL)), ALL_FLOWS, None)
+    whole = parse_filtered(run(FLOWS + TABLES.format(11, SMALL_NODE_FLOWS)), ALL_FLOWS, None)
     assert [flow.packets for flow in whole.flows.values()] == [7, 3]  # and what no flow of table 0 matched
     selection = "ct_mark=0x1/0x1 reg0=0x200/0x200 table=8"
-    assert _selection(whole) == selection
+    assert choose_selection(whole) == selection
     # A table that has changed since may have other flows that drop: it is read whole, once.
-    changed = _filtered(run(FLOWS + TABLES.format(11, SMALL + 1)), selection, whole)
-    assert _selection(changed) == "ct_mark=0x1/0x1 reg0=0x200/0x200 table=46 table=8"
-    again = _filtered(run(FLOWS + TABLES.format(11, SMALL + 1)), _selection(changed), changed)
-    assert _selection(again) == selection
-    assert _selection(replace(again, whole_at=time.monotonic() - WHOLE_SECONDS - 1)) == ALL_FLOWS
+    changed = parse_filtered(run(FLOWS + TABLES.format(11, SMALL_NODE_FLOWS + 1)), selection, whole)
+    assert choose_selection(changed) == "ct_mark=0x1/0x1 reg0=0x200/0x200 table=46 table=8"
+    again = parse_filtered(
+        run(FLOWS + TABLES.format(11, SMALL_NODE_FLOWS + 1)), choose_selection(changed), changed
+    )
+    assert choose_selection(again) == selection
+    assert choose_selection(replace(again, whole_at=time.monotonic() - FULL_READ_SECONDS - 1)) == ALL_FLOWS
 
 
 def test_a_small_node_is_read_whole() -> None:
-    assert _selection(None) == ALL_FLOWS
-    assert _selection(_filtered(run(FLOWS + TABLES.format(11, 500)), ALL_FLOWS, None)) == ALL_FLOWS
+    assert choose_selection(None) == ALL_FLOWS
+    assert choose_selection(parse_filtered(run(FLOWS + TABLES.format(11, 500)), ALL_FLOWS, None)) == ALL_FLOWS
 
 
 def test_a_table_that_is_only_looked_up_drops_nothing() -> None:
     """OFTABLE_MAC_CACHE_USE counts how often a MAC binding is used; the packet goes on."""
     line = " cookie=0x1, duration=1.0s, table={}, n_packets=68, n_bytes=60, priority=100,ip,metadata=0x1 actions={}"
-    assert not drops_packets(parse_line(line.format(79, "drop")))
-    assert drops_packets(parse_line(line.format(65, "drop")))  # OFTABLE_LOG_TO_PHY
-    assert drops_packets(parse_line(line.format(75, "load:0x1->NXM_NX_REG10[12]")))  # port security
+    assert not has_dropped(parse_line(line.format(79, "drop")))
+    assert has_dropped(parse_line(line.format(65, "drop")))  # OFTABLE_LOG_TO_PHY
+    assert has_dropped(parse_line(line.format(75, "load:0x1->NXM_NX_REG10[12]")))  # port security
 
 
 def test_a_flow_of_several_subnets_belongs_to_the_one_that_dropped() -> None:
     """northd makes one logical flow of equal ACLs, with the hint of only one of them."""
     session = open_session(SessionOptions(demo=True))
-    rules = Rules(session)
+    rules = RuleResolver(session)
     rules.learn([])
     row = {"external_ids": {"stage-name": "ls_out_acl"}, "match": "udp", "actions": "drop;", "priority": 2300}
     rules._flows["b68bdd4f"] = {**row, "table_id": 4, "pipeline": "egress"}
@@ -166,7 +164,7 @@ def test_a_default_route_whose_bfd_session_is_down_is_named_as_a_trace_does(pref
     assert outcome is not None and outcome.decided is not None
     (here,) = (one for one in datapaths(session).value if one.name == "vpc2")
     flow = OpenFlow("", outcome.decided.uuid[:8], 21, 0, f"metadata={here.tunnel_key:#x}", "drop")
-    rules = Rules(session)
+    rules = RuleResolver(session)
     rules.learn([flow])
     rule = rules.of(flow, "kube-ovn-worker")
     told = f"Route {prefix} via 10.16.0.200 is not used: its BFD session is down."
@@ -189,18 +187,18 @@ def test_a_shared_flow_has_no_object_of_one_subnet() -> None:
 
 def test_half_an_answer_is_none() -> None:
     with pytest.raises(ToolFailedError, match="no socket"):
-        _filtered(run("", 1, "ovs-ofctl: no socket"), ALL_FLOWS, None)
+        parse_filtered(run("", 1, "ovs-ofctl: no socket"), ALL_FLOWS, None)
     with pytest.raises(ToolFailedError, match="ended early"):
-        _filtered(run(FLOWS.replace("complete 2\n", ""), 0, "timeout"), ALL_FLOWS, None)
+        parse_filtered(run(FLOWS.replace("complete 2\n", ""), 0, "timeout"), ALL_FLOWS, None)
 
 
 def test_a_busy_switch_is_named_by_its_daemon() -> None:
     with pytest.raises(ToolFailedError, match="ovs-vswitchd did not respond to ovs-ofctl"):
-        _filtered(run("", 1, "Alarm clock"), ALL_FLOWS, None)
+        parse_filtered(run("", 1, "Alarm clock"), ALL_FLOWS, None)
 
 
 def test_a_counter_of_open_vswitch_is_no_flow() -> None:
-    flow = OpenFlow("", OWN, None, NO_FLOW, "conntrack_full", "drop", packets=1)
+    flow = OpenFlow("", NO_COOKIE, None, TABLE_MISS, "conntrack_full", "drop", packets=1)
     drop = RuleDrops("worker", "Open vSwitch", "", "the conntrack table is full", "conntrack_full", None, 1, 0, 0, None,
                 None, None, flow)  # fmt: skip
     elsewhere = replace(drop, node="other", packets=7)
@@ -214,11 +212,11 @@ def test_a_counter_of_open_vswitch_is_no_flow() -> None:
 
 
 def test_a_flow_that_was_replaced_counts_from_zero() -> None:
-    reading = _filtered(run(FLOWS + TABLES.format(11, 500)), ALL_FLOWS, None)
+    reading = parse_filtered(run(FLOWS + TABLES.format(11, 500)), ALL_FLOWS, None)
     (flow, *_) = reading.flows.values()
-    assert _grown(replace(flow, packets=9), reading) == 2
-    assert _grown(replace(flow, packets=4), reading) == 4
-    assert _grown(flow, Reading(0.0, {})) == 7
+    assert new_packets(replace(flow, packets=9), reading) == 2
+    assert new_packets(replace(flow, packets=4), reading) == 4
+    assert new_packets(flow, NodeCounters(0.0, {})) == 7
 
 
 def test_a_saved_cluster_without_flows_says_so(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -271,5 +269,5 @@ def test_columns_of_packets_stay_where_they_are() -> None:
         DroppedPacket(0.0, "node-1", source, "10.0.0.1", "tcp", "", "", "acl", "rule", None, "")
         for source in ("a/b:1", "a-namespace/a-pod-with-a-long-name:40000")
     )
-    lines = PacketLines([Endpoint("pod", "a-pod-with-a-long-name", "a-namespace")])
+    lines = PacketColumns([Endpoint("pod", "a-pod-with-a-long-name", "a-namespace")])
     assert len({line.index("10.0.0.1") for line in map(lines.line, (short, long, short))}) == 1

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.capture.decode import decode
+from ko_tui.backend.capture.decode import PacketId, decode
 from ko_tui.backend.capture.pcap import LINKTYPE_ETHERNET, CapturedPacket
 from ko_tui.backend.cluster.cache import TtlCache
 from ko_tui.backend.cluster.connection import Cluster
@@ -17,26 +17,20 @@ from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.cluster.switch_ports import SwitchPort, SwitchPorts
 from ko_tui.backend.drops.counters import DropReport, RuleDrops
 from ko_tui.backend.follow import kernel, loss
+from ko_tui.backend.follow.capture_filter import capture_filter
 from ko_tui.backend.follow.counts import count
 from ko_tui.backend.follow.kernel import Kernel
 from ko_tui.backend.follow.kernel_drops import KernelDrops
-from ko_tui.backend.follow.kernel import explain_silence
-from ko_tui.backend.follow.kernel import read_stale_mac
-from ko_tui.backend.follow.kernel import wrong_settings
 from ko_tui.backend.follow.loss import find_loss
-from ko_tui.backend.follow.model import CapturePoint
-from ko_tui.backend.follow.model import Loss
-from ko_tui.backend.follow.model import ObservedPacket
-from ko_tui.backend.capture.decode import PacketId
-from ko_tui.backend.follow.model import PathCapture
-from ko_tui.backend.follow.model import cause
-from ko_tui.backend.follow.capture_filter import capture_filter
-from ko_tui.backend.follow.sampling import share_of
+from ko_tui.backend.follow.model import CapturePoint, Loss, ObservedPacket, PathCapture, cause
+from ko_tui.backend.follow.netns_checks import check_receiver_settings, check_silent_source
+from ko_tui.backend.follow.query import trace_to_follow
+from ko_tui.backend.follow.sampling import choose_sample_rate
+from ko_tui.backend.follow.stale_mac import compare_macs
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.source import Cancel, PodRef
 from ko_tui.backend.status.model import Health
 from ko_tui.backend.trace.request import parse_line
-from ko_tui.cli.follow import trace_to_follow
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.frame import frame
 from ko_tui.ovn.output.dump_flows import OpenFlow
@@ -93,7 +87,7 @@ def test_other_clients_do_not_fill_the_captures(session: Session) -> None:
 def test_of_many_packets_some_are_watched(session: Session, packet: str, filtered: str) -> None:
     busy = [replace(seen("a", n, n / 100), ports=(40_000, 80)) for n in range(50)]
     path = way(session, packet, CapturePoint("pod", "n", "web-0"))
-    assert filtered in " ".join(capture_filter([path], share=share_of(busy)))
+    assert filtered in " ".join(capture_filter([path], share=choose_sample_rate(busy)))
 
 
 @pytest.mark.parametrize(
@@ -345,7 +339,7 @@ def test_why_a_pod_sends_nothing(session: Session, route: str, neighbours: str, 
     pod = Pod({})
     client = Kernel("default/client", "a", pod.cni("a"), "/run/netns/c", "eth0")
     kernels = KernelDrops(pod, kernels={client.name: client})
-    why = explain_silence(way(session, "default/client default/web-0", CLIENT, SERVER), kernels)
+    why = check_silent_source(way(session, "default/client default/web-0", CLIENT, SERVER), kernels)
     assert why[0].startswith(said) if why else not said
 
 
@@ -361,7 +355,7 @@ def test_replies_to_an_old_mac_address() -> None:
     def found_with(*packets: Packet) -> tuple[str, str] | None:
         frames = [frame(packet) for packet in packets]
         captured = [CapturedPacket(0.0, len(one), one, LINKTYPE_ETHERNET) for one in frames]
-        return read_stale_mac(
+        return compare_macs(
             captured, CapturePoint("outside", "a", "vpc/gateway", "net1", "g"), "net1", "10.0.0.1"
         )
 
@@ -529,7 +523,7 @@ def test_a_pod_that_ignores_pings(session: Session, address: str, name: str) -> 
     packet = way(session, f"default/client {address} icmp", CLIENT).result.plan.packet
     node = Node({f"nsenter --net=w cat /proc/sys/net/{name.replace('.', '/')}": "1\n"})
     pod = Kernel("w", "b", node.ovs("b"), "w")
-    found = wrong_settings(KernelDrops(node, kernels={"w": pod}), "w", packet)
+    found = check_receiver_settings(KernelDrops(node, kernels={"w": pod}), "w", packet)
     assert found == cause("ignores_pings", name="w", setting=f"net.{name}")
 
 
@@ -540,7 +534,9 @@ def test_a_node_that_translates_the_address_itself(session: Session, address: st
     first = "src=10.16.0.10 dst=10.16.0.12"
     tracked = f"tcp 6 82 SYN_SENT {first} sport=9 dport=8080 [UNREPLIED] src={address} dst=10.16.0.10 sport=80 dport=9"
     node = Node({f"grep -m 20 {first} .*dport=8080  /proc/net/nf_conntrack": tracked})
-    found = wrong_settings(KernelDrops(node, kernels={"b": Kernel("b", "b", node.ovs("b"))}), "b", packet)
+    found = check_receiver_settings(
+        KernelDrops(node, kernels={"b": Kernel("b", "b", node.ovs("b"))}), "b", packet
+    )
     assert found == (cause("translated", name="b", endpoint=f"{address}:80") if named else None)
 
 

@@ -14,7 +14,7 @@ from ko_tui.backend.drops.counters import DropReport
 from ko_tui.backend.follow import loss
 from ko_tui.backend.follow.counts import count
 from ko_tui.backend.follow.model import ObservedPacket, PathCapture, sighting
-from ko_tui.backend.follow.segments import is_fast
+from ko_tui.backend.follow.segments import is_full_speed
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.status.model import Health
 from ko_tui.render.follow import verdict_lines
@@ -67,7 +67,7 @@ def followed(session: Session, sent: Sequence[Segment], arrived: Sequence[Segmen
     seen = [captured(node, nic, one, tunnel) for node, nic, tunnel, segments in spots for one in segments]
     seen += [captured(node, nic, (99, 7, 0), tunnel and "a", reply=True) for node, nic, tunnel, _ in spots]
     count(path, seen, {"a": {"c": CLIENT}, "b": {"s": SERVER}})
-    path.fast = is_fast(path, seen)
+    path.fast = is_full_speed(path, seen)
     path.loss = loss.find_loss(Node({}), path, DropReport(0.0))
     return path
 

@@ -10,7 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from ko_tui.backend.capture.tcpdump import CaptureRequest
-from ko_tui.backend.follow.kernel import COUNTERS
+from ko_tui.backend.follow.kernel_counters import READ_COUNTERS
 from ko_tui.backend.guard import tables
 from ko_tui.backend.guard.check import check, check_argv, guard_for
 from ko_tui.backend.guard.checkers import CHECKERS
@@ -198,7 +198,7 @@ def test_strict_mode_keeps_a_short_list() -> None:
             "eth0",
             "10.0.0.1",
         ),
-        ("nsenter", "--net=/run/netns/a", *COUNTERS),
+        ("nsenter", "--net=/run/netns/a", *READ_COUNTERS),
         ("grep", "-m", "20", "src=10.0.0.1 dst=10.0.0.2 .*dport=80 ", "/proc/net/nf_conntrack"),
         ("pkill", "-TERM", "-f", "^timeout -k 2 60[.]123456 "),
         ("cat", "/proc/net/snmp"),

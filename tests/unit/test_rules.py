@@ -5,7 +5,8 @@ from __future__ import annotations
 import pytest
 from rich.cells import cell_len
 
-from ko_tui.backend.flows.pipeline import FlowOwners, Pipelines, RuleTable, build_pipelines, cached_endpoints
+from ko_tui.backend.flows.owners import FlowOwners
+from ko_tui.backend.flows.pipeline import Pipelines, RuleTable, build_pipelines, cached_endpoints
 from ko_tui.backend.flows.subjects import find_subjects
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.ovn.explain.objects import ObjectNames

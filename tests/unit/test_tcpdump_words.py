@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from ko_tui.backend.capture.tcpdump_options import translate_options
 from ko_tui.cli import main
-from ko_tui.cli.tcpdump import read_arguments
 from ko_tui.errors import PolicyRefusal, UsageError
 
 
@@ -25,12 +25,12 @@ from ko_tui.errors import PolicyRefusal, UsageError
     ],
 )
 def test_are_put_into_our_words(given: str, ours: str) -> None:
-    words, own_way = read_arguments(given.split())
+    words, own_way = translate_options(given.split())
     assert " ".join(words) == ours and not own_way
 
 
 def test_what_is_printed_in_another_way_is_told() -> None:
-    assert read_arguments(["default/client", "-vvv", "-nnS"])[1] == ["-v", "-S"]
+    assert translate_options(["default/client", "-vvv", "-nnS"])[1] == ["-v", "-S"]
 
 
 @pytest.mark.parametrize(
@@ -46,7 +46,7 @@ def test_files_and_programs_are_refused_before_any_cluster(
 @pytest.mark.parametrize("given", ["-D", "-nnL", "-c", "-tttttt"])
 def test_what_cannot_be_taken_says_so(given: str) -> None:
     with pytest.raises(UsageError) as caught:
-        read_arguments(["default/client", *given.split()])
+        translate_options(["default/client", *given.split()])
     assert not isinstance(caught.value, PolicyRefusal)
 
 

@@ -296,7 +296,10 @@ def _quoted_port(icmp: IcmpHeader, quoted: bytes) -> int | None:
         return None
     header_bytes = (quoted[0] & 15) * 4 if icmp.family == 4 else _IPV6_HEADER_BYTES
     protocol_offset = 9 if icmp.family == 4 else 6
-    if len(quoted) < max(header_bytes + 4, protocol_offset + 1) or quoted[protocol_offset] not in (_TCP, _UDP):
+    if len(quoted) < max(header_bytes + 4, protocol_offset + 1) or quoted[protocol_offset] not in (
+        _TCP,
+        _UDP,
+    ):
         return None
     return _u16(quoted, header_bytes + 2)
 

@@ -56,7 +56,9 @@ class PcapStream:
             return
         offset = 0
         while len(self._buffer) - offset >= _RECORD_HEADER_BYTES:
-            seconds, fraction, kept, length = struct.unpack_from(f"{self._byte_order}IIII", self._buffer, offset)
+            seconds, fraction, kept, length = struct.unpack_from(
+                f"{self._byte_order}IIII", self._buffer, offset
+            )
             if kept > MAX_PACKET:
                 raise NotPcap(tr("Invalid packet size: {size} bytes.", size=kept))
             start = offset + _RECORD_HEADER_BYTES
@@ -98,7 +100,9 @@ class PcapWriter:
             self.left_out += 1
             return
         seconds, microseconds = divmod(round(packet.time * 1_000_000), 1_000_000)
-        record = struct.pack("<IIII", seconds, microseconds, len(packet.content), packet.length) + packet.content
+        record = (
+            struct.pack("<IIII", seconds, microseconds, len(packet.content), packet.length) + packet.content
+        )
         self._write(record if self.written else _file_header(packet.linktype) + record)
         self._linktype = packet.linktype
         self.written += 1

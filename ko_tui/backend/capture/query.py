@@ -17,11 +17,11 @@ from ko_tui.backend.capture.targets import check_interface
 from ko_tui.backend.capture.tcpdump import DEFAULT_SECONDS, SNAPLEN, CaptureRequest, capture, check_filter
 from ko_tui.backend.capture.tcpdump_options import TimeFormat, translate_options
 from ko_tui.backend.cluster.connection import Cluster
+from ko_tui.backend.cluster.lookup import find_endpoint
 from ko_tui.backend.cluster.options import SessionOptions
 from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.query import Frontend, Live, Need, Probe, Query, Result, argument, option
 from ko_tui.backend.source import Cancel
-from ko_tui.backend.trace.lookup import find_endpoint
 from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, tr
 from ko_tui.util.files import check_free
@@ -51,9 +51,16 @@ class Tcpdump(Query[Result], frozen=True):
     seconds: Annotated[int, option("stop after this time")] = DEFAULT_SECONDS
     snaplen: Annotated[
         int,
-        option("bytes kept of each packet (default 262: the headers); 0 keeps all", "-s", "--snaplen", "--snapshot-length"),
+        option(
+            "bytes kept of each packet (default 262: the headers); 0 keeps all",
+            "-s",
+            "--snaplen",
+            "--snapshot-length",
+        ),
     ] = SNAPLEN
-    interface: Annotated[str, option("interface, or any (default: that of the pod)", "-i", metavar="NAME")] = ""
+    interface: Annotated[
+        str, option("interface, or any (default: that of the pod)", "-i", metavar="NAME")
+    ] = ""
     direction: Annotated[Literal["", "in", "out", "inout"], option("", "-Q")] = ""
     write: Annotated[str, option("write a pcap file; - writes to a pipe", "-w", metavar="FILE")] = ""
     force: Annotated[bool, option("overwrite FILE")] = False
@@ -61,7 +68,10 @@ class Tcpdump(Query[Result], frozen=True):
     hex: Annotated[bool, option("show packet bytes", "-x", "-X", "-A", group=_OUTPUT)] = False
     time: Annotated[
         TimeFormat,
-        option("none (-t), epoch (-tt), delta (-ttt: since the last), date (-tttt), since (-ttttt: the first)", group=_OUTPUT),
+        option(
+            "none (-t), epoch (-tt), delta (-ttt: since the last), date (-tttt), since (-ttttt: the first)",
+            group=_OUTPUT,
+        ),
     ] = "clock"
 
     cluster_options = ("--namespace",)
@@ -73,7 +83,10 @@ class Tcpdump(Query[Result], frozen=True):
         translated, unsupported = translate_options(args)
         if unsupported:
             frontend.note(
-                tr("{own_way}: printed in ko-tui's own way; tcpdump's is -w - | tcpdump -nn -v -r -", own_way=" ".join(unsupported))
+                tr(
+                    "{own_way}: printed in ko-tui's own way; tcpdump's is -w - | tcpdump -nn -v -r -",
+                    own_way=" ".join(unsupported),
+                )
             )
         return translated
 
@@ -93,10 +106,14 @@ class Tcpdump(Query[Result], frozen=True):
 
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> Result:
         if self.write == _STDOUT and frontend.is_terminal:
-            raise UsageError(tr("-w - gives a pcap stream, and standard output is a terminal."), "| wireshark -k -i -")
+            raise UsageError(
+                tr("-w - gives a pcap stream, and standard output is a terminal."), "| wireshark -k -i -"
+            )
         request = self._request(cluster)
         if self.write and self.snaplen == SNAPLEN:
-            frontend.note(tr("the first {snaplen} bytes of each packet are kept; -s 0 keeps all.", snaplen=SNAPLEN))
+            frontend.note(
+                tr("the first {snaplen} bytes of each packet are kept; -s 0 keeps all.", snaplen=SNAPLEN)
+            )
         output = _OrderedOutput(frontend, len(request.endpoints), as_pcap=self.write == _STDOUT)
         with frontend.interruptible(tr("stopping")), _repeating(output.flush_due, _FLUSH_SECONDS):
             problems = capture(cluster, request, cancel=cancel, on_seen=output.put, on_note=frontend.note)
@@ -143,7 +160,9 @@ class _OrderedOutput:
             return
         self._pcap.close()
         if count := self._pcap.left_out:
-            self._frontend.note(tr("{count} packets are not in it: they came from interfaces of another kind.", count=count))
+            self._frontend.note(
+                tr("{count} packets are not in it: they came from interfaces of another kind.", count=count)
+            )
 
     def _output(self, packets: Iterable[EndpointPacket]) -> None:
         for captured in packets:

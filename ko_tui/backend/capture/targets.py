@@ -110,7 +110,11 @@ def _ovs_interface(cluster: Cluster, endpoint: Endpoint) -> Row:
         raise NoInterface(tr("Unsafe interface name: {name!r}.", name=name))
     if rows[0]["type"] in _DPDK_TYPES:
         raise NoInterface(
-            tr("{key} has a DPDK port ({name}): the kernel never sees its packets.", key=endpoint.key, name=name),
+            tr(
+                "{key} has a DPDK port ({name}): the kernel never sees its packets.",
+                key=endpoint.key,
+                name=name,
+            ),
             tr("Capture on the other end, or mirror the port."),
         )
     return rows[0]

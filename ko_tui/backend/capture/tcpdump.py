@@ -16,10 +16,7 @@ from ko_tui.backend.capture.pcap_file import PcapFile
 from ko_tui.backend.capture.targets import CaptureTarget, find_capture_target
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
-from ko_tui.backend.cluster.long_running import LongCommand
-from ko_tui.backend.cluster.long_running import describe_failure
-from ko_tui.backend.cluster.long_running import long_command
-from ko_tui.backend.cluster.long_running import run_long
+from ko_tui.backend.cluster.long_running import LongCommand, describe_failure, long_command, run_long
 from ko_tui.backend.cluster.routes import in_netns
 from ko_tui.backend.cluster.runner import kubectl_line
 from ko_tui.backend.source import Cancel, PodRef

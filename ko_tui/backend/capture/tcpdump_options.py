@@ -78,7 +78,11 @@ def _translate_flag(letter: str) -> list[str]:
         return []
     if letter in _FORBIDDEN:
         raise PolicyRefusal(
-            tr("tcpdump -{letter} {never}; ko-tui is read-only and never allows it.", letter=letter, never=_FORBIDDEN[letter]),
+            tr(
+                "tcpdump -{letter} {never}; ko-tui is read-only and never allows it.",
+                letter=letter,
+                never=_FORBIDDEN[letter],
+            ),
             tr("-w FILE writes a file here, -w - to a pipe."),
         )
     raise UsageError(

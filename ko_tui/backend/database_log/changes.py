@@ -42,7 +42,9 @@ def changes_since(
         log = replace(log, history=log.history.after(start))
     port = _port_of(cluster, about)
     name_filter = "" if port else about.lower().replace("svc/", "service/")
-    changes = find_changes(log.history, service_refs(cluster), everything=everything or bool(name_filter), port=port)
+    changes = find_changes(
+        log.history, service_refs(cluster), everything=everything or bool(name_filter), port=port
+    )
     changes.without_moves = True
     if not limit:
         changes = _with_southbound_changes(cluster, changes, log.history.since, port, everything, cancel)
@@ -101,9 +103,15 @@ def _with_southbound_changes(
 
 def _add_writers(cluster: Cluster, changes: Sequence[ObjectChange], cancel: Cancel) -> None:
     """Set the writer of each object's latest change. That takes one request for each object."""
-    by_object = {(change.object.kind, change.object.path): change for change in reversed(changes) if not change.commands}
+    by_object = {
+        (change.object.kind, change.object.path): change
+        for change in reversed(changes)
+        if not change.commands
+    }
     latest = list(by_object.values())
-    for change, writer in zip(latest, cluster.pool.map(partial(_find_writer, cluster, cancel), latest), strict=True):
+    for change, writer in zip(
+        latest, cluster.pool.map(partial(_find_writer, cluster, cancel), latest), strict=True
+    ):
         change.writer = writer
 
 

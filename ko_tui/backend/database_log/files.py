@@ -23,7 +23,9 @@ ASK_MB = 100
 """A larger file is read only after a confirmation."""
 _OVERLAP_BYTES = 4096  # that are read again, to check that the file was not compacted
 _MAX_GROWTH = 1.2  # beyond this factor, the whole file in compressed form is smaller than its new part
-_MAX_LAG = 100  # log entries by which a member may seem behind, since the members are not read at the same moment
+_MAX_LAG = (
+    100  # log entries by which a member may seem behind, since the members are not read at the same moment
+)
 _GZIP_WARNING = 2  # exit status when the file grew while it was compressed
 
 
@@ -49,19 +51,28 @@ def log_cache_key(database: DatabaseName) -> tuple[str, str]:
     return "history", database
 
 
-def fetch_log(cluster: Cluster, database: DatabaseName, *, limit: float = 0, cancel: Cancel | None = None) -> tuple[str, bytes]:
+def fetch_log(
+    cluster: Cluster, database: DatabaseName, *, limit: float = 0, cancel: Cancel | None = None
+) -> tuple[str, bytes]:
     """Return the name of a member's pod, and its database file compressed with gzip.
 
     If the file was fetched before, only its new part is read. A file above ``limit`` MB is not read; without a limit,
     one above ASK_MB needs the user's confirmation. Raises ClusterError and LargeLog.
     """
     pod = member_with_longest_log(cluster, database)
-    size = int(require_success(cluster.run(pod, ("stat", "-c", "%s", database_path(database)), cancel=cancel)).stdout)
+    size = int(
+        require_success(cluster.run(pod, ("stat", "-c", "%s", database_path(database)), cancel=cancel)).stdout
+    )
     if (updated := _update_cached_file(cluster, pod, database, size, cancel)) is not None:
         return pod.name, updated
     if size > (limit or ASK_MB) * 1e6 and (limit or not cluster.confirm_large_read(size, pod.name)):
         raise LargeLog(
-            tr("The log of {schema} on {pod} has {size:.0f} MB.", schema=SCHEMA[database], pod=pod.name, size=size / 1e6),
+            tr(
+                "The log of {schema} on {pod} has {size:.0f} MB.",
+                schema=SCHEMA[database],
+                pod=pod.name,
+                size=size / 1e6,
+            ),
             tr("To read it, add --large on the command line, or confirm the question."),
         )
     compressed = bytearray()

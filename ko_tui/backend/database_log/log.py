@@ -73,7 +73,9 @@ def read_database_logs(cluster: Cluster, *, cancel: Cancel | None = None) -> tup
     south = read_database_log(cluster, "sb", cancel=cancel)
     north = reading_north.result()
     if skew := _clock_skew(north.history, south.history):
-        transactions = [replace(transaction, time=transaction.time - skew) for transaction in south.history.transactions]
+        transactions = [
+            replace(transaction, time=transaction.time - skew) for transaction in south.history.transactions
+        ]
         history = replace(south.history, since=south.history.since - skew, transactions=transactions)
         south = replace(south, history=history, skew=skew)
     return north, south
@@ -88,19 +90,23 @@ def _read_local_file(cluster: Cluster, database: DatabaseName, path: Path) -> Da
     return DatabaseLog(history)
 
 
-def _read_member_file(cluster: Cluster, database: DatabaseName, limit: float, cancel: Cancel | None) -> DatabaseLog:
+def _read_member_file(
+    cluster: Cluster, database: DatabaseName, limit: float, cancel: Cancel | None
+) -> DatabaseLog:
     try:
         pod, packed = fetch_log(cluster, database, limit=limit, cancel=cancel)
     except NotInSnapshotError:
         raise NoHistory(
-            tr("{name} has no history.", name=cluster.info.label), tr("ko-tui snapshot save keeps it in new snapshots.")
+            tr("{name} has no history.", name=cluster.info.label),
+            tr("ko-tui snapshot save keeps it in new snapshots."),
         ) from None
     try:
         with gzip.open(io.BytesIO(packed)) as stream:
             history = read_history(stream, database_path(database))  # type: ignore[arg-type]
     except (OSError, EOFError, zlib.error) as error:
         raise NoHistory(
-            tr("The log of {pod} did not arrive whole: {error}", pod=pod, error=error), tr("Run the command again.")
+            tr("The log of {pod} did not arrive whole: {error}", pod=pod, error=error),
+            tr("Run the command again."),
         ) from None
     return DatabaseLog(history, pod, packed)
 
@@ -168,6 +174,8 @@ def _flow_delays(north: History, south: History) -> list[float]:
             created.setdefault(hint, transaction.time)
     delays = []
     for transaction in south.transactions:
-        if newest := max((created.pop(hint, 0.0) for hint in _STAGE_HINT.findall(transaction.data)), default=0.0):
+        if newest := max(
+            (created.pop(hint, 0.0) for hint in _STAGE_HINT.findall(transaction.data)), default=0.0
+        ):
             delays.append(transaction.time - newest)
     return delays

@@ -36,4 +36,6 @@ def parse_time(text: str, now: float) -> float:
         today = datetime.fromisoformat(f"{local_now:%Y-%m-%d} {text.zfill(5)}")
         return (today if today <= local_now else today - timedelta(days=1)).timestamp()
     except ValueError:
-        raise UsageError(tr("Invalid time: {text!r}.", text=text), tr("Write 2h, 14:00 or '2026-12-22 14:00'.")) from None
+        raise UsageError(
+            tr("Invalid time: {text!r}.", text=text), tr("Write 2h, 14:00 or '2026-12-22 14:00'.")
+        ) from None

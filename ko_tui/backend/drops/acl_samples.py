@@ -85,7 +85,9 @@ class AclSample(Query[Result], frozen=True):
 
     def validate(self, options: SessionOptions) -> None:
         if self.action == "decode" and not self.number:
-            raise UsageError(tr("acl-sample decode needs a number."), tr("The cookie or the metadata of a sample."))
+            raise UsageError(
+                tr("acl-sample decode needs a number."), tr("The cookie or the metadata of a sample.")
+            )
         if self.action == "listen" and not self.node:
             raise UsageError(tr("acl-sample listen needs --node."), tr("It listens on one node."))
 
@@ -120,7 +122,9 @@ def decode_acl_sample(cluster: Cluster, text: str) -> DecodedSample:
         application = _application_type(cluster, application_id)
         acl = _sampled_acl(cluster, metadata)
     rule = None if acl else _dropping_rule(cluster, metadata, datapath_key)
-    return DecodedSample(metadata, application_id or None, application, datapath, acl, rule, ok=bool(acl or rule))
+    return DecodedSample(
+        metadata, application_id or None, application, datapath, acl, rule, ok=bool(acl or rule)
+    )
 
 
 def listen_to_acls(cluster: Cluster, node: str, *, cancel: Cancel, on_cookie: Callable[[str], None]) -> None:
@@ -134,7 +138,9 @@ def listen_to_acls(cluster: Cluster, node: str, *, cancel: Cancel, on_cookie: Ca
         for line in filter(None, lines):
             on_cookie(line.decode("ascii", "replace").strip())
 
-    run = run_long(cluster, cluster.cni(node), long_command(argv, _LISTEN_SECONDS), cancel=cancel, on_stdout=on_stdout)
+    run = run_long(
+        cluster, cluster.cni(node), long_command(argv, _LISTEN_SECONDS), cancel=cancel, on_stdout=on_stdout
+    )
     if failure := describe_failure(run):
         raise ClusterError(
             tr("No samples from node {node}: {why}", node=node, why=failure),
@@ -187,7 +193,9 @@ def _sampling_group(cluster: Cluster) -> str:
     if f"{_ENABLE_OPTION}true" not in args or not group.isdecimal():
         raise ClusterError(
             tr("ACL sampling is off: kube-ovn-cni runs without {option}true.", option=_ENABLE_OPTION),
-            tr("It needs OVN 24.09, Open vSwitch 3.4 and a kernel with psample. ko-tui drops --packets does not."),
+            tr(
+                "It needs OVN 24.09, Open vSwitch 3.4 and a kernel with psample. ko-tui drops --packets does not."
+            ),
             title=tr("No ACL samples"),
         )
     return group

@@ -50,7 +50,12 @@ class RuleDrops(Struct, frozen=True):
     @property
     def key(self) -> tuple[str, str, str, str]:
         """A value that identifies it from one report to the next."""
-        return self.node, self.where, self.flow.cookie, self.flow.match if self.flow.cookie == NO_COOKIE else ""
+        return (
+            self.node,
+            self.where,
+            self.flow.cookie,
+            self.flow.match if self.flow.cookie == NO_COOKIE else "",
+        )
 
     @property
     def routine(self) -> bool:
@@ -103,7 +108,12 @@ class DropReport(Struct, frozen=True):
     def unread(self) -> list[Finding]:
         """A finding for each node that could not be read, and one if the rules are missing."""
         findings = [
-            Finding(Severity.UNKNOWN, "drops.node_unread", tr("{node} was not read: {why}", node=node, why=why), object=node)
+            Finding(
+                Severity.UNKNOWN,
+                "drops.node_unread",
+                tr("{node} was not read: {why}", node=node, why=why),
+                object=node,
+            )
             for node, why in self.failed.items()
         ]
         if self.rules_error:
@@ -229,12 +239,16 @@ def _group_by_rule(counters: NodeCounters, rules: RuleResolver) -> list[list[Ope
         if rules.only_enforces(flow):
             continue
         rule = flow.match if flow.cookie == NO_COOKIE or rules.is_per_port(flow) else flow.cookie
-        table = None if flow.actions == PORT_SECURITY_ACTIONS else flow.table  # port security uses several tables
+        table = (
+            None if flow.actions == PORT_SECURITY_ACTIONS else flow.table
+        )  # port security uses several tables
         groups[rule, logical_keys(flow.match).get("metadata"), table].append(flow)
     return list(groups.values())
 
 
-def _growth(flows: Sequence[OpenFlow], read_at: float, previous: NodeCounters | None) -> tuple[int | None, float | None]:
+def _growth(
+    flows: Sequence[OpenFlow], read_at: float, previous: NodeCounters | None
+) -> tuple[int | None, float | None]:
     """Return the new packets of these flows, and their rate per second."""
     if previous is None:
         return None, None

@@ -5,7 +5,7 @@ from __future__ import annotations
 from msgspec import Struct
 
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.diagnosis.policy_rules import describe_rules
+from ko_tui.backend.diagnosis.network_policies import describe_rules
 from ko_tui.backend.drops.counters import RuleDrops
 from ko_tui.backend.drops.rules import DESTINATION_ADDRESS, CookieRows
 from ko_tui.backend.flows.logical import datapaths, stage_name

@@ -61,9 +61,13 @@ class NodeCounters(Struct, frozen=True):
 
     read_at: float
     flows: Mapping[FlowKey, OpenFlow]
-    selectors: frozenset[str] = frozenset()  # matches for ovs-ofctl that together select all flows that can drop
+    selectors: frozenset[str] = (
+        frozenset()
+    )  # matches for ovs-ofctl that together select all flows that can drop
     fully_read_at: float = 0.0
-    sizes_when_read: Mapping[int, int] = field(default_factory=dict)  # table -> its flows when all were last read
+    sizes_when_read: Mapping[int, int] = field(
+        default_factory=dict
+    )  # table -> its flows when all were last read
     sizes: Mapping[int, int] = field(default_factory=dict)  # table -> its flows now
     command: str = ""
 
@@ -82,7 +86,9 @@ def read_node(cluster: Cluster, node: str, previous: NodeCounters | None, late: 
 
     The flows are filtered in the node's pod where that is possible, since a node may have very many.
     """
-    cannot_filter: threading.Event = cluster.cache.get("cannot filter flows", threading.Event, max_age=math.inf).value
+    cannot_filter: threading.Event = cluster.cache.get(
+        "cannot filter flows", threading.Event, max_age=math.inf
+    ).value
     if cluster.live and not cannot_filter.is_set() and cluster.options.mode != STRICT:
         selection = choose_selection(previous)
         if run := _run_filter(cluster, node, selection, late):
@@ -118,7 +124,9 @@ def parse_filtered(run: CommandRun, selection: str, previous: NodeCounters | Non
     lines = run.stdout.splitlines()
     if not COMPLETE.issubset(lines):
         require_success(run)
-        raise ToolFailedError(tr("ovs-ofctl in {pod} ended early: {why}", pod=run.pod, why=run.stderr.strip()))
+        raise ToolFailedError(
+            tr("ovs-ofctl in {pod} ended early: {why}", pod=run.pod, why=run.stderr.strip())
+        )
     flows = _by_key(filter(has_dropped, (parse_line(line) for line in lines if "actions=" in line)))
     selectors = frozenset((*filter(_SELECTOR.fullmatch, lines), *map(_selector_of, flows.values())))
     tables = list(parse_tables(run.stdout))
@@ -170,7 +178,9 @@ def _parse_datapaths(lines: Iterable[str]) -> Iterator[tuple[str, int]]:
         elif is_kernel_datapath and (lost := _UPCALLS_LOST.match(line)):
             yield "upcalls_lost", int(lost[1])
         elif header := _PORT_HEADER.match(line):
-            port = "" if header[2] in ("tap", "internal") else header[1]  # a bridge's own interface is often down
+            port = (
+                "" if header[2] in ("tap", "internal") else header[1]
+            )  # a bridge's own interface is often down
         elif port and (dropped := _PORT_DROPPED.match(line)):
             yield f"{dropped[1].lower()}_dropped {port}", int(dropped[2])
 
@@ -178,8 +188,13 @@ def _parse_datapaths(lines: Iterable[str]) -> Iterator[tuple[str, int]]:
 def _run_filter(cluster: Cluster, node: str, selection: str, late: Cancel) -> CommandRun | None:
     """Run the filter script on a node; return None if it cannot run in this cluster."""
     try:
-        run = run_unless_late(cluster, cluster.ovs(node), (*DROPPING, selection), timeout=_TIMEOUT_SECONDS, late=late)
-    except (ForbiddenError, ProgramStartError):  # the admission policy of an older ko-tui, or no shell in the image
+        run = run_unless_late(
+            cluster, cluster.ovs(node), (*DROPPING, selection), timeout=_TIMEOUT_SECONDS, late=late
+        )
+    except (
+        ForbiddenError,
+        ProgramStartError,
+    ):  # the admission policy of an older ko-tui, or no shell in the image
         return None
     return None if run.exit_code == _COMMAND_NOT_FOUND or _MISSING_PROGRAM.search(run.stderr) else run
 

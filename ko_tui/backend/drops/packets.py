@@ -12,7 +12,8 @@ from msgspec import Struct, field
 
 from ko_tui.backend.cluster.background import background_work
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.endpoints import Endpoint, Inventory
+from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.inventory import Inventory
 from ko_tui.backend.drops.node_counters import LOG_TO_PHY, NO_COOKIE
 from ko_tui.backend.drops.rules import (
     ENFORCING_STAGE,
@@ -190,7 +191,9 @@ class SampleResolver:
         new = {_rule_key(sample): sample for sample in samples if _rule_key(sample) not in self._rules}
         if new:
             self._resolver.load(sample.flow for sample in new.values())
-            self._rules |= {key: self._resolver.rule_of(sample.flow, sample.node) for key, sample in new.items()}
+            self._rules |= {
+                key: self._resolver.rule_of(sample.flow, sample.node) for key, sample in new.items()
+            }
         with suppress(KoError):  # addresses are then shown instead of names
             self._index_endpoints(self._cluster.inventory())
         self._trace_deadline = time.monotonic() + TRACE_SECONDS

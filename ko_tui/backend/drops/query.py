@@ -78,7 +78,9 @@ class Drops(Query[Result], frozen=True):
     interval: Annotated[float, option("seconds between two readings (default 5)")] = 5.0
     all: Annotated[bool, option("list routine drops too")] = False
     packets: Annotated[bool, option("list each dropped packet (OVN 22.12 or later, --allow-write)")] = False
-    node: Annotated[tuple[str, ...], option("with --packets: only from this node; repeatable", metavar="NAME")] = ()
+    node: Annotated[
+        tuple[str, ...], option("with --packets: only from this node; repeatable", metavar="NAME")
+    ] = ()
 
     @property
     def streams(self) -> bool:
@@ -96,13 +98,17 @@ class Drops(Query[Result], frozen=True):
     def validate(self, options: SessionOptions) -> None:
         if self.packets:
             if self.once:
-                raise UsageError(tr("--packets and --once exclude each other."), tr("Use --for to set a time."))
+                raise UsageError(
+                    tr("--packets and --once exclude each other."), tr("Use --for to set a time.")
+                )
             if self.duration and parse_duration(self.duration) > MAX_SECONDS:
                 raise UsageError(tr("--packets lasts an hour at most."), tr("Write --for 1h or less."))
         elif self.node:
             raise UsageError(tr("--node needs --packets."), tr("Without --packets all nodes are read."))
         elif self.once and self.duration:
-            raise UsageError(tr("Use either --once or --for, not both."), tr("--for counts the drops within a time."))
+            raise UsageError(
+                tr("Use either --once or --for, not both."), tr("--for counts the drops within a time.")
+            )
         elif not _MIN_INTERVAL <= self.interval <= _DAY:
             raise UsageError(
                 tr("Invalid interval: {seconds:g} s.", seconds=self.interval),
@@ -121,7 +127,9 @@ class Drops(Query[Result], frozen=True):
                 report = self._refresh(cluster, report, cancel, frontend)
         return DropsResult.of(report)
 
-    def _refresh(self, cluster: Cluster, report: DropReport, cancel: Cancel, frontend: Frontend) -> DropReport:
+    def _refresh(
+        self, cluster: Cluster, report: DropReport, cancel: Cancel, frontend: Frontend
+    ) -> DropReport:
         """Show a report, and a new one after each interval until cancelled. Return the last one."""
         if not cluster.live:  # its counters never change
             frontend.emit(DropsResult.of(report))
@@ -153,7 +161,10 @@ class Drops(Query[Result], frozen=True):
             )
         _note_problems(summary, frontend)
         return Result(
-            ok=_no_drops(has_drops=bool(listed or summary.unsampled), is_incomplete=bool(summary.failed or summary.left)),
+            ok=_no_drops(
+                has_drops=bool(listed or summary.unsampled),
+                is_incomplete=bool(summary.failed or summary.left),
+            ),
             findings=[unread(node, reason, about=node) for node, reason in summary.failed.items()],
         )
 
@@ -179,5 +190,7 @@ def _note_problems(summary: SamplingSummary, frontend: Frontend) -> None:
     for node, reason in summary.failed.items():
         frontend.note(tr("{node}: no packets: {why}", node=node, why=reason))
     if summary.lost:
-        frontend.note(tr("{lost:,} packets are missing: their records were lost on a node", lost=summary.lost))
+        frontend.note(
+            tr("{lost:,} packets are missing: their records were lost on a node", lost=summary.lost)
+        )
     note_left(summary.left, frontend)

@@ -95,7 +95,9 @@ class RuleResolver:
         new = self._rows.load(self._cluster, cookies)
         self._load_owners(cookies, NorthboundRows(self._cluster))
         # A policy may be newer than the cached northbound tables.
-        unresolved = [cookie for cookie in new if cookie in self._owners and not _is_resolved(self._owners[cookie])]
+        unresolved = [
+            cookie for cookie in new if cookie in self._owners and not _is_resolved(self._owners[cookie])
+        ]
         self._load_owners(unresolved, NorthboundRows(self._cluster, max_age=0.0))
 
     def has_logical_flow(self, flow: OpenFlow) -> bool:
@@ -149,7 +151,9 @@ class RuleResolver:
             owner = _datapath_owner(datapath) or owner
         return DropRule(f"{datapath_name} {name}".strip(), name, reason, text, owner, match)
 
-    def _specific_owner(self, flow: OpenFlow, match: str, reason: str, datapath: DatapathInfo | None) -> ObjectRef | None:
+    def _specific_owner(
+        self, flow: OpenFlow, match: str, reason: str, datapath: DatapathInfo | None
+    ) -> ObjectRef | None:
         """Return the Service or pod that a flow is for, where its northbound row is shared by many."""
         with suppress(KoError):  # the owner of the northbound row is named instead
             if reason == "no_backend":
@@ -175,7 +179,10 @@ class RuleResolver:
         lsp = ""
         if interface:
             with suppress(KoError):  # the node is named instead of the pod
-                lsp = next((port.lsp for port in switch_ports(self._cluster, node).ports if port.name == interface), "")
+                lsp = next(
+                    (port.lsp for port in switch_ports(self._cluster, node).ports if port.name == interface),
+                    "",
+                )
         owner = port_object(lsp) if lsp else ObjectRef("Node", node)
         return DropRule(interface or OVS_COUNTERS, "", reason, text, owner)
 

@@ -12,7 +12,8 @@ from ko_tui.backend.drops.counters import DropReport, RuleDrops, read_drop_count
 from ko_tui.backend.drops.listeners import SampleListeners
 from ko_tui.backend.drops.packets import DroppedPacket, DropSample, SampleResolver
 from ko_tui.backend.finding import OnText, quiet
-from ko_tui.backend.operations.temporary_objects import SamplingPlan, TemporaryObjects, enable_sampling, wait_for_flows
+from ko_tui.backend.operations.temporary.drop_sampling import SamplingPlan, enable_sampling, wait_for_flows
+from ko_tui.backend.operations.temporary.run import TemporaryObjects
 from ko_tui.backend.source import Cancel
 from ko_tui.errors import KoError
 from ko_tui.i18n import plural, tr
@@ -62,14 +63,18 @@ def sample_dropped_packets(
         listeners.failed |= failed
         before = read_drop_counters(cluster, only=ready) if ready else None
         if not cancel.cancelled:
-            on_text(tr("receiving from {count} of {all} nodes", count=len(ready) - len(late), all=len(plan.nodes)))
+            on_text(
+                tr("receiving from {count} of {all} nodes", count=len(ready) - len(late), all=len(plan.nodes))
+            )
         receiver = _Receiver(cluster, listeners, on_packets, on_lost, on_text)
         receiver.run(seconds, cancel)
         unsampled = _unsampled_drops(cluster, before, ready, receiver.sampled) if before else []
         for drops in unsampled:
             on_text(_unsampled_note(drops))
     if listeners.ignored:
-        on_text(plural(listeners.ignored, "{count:,} other datagram ignored", "{count:,} other datagrams ignored"))
+        on_text(
+            plural(listeners.ignored, "{count:,} other datagram ignored", "{count:,} other datagrams ignored")
+        )
     return SamplingSummary(
         nodes=len(plan.nodes),
         packets=receiver.packets,
@@ -127,7 +132,9 @@ class _Receiver:
         try:
             packets = self._resolver.resolve(self.unresolved)
         except KoError as error:  # a leader election, or the API server is unavailable
-            self._on_text(tr("{count} packets wait for their names: {why}", count=len(self.unresolved), why=error.what))
+            self._on_text(
+                tr("{count} packets wait for their names: {why}", count=len(self.unresolved), why=error.what)
+            )
             cancel.wait(RETRY_SECONDS)
             return
         self.unresolved = []

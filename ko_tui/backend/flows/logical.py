@@ -63,8 +63,13 @@ def datapaths(cluster: Cluster, max_age: float = 60.0) -> Cached[list[DatapathIn
     """Return all datapaths, switches first, cached for ``max_age`` seconds. Raises ClusterError."""
 
     def read() -> list[DatapathInfo]:
-        rows = cluster.rows("sb", "Datapath_Binding", ("_uuid", "external_ids", "tunnel_key"), max_age=30.0).value
-        return sorted(map(_datapath, rows), key=lambda datapath: (datapath.kind == "router", _natural_key(datapath.name)))
+        rows = cluster.rows(
+            "sb", "Datapath_Binding", ("_uuid", "external_ids", "tunnel_key"), max_age=30.0
+        ).value
+        return sorted(
+            map(_datapath, rows),
+            key=lambda datapath: (datapath.kind == "router", _natural_key(datapath.name)),
+        )
 
     return cluster.cache.get("datapaths", read, max_age=max_age)
 

@@ -18,9 +18,9 @@ from ko_tui.backend.flows.logical import DatapathInfo, cookie_of, datapaths, flo
 from ko_tui.backend.source import Cancel, ContainerNotFoundError
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.catalogue import infer_version
 from ko_tui.ovn.explain.openflow_release import release_of_stages
 from ko_tui.ovn.explain.openflow_tables import openflow_table
+from ko_tui.ovn.explain.releases import infer_version
 from ko_tui.ovn.output.dump_flows import OpenFlow, parse_dump
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
@@ -48,11 +48,15 @@ class NodeFlows(Struct, frozen=True):
     flows: tuple[OpenFlow, ...]
     taken_at: float  # by clock.now()
     stages: dict[int, str] = field(default_factory=dict)  # table -> its logical stages, or its purpose
-    by_cookie: dict[str, tuple[str, str]] = field(default_factory=dict)  # the stage and match of each logical flow
+    by_cookie: dict[str, tuple[str, str]] = field(
+        default_factory=dict
+    )  # the stage and match of each logical flow
     complete: bool = True  # False in a large cluster, where ``by_cookie`` has only a few flows of each table
     version: OvnVersion | None = DEFAULT  # None for a release whose tables are not known
     datapaths: dict[int, str] = field(default_factory=dict)  # metadata -> switch or router
-    ports: dict[tuple[int, int], str] = field(default_factory=dict)  # (metadata, reg14 or reg15) -> logical port
+    ports: dict[tuple[int, int], str] = field(
+        default_factory=dict
+    )  # (metadata, reg14 or reg15) -> logical port
     command: str = ""
     unnamed: str = ""  # why the databases could not be read, so that all names are missing
 
@@ -107,7 +111,8 @@ def table_stages(
             if flow.cookie in by_cookie:
                 names.add(by_cookie[flow.cookie][0])
     return {
-        table: " / ".join(sorted(names)) or openflow_table(table, version).key for table, names in sorted(stages.items())
+        table: " / ".join(sorted(names)) or openflow_table(table, version).key
+        for table, names in sorted(stages.items())
     }
 
 
@@ -124,7 +129,9 @@ def sample_cookies(flows: Sequence[OpenFlow]) -> list[str]:
 def port_names(cluster: Cluster, all_datapaths: Sequence[DatapathInfo]) -> dict[tuple[int, int], str]:
     """Return the logical ports by the tunnel keys of their datapath and of themselves."""
     keys = {datapath.uuid: datapath.tunnel_key for datapath in all_datapaths}
-    rows = cluster.rows("sb", "Port_Binding", ("datapath", "tunnel_key", "logical_port"), max_age=_MAX_AGE).value
+    rows = cluster.rows(
+        "sb", "Port_Binding", ("datapath", "tunnel_key", "logical_port"), max_age=_MAX_AGE
+    ).value
     return {
         (keys[str(row["datapath"])], int(row["tunnel_key"])): str(row["logical_port"])
         for row in rows

@@ -70,7 +70,9 @@ def find_owners(cluster: Cluster, cookies: Sequence[str], cancel: Cancel | None 
     rows = flow_objects(cluster, cookies, cancel=cancel)
     services: Mapping[str, ObjectRef] = {}
     if any(row.kind == "Load_Balancer" for row in rows.values()):
-        with suppress(KoError):  # a database file has no Services, so its load balancers are shown without one
+        with suppress(
+            KoError
+        ):  # a database file has no Services, so its load balancers are shown without one
             services = services_by_address(cluster)
     return FlowOwners(rows, dict(services))
 

@@ -8,10 +8,11 @@ from msgspec import Struct, field
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.endpoints import Endpoint, trace_names
+from ko_tui.backend.cluster.endpoints import Endpoint
+from ko_tui.backend.cluster.trace_names import trace_names
 from ko_tui.errors import KoError
-from ko_tui.ovn.explain.catalogue import infer_version
 from ko_tui.ovn.explain.objects import ObjectNames
+from ko_tui.ovn.explain.releases import infer_version
 from ko_tui.ovn.explain.rules import Twins, merge_twins
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.lflow_list import StageFlows
@@ -51,7 +52,13 @@ def build_pipelines(stages: Sequence[StageFlows], endpoints: Sequence[Endpoint] 
     version = infer_version((stage.stage, stage.table) for stage in stages) or DEFAULT
     names = _names_in_flows(endpoints)
     tables = [
-        RuleTable(stage.pipeline, stage.table, stage.stage, merge_twins(stage.stage, stage.lines, version, names), stage.count)
+        RuleTable(
+            stage.pipeline,
+            stage.table,
+            stage.stage,
+            merge_twins(stage.stage, stage.lines, version, names),
+            stage.count,
+        )
         for stage in stages
     ]
     return Pipelines(tables, version, names)
@@ -78,4 +85,6 @@ def _names_in_flows(endpoints: Sequence[Endpoint]) -> ObjectNames:
             macs[endpoint.mac] = names.ports[endpoint.lsp]
         if endpoint.kind == "node":
             port_groups[f"node.{endpoint.name}".replace("-", ".")] = ObjectRef("Node", endpoint.name)
-    return replace(names, addresses={**macs, **names.addresses}, port_groups={**port_groups, **names.port_groups})
+    return replace(
+        names, addresses={**macs, **names.addresses}, port_groups={**port_groups, **names.port_groups}
+    )

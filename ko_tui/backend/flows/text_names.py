@@ -7,7 +7,7 @@ from contextlib import suppress
 from typing import NamedTuple
 
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.endpoints import trace_names
+from ko_tui.backend.cluster.trace_names import trace_names
 from ko_tui.backend.flows.logical import UUIDS_PER_COMMAND, cookie_of, datapaths, flow_rows
 from ko_tui.backend.flows.owners import OWNER_AGE, NorthboundRows, flow_objects
 from ko_tui.errors import KoError
@@ -51,10 +51,14 @@ def _resolve(cluster: Cluster, text: str) -> ResolvedNames:
         names = trace_names(cluster.inventory().endpoints)
         for word, ref in _find_objects(cluster, dict.fromkeys(object_tokens(text)), names):
             objects[word] = ref
-    return ResolvedNames(version, names, {word: ref for word, ref in objects.items() if ref and owner_label(ref)})
+    return ResolvedNames(
+        version, names, {word: ref for word, ref in objects.items() if ref and owner_label(ref)}
+    )
 
 
-def _find_objects(cluster: Cluster, words: Collection[str], names: ObjectNames) -> Iterator[tuple[str, ObjectRef | None]]:
+def _find_objects(
+    cluster: Cluster, words: Collection[str], names: ObjectNames
+) -> Iterator[tuple[str, ObjectRef | None]]:
     """Yield words with their objects, the cheapest lookups first. A later entry for a word replaces an earlier one."""
     for word in words:
         yield word, names.addresses.get(word) or names.ports.get(word)
@@ -68,7 +72,9 @@ def _find_objects(cluster: Cluster, words: Collection[str], names: ObjectNames) 
             yield row["name"], ObjectRef("Node", row["hostname"])
 
 
-def _southbound_objects(cluster: Cluster, cookies: list[str], names: ObjectNames) -> Mapping[str, ObjectRef | None]:
+def _southbound_objects(
+    cluster: Cluster, cookies: list[str], names: ObjectNames
+) -> Mapping[str, ObjectRef | None]:
     """Return the objects behind logical flows, ports, chassis and datapaths, by the first digits of their UUIDs."""
     objects = dict[str, ObjectRef | None](flow_objects(cluster, cookies))
     for row in flow_rows(cluster, cookies, ("_uuid", "logical_port"), "Port_Binding"):

@@ -58,7 +58,9 @@ def check_conntrack_zones(cluster: Cluster, node: str, result: TraceResult) -> F
     for zone, limit, used in _ZONE_LIMIT.findall(limits):
         if not 0 < int(limit) <= int(used):
             continue
-        port = next((port for port, number in _zones_by_port(cluster, kernel).items() if number == zone), zone)
+        port = next(
+            (port for port, number in _zones_by_port(cluster, kernel).items() if number == zone), zone
+        )
         if not _is_port_of_other_pod(cluster, port, result):
             return cause("zone_full", node=node, port=port, used=used, limit=limit)
     return None

@@ -56,7 +56,8 @@ def count_packets(
 def has_unmatched_packets(path: PathCapture) -> bool:
     """Return whether some point has not seen a packet that another one has."""
     return any(
-        len({frozenset(packets[index]) for index in path.watched}) > 1 for packets in (path.requests, path.replies)
+        len({frozenset(packets[index]) for index in path.watched}) > 1
+        for packets in (path.requests, path.replies)
     )
 
 
@@ -128,7 +129,9 @@ class _ConnectionFilter:
 class _EndpointFilter:
     """Selects the packets that go to a path's endpoint, among those that still have the Service's address."""
 
-    def __init__(self, path: PathCapture, packets: Sequence[ObservedPacket], include_unassigned: bool) -> None:
+    def __init__(
+        self, path: PathCapture, packets: Sequence[ObservedPacket], include_unassigned: bool
+    ) -> None:
         self._traced = path.packet
         self._targets = path.target_addresses()
         self._from_conntrack = path.endpoint_by_client_port

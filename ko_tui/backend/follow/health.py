@@ -39,7 +39,9 @@ def cause_from_status(cluster: Cluster, path: PathCapture, *nodes: str) -> Findi
     plan = path.result.plan
     ends = {name for end in (plan.source, plan.destination) for name in (end.key, end.lsp, end.switch)} - {""}
     passes_ovn0 = any(point.kind == "node" for point in path.points)
-    health = read_health(cluster, path, {*nodes, *(point.node for point in path.points), *path.tunnel_targets.values()})
+    health = read_health(
+        cluster, path, {*nodes, *(point.node for point in path.points), *path.tunnel_targets.values()}
+    )
     for finding in health.findings:
         if finding.key == "node.address" and not passes_ovn0:
             continue

@@ -78,7 +78,9 @@ class Kernel(Struct, frozen=True):
             return cause("silent_hop", name=self.name, hop=route.hop, interface=route.interface)
         return None
 
-    def check_neighbour_mac(self, cluster: Cluster, target: str, valid_macs: Collection[str]) -> Finding | None:
+    def check_neighbour_mac(
+        self, cluster: Cluster, target: str, valid_macs: Collection[str]
+    ) -> Finding | None:
         """Return a finding if packets to ``target`` are sent to a MAC address that is not among ``valid_macs``."""
         route = self.route(cluster, target)
         if route is None:

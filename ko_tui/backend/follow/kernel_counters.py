@@ -75,7 +75,10 @@ def read_kernel_counters(cluster: Cluster, kernel: Kernel, family: int) -> Kerne
 
 def parse_tx_dropped(text: str) -> dict[KernelCounter, int]:
     """Return the packets that each interface in /proc/net/dev failed to send."""
-    return {KernelCounter("tx_dropped", interface=name): int(packets) for name, packets in _TX_DROPPED.findall(text)}
+    return {
+        KernelCounter("tx_dropped", interface=name): int(packets)
+        for name, packets in _TX_DROPPED.findall(text)
+    }
 
 
 def _read_node_rules(cluster: Cluster, kernel: Kernel, family: int) -> str:

@@ -134,7 +134,9 @@ class KernelDrops(Struct):
             return cause("no_route_back", name=kernel.name, target=source)
         where = interface or "all"
         files = (f"/proc/sys/net/ipv4/conf/{scope}/rp_filter" for scope in ("all", where))
-        mode = max(kernel.read(self.cluster, "cat", *files).split(), default="")  # the kernel uses the higher one
+        mode = max(
+            kernel.read(self.cluster, "cat", *files).split(), default=""
+        )  # the kernel uses the higher one
         return cause(
             "reverse_path", name=kernel.name, mode=mode, target=source, interface=route.interface, where=where
         )
@@ -176,7 +178,9 @@ def _find_kernel(cluster: Cluster, name: str, node: str) -> Kernel | None:
     return Kernel(name, node, target.pod, target.netns, "" if attachment else target.interface)
 
 
-def _queue_cause(name: str, suspects: Sequence[KernelCounter], points: Iterable[CapturePoint]) -> Finding | None:
+def _queue_cause(
+    name: str, suspects: Sequence[KernelCounter], points: Iterable[CapturePoint]
+) -> Finding | None:
     interfaces = {point.interface for point in points}
     for counter in suspects:
         if counter.kind == "qdisc" and counter.interface in interfaces:
@@ -189,7 +193,9 @@ def _counted_rule(suspects: Sequence[KernelCounter], growth: KernelCounts) -> Ke
     return min((counter for counter in suspects if counter.is_firewall), key=growth.__getitem__, default=None)
 
 
-def _rule_by_match(now: KernelCounts, growth: KernelCounts, lost: int, path: PathCapture) -> KernelCounter | None:
+def _rule_by_match(
+    now: KernelCounts, growth: KernelCounts, lost: int, path: PathCapture
+) -> KernelCounter | None:
     """Return a firewall rule that names the packets, where there are no numbers to compare."""
     for counter, count in now.items():
         may_have_dropped = count == NOT_COUNTED or (not lost and growth[counter] > 0)

@@ -41,12 +41,11 @@ def _cause_from_trace(leg: Leg, evidence: LossEvidence) -> Finding | None:
     if leg.is_reply:
         return None if leg.arrived_sizes else predict_reply_loss(evidence.cluster, path, evidence.cancel)
     # A trace explains a partial loss only where a route has several next hops.
-    end = path.result.explained.end
-    if leg.arrived_sizes and (end is None or end.key != "next_hops"):
+    if leg.arrived_sizes and path.result.diagnosis.of_packet.key != "next_hops":
         return None
     if not unresolved_next_hop(path.result):
         return predict_drop(evidence.cluster, path, evidence.cancel)
-    gateway = path.arp_node or gateway_node(path.result.plan, path.result.explained)
+    gateway = path.arp_node or gateway_node(path.result.traced)
     # Neighbour solicitations of IPv6 are not captured, so their absence means nothing.
     key = "next_hop" if path.arp_node or ":" in path.packet.ip_src else "no_arp"
     return cause_from_status(evidence.cluster, path, gateway) or cause(key, node=gateway)
@@ -99,7 +98,9 @@ def _explain_forwarding_loss(leg: Leg, point: CapturePoint, evidence: LossEviden
         if kernel.sysctl(cluster, setting) == "0":
             return cause("no_forwarding", node=point.node, setting=setting)
     return (
-        evidence.kernels.diagnose(kernel.name, len(leg.missing), source=source, interface=interface, path=leg.path)
+        evidence.kernels.diagnose(
+            kernel.name, len(leg.missing), source=source, interface=interface, path=leg.path
+        )
         or kernel.check_next_hop(cluster, target)
         or cause(fallback, name=kernel.name, interface=point.name)
     )

@@ -49,7 +49,9 @@ def _first_lossy_leg(path: PathCapture, *, is_reply: bool) -> Leg | None:
     order = path.watched[::-1] if is_reply else path.watched
     for position, index in enumerate(order[:-1]):
         later_indexes = order[position + 1 :]
-        seen_later = {packet_id: size for later in later_indexes for packet_id, size in packets[later].items()}
+        seen_later = {
+            packet_id: size for later in later_indexes for packet_id, size in packets[later].items()
+        }
         leg = _leg(path, index, later_indexes[0], is_reply, seen_later)
         if len(leg.missing) > _capture_tolerance(len(packets[index])) and not _is_bypassed(leg):
             return leg
@@ -61,12 +63,16 @@ def _leg(path: PathCapture, start: int, end: int, is_reply: bool, seen_later: Pa
     sent = (path.replies if is_reply else path.requests)[start]
     missing = missing_packets(path, sent, seen_later)
     # The smaller size counts, since a network card may have split a large packet.
-    arrived = [min(size, seen_later[packet_id]) for packet_id, size in sent.items() if packet_id in seen_later]
+    arrived = [
+        min(size, seen_later[packet_id]) for packet_id, size in sent.items() if packet_id in seen_later
+    ]
     if arrived and path.points[end].kind == "outside":
         # A gateway drops the first packets while it resolves the MAC address of the next hop.
         for packet_id in list(takewhile(missing.__contains__, sent)):
             del missing[packet_id]
-    return Leg(path, start, _destination(path, start, missing) or path.points[end], is_reply, missing, arrived)
+    return Leg(
+        path, start, _destination(path, start, missing) or path.points[end], is_reply, missing, arrived
+    )
 
 
 def _destination(path: PathCapture, start: int, missing: PacketSizes) -> CapturePoint | None:
@@ -135,10 +141,16 @@ def _loss_in_client_kernel(path: PathCapture, evidence: LossEvidence) -> Finding
     replies = len(path.replies[0])
     is_stuck = path.only_repeats_syn
     finding = evidence.kernels.diagnose(
-        client.name, replies, source=path.packet.ip_dst, sender=path.points[-1].name, path=path if is_stuck else None
+        client.name,
+        replies,
+        source=path.packet.ip_dst,
+        sender=path.points[-1].name,
+        path=path if is_stuck else None,
     )
     if finding is None and (is_stuck or client.kind == "node"):  # it may drop them for their MAC address
-        finding = check_sender_netns(evidence.kernels, client.owner, path.packet.ip_src, interface=client.interface)
+        finding = check_sender_netns(
+            evidence.kernels, client.owner, path.packet.ip_src, interface=client.interface
+        )
     if finding is None and is_stuck:
         finding = cause("not_accepted", name=client.name)
     return Gap(0, "reply", replies, replies).caused_by(finding) if finding else None

@@ -11,9 +11,9 @@ from msgspec.structs import asdict, replace
 
 from ko_tui.backend.capture.decode import DecodedPacket, IcmpHeader, PacketId
 from ko_tui.backend.finding import Finding, Severity, unread
-from ko_tui.errors import KoError
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.catalog import text_for
+from ko_tui.errors import KoError
 from ko_tui.i18n import Phrase
 from ko_tui.ovn.packet import PORT_PROTOCOLS, Packet, split_port
 
@@ -108,8 +108,12 @@ class PathCapture(Struct):
     requests: list[dict[PacketId, int]] = field(default_factory=list)
     replies: list[dict[PacketId, int]] = field(default_factory=list)
     header_bytes: dict[PacketId, int] = field(default_factory=dict)
-    tunnel_targets: dict[tuple[str, PacketId], str] = field(default_factory=dict)  # (node, packet) -> next node
-    egress_sources: set[str] = field(default_factory=set)  # the source addresses of requests that left the cluster
+    tunnel_targets: dict[tuple[str, PacketId], str] = field(
+        default_factory=dict
+    )  # (node, packet) -> next node
+    egress_sources: set[str] = field(
+        default_factory=set
+    )  # the source addresses of requests that left the cluster
     reply_interface: str = ""  # where replies from outside arrive on the node
     arp_node: str = ""  # the node that sent ARP requests for the next hop
     unknown_tunnel_sources: dict[str, str] = field(default_factory=dict)  # node -> address that no node has
@@ -153,7 +157,9 @@ class PathCapture(Struct):
     def only_repeats_syn(self) -> bool:
         """Whether a TCP client only retransmits its SYN, whatever replies it gets."""
         retransmits = len({sequence for _, sequence in self.sent}) < len(self.sent)
-        return retransmits and not (self.past_syn or self.probe_packets or self.refused or self.capture_overflow)
+        return retransmits and not (
+            self.past_syn or self.probe_packets or self.refused or self.capture_overflow
+        )
 
     @property
     def is_load_balanced(self) -> bool:

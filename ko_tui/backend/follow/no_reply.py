@@ -28,7 +28,12 @@ def explain_no_reply(path: PathCapture, evidence: LossEvidence, requests: int) -
     kernels = evidence.kernels
     interface = "" if server.kind == "pod" else server.interface
     finding = kernels.diagnose(
-        server.owner, requests, source=packet.ip_src, interface=interface, sender=path.points[0].name, path=path
+        server.owner,
+        requests,
+        source=packet.ip_src,
+        interface=interface,
+        sender=path.points[0].name,
+        path=path,
     ) or check_receiver_settings(kernels, server.owner, packet)
     if finding is not None:
         return finding
@@ -44,16 +49,19 @@ def _addresses_at_server(path: PathCapture) -> tuple[str, str]:
     packet = path.packet
     traced_server = path.result.explained.last_packet.get(f"ip{packet.family}.dst")
     is_hairpin = packet.ip_src in path.target_addresses()
-    return host_of(path.endpoint) or traced_server or packet.ip_dst, packet.ip_dst if is_hairpin else packet.ip_src
+    return host_of(
+        path.endpoint
+    ) or traced_server or packet.ip_dst, packet.ip_dst if is_hairpin else packet.ip_src
 
 
 def _explain_silent_server(cluster: Cluster, path: PathCapture) -> Finding:
     """Return the cause when the server's kernel shows no fault."""
-    end = path.result.explained.end
-    if end is not None and end.by_kernel:
-        return Finding(Severity.WARNING, FROM_TRACE, end.text(), next_step=end.next_step())
+    if route := path.result.diagnosis.kernel_route:
+        return Finding(Severity.WARNING, FROM_TRACE, route.title, next_step=route.next_step)
     server = path.points[-1]
-    endpoint = next((endpoint for endpoint in cluster.inventory().endpoints if endpoint.key == server.name), None)
+    endpoint = next(
+        (endpoint for endpoint in cluster.inventory().endpoints if endpoint.key == server.name), None
+    )
     is_gateway = endpoint is not None and path.target_addresses().isdisjoint(endpoint.ips)
     return cause("gateway_answer" if is_gateway else "no_answer", name=server.owner)
 
@@ -90,7 +98,12 @@ def _check_snat(cluster: Cluster, path: PathCapture, exit_name: str) -> Finding 
     if rule := find_unready_nat_rule(cluster, path):
         reason = rule.reason or tr("its status gives no reason")
         return cause(
-            "not_ready", node=exit_name, name=rule.name, reason=reason, kind=rule.kind, resource=rule.kind.lower()
+            "not_ready",
+            node=exit_name,
+            name=rule.name,
+            reason=reason,
+            kind=rule.kind,
+            resource=rule.kind.lower(),
         )
     if path.packet.ip_src in path.egress_sources and not path.result.plan.source.vlan:
         return cause("own_address", node=exit_name, source=path.packet.ip_src)

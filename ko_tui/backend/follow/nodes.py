@@ -66,7 +66,9 @@ def prepare_nodes(cluster: Cluster, paths: Sequence[PathCapture], cancel: Cancel
     nodes = nodes[:MAX_NODES]
     prefetch_node_state(cluster, nodes)
     without_vswitchd = [node for node in nodes if vswitchd_problem(cluster, node)]
-    points = {point for path in paths for point in path.points} | {CapturePoint("node", node, "") for node in nodes}
+    points = {point for path in paths for point in path.points} | {
+        CapturePoint("node", node, "") for node in nodes
+    }
 
     responding = set(nodes).difference(without_vswitchd)
     switch_counters = cluster.pool.submit(read_drop_counters, cluster, only=responding, cancel=cancel)
@@ -101,7 +103,9 @@ def _read_all_interfaces(
 
 def _read_interfaces(cluster: Cluster, node: str) -> NodeInterfaces:
     points = _bridge_points(cluster, node)
-    links = parse_links(require_success(cluster.run(cluster.ovs(node), ("ip", "link", "show"), timeout=10)).stdout)
+    links = parse_links(
+        require_success(cluster.run(cluster.ovs(node), ("ip", "link", "show"), timeout=10)).stdout
+    )
     points |= dict.fromkeys(link.name for link in links if link.name.startswith(_TUNNEL_DEVICES))
     return NodeInterfaces({link.number: link for link in links}, points)
 

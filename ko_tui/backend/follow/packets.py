@@ -14,7 +14,6 @@ from collections.abc import Callable, Sequence
 from msgspec.structs import replace
 
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.diagnosis.cause import service_endpoints
 from ko_tui.backend.finding import Finding, OnText, quiet
 from ko_tui.backend.follow.capture_round import CaptureRound, RoundOptions
 from ko_tui.backend.follow.counts import has_unmatched_packets
@@ -118,7 +117,9 @@ def _check_source_port(path: PathCapture, nodes: WatchedNodes, probe: bool) -> F
     return None
 
 
-def _capture_probe(nodes: WatchedNodes, paths: Sequence[PathCapture], options: RoundOptions) -> list[PathCapture]:
+def _capture_probe(
+    nodes: WatchedNodes, paths: Sequence[PathCapture], options: RoundOptions
+) -> list[PathCapture]:
     source = paths[0].points[0]
     if source.node in nodes.unwatched:
         raise CannotFollowError(nodes.unwatched[source.node])
@@ -149,7 +150,7 @@ def _has_new_endpoints(result: TraceResult, paths: Sequence[PathCapture]) -> boo
     """Return whether connections that were opened during the capture go to endpoints that were not watched."""
     if result.plan.request.backend:
         return False
-    expected = {*(path.endpoint for path in paths), *service_endpoints(result)}
+    expected = {*(path.endpoint for path in paths), *result.service_endpoints}
     return not expected.issuperset(paths[0].endpoint_by_client_port.values())
 
 
@@ -169,7 +170,9 @@ def _conclude(paths: Sequence[PathCapture], nodes: WatchedNodes, rate: SampleRat
 def _check_source(path: PathCapture, nodes: WatchedNodes) -> Finding | None:
     """Return why the source does not send its own packets, or not the large ones."""
     evidence = nodes.evidence
-    may_be_silent = (path.probe_packets or not path.sent) and not (path.capture_overflow or path.hairpin_packets)
+    may_be_silent = (path.probe_packets or not path.sent) and not (
+        path.capture_overflow or path.hairpin_packets
+    )
     if may_be_silent and (finding := check_silent_source(path, evidence.kernels)):
         return _root_cause_of_silence(path, nodes) or finding
     source = path.points[0]
@@ -190,10 +193,10 @@ def _root_cause_of_silence(path: PathCapture, nodes: WatchedNodes) -> Finding | 
 
 def _trace_notes(path: PathCapture) -> list[str]:
     """Return why the trace has no verdict, unless that is already the cause of the loss."""
-    end = path.result.explained.end
-    if end is None or end.verdict is not Verdict.UNKNOWN or (path.loss and path.loss.key == FROM_TRACE):
+    diagnosis = path.result.diagnosis
+    if diagnosis.is_by_flows or diagnosis.of_packet.verdict is not Verdict.UNKNOWN:
         return []
-    return [end.text()]
+    return [] if path.loss and path.loss.key == FROM_TRACE else [diagnosis.of_packet.title]
 
 
 def _capture_notes(path: PathCapture, rate: SampleRate | None) -> list[str]:
@@ -201,7 +204,9 @@ def _capture_notes(path: PathCapture, rate: SampleRate | None) -> list[str]:
     if rate is not None and path.sent:
         notes.append(tr("Many packets pass: about 1 of {count} was watched.", count=rate.one_in))
     if path.is_full_speed and path.loss is None and has_unmatched_packets(path):
-        notes.append(tr("The connection sends at full speed: TCP then loses some packets, and sends them again."))
+        notes.append(
+            tr("The connection sends at full speed: TCP then loses some packets, and sends them again.")
+        )
     return notes
 
 
@@ -209,5 +214,7 @@ def _node_notes(path: PathCapture, nodes: WatchedNodes) -> list[str]:
     """Return the problems on the path that did not lose any packet this time."""
     cluster = nodes.evidence.cluster
     findings = [check_duplicate_port(cluster, path, point) for point in path.points if point.kind == "pod"]
-    findings += [cause("ovs_silent", node=node) for node in nodes.without_vswitchd if node not in path.unwatched]
+    findings += [
+        cause("ovs_silent", node=node) for node in nodes.without_vswitchd if node not in path.unwatched
+    ]
     return [finding.title for finding in findings if finding]

@@ -11,12 +11,11 @@ from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.endpoints import Endpoint
 from ko_tui.backend.cluster.services import host_of
 from ko_tui.backend.cluster.switch_ports import switch_ports
-from ko_tui.backend.diagnosis.bindings import read_bindings
-from ko_tui.backend.diagnosis.cause import service_endpoints
+from ko_tui.backend.diagnosis.facts import ClusterFacts
+from ko_tui.backend.diagnosis.nat_gateway import gateway_behind, interface_to
 from ko_tui.backend.follow.conntrack import tracked_endpoints
 from ko_tui.backend.follow.model import CapturePoint, PathCapture
 from ko_tui.backend.trace.model import TraceResult
-from ko_tui.backend.trace.nat_gateway import gateway_behind, interface_to
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.verdict import Verdict
 
@@ -47,7 +46,7 @@ def nodes_to_watch(cluster: Cluster, paths: Sequence[PathCapture]) -> list[str]:
     uses_gateway = any(point.kind == "outside" for point in points)
     with paths[0].recording_unread("Port_Binding"):
         node_by_chassis = node_names(cluster)
-        for port in read_bindings(cluster).ports.values():
+        for port in ClusterFacts(cluster).bindings.ports.values():
             if port.name in ports or (uses_gateway and port.type == "chassisredirect"):
                 nodes.append(node_by_chassis.get(port.chassis, ""))
     return list(dict.fromkeys(filter(None, nodes)))
@@ -56,7 +55,7 @@ def nodes_to_watch(cluster: Cluster, paths: Sequence[PathCapture]) -> list[str]:
 def _endpoint_paths(cluster: Cluster, result: TraceResult) -> list[PathCapture]:
     """Return a path for each endpoint that OVN may choose or that an open connection uses, except the sender."""
     plan = result.plan
-    offered = service_endpoints(result)
+    offered = result.service_endpoints
     in_use = sorted(set(tracked_endpoints(cluster, plan).values()))
     endpoints = [plan.lb_dst] if plan.request.backend else [*(result.explained.endpoints or offered), *in_use]
     stale = set(in_use).difference(offered, result.explained.endpoints) if result.explained.stages else set()
@@ -71,7 +70,9 @@ def _last_point(cluster: Cluster, path: PathCapture) -> CapturePoint | None:
     """Return where the packets should arrive: at a pod, at a node, or outside. None if they end inside OVN."""
     if path.result.explained.verdict is Verdict.REPLIED:
         return None
-    receiver = _service_receiver(cluster, path) if host_of(path.endpoint) else _traced_receiver(cluster, path.result)
+    receiver = (
+        _service_receiver(cluster, path) if host_of(path.endpoint) else _traced_receiver(cluster, path.result)
+    )
     if receiver is None:
         return None
     if not receiver.lsp:
@@ -96,7 +97,9 @@ def _service_receiver(cluster: Cluster, path: PathCapture) -> Endpoint | None:
 def _traced_receiver(cluster: Cluster, result: TraceResult) -> Endpoint:
     """Return the endpoint to whose port the trace delivers, or else the destination."""
     ports = {outcome.port for outcome in result.explained.outcomes if outcome.verdict is Verdict.DELIVERED}
-    receivers = (endpoint for endpoint in cluster.inventory().endpoints if endpoint.lsp and endpoint.lsp in ports)
+    receivers = (
+        endpoint for endpoint in cluster.inventory().endpoints if endpoint.lsp and endpoint.lsp in ports
+    )
     return next(receivers, result.plan.destination)
 
 
@@ -105,7 +108,11 @@ def _exit_point(path: PathCapture, receiver: Endpoint) -> CapturePoint | None:
     plan = path.result.plan
     explained = path.result.explained
     is_internal = receiver.kind == "service" or in_networks(plan.packet.ip_dst, plan.source.cidr)
-    if is_internal and explained.verdict is Verdict.DROPPED and not (host_of(path.endpoint) or plan.source.vlan):
+    if (
+        is_internal
+        and explained.verdict is Verdict.DROPPED
+        and not (host_of(path.endpoint) or plan.source.vlan)
+    ):
         return None
     return CapturePoint("outside", explained.nodes[-1] if explained.nodes else plan.source.node, "")
 

@@ -38,7 +38,7 @@ def predict_drop(cluster: Cluster, path: PathCapture, cancel: Cancel) -> Finding
         plan = make_plan(cluster, replace(plan.request, backend=path.endpoint))
         path.result = run_trace(cluster, plan, cancel=cancel)
     explained = path.result.explained
-    is_untraced = explained.verdict is Verdict.UNKNOWN and explained.end is None
+    is_untraced = explained.verdict is Verdict.UNKNOWN and path.result.diagnosis.is_by_flows
     if explained.arrives or explained.verdict is Verdict.REPLIED or is_untraced:
         return None
     title = join(" ", filter(None, (explained.headline, explained.cause)))
@@ -48,7 +48,7 @@ def predict_drop(cluster: Cluster, path: PathCapture, cancel: Cancel) -> Finding
 
 def predict_reply_loss(cluster: Cluster, path: PathCapture, cancel: Cancel) -> Finding | None:
     """Return why OVN sends the replies elsewhere, for example by a route."""
-    to_one_endpoint = replace(path.result, explained=replace(path.result.explained, endpoints={}))
+    to_one_endpoint = replace(path.result, flows=replace(path.result.flows, endpoints={}))
     return_path = None
     with path.recording_unread("ovn-trace"):
         return_path = trace_return_path(cluster, to_one_endpoint, cancel=cancel)
@@ -69,10 +69,14 @@ def explain_unexpected_delivery(cluster: Cluster, path: PathCapture, cancel: Can
         predicted = predict_drop(cluster, path, cancel)
         if predicted is None or path.result.explained.verdict is not Verdict.DROPPED:
             return None
-        if unresponsive := unresponsive_controllers(cluster, dict.fromkeys(point.node for point in path.points)):
+        if unresponsive := unresponsive_controllers(
+            cluster, dict.fromkeys(point.node for point in path.points)
+        ):
             return cause("old_flows", why=predicted.title, node=unresponsive[0])
         if difference := find_openflow_difference(cluster, path, cancel):
-            return cause("other_flows", why=predicted.title, finding=difference.title, step=difference.next_step)
+            return cause(
+                "other_flows", why=predicted.title, finding=difference.title, step=difference.next_step
+            )
         return cause("known_connection", why=predicted.title)
     return None
 
@@ -98,7 +102,9 @@ def _check_destination_mac(cluster: Cluster, plan: TracePlan) -> Finding | None:
     try:
         make_plan(cluster, replace(plan.request, dst_mac=""))
     except NoDestinationMac as error:
-        next_step = tr("If a pod has that address besides its own, reserve it as a virtual IP (Vip) for that pod.")
+        next_step = tr(
+            "If a pod has that address besides its own, reserve it as a virtual IP (Vip) for that pod."
+        )
         return Finding(Severity.WARNING, "follow.no_destination_mac", error.what, next_step=next_step)
     return None
 

@@ -54,7 +54,9 @@ def send_probe(
 
     def observe(content: bytes) -> ObservedPacket:
         decoded = decode(CapturedPacket(0.0, len(content), content, LINKTYPE_ETHERNET))
-        return ObservedPacket.from_decoded(decoded, source.node, source.interface, reported_at=time.monotonic())
+        return ObservedPacket.from_decoded(
+            decoded, source.node, source.interface, reported_at=time.monotonic()
+        )
 
     def send(batch: Sequence[bytes]) -> None:
         argv = (*packet_out, *map(bytes.hex, batch))

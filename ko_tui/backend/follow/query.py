@@ -22,9 +22,6 @@ from ko_tui.backend.trace.request import TraceRequest, check_request, parse_word
 from ko_tui.backend.trace.whole import trace_whole_path
 from ko_tui.errors import ClusterError, UsageError
 from ko_tui.i18n import tr
-from ko_tui.ovn.explain.model import ExplainedTrace
-from ko_tui.ovn.output.trace_model import Trace
-from ko_tui.ovn.verdict import Verdict
 
 _MAX_SECONDS = 300
 
@@ -70,11 +67,17 @@ class Follow(Query[FollowResult], frozen=True):
 
     words: Annotated[
         tuple[str, ...],
-        argument("SOURCE DESTINATION [PROTOCOL] [PORT] [SETTING=VALUE ...]; for IPv6, family=6", metavar="WORD"),
+        argument(
+            "SOURCE DESTINATION [PROTOCOL] [PORT] [SETTING=VALUE ...]; for IPv6, family=6", metavar="WORD"
+        ),
     ]
     seconds: Annotated[
         int,
-        option("watch for so long at most; without it for 60 s, or 10 s when no packet comes", "--for", metavar="SECONDS"),
+        option(
+            "watch for so long at most; without it for 60 s, or 10 s when no packet comes",
+            "--for",
+            metavar="SECONDS",
+        ),
     ] = 0
     probe: Annotated[bool, option("send a few packets as the source; needs --allow-write")] = False
 
@@ -91,7 +94,9 @@ class Follow(Query[FollowResult], frozen=True):
 
     def validate(self, options: SessionOptions) -> None:
         if not 0 <= self.seconds <= _MAX_SECONDS:
-            raise UsageError(tr("--for takes 1 to 300 seconds."), tr("{value} was given.", value=self.seconds))
+            raise UsageError(
+                tr("--for takes 1 to 300 seconds."), tr("{value} was given.", value=self.seconds)
+            )
         check_request(parse_words(self.words))
 
     def execute(self, cluster: Cluster, cancel: Cancel, frontend: Frontend) -> FollowResult:
@@ -104,10 +109,17 @@ class Follow(Query[FollowResult], frozen=True):
             frontend.confirm(tr("Sends a few packets as {source}.", source=source), target=source)
         with frontend.interruptible(tr("stopping")):
             paths = follow(
-                cluster, result, probe=self.probe, seconds=self.seconds or None, cancel=cancel, on_text=frontend.note
+                cluster,
+                result,
+                probe=self.probe,
+                seconds=self.seconds or None,
+                cancel=cancel,
+                on_text=frontend.note,
             )
         findings = [finding for path in paths for finding in _findings(path)]
-        return FollowResult([_path_counts(path) for path in paths], paths, ok=_arrives(paths), findings=findings)
+        return FollowResult(
+            [_path_counts(path) for path in paths], paths, ok=_arrives(paths), findings=findings
+        )
 
 
 def trace_to_follow(cluster: Cluster, request: TraceRequest, cancel: Cancel) -> TraceResult:
@@ -117,9 +129,9 @@ def trace_to_follow(cluster: Cluster, request: TraceRequest, cancel: Cancel) -> 
     except NoDestinationMac:  # real packets can be captured without knowing it
         plan = make_plan(cluster, replace(request, dst_mac=PLACEHOLDER_MAC))
     try:
-        return trace_whole_path(cluster, None, plan, cancel=cancel)
+        return trace_whole_path(cluster, cluster.other, plan, cancel=cancel)
     except ClusterError as error:
-        return TraceResult(plan, ExplainedTrace(Trace(""), Verdict.UNKNOWN, error.what), (), 0.0)
+        return TraceResult.untraced(cluster, plan, error.what)
 
 
 def _arrives(paths: Sequence[PathCapture]) -> bool | None:

@@ -35,7 +35,9 @@ _OUTGOING = 4
 class PacketRecorder:
     """The captures of one round. ``changed`` guards the attributes, and is notified when they change."""
 
-    def __init__(self, cluster: Cluster, nodes: WatchedNodes, capture_filter: tuple[str, ...], seconds: int) -> None:
+    def __init__(
+        self, cluster: Cluster, nodes: WatchedNodes, capture_filter: tuple[str, ...], seconds: int
+    ) -> None:
         self.changed = threading.Condition()
         self.packets: list[ObservedPacket] = []  # without ARP requests and neighbour discovery
         self.listening: set[Tap] = set()
@@ -108,7 +110,9 @@ class PacketRecorder:
     def _observe(self, tap: Tap, captured: CapturedPacket, decoded: DecodedPacket) -> ObservedPacket:
         interface = tap.interface
         if captured.linktype == LINKTYPE_LINUX_SLL2:
-            link = self._nodes.interfaces[tap.node].links.get(int.from_bytes(captured.content[_INTERFACE_INDEX]))
+            link = self._nodes.interfaces[tap.node].links.get(
+                int.from_bytes(captured.content[_INTERFACE_INDEX])
+            )
             interface = link.name if link else ""
         tunnel_to = self._tunnel_target(tap.node, decoded.tunnel) if decoded.tunnel else ""
         now = time.monotonic()

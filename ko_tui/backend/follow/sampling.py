@@ -54,7 +54,9 @@ class SampleRate(Struct, frozen=True):
         return f"{expression} % {self.one_in} = 0"
 
 
-def choose_sample_rate(packets: Sequence[ObservedPacket], current: SampleRate | None = None) -> SampleRate | None:
+def choose_sample_rate(
+    packets: Sequence[ObservedPacket], current: SampleRate | None = None
+) -> SampleRate | None:
     """Return a rate at which the captures no longer overflow; None if there is no lower rate.
 
     ``packets`` were captured at the rate ``current``; None means all packets.

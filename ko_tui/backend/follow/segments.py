@@ -43,7 +43,8 @@ def is_stalled(path: PathCapture) -> bool:
     last = path.watched[-1]
     directions = ((path.requests[first], path.requests[last]), (path.replies[last], path.replies[first]))
     return any(
-        received and _most_failed_attempts(path, sent, received) >= _STALLED_AFTER for sent, received in directions
+        received and _most_failed_attempts(path, sent, received) >= _STALLED_AFTER
+        for sent, received in directions
     )
 
 
@@ -55,7 +56,14 @@ def is_full_speed(path: PathCapture, packets: Sequence[ObservedPacket]) -> bool:
 def _has_bursts(packets: Sequence[ObservedPacket]) -> bool:
     """Return whether a connection sent a burst of packets, which TCP does not do where many are lost."""
     per_interval = Counter(
-        (packet.node, packet.interface, packet.tunnel_to, packet.source, packet.ports, packet.time // _BURST_SECONDS)
+        (
+            packet.node,
+            packet.interface,
+            packet.tunnel_to,
+            packet.source,
+            packet.ports,
+            packet.time // _BURST_SECONDS,
+        )
         for packet in packets
     )
     return max(per_interval.values(), default=0) >= _BURST_PACKETS

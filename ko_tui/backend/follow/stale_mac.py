@@ -18,7 +18,9 @@ from ko_tui.backend.source import Cancel
 from ko_tui.ovn.packet import split_port
 
 
-def check_reply_mac(cluster: Cluster, path: PathCapture, outside: CapturePoint, cancel: Cancel) -> Finding | None:
+def check_reply_mac(
+    cluster: Cluster, path: PathCapture, outside: CapturePoint, cancel: Cancel
+) -> Finding | None:
     """Capture a few Ethernet frames where a path leaves the cluster, and return a finding if their MACs differ."""
     interface = outside.interface or path.reply_interface
     if not interface or not path.egress_sources:

@@ -9,7 +9,7 @@ from ko_tui.backend.cluster.chassis import tunnel_address
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.node_state import unresponsive_controllers
 from ko_tui.backend.cluster.switch_ports import BRIDGE, switch_ports
-from ko_tui.backend.diagnosis.policy_rules import acl_match
+from ko_tui.backend.diagnosis.kube_ovn_policies import acl_match
 from ko_tui.backend.drops.counters import RuleDrops, read_drop_counters
 from ko_tui.backend.drops.node_counters import NO_COOKIE
 from ko_tui.backend.drops.rules import OVS_COUNTERS
@@ -88,7 +88,9 @@ def _candidate_drops(leg: Leg, evidence: LossEvidence) -> Sequence[RuleDrops]:
     node = leg.start.node
     for _attempt in range(_COUNTER_READS):
         with leg.path.recording_unread("ko-tui drops", node):
-            report = read_drop_counters(evidence.cluster, evidence.switches, only={node}, cancel=evidence.cancel)
+            report = read_drop_counters(
+                evidence.cluster, evidence.switches, only={node}, cancel=evidence.cancel
+            )
             if candidates := [drops for drops in report.rows if _may_have_dropped(leg, drops, evidence)]:
                 return candidates
         if evidence.cancel.wait(COUNTER_DELAY_SECONDS):
@@ -104,7 +106,11 @@ def _may_have_dropped(leg: Leg, drops: RuleDrops, evidence: LossEvidence) -> boo
     if drops.routine or not lost <= (drops.new or 0) <= evidence.kernels.max_drops_per_loss * counted:
         return False
     datapaths = {stage.datapath for stage in leg.path.result.explained.stages}
-    is_on_path = drops.where.partition(" ")[0] in datapaths or drops.where in (OVS_COUNTERS, BRIDGE, leg.end.interface)
+    is_on_path = drops.where.partition(" ")[0] in datapaths or drops.where in (
+        OVS_COUNTERS,
+        BRIDGE,
+        leg.end.interface,
+    )
     return is_on_path and _fits_protocol_and_port(leg, drops.flow.match)
 
 
@@ -153,7 +159,9 @@ def _check_node_kernel(leg: Leg, evidence: LossEvidence) -> Finding | None:
     if leg.start.kind == "tunnel":
         sender = leg.path.points[leg.start_index + 1 if leg.is_reply else leg.start_index - 1]
         source = tunnel_address(evidence.cluster, sender.node)
-    return evidence.kernels.diagnose(leg.start.node, len(leg.missing), source=source, queues_at=leg.path.points)
+    return evidence.kernels.diagnose(
+        leg.start.node, len(leg.missing), source=source, queues_at=leg.path.points
+    )
 
 
 def _check_qos(leg: Leg, _evidence: LossEvidence) -> Finding | None:

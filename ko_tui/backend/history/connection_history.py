@@ -56,7 +56,9 @@ class _Retrace(Struct, frozen=True):
     ports_existed: bool  # both ends had their ports before it
 
 
-def connection_history(cluster: Cluster, request: TraceRequest, *, cancel: Cancel | None = None) -> ConnectionHistory:
+def connection_history(
+    cluster: Cluster, request: TraceRequest, *, cancel: Cancel | None = None
+) -> ConnectionHistory:
     """Return since when a connection works or not, and its earlier states.
 
     Raises what ``make_plan`` and ``read_database_log`` raise, and CancelledError.
@@ -100,9 +102,13 @@ class _Replay:
 
     def _retrace(self, transactions: Sequence[Transaction]) -> _Retrace:
         ports = self._simulator.southbound.ports
-        ports_existed = all(end.lsp in ports for end in (self._plan.source, self._plan.destination) if end.lsp)
+        ports_existed = all(
+            end.lsp in ports for end in (self._plan.source, self._plan.destination) if end.lsp
+        )
         self._database = self._database.after(transaction.data for transaction in transactions)
-        changed_rows = {(table, uuid) for transaction in transactions for table, uuid, _ in transaction.rows()}
+        changed_rows = {
+            (table, uuid) for transaction in transactions for table, uuid, _ in transaction.rows()
+        }
         self._simulator = self._simulator.updated(self._database, changed_rows)
 
         time = transactions[-1].time
@@ -110,7 +116,9 @@ class _Replay:
         recent_count = self._north.count_until(time + CLOCK_TOLERANCE)
         recent_north = replace(self._north, transactions=self._north.transactions[:recent_count])
         before = self.trace
-        self.trace = trace_on_state(self._cluster, self._plan, self._simulator, self._database, recent_north.at())
+        self.trace = trace_on_state(
+            self._cluster, self._plan, self._simulator, self._database, recent_north.at()
+        )
         return _Retrace(transactions[-1], before, self.trace, recent_north, ports_existed)
 
 
@@ -125,10 +133,15 @@ def _state_change(cluster: Cluster, plan: TracePlan, retrace: _Retrace) -> State
 def _northbound_cause(cluster: Cluster, plan: TracePlan, retrace: _Retrace) -> Sequence[ObjectChange]:
     """Return the northbound change that is closest in time, among those of both ends and of the flows that differ."""
     hints = retrace.before.footprint.hints ^ retrace.after.footprint.hints
-    ends = [ObjectRef(_KINDS.get(end.kind, "Pod"), end.name, namespace=end.namespace) for end in (plan.source, plan.destination)]
+    ends = [
+        ObjectRef(_KINDS.get(end.kind, "Pod"), end.name, namespace=end.namespace)
+        for end in (plan.source, plan.destination)
+    ]
     objects = set(map(describe_object, [*ends, *_owners(retrace.recent_north, hints)]))
     changes = find_changes(retrace.recent_north, service_refs(cluster), everything=True, together=0.0).listed
-    related = [change for change in changes if change.rows & hints or describe_object(change.object) in objects]
+    related = [
+        change for change in changes if change.rows & hints or describe_object(change.object) in objects
+    ]
     return sorted(related, key=lambda change: abs(retrace.transaction.time - change.time))[:1]
 
 

@@ -13,7 +13,9 @@ from ko_tui.backend.source import Cancel
 from ko_tui.ovn.explain.changes import ObjectChange
 
 
-def change_effect(cluster: Cluster, change: ObjectChange, *, cancel: Cancel | None = None) -> NetworkComparison | None:
+def change_effect(
+    cluster: Cluster, change: ObjectChange, *, cancel: Cancel | None = None
+) -> NetworkComparison | None:
     """Return which connections a change broke and which it allowed; None if the logs do not cover its time."""
     north, south = (log.history for log in read_database_logs(cluster, cancel=cancel))
     count_before = north.count_to(change.first - 1)

@@ -20,7 +20,9 @@ NORTHD = "ovn-northd"  # the comment of its transactions
 NORTHD_SECONDS = 30.0  # that it may take to compute the flows of a change
 CLOCK_TOLERANCE = 1.0  # seconds
 TICK = 0.001  # the resolution of transaction times, in seconds
-_END_OF_SECOND = 0.999  # times are shown in whole seconds, so a typed time includes the changes within its second
+_END_OF_SECOND = (
+    0.999  # times are shown in whole seconds, so a typed time includes the changes within its second
+)
 
 ClusterT = TypeVar("ClusterT", bound=Cluster)
 
@@ -78,7 +80,9 @@ def southbound_count_after(north: History, south: History, north_count: int) -> 
     """
     time = north.transactions[north_count - 1].time
     deadline = time + NORTHD_SECONDS
-    later_changes = [transaction.time for transaction in north.transactions[north_count:] if transaction.comment != NORTHD]
+    later_changes = [
+        transaction.time for transaction in north.transactions[north_count:] if transaction.comment != NORTHD
+    ]
     until_next_change = south.count_until(min([deadline, *later_changes]))
     before = south.count_until(time - TICK)
     for index in range(before, south.count_until(deadline)):
@@ -92,7 +96,9 @@ def _count_through_change(north: History, text: str) -> int:
     number = int(text.removeprefix("#"))
     count = north.count_to(number)
     if not count or number > north.transactions[-1].number:
-        raise UsageError(tr("The history has no change {number}.", number=text), tr("ko-tui changes shows the numbers."))
+        raise UsageError(
+            tr("The history has no change {number}.", number=text), tr("ko-tui changes shows the numbers.")
+        )
     return count
 
 

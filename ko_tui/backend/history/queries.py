@@ -59,11 +59,19 @@ class Changes(Query[ChangesResult], frozen=True):
     Exit status 0: no changes; 1: some."""
 
     object: Annotated[
-        str, argument("only what concerns this pod, or objects whose kind, namespace or name contains this", metavar="OBJECT")
+        str,
+        argument(
+            "only what concerns this pod, or objects whose kind, namespace or name contains this",
+            metavar="OBJECT",
+        ),
     ] = ""
     since: Annotated[str, option("only later changes: 2h, 14:00, or '2026-12-22 14:00'", metavar="TIME")] = ""
-    all: Annotated[bool, option("also list each pod that was created or deleted, and each MAC address that was learned")] = False
-    effects: Annotated[bool, option("also show which connections each change broke or allowed; takes seconds for each")] = False
+    all: Annotated[
+        bool, option("also list each pod that was created or deleted, and each MAC address that was learned")
+    ] = False
+    effects: Annotated[
+        bool, option("also show which connections each change broke or allowed; takes seconds for each")
+    ] = False
 
     cluster_options = ("--namespace", "--large")
 
@@ -72,7 +80,9 @@ class Changes(Query[ChangesResult], frozen=True):
             changes, log = changes_since(cluster, self.since, self.object, everything=self.all, cancel=cancel)
             changes = replace(changes, listed=in_namespace(changes.listed, cluster.options.namespace))
             entries = [
-                _change_entry(change, change_effect(cluster, change, cancel=cancel) if self.effects else UNSET)
+                _change_entry(
+                    change, change_effect(cluster, change, cancel=cancel) if self.effects else UNSET
+                )
                 for change in changes.listed
             ]
         return ChangesResult(
@@ -116,7 +126,9 @@ class When(Query[WhenResult], frozen=True):
     """Show since when a connection works or not, by which change, and what the trace was before. OVN's databases
     remember the last hours by themselves; no recording is needed. Exit status 0: it works; 1: it does not; 3: unknown."""
 
-    words: Annotated[tuple[str, ...], argument("SOURCE DESTINATION [PROTOCOL] [PORT], as for trace", metavar="WORD")]
+    words: Annotated[
+        tuple[str, ...], argument("SOURCE DESTINATION [PROTOCOL] [PORT], as for trace", metavar="WORD")
+    ]
     compare: Annotated[bool, option("also compare the traces before and after the last change")] = False
 
     cluster_options = ("--namespace", "--large")
@@ -159,4 +171,6 @@ def _change_entry(change: ObjectChange, effect: NetworkComparison | UnsetType | 
 
 def _state_entry(state: StateChange) -> StateEntry:
     changes = [_change_entry(change) for change in state.causes]
-    return StateEntry(utc_time(state.time), state.works, bool(state.brief), state.text, state.comment, changes)
+    return StateEntry(
+        utc_time(state.time), state.works, bool(state.brief), state.text, state.comment, changes
+    )

@@ -42,14 +42,18 @@ class Footprint(Struct, frozen=True):
     @property
     def hints(self) -> frozenset[str]:
         """The first digits of the UUIDs of the northbound rows behind the flows."""
-        return frozenset(flow.external_ids.get("stage-hint", "")[:HINT_LENGTH] for flow in self.flows.values()) - {""}
+        return frozenset(
+            flow.external_ids.get("stage-hint", "")[:HINT_LENGTH] for flow in self.flows.values()
+        ) - {""}
 
     def is_touched_by(self, transaction: Transaction, simulator: Simulator, database: Database) -> bool:
         """Return False only if a transaction cannot change the trace. The other arguments are the state before it."""
         for table, uuid, written in transaction.rows():
             row = bytes(written)
             if table == "Logical_Flow":
-                is_touched = uuid in self.flows or (row != _DELETED and simulator.index.may_hit(self.tables, row))
+                is_touched = uuid in self.flows or (
+                    row != _DELETED and simulator.index.may_hit(self.tables, row)
+                )
             elif table in ("Logical_DP_Group", "Datapath_Binding"):
                 is_touched = uuid.encode() in self.datapaths or _contains_any(row, self.datapaths)
             else:
@@ -61,7 +65,9 @@ class Footprint(Struct, frozen=True):
     def _is_named_in(self, table: str, uuid: str, row: bytes, database: Database) -> bool:
         if table not in READ and table != "Chassis":
             return False
-        if _contains_any(row, self.names) or (table == "Address_Set" and b"/" in row):  # a CIDR may hold any address
+        if _contains_any(row, self.names) or (
+            table == "Address_Set" and b"/" in row
+        ):  # a CIDR may hold any address
             return True
         # A deletion does not repeat the row, and an update of a port does not repeat its name.
         needs_old_row = row == _DELETED or table == "Port_Binding"
@@ -77,7 +83,9 @@ class PastTrace(Struct, frozen=True):
     footprint: Footprint
 
 
-def trace_on_state(cluster: Cluster, plan: TracePlan, simulator: Simulator, south: Database, north: Database) -> PastTrace:
+def trace_on_state(
+    cluster: Cluster, plan: TracePlan, simulator: Simulator, south: Database, north: Database
+) -> PastTrace:
     """Trace a packet and its reply on these databases. ``simulator`` must hold ``south``."""
     names = {name for end in (plan.source, plan.destination) for name in (end.lsp, end.mac, *end.ips)}
     with closing(cluster_with_databases(cluster, {"sb": south, "nb": north})) as past:
@@ -112,7 +120,12 @@ def _footprint(traces: Sequence[TraceResult], names_of_ends: set[str]) -> Footpr
     steps = [step for simulation in simulations for step in simulation]
     flows = {step.flow.uuid: step.flow for step in steps if step.flow is not None}
     datapaths = _encoded(step.datapath.uuid for step in steps)
-    return Footprint(_encoded(names_of_ends | _names_in_actions(flows.values())), tables_passed(simulations), datapaths, flows)
+    return Footprint(
+        _encoded(names_of_ends | _names_in_actions(flows.values())),
+        tables_passed(simulations),
+        datapaths,
+        flows,
+    )
 
 
 def _names_in_actions(flows: Iterable[Flow]) -> set[str]:

@@ -69,11 +69,15 @@ def trace_datapath(
     on a saved cluster, and other ClusterErrors.
     """
     if not cluster.live:
-        raise NoDatapathTrace(tr("ofproto/trace needs a live cluster, and this is a snapshot."), tr("Open the live cluster."))
+        raise NoDatapathTrace(
+            tr("ofproto/trace needs a live cluster, and this is a snapshot."), tr("Open the live cluster.")
+        )
     source = result.plan.source
     node = source.name if source.kind == "node" else source.node
     if not node:
-        raise NoDatapathTrace(tr("{key} is not on any node.", key=source.key), tr("Trace from a running pod."))
+        raise NoDatapathTrace(
+            tr("{key} is not on any node.", key=source.key), tr("Trace from a running pod.")
+        )
     tracer = _Tracer(cluster, result, cancel or Cancel(), seconds)
     ports = tracer.ports_of(node)
     source_port = ports.of(source)
@@ -101,7 +105,9 @@ class _Tracer:
         """Return all passes from the source's port on, neither named nor compared."""
         self._passes.append(self._trace(ports, source_port, self._result.plan.packet, self._next_ct_states()))
         obstacle = ""
-        while not obstacle and len(self._passes) < _MAX_PASSES and self._passes[-1].end in ("tunnel", "chosen"):
+        while (
+            not obstacle and len(self._passes) < _MAX_PASSES and self._passes[-1].end in ("tunnel", "chosen")
+        ):
             obstacle = self._follow_tunnel() if self._passes[-1].end == "tunnel" else self._follow_choice()
         notes = [obstacle] if obstacle else []
         return DatapathTrace(self._passes, notes=notes, commands=self._commands, unread=self._unread)
@@ -116,24 +122,32 @@ class _Tracer:
     def _follow_tunnel(self) -> str:
         """Add the pass at the other end of the tunnel. Return why that is impossible, or ""."""
         if len(self._tunnelled) != 1:
-            return tr("It is sent to {count} nodes; their OpenFlow was not traced.", count=len(self._tunnelled))
+            return tr(
+                "It is sent to {count} nodes; their OpenFlow was not traced.", count=len(self._tunnelled)
+            )
         [(address, copy)] = self._tunnelled.items()
         assert copy.tunnel is not None
         source = copy.tunnel.src or tunnel_address(self._cluster, self._passes[-1].node)
         node = node_of_tunnel(self._cluster, address)
         if not node:
-            return tr("The tunnel ends at {address}, which is not a chassis of this cluster.", address=address)
+            return tr(
+                "The tunnel ends at {address}, which is not a chassis of this cluster.", address=address
+            )
         try:
             ports = self.ports_of(node)
             port = ports.tunnel_from(source)
             if port is None:
-                return tr("Node {node} has no tunnel port for packets from {source}.", node=node, source=source)
+                return tr(
+                    "Node {node} has no tunnel port for packets from {source}.", node=node, source=source
+                )
             packet = replace(copy, tunnel=replace(copy.tunnel, src=source))
             node_pass = self._trace(ports, port, packet, self._next_ct_states())
         except ClusterError as error:
             self._unread[node] = error
             return tr("Node {node} could not be queried: {problem}", node=node, problem=error.what)
-        self._passes.append(replace(node_pass, why=tr("It arrives through the tunnel from {source}.", source=source)))
+        self._passes.append(
+            replace(node_pass, why=tr("It arrives through the tunnel from {source}.", source=source))
+        )
         return ""
 
     def _follow_choice(self) -> str:
@@ -152,12 +166,16 @@ class _Tracer:
         ports = self.ports_of(first.node)
         node_pass = self._trace(ports, ports.by_number[first.in_port], packet, states)
         backend = f"{packet.ip_dst}:{packet.dst_port}" if packet.dst_port else packet.ip_dst
-        why = tr("The switch chooses by a hash; followed on with the logical trace's choice, {to}.", to=backend)
+        why = tr(
+            "The switch chooses by a hash; followed on with the logical trace's choice, {to}.", to=backend
+        )
         steps = _after_choice(node_pass.steps, first.steps, choosing.rule.table)
         self._passes.append(replace(node_pass, why=why, assumed=True, steps=steps))
         return ""
 
-    def _trace(self, ports: SwitchPorts, port: SwitchPort, packet: Packet | Sent, ct_states: Sequence[str]) -> NodePass:
+    def _trace(
+        self, ports: SwitchPorts, port: SwitchPort, packet: Packet | Sent, ct_states: Sequence[str]
+    ) -> NodePass:
         flow = packet.openflow(port.number)
         options = [word for state in ct_states for word in ("--ct-next", state)]
         argv = ("ovs-appctl", f"--timeout={self._seconds}", "ofproto/trace", *options, BRIDGE, flow)
@@ -196,7 +214,11 @@ class _Tracer:
             problem = traced.problem or tr("no table was looked up")
         elif gave_up(run.stderr):
             error_type = NoTraceInTime
-            problem = tr("ovs-vswitchd did not respond within {seconds} s: {stuck}.", seconds=self._seconds, stuck=tr(STUCK))
+            problem = tr(
+                "ovs-vswitchd did not respond within {seconds} s: {stuck}.",
+                seconds=self._seconds,
+                stuck=tr(STUCK),
+            )
         else:
             problem = " ".join((run.stderr or run.stdout).split())
         raise error_type(
@@ -217,7 +239,9 @@ class _Tracer:
         return [state if "trk" in state.split(",") else f"trk,{state}" for state in remaining]
 
 
-def _after_choice(steps: Sequence[TableLookup], earlier: Sequence[TableLookup], table: int) -> Sequence[TableLookup]:
+def _after_choice(
+    steps: Sequence[TableLookup], earlier: Sequence[TableLookup], table: int
+) -> Sequence[TableLookup]:
     """Return ``steps`` without those that repeat the ``earlier`` pass, which ended with its last lookup in ``table``."""
     visits = sum(step.rule.table == table for step in earlier)
     indexes = [index for index, step in enumerate(steps) if step.rule.table == table]
@@ -226,18 +250,26 @@ def _after_choice(steps: Sequence[TableLookup], earlier: Sequence[TableLookup], 
 
 def _with_names(cluster: Cluster, passes: Sequence[NodePass], logical: ExplainedTrace) -> list[NodePass]:
     """Name the logical flow of each lookup: from the logical trace, or else from the southbound database."""
-    flows = {stage.stage.uuid: (stage.stage.name, stage.stage.match) for stage in logical.stages if stage.stage.uuid}
+    flows = {
+        stage.stage.uuid: (stage.stage.name, stage.stage.match)
+        for stage in logical.stages
+        if stage.stage.uuid
+    }
     cookies = {step.uuid for node_pass in passes for step in node_pass.steps if step.bridge == BRIDGE}
     flows |= flows_by_cookie(cluster, sorted(cookies - flows.keys() - {""}))
     named = name_lookups(passes, flows, logical.version)
-    return [replace(node_pass, end_text=node_pass.end_text or describe_drop(node_pass)) for node_pass in named]
+    return [
+        replace(node_pass, end_text=node_pass.end_text or describe_drop(node_pass)) for node_pass in named
+    ]
 
 
 def _compare(trace: DatapathTrace, logical: ExplainedTrace) -> DatapathTrace:
     reasons = {outcome.reason for outcome in logical.outcomes}
     # A misrouted packet is lost, but the switch does send it out: to the node's port.
     verdict = Verdict.DELIVERED if MISROUTED in reasons or logical.arrives else logical.verdict
-    return compare_with_logical(trace, logical.stages, verdict, unbound=not reasons.isdisjoint((UNBOUND, UNCONNECTED)))
+    return compare_with_logical(
+        trace, logical.stages, verdict, unbound=not reasons.isdisjoint((UNBOUND, UNCONNECTED))
+    )
 
 
 def _check_sender(cluster: Cluster, plan: TracePlan, port: SwitchPort) -> Finding | None:

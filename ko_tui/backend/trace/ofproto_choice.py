@@ -32,10 +32,14 @@ def _to_named_backend(packet: Packet, backend: str) -> Packet | None:
     address, port = split_port(backend)
     if not is_address(address):
         return None
-    return replace(packet, ip_dst=address, dst_port=int(port) if port.isdigit() and packet.dst_port else packet.dst_port)
+    return replace(
+        packet, ip_dst=address, dst_port=int(port) if port.isdigit() and packet.dst_port else packet.dst_port
+    )
 
 
-def _to_traced_backend(cluster: Cluster, result: TraceResult, stages: Sequence[ExplainedStage]) -> Packet | None:
+def _to_traced_backend(
+    cluster: Cluster, result: TraceResult, stages: Sequence[ExplainedStage]
+) -> Packet | None:
     """Return the packet with the destination that it has in the load balancer's stage or the next, the ``stages``."""
     packet = result.plan.packet
     destinations = (stage.packet.get(f"ip{packet.family}.dst", "") for stage in stages)
@@ -50,9 +54,15 @@ def _to_traced_backend(cluster: Cluster, result: TraceResult, stages: Sequence[E
 
 def _address_of_receiver(cluster: Cluster, result: TraceResult) -> str:
     """Return an address of the port to which the logical trace delivers the packet; "" if there is none."""
-    ports = (outcome.port for outcome in result.explained.outcomes if outcome.verdict is Verdict.DELIVERED and outcome.port)
+    ports = (
+        outcome.port
+        for outcome in result.explained.outcomes
+        if outcome.verdict is Verdict.DELIVERED and outcome.port
+    )
     binding = port_bindings(cluster).ports.get(next(ports, ""))
     if binding is None:
         return ""
     addresses = (address.partition("/")[0] for address in binding.addresses)
-    return next((address for address in addresses if (":" in address) == (result.plan.packet.family == 6)), "")
+    return next(
+        (address for address in addresses if (":" in address) == (result.plan.packet.family == 6)), ""
+    )

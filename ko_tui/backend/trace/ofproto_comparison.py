@@ -31,7 +31,8 @@ def compare_with_logical(
     is_flooded = len(comparable) < len(stages)
     walk = _Walk(comparable, _first_tables(trace.passes, stages))
     passes = [
-        replace(node_pass, steps=[walk.compare(node_pass, step) for step in node_pass.steps]) for node_pass in trace.passes
+        replace(node_pass, steps=[walk.compare(node_pass, step) for step in node_pass.steps])
+        for node_pass in trace.passes
     ]
     findings = list(walk.findings)
     if finding := _compare_ends(walk, passes[-1], verdict, is_flooded=is_flooded, unbound=unbound):
@@ -43,9 +44,17 @@ def compare_with_logical(
     if agrees and is_flooded:
         notes.append(tr("It is flooded: the copies come in any order and are not compared."))
     compared = replace(
-        trace, passes=passes, agrees=agrees, compared=walk.position, stages=len(stages), findings=findings, notes=notes
+        trace,
+        passes=passes,
+        agrees=agrees,
+        compared=walk.position,
+        stages=len(stages),
+        findings=findings,
+        notes=notes,
     )
-    return replace(compared, summary=_summary(compared, is_flooded=is_flooded, is_partial=bool(walk.remaining)))
+    return replace(
+        compared, summary=_summary(compared, is_flooded=is_flooded, is_partial=bool(walk.remaining))
+    )
 
 
 class _Walk:
@@ -60,7 +69,9 @@ class _Walk:
         self._stages = stages
         self._first_tables = first_tables
         self._choice_pipeline: Hashable = None  # in which the logical trace's choice of a backend is assumed
-        self._excused_pipeline: Hashable = None  # in which other flows may match, because the conntrack state differs
+        self._excused_pipeline: Hashable = (
+            None  # in which other flows may match, because the conntrack state differs
+        )
 
     @property
     def remaining(self) -> Sequence[ExplainedStage]:
@@ -115,7 +126,9 @@ class _Walk:
             return self._other_flow(node, step, expected, is_printed=False)
         self.diverged = True
         if step.logical and _pipeline_of(expected) == self._choice_pipeline:
-            self.lost_after_choice = True  # a load-balanced packet takes another path than one sent to the backend
+            self.lost_after_choice = (
+                True  # a load-balanced packet takes another path than one sent to the backend
+            )
             return step
         evidence = _describe_divergence(node, step, expected, self.position)
         self.findings.append(self.difference("openflow.diverges", evidence, node, step.rule.table))
@@ -126,9 +139,15 @@ class _Walk:
         """Return whether a lookup is in an earlier stage of the same pipeline, which ovn-trace passed silently."""
         first_table = self._first_tables.get(_direction(step.stage))
         is_same_pipeline = step.stage[:6] == expected.stage.name[:6]  # "ls_in_", "lr_out"
-        return is_same_pipeline and first_table is not None and step.rule.table < first_table + expected.stage.table
+        return (
+            is_same_pipeline
+            and first_table is not None
+            and step.rule.table < first_table + expected.stage.table
+        )
 
-    def _other_flow(self, node: str, step: TableLookup, expected: ExplainedStage, *, is_printed: bool) -> TableLookup:
+    def _other_flow(
+        self, node: str, step: TableLookup, expected: ExplainedStage, *, is_printed: bool
+    ) -> TableLookup:
         """Compare a lookup that matches another flow than the logical trace, which may not have printed its flow."""
         if excuse := self._excuse(step, expected):
             fit, why = excuse
@@ -136,7 +155,12 @@ class _Walk:
         logical = expected.stage
         takes = tr("one that only goes on")
         if is_printed:
-            takes = tr("{uuid} ({match}, priority {priority})", uuid=logical.uuid, match=logical.match, priority=logical.priority)
+            takes = tr(
+                "{uuid} ({match}, priority {priority})",
+                uuid=logical.uuid,
+                match=logical.match,
+                priority=logical.priority,
+            )
         evidence = tr(
             "In {stage} node {node} takes the flow {uuid} ({match}, priority {priority}), the logical trace {takes}.",
             stage=step.stage,
@@ -147,7 +171,9 @@ class _Walk:
             takes=takes,
         )
         self.findings.append(self.difference("openflow.other_flow", evidence, node, step.rule.table))
-        return replace(step, fit="other-flow", why=tr("The logical trace takes the flow {takes}.", takes=takes))
+        return replace(
+            step, fit="other-flow", why=tr("The logical trace takes the flow {takes}.", takes=takes)
+        )
 
     def _excuse(self, step: TableLookup, expected: ExplainedStage) -> tuple[Fit, str] | None:
         """Return the fit of a harmless difference, and why it is harmless. It excuses the rest of its pipeline."""
@@ -161,7 +187,9 @@ class _Walk:
         if not is_excused:
             return None
         if pipeline == self._choice_pipeline:
-            return "follows", tr("The switch's choice of a backend was not followed, but the logical trace's.")
+            return "follows", tr(
+                "The switch's choice of a backend was not followed, but the logical trace's."
+            )
         return "follows", tr("It follows from the conntrack state before.")
 
 
@@ -183,7 +211,9 @@ def _first_tables(passes: Sequence[NodePass], stages: Sequence[ExplainedStage]) 
 
 
 def _is_same_flow(step: TableLookup, expected: ExplainedStage) -> bool:
-    return (step.logical and step.uuid == expected.stage.uuid) or (step.rule.no_match and expected.stage.no_match)
+    return (step.logical and step.uuid == expected.stage.uuid) or (
+        step.rule.no_match and expected.stage.no_match
+    )
 
 
 def _only_continues(step: TableLookup) -> bool:
@@ -219,14 +249,18 @@ def _describe_lookup(step: TableLookup) -> str:
         return tr("finds no flow in {where}", where=where)
     if step.logical:
         return tr("is in {where} (flow {uuid})", where=where, uuid=step.uuid)
-    flow = tr("{match}, priority {priority}", match=step.rule.match or tr("any packet"), priority=step.rule.priority)
+    flow = tr(
+        "{match}, priority {priority}", match=step.rule.match or tr("any packet"), priority=step.rule.priority
+    )
     origin = tr("that OVN did not make")
     if step.uuid:
         origin = tr("whose row {uuid} is not in the southbound database", uuid=step.uuid)
     return tr("takes a flow of {where} {gone} ({flow})", where=where, gone=origin, flow=flow)
 
 
-def _compare_ends(walk: _Walk, last: NodePass, verdict: Verdict, *, is_flooded: bool, unbound: bool) -> Finding | None:
+def _compare_ends(
+    walk: _Walk, last: NodePass, verdict: Verdict, *, is_flooded: bool, unbound: bool
+) -> Finding | None:
     """Return a finding if the last pass ends differently from the logical trace."""
     if walk.diverged:
         return None
@@ -243,7 +277,9 @@ def _compare_ends(walk: _Walk, last: NodePass, verdict: Verdict, *, is_flooded: 
     if not problem:
         return None
     evidence = tr("After {matched} stages {problem}.", matched=walk.position, problem=problem)
-    return walk.difference("openflow.other_end", evidence, last.node, last.steps[-1].rule.table if last.steps else 0)
+    return walk.difference(
+        "openflow.other_end", evidence, last.node, last.steps[-1].rule.table if last.steps else 0
+    )
 
 
 def _describe_early_end(last: NodePass, next_stage: ExplainedStage) -> str:
@@ -251,7 +287,9 @@ def _describe_early_end(last: NodePass, next_stage: ExplainedStage) -> str:
     if last.end not in ("dropped", "delivered"):
         return ""
     rule = last.steps[-1].rule if last.steps else None
-    if rule is not None and rule.table == 0 and rule.match:  # OVN's own flows there all continue to another table
+    if (
+        rule is not None and rule.table == 0 and rule.match
+    ):  # OVN's own flows there all continue to another table
         return tr(
             "node {node} has a flow that OVN did not make: {match} actions={actions}",
             node=last.node,
@@ -259,15 +297,23 @@ def _describe_early_end(last: NodePass, next_stage: ExplainedStage) -> str:
             actions=",".join(rule.actions),
         )
     how = tr("drops it") if last.end == "dropped" else tr("sends it out")
-    logical = tr("the logical trace goes on in {name} of {datapath}", name=next_stage.stage.name, datapath=next_stage.datapath)
+    logical = tr(
+        "the logical trace goes on in {name} of {datapath}",
+        name=next_stage.stage.name,
+        datapath=next_stage.datapath,
+    )
     return tr("node {node} {how}, {on}", node=last.node, how=how, on=logical)
 
 
 def _describe_other_verdict(last: NodePass, verdict: Verdict) -> str:
     if last.end == "dropped" and verdict in (Verdict.DELIVERED, Verdict.REPLIED):
-        return tr("the logical trace delivers it, node {node} drops it: {ends}", node=last.node, ends=last.end_text)
+        return tr(
+            "the logical trace delivers it, node {node} drops it: {ends}", node=last.node, ends=last.end_text
+        )
     if last.end == "delivered" and verdict is Verdict.DROPPED:
-        return tr("the logical trace drops it, node {node} sends it out: {ends}", node=last.node, ends=last.end_text)
+        return tr(
+            "the logical trace drops it, node {node} sends it out: {ends}", node=last.node, ends=last.end_text
+        )
     return ""
 
 
@@ -300,7 +346,12 @@ def _summary(trace: DatapathTrace, *, is_flooded: bool, is_partial: bool) -> str
         nodes = tr("nodes {nodes}", nodes=join(" and ", trace.nodes))
     else:
         nodes = tr("node {node}", node=trace.nodes[0])
-    summary = tr("OpenFlow of {who} agrees: {compared} of {stages} stages met", who=nodes, compared=trace.compared, stages=trace.stages)
+    summary = tr(
+        "OpenFlow of {who} agrees: {compared} of {stages} stages met",
+        who=nodes,
+        compared=trace.compared,
+        stages=trace.stages,
+    )
     if is_flooded:
         summary = tr("{summary}, up to where it is flooded", summary=summary)
     if is_partial:

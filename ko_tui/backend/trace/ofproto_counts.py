@@ -34,7 +34,9 @@ class LiveCounts(Struct, frozen=True):
 
     taken_at: float  # by clock.now()
     stages: Mapping[int, FlowCount] = field(default_factory=dict)  # by the index of the logical stage
-    steps: Mapping[tuple[int, int], FlowCount] = field(default_factory=dict)  # by the indexes of pass and lookup
+    steps: Mapping[tuple[int, int], FlowCount] = field(
+        default_factory=dict
+    )  # by the indexes of pass and lookup
     nodes: tuple[str, ...] = ()
     runs: tuple[CommandRun, ...] = ()
     seconds: float | None = None  # since the previous reading
@@ -46,11 +48,17 @@ class LiveCounts(Struct, frozen=True):
 
 
 def live_counts(
-    cluster: Cluster, trace: DatapathTrace, previous: LiveCounts | None = None, *, cancel: Cancel | None = None
+    cluster: Cluster,
+    trace: DatapathTrace,
+    previous: LiveCounts | None = None,
+    *,
+    cancel: Cancel | None = None,
 ) -> LiveCounts:
     """Return the packet counts of a trace's flows, and their growth since ``previous``. Raises ClusterError."""
     runs = {
-        node: require_success(cluster.run(cluster.ovs(node), DUMP_FLOWS, timeout=_DUMP_SECONDS, cancel=cancel))
+        node: require_success(
+            cluster.run(cluster.ovs(node), DUMP_FLOWS, timeout=_DUMP_SECONDS, cancel=cancel)
+        )
         for node in trace.nodes
     }
     taken_at = now()
@@ -84,7 +92,9 @@ class _FlowCounters:
         return self._by_cookie.get((rule.table, rule.cookie)) if packets is None and step.uuid else packets
 
 
-def _counted_lookups(trace: DatapathTrace, runs: Mapping[str, CommandRun]) -> Iterator[tuple[tuple[int, int], TableLookup, int]]:
+def _counted_lookups(
+    trace: DatapathTrace, runs: Mapping[str, CommandRun]
+) -> Iterator[tuple[tuple[int, int], TableLookup, int]]:
     """Yield the indexes, the lookup and the packets of each lookup whose flow is in its node's dump."""
     counters = {node: _FlowCounters(run.stdout) for node, run in runs.items()}
     for pass_index, node_pass in enumerate(trace.passes):

@@ -35,10 +35,18 @@ def name_lookups(passes: Sequence[NodePass], flows: LogicalFlows, version: str) 
 
     ``version`` is the OVN release to assume if the table numbers do not identify one.
     """
-    logical = (step for node_pass in passes for step in node_pass.steps if step.bridge == BRIDGE and step.uuid in flows)
+    logical = (
+        step
+        for node_pass in passes
+        for step in node_pass.steps
+        if step.bridge == BRIDGE and step.uuid in flows
+    )
     tables = ((step.rule.table, flows[step.uuid][0]) for step in logical)
     release = release_of_stages(tables, version if version in KNOWN else DEFAULT)
-    return [replace(node_pass, steps=[_named(step, flows, release) for step in node_pass.steps]) for node_pass in passes]
+    return [
+        replace(node_pass, steps=[_named(step, flows, release) for step in node_pass.steps])
+        for node_pass in passes
+    ]
 
 
 def end_of(traced: OfTrace) -> str:
@@ -50,7 +58,9 @@ def end_of(traced: OfTrace) -> str:
 
 def tunnelled_copies(traced: OfTrace) -> dict[str, Sent]:
     """Return the copies of the packet that are sent into tunnels, by the address of the tunnel's far end."""
-    return {copy.tunnel.dst: copy for block in traced.blocks for copy in sent(block) if copy.tunnel is not None}
+    return {
+        copy.tunnel.dst: copy for block in traced.blocks for copy in sent(block) if copy.tunnel is not None
+    }
 
 
 def describe_actions(
@@ -67,7 +77,9 @@ def describe_actions(
     return descriptions
 
 
-def describe_end(traced: OfTrace, steps: Sequence[TableLookup], ports: SwitchPorts, tunnel_nodes: Mapping[str, str]) -> str:
+def describe_end(
+    traced: OfTrace, steps: Sequence[TableLookup], ports: SwitchPorts, tunnel_nodes: Mapping[str, str]
+) -> str:
     """Return how a pass ends; "" for a drop by a table, which :func:`describe_drop` describes once it has a name."""
     end = end_of(traced)
     if end == "delivered":
@@ -80,7 +92,10 @@ def describe_end(traced: OfTrace, steps: Sequence[TableLookup], ports: SwitchPor
     if end == "controller":
         return tr("handed to ovn-controller")
     if traced.no_neighbour:
-        return tr("dropped: no MAC address is known for the tunnel's next hop {no_neighbour}", no_neighbour=traced.no_neighbour)
+        return tr(
+            "dropped: no MAC address is known for the tunnel's next hop {no_neighbour}",
+            no_neighbour=traced.no_neighbour,
+        )
     if traced.problem or (end == "dropped" and steps):
         return traced.problem
     return tr("it goes on in a pass that was not traced")
@@ -97,7 +112,9 @@ def describe_drop(node_pass: NodePass) -> str:
 
 
 def _describe_tunnels(tunnel_nodes: Mapping[str, str]) -> str:
-    targets = [f"{address} ({node or tr('no node of this cluster')})" for address, node in tunnel_nodes.items()]
+    targets = [
+        f"{address} ({node or tr('no node of this cluster')})" for address, node in tunnel_nodes.items()
+    ]
     return tr("sent through the tunnel to {to}", to=", ".join(targets[:_MAX_NAMED]))
 
 

@@ -76,7 +76,7 @@ def datapath_json(trace: DatapathTrace) -> dict[str, Any]:
                         "pass": step.block,
                         "logical_match": step.match,
                         "cookie": step.uuid,
-                        "trace_stage": step.at,
+                        "trace_stage": step.stage_index,
                     }
                     for step in part.steps
                 ],

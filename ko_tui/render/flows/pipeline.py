@@ -8,7 +8,8 @@ from msgspec import Struct
 from msgspec.structs import replace
 from rich.cells import cell_len
 
-from ko_tui.backend.flows.pipeline import FlowOwners, Pipelines, RuleTable
+from ko_tui.backend.flows.owners import FlowOwners
+from ko_tui.backend.flows.pipeline import Pipelines, RuleTable
 from ko_tui.i18n import N_, plural, tr
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.flow import explain_flow

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from ko_tui.i18n import N_, tr
 from ko_tui.render.history.log import change_line, moment_text, origin_notes, shortened
 from ko_tui.render.lines import BLANK, Line, Tone, text_lines
-from ko_tui.render.trace import two_traces_lines
+from ko_tui.render.trace.comparison import two_traces_lines
 from ko_tui.util.escaping import one_line
 
 if TYPE_CHECKING:
@@ -18,13 +18,21 @@ if TYPE_CHECKING:
 
 # All by StateChange.works:
 TONES: dict[bool | None, Tone] = {True: "good", False: "bad", None: "warn"}
-_SINCE = {True: N_("Works since {time}."), False: N_("Broken since {time}."), None: N_("Unknown since {time}.")}
+_SINCE = {
+    True: N_("Works since {time}."),
+    False: N_("Broken since {time}."),
+    None: N_("Unknown since {time}."),
+}
 _SINCE_BEFORE = {
     True: N_("Works since before {time}."),
     False: N_("Broken since before {time}."),
     None: N_("Unknown since before {time}."),
 }
-_UNTIL = {True: N_("Worked until {time}."), False: N_("Broken until {time}."), None: N_("Unknown until {time}.")}
+_UNTIL = {
+    True: N_("Worked until {time}."),
+    False: N_("Broken until {time}."),
+    None: N_("Unknown until {time}."),
+}
 
 
 def render_when(result: WhenResult, query: When, page: Page) -> list[Line]:
@@ -43,7 +51,9 @@ def connection_history_lines(history: ConnectionHistory, now: float) -> list[Lin
             lines += text_lines(tr(_UNTIL[oldest.works], time=moment_text(end or oldest.time, now)))
         else:
             templates = _SINCE_BEFORE if oldest.time == history.log.history.since else _SINCE
-            lines += text_lines(tr(templates[oldest.works], time=moment_text(oldest.time, now)), tone="strong")
+            lines += text_lines(
+                tr(templates[oldest.works], time=moment_text(oldest.time, now)), tone="strong"
+            )
         for state in period:
             lines += state_change_lines(state, now)
         end = oldest.time
@@ -94,4 +104,7 @@ def _comparison_lines(history: ConnectionHistory, now: float) -> list[Line]:
     new, old = lasting[:2]
     if new.result is None or old.result is None:
         return []
-    return [BLANK, *two_traces_lines(old.result, new.result, (moment_text(old.time, now), moment_text(new.time, now)))]
+    return [
+        BLANK,
+        *two_traces_lines(old.result, new.result, (moment_text(old.time, now), moment_text(new.time, now))),
+    ]

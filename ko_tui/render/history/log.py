@@ -68,4 +68,9 @@ def clock_notes(log: DatabaseLog) -> list[str]:
     seconds = log.history.clock_error or abs(log.skew)
     if not seconds:
         return []
-    return [tr("The clocks of the database servers differ or were set: times may be wrong by {seconds:.0f} s.", seconds=seconds)]
+    return [
+        tr(
+            "The clocks of the database servers differ or were set: times may be wrong by {seconds:.0f} s.",
+            seconds=seconds,
+        )
+    ]

@@ -11,7 +11,7 @@ from rich.cells import cell_len
 
 from ko_tui.backend.status.components import extended
 from ko_tui.i18n import tr
-from ko_tui.render.history import change_line, moment_text
+from ko_tui.render.history.log import change_line, moment_text
 from ko_tui.render.lines import BLANK, Line, Piece, glyphs, padded
 from ko_tui.render.status.problems import clock
 from ko_tui.render.status.signs import RANKS, fitted, sign

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.model import EndpointRemark, Remark
 from ko_tui.ovn.explain.verdict import main_outcome
-from ko_tui.render.history import moment_text
+from ko_tui.render.history.log import moment_text
 from ko_tui.render.lines import (
     Line,
     Piece,

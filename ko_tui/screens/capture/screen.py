@@ -331,8 +331,8 @@ class CaptureScreen(FormScreen):
         if seen is None:
             self.notices.show(tr("Select a packet first, or press a to start a capture."), "warn")
             return
-        from ko_tui.render.capture import trace_line
         from ko_tui.ovn.packet import split_port
+        from ko_tui.render.capture import trace_line
 
         address = split_port(seen.decoded.source)[0]
         sender = next((e for e in self.matcher.endpoints if address in e.ips and not e.traceable), None)

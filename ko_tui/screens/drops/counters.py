@@ -14,11 +14,11 @@ from ko_tui.render.columns import node_column
 from ko_tui.render.drops import (
     PACKET_CELLS,
     PACKET_HEADINGS,
+    age_text,
     drop_lines,
     drop_tone,
     packet_lines,
     rate_text,
-    since_text,
     top_rule,
 )
 from ko_tui.render.sparkline import sparkline
@@ -135,7 +135,7 @@ class DropsScreen(RuleScreen["RuleDrops"]):
             Column(N_("WHERE"), lambda d: d.where, "", 10, 48, rank=3, middle=True),
             Column(N_("RULE"), lambda d: tr(d.rule), drop_tone, 24, 90, is_answer=True),
             Column(N_("OBJECT"), lambda d: d.object, "name", 18, 44, middle=True),
-            Column(N_("AGE"), since_text, "dim", 5, 6, rank=4, right=True, key=lambda d: d.seconds),
+            Column(N_("AGE"), age_text, "dim", 5, 6, rank=4, right=True, key=lambda d: d.seconds),
         ]
         table = LineTable(
             columns, identity=lambda d: d.key, empty=N_("Reading the drop counters of all nodes."), id="drops"
@@ -171,8 +171,8 @@ class DropsScreen(RuleScreen["RuleDrops"]):
         if answer.failed:
             nodes = ", ".join(answer.failed)
             self.notices.show(tr("Not read: {nodes}. Press R for the reasons.", nodes=nodes), "warn")
-        elif answer.unnamed:
-            self.notices.show(tr("Without rules and objects: {why}", why=answer.unnamed), "warn")
+        elif answer.rules_error:
+            self.notices.show(tr("Without rules and objects: {why}", why=answer.rules_error), "warn")
         elif is_first and (top := top_rule(self.table.rows)):
             self.notices.show(top)
 
@@ -269,7 +269,7 @@ class DropsScreen(RuleScreen["RuleDrops"]):
         drop = self.selected_row()
         if drop is None:
             return
-        if drop.logical:
+        if drop.logical_match:
             open_logical_flow(self, drop.flow.match, drop.stage, drop.flow.cookie)
         else:
             self.notices.show(tr("No logical flow: ovn-controller created this flow itself."), "warn")
@@ -395,7 +395,7 @@ class PacketsScreen(RuleScreen["DroppedPacket"]):
     def action_trace_it(self) -> None:
         packet = self.selected_row()
         if packet is not None:
-            self.navigator.begin_visit("trace", packet.question)
+            self.navigator.begin_visit("trace", packet.trace_form_line)
 
     def action_logical(self) -> None:
         packet = self.selected_row()

@@ -9,14 +9,8 @@ from typing import TYPE_CHECKING, ClassVar
 from textual.widget import Widget
 
 from ko_tui.backend.flows.logical import DatapathInfo
-from ko_tui.backend.flows.pipeline import (
-    FlowOwners,
-    Pipelines,
-    RuleTable,
-    build_pipelines,
-    cached_endpoints,
-    find_owners,
-)
+from ko_tui.backend.flows.owners import FlowOwners, find_owners
+from ko_tui.backend.flows.pipeline import Pipelines, RuleTable, build_pipelines, cached_endpoints
 from ko_tui.backend.flows.subjects import Subjects, find_subjects
 from ko_tui.i18n import N_, plural, tr
 from ko_tui.ovn.explain.objects import owner_label

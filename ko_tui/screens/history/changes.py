@@ -9,7 +9,9 @@ from typing import TYPE_CHECKING, Any, ClassVar
 from textual.widget import Widget
 
 from ko_tui.i18n import N_, join, plural, tr
-from ko_tui.render import history as render
+from ko_tui.render.history.changes import detail_lines, effect_lines
+from ko_tui.render.history.connection import TONES, connection_history_lines, state_change_lines
+from ko_tui.render.history.log import moment_text, origin_notes
 from ko_tui.render.lines import Line, plain, text_lines
 from ko_tui.render.trace.stages import trace_lines
 from ko_tui.screens.base import BaseScreen
@@ -39,9 +41,7 @@ class TimeLine(LineTable[Any]):
     """Rows with a ``time``, the newest first: left and right move in time."""
 
     def __init__(self, *columns: Column[Any]) -> None:
-        time: Column[Any] = Column(
-            N_("TIME"), lambda row: render.moment_text(row.time, 0.0)[5:], "dim", 14, 14
-        )
+        time: Column[Any] = Column(N_("TIME"), lambda row: moment_text(row.time, 0.0)[5:], "dim", 14, 14)
         super().__init__(
             [time, *columns], identity=lambda row: (row.time, columns[0].text(row)), id="changes"
         )
@@ -156,13 +156,11 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
         self.table.show(found.listed)
         count = plural(len(found.listed), "{count:,} change", "{count:,} changes", none="no changes")
         self.pane.display = self.pane.display or bool(self.about and found.listed)
-        self.mark_loaded(
-            tr("{count} since {time}", count=count, time=render.moment_text(past.history.since, now))
-        )
+        self.mark_loaded(tr("{count} since {time}", count=count, time=moment_text(past.history.since, now)))
         self.query_one(ListPanel).set_titles(NEWEST_FIRST, tr(":at TIME shows the cluster as it was"))
         self.show_details()
         show_guide(self, "changes")
-        if doubts := render.origin_notes(past, now)[1:]:
+        if doubts := origin_notes(past, now)[1:]:
             self.notices.show(join(" ", doubts), "warn")
 
     def show_details(self) -> None:
@@ -172,7 +170,7 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
             return
         key = (change.first, change.number)
         more = self._effects.get(key) or text_lines(N_("Comparing connections."), tone="dim")
-        self.pane.show_titled(render.detail_lines(change, self.found[2]) + more, stay=True)
+        self.pane.show_titled(detail_lines(change, self.found[2]) + more, stay=True)
 
         def question(session: Session, cancel: Cancel) -> NetworkComparison | None:
             from ko_tui.backend.history.effect import change_effect
@@ -180,7 +178,7 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
             return change_effect(session, change, cancel=cancel)
 
         def arrived(answer: NetworkComparison | None) -> None:
-            self._effects[key] = render.effect_lines(answer)
+            self._effects[key] = effect_lines(answer)
             self.show_details()
 
         if key not in self._effects:
@@ -194,7 +192,7 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
         return row.object
 
     def raw_text(self) -> tuple[str, str]:
-        return (json_text(render.changes_json(*self.found[:2], ()), indent=2) if self.found else ""), "plain"
+        return (json_text(changes_json(*self.found[:2], ()), indent=2) if self.found else ""), "plain"
 
     def exact_commands(self) -> list[str]:
         return [f"ko-tui changes {self._words()}".strip()]
@@ -220,7 +218,7 @@ class HistoryScreen(DetailsScreen["StateChange"]):
 
     def body(self) -> Iterable[Widget]:
         verdict: Column[StateChange] = Column(
-            N_("VERDICT"), lambda t: tr(t.text), lambda t: render.TONES[t.works], 20, 120, is_answer=True
+            N_("VERDICT"), lambda t: tr(t.text), lambda t: TONES[t.works], 20, 120, is_answer=True
         )
         yield from self.panes(
             TimeLine(verdict),
@@ -239,17 +237,17 @@ class HistoryScreen(DetailsScreen["StateChange"]):
 
     def show_result(self, answer: tuple[ConnectionHistory, float]) -> None:
         found, self.now = answer
-        self.table.show(found.turns)
+        self.table.show(found.states)
         self.pane.display = True
-        self.mark_loaded(plain(render.connection_history_lines(found, self.now)[0]).rstrip(".。"))
-        self.notices.show(join(" ", render.origin_notes(found.past, self.now)))
+        self.mark_loaded(plain(connection_history_lines(found, self.now)[0]).rstrip(".。"))
+        self.notices.show(join(" ", origin_notes(found.log, self.now)))
         self.show_details()
 
     def show_details(self) -> None:
         if (turn := self.table.current) is not None:
             width = self.app.size.width - 4 if self.is_stacked else self.app.size.width * 2 // 5 - 5
             trace = trace_lines(turn.result.whole, width) if turn.result else []
-            self.pane.show(render.state_change_lines(turn, self.now) + trace)
+            self.pane.show(state_change_lines(turn, self.now) + trace)
 
     def on_resize(self) -> None:
         self.show_details()
