@@ -9,10 +9,10 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
-from msgspec import Struct, field, to_builtins
+from msgspec import Struct, field
 
 from ko_tui.catalog import has_text, text_for
-from ko_tui.i18n import Phrase, encode_phrase, join, tr
+from ko_tui.i18n import Phrase, join, tr
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.util.data_files import load_toml
@@ -145,15 +145,6 @@ class Report(Struct):
         return join(
             ", ", (tr("{count} {level}", count=counts[level], level=tr(str(level))) for level in levels)
         )
-
-    def to_json(self) -> dict[str, Any]:
-        return {
-            "title": self.title,
-            "worst": str(self.worst),
-            "summary": self.summary,
-            "partial": self.partial,
-            "checks": [to_builtins(check, enc_hook=encode_phrase) for check in self.checks],
-        }
 
 
 OnFindings = Callable[[list[Finding]], None]

@@ -155,7 +155,7 @@ class StepList(FoldingList[tuple[int, int]]):
         self.list_rows()
         steps = [(i, step) for i, row in enumerate(self.rows) if (step := self.step_at(row)) is not None]
         if trace.findings:
-            at = trace.findings[0].at
+            at = trace.findings[0].facts["stage"]
             wanted = [i for i, step in steps if step.fit == "parts" or (at >= 0 and step.stage_index == at)]
             row = next(iter(wanted), steps[-1][0] if steps else 0)
         else:

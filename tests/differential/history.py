@@ -192,7 +192,7 @@ def one_history(seed: int, steps: int) -> list[str]:
             count = count or len(history.transactions)
             session.cache.get(("history", name), lambda known=history: DatabaseLog(known))
     began = time.process_time()
-    turns = connection_history(session, request).turns[-2::-1]
+    turns = connection_history(session, request).states[-2::-1]
     seconds = time.process_time() - began
     session.close()
     wrong = []

@@ -89,7 +89,7 @@ def test_an_endpoint_of_a_service_that_is_not_the_traced_one_breaks_it() -> None
     with lived(f"acl-add {one} drop", f"acl-del {one}", f"acl-add {other} drop") as session:
         turns = connection_history(
             session, parse_words(["default/server", "svc/default/web", "tcp", "80"])
-        ).turns
+        ).states
     assert [(turn.works, round(turn.time - START)) for turn in turns[:3]] == [
         (False, 180),
         (True, 120),

@@ -10,10 +10,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from ko_tui.backend.reach.comparison import compare
-from ko_tui.backend.trace.ofproto import name_steps
+from ko_tui.backend.trace.ofproto_comparison import compare_with_logical
 from ko_tui.backend.trace.ofproto_model import DatapathTrace, NodePass
-from ko_tui.backend.trace.ofproto_passes import read_lookups
+from ko_tui.backend.trace.ofproto_passes import name_lookups, read_lookups
 from ko_tui.i18n import set_language
 from ko_tui.ovn.explain.datapath_actions import describe_datapath_actions
 from ko_tui.ovn.explain.trace import explain_trace
@@ -90,22 +89,26 @@ def compared(
     traced = parse(openflow)
     explained = explain_trace(parse_logical(logical))
     part = NodePass(
-        "n1", 6, "a", traced.blocks[0].flow, openflow, steps=read_lookups(traced), end=end, ends=end
-    )  # type: ignore[arg-type]
-    name_steps(part.steps, KNOWN, "23.03")
-    trace = DatapathTrace([part])
-    compare(trace, explained.stages, explained.verdict, unbound=unbound)
-    return trace
+        "n1", 6, "a", traced.blocks[0].flow, openflow, steps=read_lookups(traced), end=end, end_text=end
+    )
+    trace = DatapathTrace(name_lookups([part], KNOWN, "23.03"))
+    return compare_with_logical(trace, explained.stages, explained.verdict, unbound=unbound)
 
 
 def test_the_same_way() -> None:
     trace = compared(OPENFLOW)
     assert trace.agrees and (trace.compared, trace.stages) == (4, 4) and not trace.findings
     by_stage = {step.stage: step for step in trace.passes[0].steps}
-    assert by_stage["ls_in_apply_port_sec"].fit == "quiet" and by_stage["ls_in_apply_port_sec"].at == -1
+    assert (
+        by_stage["ls_in_apply_port_sec"].fit == "quiet" and by_stage["ls_in_apply_port_sec"].stage_index == -1
+    )
     assert by_stage["phy_to_log"].fit == "" and not by_stage["phy_to_log"].logical
     assert by_stage["in_port_sec"].depth == 1
-    assert [by_stage[s].at for s in ("ls_in_check_port_sec", "ls_in_pre_acl", "ls_in_l2_lkup")] == [0, 1, 2]
+    assert [by_stage[s].stage_index for s in ("ls_in_check_port_sec", "ls_in_pre_acl", "ls_in_l2_lkup")] == [
+        0,
+        1,
+        2,
+    ]
 
 
 @pytest.mark.parametrize(
@@ -121,23 +124,23 @@ def test_the_same_way() -> None:
 )  # fmt: skip
 def test_where_they_part(old: str, new: str, words: str) -> None:
     trace = compared(OPENFLOW.replace(old, new))
-    assert trace.agrees is False and words in trace.findings[0].what, trace.findings
-    assert "n1" in trace.findings[0].what and "dump-flows br-int table=" in trace.findings[0].next_step
+    assert trace.agrees is False and words in trace.findings[0].evidence, trace.findings
+    assert "n1" in trace.findings[0].evidence and "dump-flows br-int table=" in trace.findings[0].next_step
     assert trace.summary.startswith("The node's OpenFlow differs from the SB database")
 
 
 def test_an_early_end_and_another_verdict() -> None:
     cut = OPENFLOW.partition("33. ")[0] + "\nFinal flow: unchanged\nMegaflow: x\nDatapath actions: drop\n"
     early = compared(cut, "dropped")
-    assert "drops it" in early.findings[0].what and "ls_in_l2_lkup" in early.findings[0].what
+    assert "drops it" in early.findings[0].evidence and "ls_in_l2_lkup" in early.findings[0].evidence
     assert early.compared == 2
     assert (
         compared(cut, "controller").agrees
         and "then ovn-controller answers" in compared(cut, "controller").summary
     )
-    assert "node n1 drops it" in compared(OPENFLOW, "dropped").findings[0].what
+    assert "node n1 drops it" in compared(OPENFLOW, "dropped").findings[0].evidence
     on = LOGICAL.partition("25. ")[0]
-    assert "node n1 goes on" in compared(OPENFLOW, logical=on).findings[0].what
+    assert "node n1 goes on" in compared(OPENFLOW, logical=on).findings[0].evidence
 
 
 def test_a_port_on_no_node_is_no_fault_of_the_switch() -> None:

@@ -35,7 +35,7 @@ def read(size: int) -> tuple[SampleStream, list[DropSample]]:
 def test_records_of_every_domain(size: int) -> None:
     stream, samples = read(size)
     assert stream.port == 45783
-    assert [(s.datapath, f"{s.rule:08x}", s.fields["dst_addr"]) for s in samples[::2]] == [
+    assert [(s.datapath, f"{s.observation_point:08x}", s.fields["dst_addr"]) for s in samples[::2]] == [
         (5, "2b64279e", "10.16.0.21"),
         (5, "4bf99f85", "10.16.0.10"),
         (9, "f8b71a54", "ff02::2"),
@@ -96,7 +96,7 @@ def sample(stage: str, source: str, destination: str, **fields: object) -> DropS
 def test_the_acl_behind_a_common_drop_is_found() -> None:
     """Since OVN 23.06 a flow sets the verdict and another one drops: it is the same for all ACLs."""
     to_api = sample("ls_out_acl_action", "10.16.0.12", "10.16.0.21", proto=6, dst_port=80)
-    (packet,) = SampleResolver(open_recorded(kind="snapshot")).name([to_api])
+    (packet,) = SampleResolver(open_recorded(kind="snapshot")).resolve([to_api])
     assert (packet.source, packet.protocol) == ("default/web-1", "tcp")
     assert packet.destination == "prod/api-6b9f7c5d4-zt8wq:80"
     assert owner_label(packet.owner) == "NetworkPolicy prod/np1"
@@ -109,10 +109,10 @@ def test_a_packet_from_outside_has_its_acl_too(monkeypatch: pytest.MonkeyPatch) 
     outside = replace(to_api, fields={**to_api.fields, "src_mac": "", "src_addr": "192.0.2.7"})
     names = SampleResolver(open_recorded(kind="snapshot"))
     monkeypatch.setattr("ko_tui.backend.drops.packets.TRACE_SECONDS", 0.0)
-    (packet,) = names.name([outside])
+    (packet,) = names.resolve([outside])
     assert packet.dropped_by == "denied by an ACL (Subnet ovn-default)"  # there was no time for a trace
     monkeypatch.undo()
-    (packet,) = names.name([outside])
+    (packet,) = names.resolve([outside])
     assert (packet.source, packet.dropped_by) == ("192.0.2.7", "blocked by NetworkPolicy prod/np1")
 
 

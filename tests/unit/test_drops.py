@@ -24,6 +24,7 @@ from ko_tui.backend.drops.node_counters import (
     parse_tables,
 )
 from ko_tui.backend.drops.packets import DroppedPacket
+from ko_tui.backend.drops.query import parse_duration
 from ko_tui.backend.drops.rules import RuleResolver
 from ko_tui.backend.flows.logical import datapaths
 from ko_tui.backend.guard.tables import ALL_FLOWS
@@ -110,7 +111,9 @@ def test_a_large_node_is_asked_only_for_flows_that_can_drop() -> None:
         run(FLOWS + TABLES.format(11, SMALL_NODE_FLOWS + 1)), choose_selection(changed), changed
     )
     assert choose_selection(again) == selection
-    assert choose_selection(replace(again, whole_at=time.monotonic() - FULL_READ_SECONDS - 1)) == ALL_FLOWS
+    assert (
+        choose_selection(replace(again, fully_read_at=time.monotonic() - FULL_READ_SECONDS - 1)) == ALL_FLOWS
+    )
 
 
 def test_a_small_node_is_read_whole() -> None:
@@ -130,14 +133,14 @@ def test_a_flow_of_several_subnets_belongs_to_the_one_that_dropped() -> None:
     """northd makes one logical flow of equal ACLs, with the hint of only one of them."""
     session = open_session(SessionOptions(demo=True))
     rules = RuleResolver(session)
-    rules.learn([])
+    rules.load([])
     row = {"external_ids": {"stage-name": "ls_out_acl"}, "match": "udp", "actions": "drop;", "priority": 2300}
     rules._flows["b68bdd4f"] = {**row, "table_id": 4, "pipeline": "egress"}
     rules._owners["b68bdd4f"] = ObjectRef("ACL", "", owner=ObjectRef("Subnet", "ovn-default"))
     datapaths = session.rows("sb", "Datapath_Binding", ("tunnel_key", "external_ids")).value
     (key,) = (int(one["tunnel_key"]) for one in datapaths if one["external_ids"]["name"] == "attach-net")
     match = f"udp,metadata={key:#x}"
-    found = rules.of(OpenFlow("", "b68bdd4f", 46, 2300, match, "drop"), "kube-ovn-worker")
+    found = rules.rule_of(OpenFlow("", "b68bdd4f", 46, 2300, match, "drop"), "kube-ovn-worker")
     session.close()
     assert (found.where, owner_label(found.owner)) == ("attach-net ls_out_acl", "Subnet attach-net")
 
@@ -165,8 +168,8 @@ def test_a_default_route_whose_bfd_session_is_down_is_named_as_a_trace_does(pref
     (here,) = (one for one in datapaths(session).value if one.name == "vpc2")
     flow = OpenFlow("", outcome.decided.uuid[:8], 21, 0, f"metadata={here.tunnel_key:#x}", "drop")
     rules = RuleResolver(session)
-    rules.learn([flow])
-    rule = rules.of(flow, "kube-ovn-worker")
+    rules.load([flow])
+    rule = rules.rule_of(flow, "kube-ovn-worker")
     told = f"Route {prefix} via 10.16.0.200 is not used: its BFD session is down."
     assert traced.cause == (told if status == "down" else "")
     assert rule.text == (told if status == "down" and prefix == "0.0.0.0/0" else "no route")
@@ -247,19 +250,19 @@ def test_on_the_command_line(capsys: pytest.CaptureFixture[str]) -> None:
 
 
 def test_times() -> None:
-    assert [seconds(text) for text in ("30", "30s", "1.5m", "1h")] == [30, 30, 90, 3600]
+    assert [parse_duration(text) for text in ("30", "30s", "1.5m", "1h")] == [30, 30, 90, 3600]
     for text in ("", "0s", "s", "3x", "-3", "25h", "9999999999999"):
         with pytest.raises(UsageError):
-            seconds(text)
+            parse_duration(text)
 
 
 def test_a_span_counts_from_the_first_reading(monkeypatch: pytest.MonkeyPatch) -> None:
     waited: list[float] = []
     monkeypatch.setattr(Cancel, "wait", lambda _cancel, seconds: waited.append(seconds))
     monkeypatch.setattr(
-        "ko_tui.backend.drops.counters.read_drop_counters", lambda *_, **__: DropReport(now() - 2)
+        "ko_tui.backend.drops.query.read_drop_counters", lambda *_, **__: DropReport(now() - 2)
     )  # it took two seconds
-    monkeypatch.setattr("ko_tui.cli.drops.refuse_saved", lambda *_: None)
+    monkeypatch.setattr("ko_tui.backend.query.check_need", lambda *_: None)
     main(["--demo", "drops", "--for", "6s"])
     assert 3 < waited[0] <= 4
 
@@ -270,4 +273,4 @@ def test_columns_of_packets_stay_where_they_are() -> None:
         for source in ("a/b:1", "a-namespace/a-pod-with-a-long-name:40000")
     )
     lines = PacketColumns([Endpoint("pod", "a-pod-with-a-long-name", "a-namespace")])
-    assert len({line.index("10.0.0.1") for line in map(lines.line, (short, long, short))}) == 1
+    assert len({line.index("10.0.0.1") for line in map(lines.row, (short, long, short))}) == 1

@@ -10,16 +10,15 @@ import pytest
 
 from ko_tui.backend.capture.decode import decode
 from ko_tui.backend.capture.pcap import CapturedPacket
-from ko_tui.backend.drops.counters import DropReport
-from ko_tui.backend.follow import loss
-from ko_tui.backend.follow.counts import count
-from ko_tui.backend.follow.model import ObservedPacket, PathCapture, sighting
+from ko_tui.backend.follow import health
+from ko_tui.backend.follow.counts import count_packets
+from ko_tui.backend.follow.model import ObservedPacket, PathCapture
 from ko_tui.backend.follow.segments import is_full_speed
 from ko_tui.backend.session import Session, SessionOptions, open_session
 from ko_tui.backend.status.model import Health
 from ko_tui.render.follow import verdict_lines
 from ko_tui.render.lines import plain
-from tests.unit.test_lost_packets import CLIENT, SERVER, Node, way
+from tests.unit.test_lost_packets import CLIENT, SERVER, loss_of, way
 
 Segment = tuple[int, int, int]  # IP identification, sequence, bytes of data
 SYN, ACK = 0x02, 0x10
@@ -38,7 +37,7 @@ def session() -> Iterator[Session]:
 
 @pytest.fixture(autouse=True)
 def no_status(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(loss, "collect_health", lambda *_, **__: Health(0.0))
+    monkeypatch.setattr(health, "collect_health", lambda *_, **__: Health(0.0))
 
 
 def captured(
@@ -52,7 +51,7 @@ def captured(
     tcp = struct.pack("!HHI4xBB6x", *(40000, 80)[::step], sequence, (20 + options) << 2, flags)
     frame = bytes(12) + b"\x08\x00" + ip + tcp + bytes(options)
     decoded = decode(CapturedPacket(0.0, len(frame) + data, frame, ETHERNET))
-    return sighting(node, interface, decoded, 0.0, tunnel=tunnel)
+    return ObservedPacket.from_decoded(decoded, node, interface, reported_at=0.0, tunnel_to=tunnel)
 
 
 def followed(session: Session, sent: Sequence[Segment], arrived: Sequence[Segment]) -> PathCapture:
@@ -66,9 +65,9 @@ def followed(session: Session, sent: Sequence[Segment], arrived: Sequence[Segmen
     )
     seen = [captured(node, nic, one, tunnel) for node, nic, tunnel, segments in spots for one in segments]
     seen += [captured(node, nic, (99, 7, 0), tunnel and "a", reply=True) for node, nic, tunnel, _ in spots]
-    count(path, seen, {"a": {"c": CLIENT}, "b": {"s": SERVER}})
-    path.fast = is_full_speed(path, seen)
-    path.loss = loss.find_loss(Node({}), path, DropReport(0.0))
+    count_packets(path, seen, {"a": {"c": CLIENT}, "b": {"s": SERVER}})
+    path.is_full_speed = is_full_speed(path, seen)
+    path.loss = loss_of(path)
     return path
 
 
@@ -92,19 +91,19 @@ def test_retransmissions_show_an_mtu_black_hole(session: Session, burst: int) ->
     retransmissions = [(20 + n, FIRST, MSS) for n in range(6)]
     path = followed(session, [*HANDSHAKE, *acks, (3, FIRST, 8000), *retransmissions], [*HANDSHAKE, *acks])
     assert path.loss is not None
-    assert "loses packets of 1400 bytes and carries those of 60" in path.loss.why
+    assert "loses packets of 1400 bytes and carries those of 60" in path.loss.title
 
 
 def test_retransmissions_alone_do_not_tell_size_from_a_dead_tunnel(session: Session) -> None:
     path = followed(session, [(20 + n, FIRST, MSS) for n in range(4)], [])
     assert path.loss is not None
-    assert "Too few packets" in path.loss.why
+    assert "Too few packets" in path.loss.title
 
 
 def test_small_segments_are_not_lost_for_their_size(session: Session) -> None:
     path = followed(session, [*HANDSHAKE, *((20 + n, FIRST, 80) for n in range(4))], HANDSHAKE)
     assert path.loss is not None
-    assert "loses some of them" in path.loss.why
+    assert "loses some of them" in path.loss.title
 
 
 def test_the_segment_behind_one_that_arrived_is_not_joined_to_it(session: Session) -> None:

@@ -28,8 +28,9 @@ from ko_tui.backend.source import SUBNETS, Listing, NotInSnapshotError, Resource
 from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.status.diagnose import diagnose
 from ko_tui.backend.status.ports import interface_faults
+from ko_tui.backend.status.query import status_result
 from ko_tui.backend.trace.model import TraceResult
-from ko_tui.backend.trace.next_hop import NoDestinationMac, ProbeNotAllowed
+from ko_tui.backend.trace.next_hop import NoDestinationMacError, ProbeNotAllowedError
 from ko_tui.backend.trace.request import parse_line, parse_words
 from ko_tui.backend.trace.to_json import trace_json
 from ko_tui.ovn.explain.trace import explain_trace
@@ -100,7 +101,9 @@ def test_the_status_names_unbound_ports() -> None:
     health = collect_health(changed_demo(("sb", "Port_Binding", "server.default", NO_NODE)))
     (finding,) = health.findings
     assert finding.key == "port.unbound" and "default/server" in finding.title
-    assert health.exit_code == 1 and "default/server" in [one["name"] for one in health.to_json()["faults"]]
+    assert health.exit_code == 1 and "default/server" in [
+        fault.object for fault in status_result(health).faults
+    ]
 
 
 def test_diagnose_has_the_findings_of_the_status() -> None:
@@ -136,7 +139,7 @@ def test_what_a_snapshot_lacks_is_unknown(monkeypatch: pytest.MonkeyPatch) -> No
 
     monkeypatch.setattr(SnapshotSource, "list", without_subnets)
     health = collect_health(changed_demo())
-    assert not health.findings and health.exit_code == 3 and health.to_json()["severity"] == "unknown"
+    assert not health.findings and health.exit_code == 3 and status_result(health).severity == "unknown"
     assert health.headline == "unknown: Kube-OVN objects: It does not hold subnets."
     assert plain(health_lines(health, 80)[0]).startswith(" ? Unknown: Kube-OVN objects")
 
@@ -302,7 +305,7 @@ def test_interfaces_of_one_port_on_two_nodes_and_those_that_are_down() -> None:
         "web-0.default": ["kube-ovn-worker2"],
     }
     faults = interface_faults(changed_demo(), claims, {"client.default": "a1_h"})
-    assert {(one.key, one.name, one.seen) for one in faults} == {
+    assert {(fault.key, fault.object, fault.evidence) for fault in faults} == {
         ("port.claimed", "default/server", "kube-ovn-worker, kube-ovn-worker2"),
         ("port.down", "default/client", "a1_h on kube-ovn-worker"),
     }
@@ -703,13 +706,13 @@ def test_a_vlan_that_is_another_in_ovn_is_told() -> None:
         "OVN has VLAN 101 for subnet vlan100, but its Vlan object has",
     )
     session = changed_demo(("sb", "Port_Binding", "localnet.vlan100", {"tag": 101}))
-    with pytest.raises(NoDestinationMac, match=told) as raised:
+    with pytest.raises(NoDestinationMacError, match=told) as raised:
         session.plan(parse_line(line))
     (one,) = reach(
         session, parse_words(["all", *line.split()[1:]]), is_source=lambda end: end.name == "underlay"
     )
     assert (raised.value.exit_code, one.reached, str(one.why)) == (1, False, raised.value.what)
-    with pytest.raises(ProbeNotAllowed) as unknown:
+    with pytest.raises(ProbeNotAllowedError) as unknown:
         changed_demo().plan(parse_line(line))
     assert unknown.value.exit_code == 3
 

@@ -125,7 +125,7 @@ def _prepend(snapshot: Cluster, cluster: Cluster, database: DatabaseName, histor
 
 
 def _verified(cluster: Cluster, database: DatabaseName, log: DatabaseLog) -> DatabaseLog:
-    """Return the log, marked ``unverified`` if it cannot be compared with the database. Raises NoHistory if it differs."""
+    """Return the log, marked ``unverified`` if it cannot be checked. Raises NoHistory if the database differs."""
     try:
         differs = _differs_from_database(cluster, database, log)
     except KoError:

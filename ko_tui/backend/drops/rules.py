@@ -25,7 +25,7 @@ from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import section_text
 from ko_tui.ovn.explain.northbound import find_owner
 from ko_tui.ovn.explain.objects import ObjectNames, port_object
-from ko_tui.ovn.explain.verdict import reason_text
+from ko_tui.ovn.explain.reasons import reason_text
 from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.output.dump_flows import OpenFlow, logical_keys
 from ko_tui.ovn.output.trace_model import Outcome, Stage, reason_of

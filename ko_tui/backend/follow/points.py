@@ -126,7 +126,7 @@ def _gateway_exit_point(cluster: Cluster, path: PathCapture, receiver: Endpoint)
     with path.recording_unread(receiver.key):
         interface = interface_to(cluster, gateway[1], target or path.packet.ip_dst)
         netns = find_capture_target(cluster, receiver).netns
-        if netns and interface not in ("", "lo"):
+        if netns and interface and interface != "lo":
             return CapturePoint("outside", receiver.node, receiver.key, interface, netns)
     return None
 

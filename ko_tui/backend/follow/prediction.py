@@ -10,7 +10,7 @@ from ko_tui.backend.finding import Finding, Severity
 from ko_tui.backend.follow.model import PLACEHOLDER_MAC, PathCapture, cause
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.model import TracePlan, TraceResult
-from ko_tui.backend.trace.next_hop import NoDestinationMac
+from ko_tui.backend.trace.next_hop import NoDestinationMacError
 from ko_tui.backend.trace.ofproto import trace_datapath
 from ko_tui.backend.trace.plan import make_plan
 from ko_tui.backend.trace.return_path import trace_return_path
@@ -101,7 +101,7 @@ def _check_destination_mac(cluster: Cluster, plan: TracePlan) -> Finding | None:
         return None
     try:
         make_plan(cluster, replace(plan.request, dst_mac=""))
-    except NoDestinationMac as error:
+    except NoDestinationMacError as error:
         next_step = tr(
             "If a pod has that address besides its own, reserve it as a virtual IP (Vip) for that pod."
         )

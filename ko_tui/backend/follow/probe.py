@@ -21,7 +21,7 @@ _SMALL_PACKETS = ENOUGH - 5  # the others have the size of the MTU
 
 
 class ProbePackets(Struct, frozen=True):
-    """The packets of a probe. Each has its own source port, since a switch may track a closed connection for minutes."""
+    """The packets of a probe. Each has its own source port, since closed connections stay tracked for minutes."""
 
     count: int
     first_port: int

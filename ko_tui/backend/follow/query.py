@@ -16,7 +16,7 @@ from ko_tui.backend.follow.packets import follow, require_sender_in_cluster
 from ko_tui.backend.query import Frontend, Live, Need, Probe, Query, Result, Write, argument, option
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.model import TraceResult
-from ko_tui.backend.trace.next_hop import NoDestinationMac
+from ko_tui.backend.trace.next_hop import NoDestinationMacError
 from ko_tui.backend.trace.plan import make_plan
 from ko_tui.backend.trace.request import TraceRequest, check_request, parse_words
 from ko_tui.backend.trace.whole import trace_whole_path
@@ -126,7 +126,7 @@ def trace_to_follow(cluster: Cluster, request: TraceRequest, cancel: Cancel) -> 
     """Return the trace of the packets to follow. If they cannot be traced, it has no stages."""
     try:
         plan = make_plan(cluster, request)
-    except NoDestinationMac:  # real packets can be captured without knowing it
+    except NoDestinationMacError:  # real packets can be captured without knowing it
         plan = make_plan(cluster, replace(request, dst_mac=PLACEHOLDER_MAC))
     try:
         return trace_whole_path(cluster, cluster.other, plan, cancel=cancel)

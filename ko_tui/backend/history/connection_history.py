@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.database_log.changes import service_refs
 from ko_tui.backend.database_log.log import DatabaseLog, read_database_logs
-from ko_tui.backend.history.past_state import CLOCK_TOLERANCE, NORTHD, NORTHD_SECONDS, TICK
+from ko_tui.backend.history.past_state import CLOCK_TOLERANCE, NORTHD, NORTHD_SECONDS, TICK, stop_if_cancelled
 from ko_tui.backend.history.replay import PastTrace, trace_on_state
 from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.model import TracePlan, TraceResult
@@ -61,14 +61,14 @@ def connection_history(
 ) -> ConnectionHistory:
     """Return since when a connection works or not, and its earlier states.
 
-    Raises what ``make_plan`` and ``read_database_log`` raise, and CancelledError.
+    Raises what ``make_plan`` and ``read_database_log`` raise, and RequestCancelledError.
     """
     plan = make_plan(cluster, request)
     north_log, south_log = read_database_logs(cluster, cancel=cancel)
     replay = _Replay(cluster, plan, north_log.history, south_log.history)
     first = replay.trace
     states = [StateChange(south_log.history.since, first.works, first.text, first.result)]
-    for retrace in replay.run(cancel or Cancel()):
+    for retrace in replay.run(cancel):
         # States are shown by their text, so one that would look the same is not a new state.
         if (retrace.after.works, retrace.after.text) == (states[-1].works, states[-1].text):
             continue
@@ -90,11 +90,11 @@ class _Replay:
         self._simulator = Simulator(south.begin)
         self.trace = trace_on_state(cluster, plan, self._simulator, south.begin, north.begin)
 
-    def run(self, cancel: Cancel) -> Iterator[_Retrace]:
+    def run(self, cancel: Cancel | None) -> Iterator[_Retrace]:
         """Trace again after each transaction that touches the trace's footprint. Others are applied in batches."""
         pending: list[Transaction] = []
         for transaction in self._transactions:
-            cancel.check()
+            stop_if_cancelled(cancel)
             pending.append(transaction)
             if self.trace.footprint.is_touched_by(transaction, self._simulator, self._database):
                 yield self._retrace(pending)

@@ -6,7 +6,7 @@ from contextlib import closing
 
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.database_log.log import read_database_logs
-from ko_tui.backend.history.past_state import TICK, both_known_from, southbound_count_after
+from ko_tui.backend.history.past_state import TICK, both_known_from, southbound_count_after, stop_if_cancelled
 from ko_tui.backend.reach.comparison import NetworkComparison, comparable_endpoints, compare
 from ko_tui.backend.reach.network_state import NetworkState
 from ko_tui.backend.source import Cancel
@@ -24,6 +24,7 @@ def change_effect(
     just_before = north.transactions[count_before].time - TICK if count_before < count_after else TICK
     if both_known_from(north, south, just_before) > just_before:
         return None
+    stop_if_cancelled(cancel)
     inventory = cluster.inventory()
 
     def state(north_count: int, south_count: int) -> NetworkState:
@@ -33,4 +34,6 @@ def change_effect(
         closing(state(count_before, south.count_until(just_before))) as before,
         closing(state(count_after, southbound_count_after(north, south, count_after))) as after,
     ):
-        return compare(before, after, comparable_endpoints(inventory.endpoints), cancel=cancel)
+        return compare(
+            before, after, comparable_endpoints(inventory.endpoints), lambda *_: stop_if_cancelled(cancel)
+        )

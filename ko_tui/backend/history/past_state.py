@@ -10,7 +10,7 @@ from ko_tui.backend.cluster.copied_source import CopiedSource
 from ko_tui.backend.database_log.files import NoHistory, log_cache_key
 from ko_tui.backend.database_log.log import read_database_logs
 from ko_tui.backend.database_log.times import cluster_time, parse_time
-from ko_tui.backend.source import Cancel
+from ko_tui.backend.source import Cancel, RequestCancelledError
 from ko_tui.errors import UsageError
 from ko_tui.i18n import tr
 from ko_tui.ovn.ovsdb.file import Database
@@ -65,6 +65,12 @@ def cluster_with_databases(cluster: ClusterT, databases: dict[str, Database], ta
     copy = type(cluster)(source, cluster.options)
     copy.cache.get("inventory", cluster.inventory)
     return copy
+
+
+def stop_if_cancelled(cancel: Cancel | None) -> None:
+    """Raise RequestCancelledError if ``cancel`` is set. A partial history would give a wrong result."""
+    if cancel is not None and cancel.cancelled:
+        raise RequestCancelledError(tr("Stopped."))
 
 
 def both_known_from(north: History, south: History, time: float) -> float:

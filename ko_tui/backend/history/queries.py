@@ -52,11 +52,38 @@ class ChangesResult(Result, frozen=True):
 
     not_in_json: ClassVar = ("change_set", "log", "now")
 
+    @classmethod
+    def of(
+        cls,
+        changes: ChangeSet,
+        log: DatabaseLog,
+        now: float,
+        effects: Sequence[NetworkComparison | None] | None = None,
+    ) -> ChangesResult:
+        """Return the result for these changes. ``effects`` has one entry for each of them, if it is given."""
+        entries = (
+            map(_change_entry, changes.listed)
+            if effects is None
+            else map(_change_entry, changes.listed, effects)
+        )
+        return cls(
+            since=utc_time(log.history.since),
+            pod=log.pod,
+            pods_created=changes.pods_added,
+            pods_deleted=changes.pods_removed,
+            changes=list(entries),
+            change_set=changes,
+            log=log,
+            now=now,
+            ok=not changes.listed,
+            findings=_log_findings(log),
+        )
+
 
 class Changes(Query[ChangesResult], frozen=True):
     """Show what changed in the network, newest first: a line for each Kubernetes object, with the command where
-    it was changed by hand with ovn-nbctl. OVN's databases remember the last hours by themselves; no recording is needed.
-    Exit status 0: no changes; 1: some."""
+    it was changed by hand with ovn-nbctl. OVN's databases remember the last hours by themselves; no recording is
+    needed. Exit status 0: no changes; 1: some."""
 
     object: Annotated[
         str,
@@ -79,24 +106,10 @@ class Changes(Query[ChangesResult], frozen=True):
         with frontend.interruptible(tr("stopping")):
             changes, log = changes_since(cluster, self.since, self.object, everything=self.all, cancel=cancel)
             changes = replace(changes, listed=in_namespace(changes.listed, cluster.options.namespace))
-            entries = [
-                _change_entry(
-                    change, change_effect(cluster, change, cancel=cancel) if self.effects else UNSET
-                )
-                for change in changes.listed
-            ]
-        return ChangesResult(
-            since=utc_time(log.history.since),
-            pod=log.pod,
-            pods_created=changes.pods_added,
-            pods_deleted=changes.pods_removed,
-            changes=entries,
-            change_set=changes,
-            log=log,
-            now=cluster_time(cluster),
-            ok=not entries,
-            findings=_log_findings(log),
-        )
+            effects = None
+            if self.effects:
+                effects = [change_effect(cluster, change, cancel=cancel) for change in changes.listed]
+        return ChangesResult.of(changes, log, cluster_time(cluster), effects)
 
 
 class StateEntry(Struct, frozen=True):
@@ -124,7 +137,8 @@ class WhenResult(Result, frozen=True):
 
 class When(Query[WhenResult], frozen=True):
     """Show since when a connection works or not, by which change, and what the trace was before. OVN's databases
-    remember the last hours by themselves; no recording is needed. Exit status 0: it works; 1: it does not; 3: unknown."""
+    remember the last hours by themselves; no recording is needed. Exit status 0: it works; 1: it does not;
+    3: unknown."""
 
     words: Annotated[
         tuple[str, ...], argument("SOURCE DESTINATION [PROTOCOL] [PORT], as for trace", metavar="WORD")

@@ -242,7 +242,7 @@ class _Tracer:
 def _after_choice(
     steps: Sequence[TableLookup], earlier: Sequence[TableLookup], table: int
 ) -> Sequence[TableLookup]:
-    """Return ``steps`` without those that repeat the ``earlier`` pass, which ended with its last lookup in ``table``."""
+    """Return ``steps`` without those that repeat the ``earlier`` pass, up to its last lookup in ``table``."""
     visits = sum(step.rule.table == table for step in earlier)
     indexes = [index for index, step in enumerate(steps) if step.rule.table == table]
     return steps[indexes[visits - 1] + 1 :] if len(indexes) >= visits else steps

@@ -8,6 +8,8 @@ from typing import TYPE_CHECKING, ClassVar
 
 from textual.widget import Widget
 
+from ko_tui.backend.drops.query import DropsResult
+from ko_tui.backend.query import to_json
 from ko_tui.i18n import N_, plural, tr
 from ko_tui.ovn.explain.objects import owner_label
 from ko_tui.render.columns import node_column
@@ -134,7 +136,7 @@ class DropsScreen(RuleScreen["RuleDrops"]):
             node_column(lambda d: d.node, rank=2),
             Column(N_("WHERE"), lambda d: d.where, "", 10, 48, rank=3, middle=True),
             Column(N_("RULE"), lambda d: tr(d.rule), drop_tone, 24, 90, is_answer=True),
-            Column(N_("OBJECT"), lambda d: d.object, "name", 18, 44, middle=True),
+            Column(N_("OBJECT"), lambda d: d.owner_label, "name", 18, 44, middle=True),
             Column(N_("AGE"), age_text, "dim", 5, 6, rank=4, right=True, key=lambda d: d.seconds),
         ]
         table = LineTable(
@@ -284,7 +286,7 @@ class DropsScreen(RuleScreen["RuleDrops"]):
     def raw_text(self) -> tuple[str, str]:
         if self.drops is None:
             return "", "plain"
-        return json_text(self.drops.to_json(), indent=2), "plain"
+        return json_text(to_json(DropsResult.of(self.drops)), indent=2), "plain"
 
     def exact_commands(self) -> list[str]:
         return ["ko-tui drops --once", *self.drops.commands] if self.drops is not None else []
@@ -410,7 +412,7 @@ class PacketsScreen(RuleScreen["DroppedPacket"]):
         return row.owner
 
     def raw_text(self) -> tuple[str, str]:
-        return "\n".join(json_text(packet.to_json()) for packet in self._kept), "plain"
+        return "\n".join(json_text(to_json(packet)) for packet in self._kept), "plain"
 
     def exact_commands(self) -> list[str]:
         return ["ko-tui --allow-write drops --packets"]

@@ -8,6 +8,8 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from textual.widget import Widget
 
+from ko_tui.backend.history.queries import ChangesResult
+from ko_tui.backend.query import to_json
 from ko_tui.i18n import N_, join, plural, tr
 from ko_tui.render.history.changes import detail_lines, effect_lines
 from ko_tui.render.history.connection import TONES, connection_history_lines, state_change_lines
@@ -192,7 +194,7 @@ class ChangesScreen(DetailsScreen["ObjectChange"]):
         return row.object
 
     def raw_text(self) -> tuple[str, str]:
-        return (json_text(changes_json(*self.found[:2], ()), indent=2) if self.found else ""), "plain"
+        return (json_text(to_json(ChangesResult.of(*self.found)), indent=2) if self.found else ""), "plain"
 
     def exact_commands(self) -> list[str]:
         return [f"ko-tui changes {self._words()}".strip()]
