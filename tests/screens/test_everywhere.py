@@ -353,7 +353,7 @@ def test_what_is_wrong_with_changed_keys_is_said(keys: dict[str, str], told: lis
 
 def test_the_keys_as_they_are_clash_nowhere() -> None:
     said = keymap_problems({command.id: command.key for _, command in PLACED if command.key}, PLACED)
-    assert not [words for words in said if "in lists" not in words]
+    assert not [words for words in said if "In lists" not in words]
     assert textual_keymap({"a": "?, B,ctrl+k"}) == {"a": "question_mark,B,ctrl+k"}
 
 

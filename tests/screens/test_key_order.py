@@ -116,13 +116,13 @@ async def test_escape_and_what_follows_at_once_are_two_keys(running: Running, ty
 async def test_escape_and_a_letter_at_once(running: Running, letter: str) -> None:
     async with running() as driven:
         pressed: list[str] = []
-        given = driven.app.key_order._give
+        given = driven.app.key_order._deliver
 
         async def give(event: Any) -> None:
             pressed.append(event.key)
             await given(event)
 
-        driven.app.key_order._give = give
+        driven.app.key_order._deliver = give
         burst(driven, f"\x1b{letter}")
         await driven.until(lambda: pressed == ["escape", letter], f"Esc and {letter}")
 
