@@ -6,7 +6,7 @@ import re
 
 from ko_tui.ovn.output.ofproto_trace import OfTrace
 from ko_tui.ovn.output.ovn_trace import is_underline
-from ko_tui.ovn.output.trace_model import Block, Line, Trace
+from ko_tui.ovn.output.trace_model import Block, Trace, TraceLine
 
 _LOOKUP = re.compile(r"^ *\d+\. ", re.MULTILINE)
 
@@ -21,7 +21,7 @@ def holds_lines(trace: Trace, text: str) -> bool:
     """Return whether the tree has each line of the text, in order: blank ones and dashes aside."""
     kept: list[str] = []
     for node in trace.walk():
-        if isinstance(node, Line):
+        if isinstance(node, TraceLine):
             kept.append(node.text)
         elif isinstance(node, Block):
             kept.append(node.header)

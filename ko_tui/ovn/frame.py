@@ -8,6 +8,10 @@ import struct
 from ko_tui.ovn.packet import Packet, Protocol
 
 _DONT_FRAGMENT = 0x4000
+_ICMP = 1
+_TCP = 6
+_UDP = 17
+_ICMP6 = 58
 
 
 def frame(packet: Packet, *, size: int = 0, number: int = 1) -> bytes:
@@ -17,34 +21,43 @@ def frame(packet: Packet, *, size: int = 0, number: int = 1) -> bytes:
     or IPv6 flow label, and the sequence number of an echo request. It may not be fragmented.
     """
     source, target = (ipaddress.ip_address(text).packed for text in (packet.ip_src, packet.ip_dst))
-    header = 20 if packet.family == 4 else 40
-    if packet.protocol is Protocol.ICMP:
-        kind, at = (1, 2) if packet.family == 4 else (58, 2)
-        upper = struct.pack("!BBHHH", packet.echo_type, packet.icmp_code, 0, packet.src_port or 1, number)
-    elif packet.protocol is Protocol.TCP:
-        kind = 6
-        at = 16
-        flags = 5 << 12 | packet.tcp_flags
-        upper = struct.pack("!HHIIHHHH", packet.src_port, packet.dst_port, number, 0, flags, 65535, 0, 0)
-    elif packet.protocol is Protocol.UDP:
-        kind = 17
-        at = 6
-        length = max(size - header, 8)
-        upper = struct.pack("!HHHH", packet.src_port, packet.dst_port, length, 0)
-    else:
-        raise ValueError(f"{packet.protocol} is not sent")
-    upper = upper.ljust(size - header, b"\0")
-    pseudo = b"" if kind == 1 else source + target + struct.pack("!II", len(upper), kind)
-    checksum = _checksum(pseudo + upper) or 0xFFFF
-    upper = upper[:at] + struct.pack("!H", checksum) + upper[at + 2 :]
+    header_size = 20 if packet.family == 4 else 40
+    protocol, segment, checksum_offset = _transport_header(packet, size - header_size, number)
+    segment = segment.ljust(size - header_size, b"\0")
+    # ICMP for IPv4 is the only protocol whose checksum has no pseudo-header.
+    pseudo_header = b"" if protocol == _ICMP else source + target + struct.pack("!II", len(segment), protocol)
+    segment = _with_checksum(segment, checksum_offset, _checksum(pseudo_header + segment) or 0xFFFF)
     if packet.family == 4:
-        words = (0x45, 0, header + len(upper), number, _DONT_FRAGMENT, packet.ttl, kind, 0)
-        ip = struct.pack("!BBHHHBBH", *words) + source + target
-        ip = ip[:10] + struct.pack("!H", _checksum(ip)) + ip[12:]
+        fields = (0x45, 0, header_size + len(segment), number, _DONT_FRAGMENT, packet.ttl, protocol, 0)
+        ip_header = struct.pack("!BBHHHBBH", *fields) + source + target
+        ip_header = _with_checksum(ip_header, 10, _checksum(ip_header))
     else:
-        ip = struct.pack("!IHBB", 6 << 28 | number, len(upper), kind, packet.ttl) + source + target
-    ethernet = bytes.fromhex(f"{packet.eth_dst}{packet.eth_src}".replace(":", ""))
-    return ethernet + struct.pack("!H", 0x0800 if packet.family == 4 else 0x86DD) + ip + upper
+        ip_header = (
+            struct.pack("!IHBB", 6 << 28 | number, len(segment), protocol, packet.ttl) + source + target
+        )
+    macs = bytes.fromhex(f"{packet.eth_dst}{packet.eth_src}".replace(":", ""))
+    return macs + struct.pack("!H", 0x0800 if packet.family == 4 else 0x86DD) + ip_header + segment
+
+
+def _transport_header(packet: Packet, length: int, number: int) -> tuple[int, bytes, int]:
+    """Return the IP protocol number, the header with a checksum of 0, and the offset of that checksum."""
+    if packet.protocol is Protocol.ICMP:
+        header = struct.pack("!BBHHH", packet.echo_type, packet.icmp_code, 0, packet.src_port or 1, number)
+        return _ICMP if packet.family == 4 else _ICMP6, header, 2
+    if packet.protocol is Protocol.TCP:
+        flags = 5 << 12 | packet.tcp_flags  # with a header length of five words
+        return (
+            _TCP,
+            struct.pack("!HHIIHHHH", packet.src_port, packet.dst_port, number, 0, flags, 65535, 0, 0),
+            16,
+        )
+    if packet.protocol is Protocol.UDP:
+        return _UDP, struct.pack("!HHHH", packet.src_port, packet.dst_port, max(length, 8), 0), 6
+    raise ValueError(f"{packet.protocol} is not sent")
+
+
+def _with_checksum(header: bytes, offset: int, checksum: int) -> bytes:
+    return header[:offset] + struct.pack("!H", checksum) + header[offset + 2 :]
 
 
 def _checksum(content: bytes) -> int:

@@ -1,4 +1,4 @@
-"""The OVN releases that ko-tui knows, in order, and which Kube-OVN ships which.
+"""The OVN releases that ko-tui supports, in order.
 
 Source: Kube-OVN release images (1.10 and 1.11 ship OVN 22.03, 1.12 ships 22.12, 1.13 and 1.14 ship 24.03,
 1.15 and 1.16 ship 25.03).

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
@@ -23,3 +24,13 @@ else:
 
 
 __all__ = ["regex"]
+
+
+def any_of(*patterns: str) -> str:
+    """Return a pattern that matches any of the given ones, as a group that does not capture."""
+    return f"(?:{'|'.join(patterns)})"
+
+
+def named_groups(patterns: Mapping[str, str]) -> list[str]:
+    """Return each pattern as a group with its name, so that ``lastgroup`` identifies the one that matched."""
+    return [f"(?P<{name}>{pattern})" for name, pattern in patterns.items()]

@@ -8,11 +8,11 @@ import pytest
 from msgspec.structs import replace
 
 from ko_tui.ovn.output.ovn_trace import parse
-from ko_tui.ovn.output.trace_model import Block, Node, Stage, Trace
+from ko_tui.ovn.output.trace_model import Block, Stage, Trace, TraceNode
 from tests.unit.test_simulate_recorded import VERSIONS, asked, runs, simulator
 
 
-def shape(nodes: list[Node]) -> list[Any]:
+def shape(nodes: list[TraceNode]) -> list[Any]:
     """Return the nodes without how they are printed."""
     found: list[Any] = []
     for node in nodes:

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 import pytest
 
 from ko_tui.ovn.explain.trace import explain_trace
-from ko_tui.ovn.output.ovn_trace import LONGEST_HEADER, parse
+from ko_tui.ovn.output.ovn_trace import MAX_HEADER_LENGTH, parse
 from ko_tui.ovn.output.trace_model import Block, Verdict
 from tests.rendered import holds_lines
 
@@ -96,7 +96,7 @@ def test_a_line_made_to_be_slow(piece: str) -> None:
 
 
 def test_a_header_may_be_long() -> None:
-    name = "x" * (LONGEST_HEADER - 20)
+    name = "x" * (MAX_HEADER_LENGTH - 20)
     (block,) = (
         node for node in parse(FLOW + header(f'ingress(dp="{name}")')).children if isinstance(node, Block)
     )

@@ -30,7 +30,9 @@ from ko_tui.backend.status.model import (
     RestoreHealth,
     WaitingPod,
 )
-from ko_tui.ovn.output.cluster_status import STUCK, RaftStatus, parse_northd, parse_status, why_silent
+from ko_tui.ovn.output.cluster_status import RaftStatus, parse_status
+from ko_tui.ovn.output.daemon_errors import STUCK, why_silent
+from ko_tui.ovn.output.northd_status import parse_northd
 
 FIXTURE = Path(__file__).parent.parent / "fixtures" / "raft" / "cluster-status.jsonl.xz"
 RELEASES = (0, 1)  # the fixture holds each situation of 22.03 first, then of 25.03

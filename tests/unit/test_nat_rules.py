@@ -13,7 +13,7 @@ from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.diagnosis.nat_gateway import read_nat_rules
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.source import PodRef, ProgramStartError
-from ko_tui.ovn.output.nat_rules import Flow, read_rules, read_shared_rules, translating_rule
+from ko_tui.ovn.output.nat_rules import NatPacket, read_rules, read_shared_rules, translating_rule
 from ko_tui.ovn.packet import split_port
 
 HAIRPIN = "-o eth0 -m mark --mark 0x1/0x1 -m conntrack --ctstate DNAT --ctorigdst 203.0.113.7"
@@ -42,27 +42,33 @@ COMMIT
 @pytest.mark.parametrize(
     ("chain", "flow", "to"),
     [
-        ("PREROUTING", Flow("192.0.2.1", "203.0.113.7", "icmp", 0), "10.0.1.7"),
-        ("PREROUTING", Flow("192.0.2.1", "203.0.113.8", "tcp", 8022), "10.0.1.8:22"),
-        ("PREROUTING", Flow("192.0.2.1", "203.0.113.8", "udp", 8022), ""),
-        ("PREROUTING", Flow("192.0.2.1", "203.0.113.8", "tcp", 80), ""),
-        ("POSTROUTING", Flow("10.0.1.7", "192.0.2.1", "tcp", 443, "net1"), "203.0.113.7"),
-        ("POSTROUTING", Flow("10.0.1.9", "192.0.2.1", "tcp", 443, "net1"), "203.0.113.8"),
-        ("POSTROUTING", Flow("10.0.1.9", "10.0.2.1", "tcp", 443, "eth0"), ""),
-        ("POSTROUTING", Flow("10.0.9.9", "192.0.2.1", "tcp", 443, "net1"), ""),
-        ("POSTROUTING", Flow("10.0.3.9", "192.0.2.1", "tcp", 443, "net1"), ""),
-        ("POSTROUTING", Flow("10.0.3.9", "10.0.1.7", "tcp", 443, "eth0", "203.0.113.7", 1), "203.0.113.7"),
-        ("POSTROUTING", Flow("10.0.3.9", "10.0.1.7", "tcp", 443, "eth0", "203.0.113.7"), ""),
-        ("POSTROUTING", Flow("10.0.3.9", "10.0.1.7", "tcp", 443, "eth0", "203.0.113.8", 1), ""),
+        ("PREROUTING", NatPacket("192.0.2.1", "203.0.113.7", "icmp", 0), "10.0.1.7"),
+        ("PREROUTING", NatPacket("192.0.2.1", "203.0.113.8", "tcp", 8022), "10.0.1.8:22"),
+        ("PREROUTING", NatPacket("192.0.2.1", "203.0.113.8", "udp", 8022), ""),
+        ("PREROUTING", NatPacket("192.0.2.1", "203.0.113.8", "tcp", 80), ""),
+        ("POSTROUTING", NatPacket("10.0.1.7", "192.0.2.1", "tcp", 443, "net1"), "203.0.113.7"),
+        ("POSTROUTING", NatPacket("10.0.1.9", "192.0.2.1", "tcp", 443, "net1"), "203.0.113.8"),
+        ("POSTROUTING", NatPacket("10.0.1.9", "10.0.2.1", "tcp", 443, "eth0"), ""),
+        ("POSTROUTING", NatPacket("10.0.9.9", "192.0.2.1", "tcp", 443, "net1"), ""),
+        ("POSTROUTING", NatPacket("10.0.3.9", "192.0.2.1", "tcp", 443, "net1"), ""),
+        (
+            "POSTROUTING",
+            NatPacket("10.0.3.9", "10.0.1.7", "tcp", 443, "eth0", "203.0.113.7", 1),
+            "203.0.113.7",
+        ),
+        ("POSTROUTING", NatPacket("10.0.3.9", "10.0.1.7", "tcp", 443, "eth0", "203.0.113.7"), ""),
+        ("POSTROUTING", NatPacket("10.0.3.9", "10.0.1.7", "tcp", 443, "eth0", "203.0.113.8", 1), ""),
     ],
 )
-def test_the_rule_that_translates(chain: str, flow: Flow, to: str) -> None:
+def test_the_rule_that_translates(chain: str, flow: NatPacket, to: str) -> None:
     rule = translating_rule(read_rules(SAVED), chain, flow)
     assert (rule.to[0] if rule else "") == to
 
 
 def test_a_rule_has_its_counter() -> None:
-    rule = translating_rule(read_rules(SAVED), "PREROUTING", Flow("192.0.2.1", "203.0.113.8", "tcp", 8022))
+    rule = translating_rule(
+        read_rules(SAVED), "PREROUTING", NatPacket("192.0.2.1", "203.0.113.8", "tcp", 8022)
+    )
     assert rule is not None and rule.packets == 2
 
 
@@ -83,9 +89,9 @@ SHARED = """\
 
 def test_a_port_with_several_backends() -> None:
     rules = read_shared_rules(SHARED)
-    rule = translating_rule(rules, "PREROUTING", Flow("192.0.2.1", "203.0.113.20", "tcp", 8023))
+    rule = translating_rule(rules, "PREROUTING", NatPacket("192.0.2.1", "203.0.113.20", "tcp", 8023))
     assert rule is not None and rule.to == ("10.16.0.10:8080", "10.16.0.11:8081")
-    assert translating_rule(rules, "PREROUTING", Flow("192.0.2.1", "203.0.113.20", "udp", 8023)) is None
+    assert translating_rule(rules, "PREROUTING", NatPacket("192.0.2.1", "203.0.113.20", "udp", 8023)) is None
 
 
 @pytest.mark.parametrize("shared", ["", "absent", SHARED], ids=["no nft", "no table", "table"])

@@ -11,8 +11,9 @@ from ko_tui.backend.trace.request import parse_line, parse_words
 from ko_tui.errors import KoError
 from ko_tui.ovn.explain.northbound import find_owner
 from ko_tui.ovn.explain.objects import owner_label
+from ko_tui.ovn.output.drop_reasons import reason_of
 from ko_tui.ovn.output.ovn_trace import parse
-from ko_tui.ovn.output.trace_model import Verdict, reason_of
+from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.ovn.simulate.drop_reason import lost
 from ko_tui.ovn.simulate.simulator import closest
 from tests.unit.test_simulate_recorded import VERSIONS, asked, runs, simulator

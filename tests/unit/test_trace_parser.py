@@ -12,7 +12,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from ko_tui.ovn.output.ovn_trace import parse
-from ko_tui.ovn.output.trace_model import Block, Line, Verdict
+from ko_tui.ovn.output.trace_model import Block, TraceLine, Verdict
 from tests.rendered import holds_lines
 
 FIXTURES = Path(__file__).parent.parent / "fixtures" / "traces"
@@ -39,7 +39,7 @@ def test_printing_the_tree_gives_the_input(version: str) -> None:
 def test_every_line_is_understood(version: str) -> None:
     for name, text in traces(version).items():
         trace = parse(text)
-        lines = [n for n in trace.walk() if isinstance(n, Line)]
+        lines = [n for n in trace.walk() if isinstance(n, TraceLine)]
         lines += [line for _, stage in trace.stages() for line in stage.lines]
         assert not [line.text for line in lines if line.kind == "other"], name
 

@@ -14,7 +14,7 @@ from ko_tui.backend.cluster.runner import CommandRun, RunOptions
 from ko_tui.backend.source import ExecInterruptedError, ExecTimeoutError, PodRef, program_name
 from ko_tui.errors import ClusterError
 from ko_tui.i18n import tr
-from ko_tui.ovn.output.cluster_status import gave_up
+from ko_tui.ovn.output.daemon_errors import gave_up
 from ko_tui.util.clock import now
 
 HEAVY_SECONDS = 3.0  # with Kube-OVN's election timer of 5 s, a shorter read cannot cause an election

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.errors import ClusterError
 from ko_tui.i18n import N_, tr
-from ko_tui.ovn.output.cluster_status import STUCK, daemon_of, gave_up
+from ko_tui.ovn.output.daemon_errors import STUCK, daemon_of, gave_up
 from ko_tui.util.regex import regex
 
 if TYPE_CHECKING:

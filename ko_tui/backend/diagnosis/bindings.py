@@ -19,6 +19,7 @@ from ko_tui.catalog import text_for
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.model import ExplainedStage, ExplainedTrace, Hop
 from ko_tui.ovn.explain.releases import infer_version
+from ko_tui.ovn.output.outcomes import overall_verdict
 from ko_tui.ovn.output.trace_model import (
     MISROUTED,
     REMOTE,
@@ -28,7 +29,6 @@ from ko_tui.ovn.output.trace_model import (
     Outcome,
     Trace,
     Verdict,
-    whole,
 )
 from ko_tui.ovn.versions import KNOWN
 
@@ -57,7 +57,7 @@ def stop_at_unbound_ports(trace: Trace, inport: str, bindings: PortBindings) -> 
             ):
                 outcome.verdict = Verdict.DROPPED
                 outcome.reason = reason
-    trace.verdict = whole(trace)
+    trace.verdict = overall_verdict(trace)
 
 
 def _why_undeliverable(trace: Trace, port: str, bindings: PortBindings) -> str:
@@ -112,7 +112,7 @@ def stop_where_misrouted(
         outcome.verdict = Verdict.DROPPED
         outcome.port = port
         outcome.reason = MISROUTED
-    trace.verdict = whole(trace)
+    trace.verdict = overall_verdict(trace)
 
 
 def _exits(trace: Trace, bindings: PortBindings) -> list[tuple[Outcome, str]]:

@@ -18,7 +18,7 @@ from ko_tui.backend.views import Node, Subnet
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.objects import ObjectNames
-from ko_tui.ovn.output.nat_rules import Flow
+from ko_tui.ovn.output.nat_rules import NatPacket
 from ko_tui.ovn.ovsdb.rows import Row, many
 
 T = TypeVar("T")
@@ -178,7 +178,7 @@ class ClusterFacts:
     def has_nat_outgoing(self, subnet: str) -> bool | None:
         return self.read("Subnet", lambda: Subnet(self.cluster.source.get(SUBNETS, "", subnet)).nat_outgoing)
 
-    def dnat_object(self, flow: Flow) -> tuple[str, str] | None:
+    def dnat_object(self, flow: NatPacket) -> tuple[str, str] | None:
         """Return kind and name of the object that requests a DNAT rule for a packet."""
         return self.read("IptablesDnatRule", lambda: nat_gateway.find_dnat_object(self.cluster, flow))
 

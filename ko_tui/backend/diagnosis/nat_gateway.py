@@ -21,7 +21,7 @@ from ko_tui.backend.cluster.tool_errors import require_success
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import PODS, Cancel, ProgramStartError, kube_ovn
 from ko_tui.errors import KoError
-from ko_tui.ovn.output.nat_rules import Flow, NatRule, read_rules, read_shared_rules, translating_rule
+from ko_tui.ovn.output.nat_rules import NatPacket, NatRule, read_rules, read_shared_rules, translating_rule
 from ko_tui.ovn.packet import split_port
 
 NAT_GATEWAY = "VpcNatGateway"
@@ -41,7 +41,7 @@ class GatewayPass(Struct, frozen=True):
 
     kind: str
     pod: KubeObject
-    flow: Flow
+    flow: NatPacket
     error: str = ""
     dnat: NatRule | None = None
     snat: NatRule | None = None
@@ -76,7 +76,7 @@ def gateway_behind(cluster: Cluster, port: str) -> tuple[str, KubeObject] | None
 
 
 def read_gateway_pass(
-    cluster: Cluster, kind: str, pod: KubeObject, flow: Flow, cancel: Cancel | None = None
+    cluster: Cluster, kind: str, pod: KubeObject, flow: NatPacket, cancel: Cancel | None = None
 ) -> GatewayPass:
     """Return what a gateway does with a packet from its VPC."""
     family = 6 if ":" in flow.destination else 4
@@ -222,7 +222,7 @@ def _run(cluster: Cluster, pod: KubeObject, cancel: Cancel | None, *argv: str) -
     return cluster.run(tool_container(pod), argv, timeout=15, cancel=cancel)
 
 
-def find_dnat_object(cluster: Cluster, flow: Flow) -> tuple[str, str] | None:
+def find_dnat_object(cluster: Cluster, flow: NatPacket) -> tuple[str, str] | None:
     """Return kind and name of the object that requests a DNAT rule for a packet."""
     eips = cluster.source.list(kube_ovn("iptables-eips")).items
     eip_names = {eip.name for eip in eips if flow.destination in eip.values("ip v4ip")}

@@ -36,8 +36,9 @@ from ko_tui.ovn.explain.model import ObjectRef, fields_of
 from ko_tui.ovn.explain.northbound import find_owner
 from ko_tui.ovn.explain.objects import ObjectNames, object_json, owner_label, port_object
 from ko_tui.ovn.explain.verdict import reason_text
+from ko_tui.ovn.output.drop_reasons import reason_of
 from ko_tui.ovn.output.dump_flows import OpenFlow, logical_keys, parse_line
-from ko_tui.ovn.output.trace_model import Outcome, Stage, Verdict, reason_of
+from ko_tui.ovn.output.trace_model import Outcome, Stage, Verdict
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.util.clock import now, to_record
 from ko_tui.util.escaping import utc_time

@@ -32,7 +32,7 @@ from ko_tui.backend.operations.temporary.run import TemporaryObjects
 from ko_tui.backend.source import Cancel
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.i18n import plural, tr
-from ko_tui.ovn.output.ipfix import Message, Reader
+from ko_tui.ovn.output.ipfix import IpfixMessage, IpfixReader
 
 # In the node's Open vSwitch container, whose network is the node's. It has a socket, so that no record meets a closed
 # port. First the port is printed, then each datagram behind its length, for any process there may send some: those of
@@ -75,7 +75,7 @@ class SampleStream:
         self.received = self.lost = self.ignored = 0
         self._rest = b""
         self._next: int | None = None
-        self._reader = Reader()  # Open vSwitch 3.1 sends the templates for one observation domain only
+        self._reader = IpfixReader()  # Open vSwitch 3.1 sends the templates for one observation domain only
 
     def feed(self, part: bytes) -> Iterator[Sample]:
         """Yield the records completed by ``part``."""
@@ -96,7 +96,7 @@ class SampleStream:
                 continue
             yield from self._samples(message)
 
-    def _samples(self, message: Message) -> Iterator[Sample]:
+    def _samples(self, message: IpfixMessage) -> Iterator[Sample]:
         if message.has_data:  # only such messages have a number, those of all domains together
             if self._next is not None and message.sequence > self._next:
                 self.lost += message.sequence - self._next

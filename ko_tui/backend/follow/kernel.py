@@ -26,7 +26,7 @@ from ko_tui.backend.follow.model import CapturePoint, Cause, PathCapture, cause
 from ko_tui.backend.source import Cancel, PodRef
 from ko_tui.backend.trace.model import TracePlan
 from ko_tui.errors import KoError
-from ko_tui.ovn.output.datapath_flows import parse_connections
+from ko_tui.ovn.output.conntrack import parse_connections
 from ko_tui.ovn.packet import Packet, Protocol, split_port, with_port
 from ko_tui.util.regex import regex
 

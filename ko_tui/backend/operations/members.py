@@ -27,7 +27,7 @@ from ko_tui.backend.source import (
 from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
-from ko_tui.ovn.output.cluster_status import NOT_RUNNING, RaftStatus, parse_status
+from ko_tui.ovn.output.cluster_status import RaftStatus, parse_status
 
 SECONDS = 8.0
 SLOW_MS = 2000  # A member that takes this long to respond is shown as slow.
@@ -98,7 +98,7 @@ def _probe(cluster: Cluster, database: DatabaseName, pod: KubeObject) -> RaftMem
     run = cluster.run(tool_container(pod), role_command(database), timeout=SECONDS)
     status = parse_status(run.stdout, run.stderr)
     if status.kind == "silent":  # A second query would wait just as long.
-        return _member(pod, status, problem=status.problem, ended=status.problem.startswith(NOT_RUNNING))
+        return _member(pod, status, problem=status.problem, ended=status.stopped)
     if status.kind == "unknown cluster":
         return _member(pod, status, output=run.stderr.rstrip())
     storage, storage_output = _probe_storage(cluster, database, pod)

@@ -68,7 +68,8 @@ from ko_tui.catalog import text_for
 from ko_tui.errors import KoError, PolicyRefusal
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.logs import MAX_QUOTED, LogMessage, group_messages
-from ko_tui.ovn.output.cluster_status import parse_northd, why_silent
+from ko_tui.ovn.output.daemon_errors import why_silent
+from ko_tui.ovn.output.northd_status import parse_northd
 from ko_tui.ovn.ovsdb.rows import Row, many
 from ko_tui.util.escaping import utc_time
 from ko_tui.util.regex import regex

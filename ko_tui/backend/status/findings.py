@@ -14,8 +14,8 @@ from ko_tui.backend.status.findings_databases import all_silent, has_leader, los
 from ko_tui.backend.status.model import CONNECTED, ChassisHealth, Fault, Health, listed
 from ko_tui.catalog import has_text
 from ko_tui.i18n import tr
-from ko_tui.ovn.output.cluster_status import NOT_RUNNING
-from ko_tui.ovn.output.cluster_status import STUCK as HANGS
+from ko_tui.ovn.output.daemon_errors import NOT_RUNNING
+from ko_tui.ovn.output.daemon_errors import STUCK as HANGS
 from ko_tui.util.regex import regex
 
 MANY = {"growth.mac_binding": 20_000, "growth.logical_flow": 1_000_000}

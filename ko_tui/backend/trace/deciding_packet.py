@@ -14,7 +14,8 @@ from ko_tui.backend.trace.model import TracePlan, TraceResult
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.explain.verdict import packet_at
-from ko_tui.ovn.output.trace_model import Trace, Verdict, states_for_answer, whole
+from ko_tui.ovn.output.outcomes import overall_verdict
+from ko_tui.ovn.output.trace_model import Trace, Verdict, states_for_answer
 from ko_tui.ovn.packet import with_port
 from ko_tui.util.regex import regex
 
@@ -117,7 +118,7 @@ def _as_hairpin(result: TraceResult) -> TraceResult:
             outcome.verdict = Verdict.DELIVERED
             outcome.reason = "output"
             outcome.port = result.plan.packet.inport
-    trace.verdict = whole(trace)
+    trace.verdict = overall_verdict(trace)
     return replace(result, flows=explain_trace(trace, backend=result.plan.lb_dst)).with_observations()
 
 

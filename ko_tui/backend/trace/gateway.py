@@ -10,7 +10,7 @@ from ko_tui.backend.source import Cancel
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.errors import KoError
-from ko_tui.ovn.output.nat_rules import Flow
+from ko_tui.ovn.output.nat_rules import NatPacket
 from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.ovn.packet import IP_PROTOCOLS, PORT_PROTOCOLS, split_port
 
@@ -27,7 +27,7 @@ def pass_gateway(cluster: Cluster, result: TraceResult, *, cancel: Cancel | None
     kind, pod = behind_port
     source = trace.last_address("src") or packet.ip_src
     number = packet.dst_port if packet.protocol in PORT_PROTOCOLS else 0
-    flow = Flow(source, target, str(packet.protocol), number, mark=FROM_VPC)
+    flow = NatPacket(source, target, str(packet.protocol), number, mark=FROM_VPC)
     try:
         gateway = read_gateway_pass(cluster, kind, pod, flow, cancel)
     except KoError as error:

@@ -33,8 +33,9 @@ from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.datapath_actions import describe_datapath_actions
 from ko_tui.ovn.explain.openflow_release import release_of_stages
 from ko_tui.ovn.explain.openflow_tables import openflow_table
-from ko_tui.ovn.output.cluster_status import STUCK, gave_up
-from ko_tui.ovn.output.ofproto_trace import OfBlock, OfTrace, OfVerdict, Sent, parse, sent
+from ko_tui.ovn.output.daemon_errors import STUCK, gave_up
+from ko_tui.ovn.output.ofproto_trace import OfBlock, OfTrace, OfVerdict, parse
+from ko_tui.ovn.output.sent_packets import SentPacket, sent_packets
 from ko_tui.ovn.output.trace_model import MISROUTED, UNBOUND, UNCONNECTED, Verdict
 from ko_tui.ovn.packet import IP_PROTOCOLS, PORT_PROTOCOLS, Packet, is_address, split_port
 from ko_tui.ovn.versions import DEFAULT, KNOWN
@@ -136,7 +137,7 @@ class _Tracer:
         self,
         ports: SwitchPorts,
         port: SwitchPort,
-        packet: Packet | Sent,
+        packet: Packet | SentPacket,
         why: str = "",
         states: tuple[str, ...] | None = None,
     ) -> NodePass:
@@ -352,13 +353,13 @@ def _port_names(
 ) -> dict[str, str]:
     """Return datapath port -> name, if the lookups of a pass name as many ports as the datapath uses."""
     names = _outputs([step for step in steps if step.block == number], ports)
-    used = list(dict.fromkeys(s.port for s in sent(block) if s.tunnel is None))
+    used = list(dict.fromkeys(s.port for s in sent_packets(block) if s.tunnel is None))
     return dict(zip(used, names, strict=True)) if len(used) == len(names) else {}
 
 
-def _copies(traced: OfTrace) -> list[Sent]:
+def _copies(traced: OfTrace) -> list[SentPacket]:
     """Return every copy of the packet that the switch sends."""
-    return [copy for block in traced.blocks for copy in sent(block)]
+    return [copy for block in traced.blocks for copy in sent_packets(block)]
 
 
 def read_steps(traced: OfTrace) -> list[TableLookup]:

@@ -37,7 +37,7 @@ from ko_tui.catalog import text_for
 from ko_tui.errors import UsageError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.model import ExplainedTrace
-from ko_tui.ovn.output.nat_rules import Flow, translating_rule
+from ko_tui.ovn.output.nat_rules import NatPacket, translating_rule
 from ko_tui.ovn.output.trace_model import Trace, Verdict
 from ko_tui.ovn.ovsdb.rows import Row, many
 from ko_tui.ovn.packet import (
@@ -465,7 +465,7 @@ class _Outside(Struct, frozen=True):
             of_gateway = f"ovn.kubernetes.io/vpc-nat-gw=true,app=vpc-nat-gw-{eip.spec.get('natGwDp') or ''}"
             pods = cluster.source.list(PODS, label_selector=of_gateway).items if address in wanted else ()
             for pod in pods[:1]:
-                flow = Flow(self.source.ips[0], address, str(request.protocol), request.dst_port)
+                flow = NatPacket(self.source.ips[0], address, str(request.protocol), request.dst_port)
                 rule = translating_rule(read_nat_rules(cluster, pod), "PREROUTING", flow)
                 if rule is None:
                     step = tr("Add an IptablesFIPRule or IptablesDnatRule.")

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 
 from ko_tui.ovn.explain.model import Hop
 from ko_tui.ovn.explain.symbolic_packet import RunningPacket
-from ko_tui.ovn.output.trace_model import Block, Node, Stage, Trace
+from ko_tui.ovn.output.trace_model import Block, Stage, Trace, TraceNode
 
 _PIPELINES = ("ingress", "egress")
 
@@ -44,7 +44,7 @@ class Branch(Struct):
 class BranchStep(Struct):
     """A node of a trace with its branch. ``block`` is the pipeline that the branch was in before the node."""
 
-    node: Node
+    node: TraceNode
     branch: Branch
     block: Block | None
 

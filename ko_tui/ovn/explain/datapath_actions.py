@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.wording import join_list
 from ko_tui.ovn.output.datapath_flows import DEEPEST
-from ko_tui.ovn.output.ofproto_trace import read_tunnel
+from ko_tui.ovn.output.sent_packets import read_tunnel
 from ko_tui.ovn.packet import split_actions
 from ko_tui.util.regex import regex
 

@@ -38,10 +38,10 @@ from ko_tui.ovn.output.trace_model import (
     REMOTE,
     UNFINISHED,
     Block,
-    Line,
     Outcome,
     Stage,
     Trace,
+    TraceLine,
     Verdict,
     states_for_answer,
 )
@@ -454,7 +454,7 @@ def _block(step: BranchStep, block: Block, before: ExplainedStage | None, work: 
     verdict.note_change(step.branch.hops, was, packet, before.stage)
 
 
-def _line(step: BranchStep, line: Line, before: ExplainedStage | None, work: _Work) -> None:
+def _line(step: BranchStep, line: TraceLine, before: ExplainedStage | None, work: _Work) -> None:
     """A line outside of a stage: an action inside of ``arp { }`` and the like, or a comment."""
     if line.kind == "action":
         for action in parsed_actions(line.text, work.version):

@@ -54,10 +54,10 @@ class Number(Struct, frozen=True, gc=False):
 
 
 class LanguageError(ValueError):
-    """Text that is not in the language: ``message`` says what, ``offset`` (characters) says where."""
+    """Text that is not in the language, with a ``message`` and its ``offset`` in characters."""
 
     def __init__(self, message: str, offset: int) -> None:
-        super().__init__(tr("{message} (at offset {offset})", message=message, offset=offset))
+        super().__init__(tr("{message} (offset offset {offset})", message=message, offset=offset))
         self.message = message
         self.offset = offset
 
@@ -85,7 +85,7 @@ Tokens = tuple[list[str], list[object], list[int], list[int]]
 
 
 def tokenize(text: str) -> Tokens:
-    """Return all tokens of ``text``. Invalid text becomes an ``ERROR``: OVN skips it where it does not look."""
+    """Return all tokens. Invalid text becomes an ``ERROR`` token, which only counts if the parser reaches it."""
     kinds: list[str] = []
     values: list[object] = []
     starts: list[int] = []
@@ -125,7 +125,7 @@ def tokenize(text: str) -> Tokens:
         else:
             start = token.start(group)
             kind = ERROR
-            value = _complaint(text, start)
+            value = _error_message(text, start)
             position = _after_error(text, start)
         kinds.append(kind)
         values.append(value)
@@ -135,18 +135,18 @@ def tokenize(text: str) -> Tokens:
             return kinds, values, starts, ends
 
 
-def _after_error(text: str, at: int) -> int:
-    """Return where the tokens continue after the bad one that begins at ``at``."""
-    if text[at] in ('"', "\0"):
+def _after_error(text: str, offset: int) -> int:
+    """Return where the tokens continue after the bad one that begins offset ``offset``."""
+    if text[offset] in ('"', "\0"):
         return len(text)
-    if text.startswith("/*", at):
-        line = text.find("\n", at)
+    if text.startswith("/*", offset):
+        line = text.find("\n", offset)
         return len(text) if line < 0 else line
-    return at + 1
+    return offset + 1
 
 
-def _complaint(text: str, at: int) -> str:
-    char = text[at]
+def _error_message(text: str, offset: int) -> str:
+    char = text[offset]
     if char == '"':
         return tr("this string has no closing quote")
     if char in "$@^":
@@ -154,20 +154,20 @@ def _complaint(text: str, at: int) -> str:
     if char in "&|":
         return tr("a single {char} has no meaning here: write {char}{char}", char=char)
     if char == "/":
-        if text.startswith("/*", at):
+        if text.startswith("/*", offset):
             return tr("this comment has no end on its line")
         return tr("/ stands only between a value and its mask, or begins a comment")
     if char == ".":
         return tr("a single . stands only inside a name or a number")
     if char.isascii() and char.isprintable():
         return tr("the character {char} has no meaning here", char=char)
-    if "\udc80" <= char <= "\udcff":  # how Python reads bytes that are no UTF-8
+    if "\udc80" <= char <= "\udcff":  # how Python reads bytes that are not UTF-8
         return tr("the byte 0x{code:02X} is not UTF-8", code=ord(char) & 255)
     return tr("the character U+{code:04X} is not allowed here", code=ord(char))
 
 
 def integer(text: str, slash: str | None = None) -> Number | str:
-    """Return the number that ``text`` spells, with the mask of ``slash`` (with its ``/``), or what is wrong with it."""
+    """Return the number that ``text`` spells, with the mask of ``slash`` (with its ``/``), or an error message."""
     number = _plain(text)
     if slash is None or isinstance(number, str):
         return number
@@ -193,8 +193,8 @@ def integer(text: str, slash: str | None = None) -> Number | str:
 def parse_number(text: str) -> Number | None:
     """Return the number that a text such as ``10.0.0.0/8`` spells; None for other texts."""
     value, slash, mask = text.partition("/")
-    found = integer(value, slash + mask if slash else None)
-    return found if isinstance(found, Number) else None
+    number = integer(value, slash + mask if slash else None)
+    return number if isinstance(number, Number) else None
 
 
 def prefix_mask(length: int, width: int) -> int:
@@ -203,36 +203,46 @@ def prefix_mask(length: int, width: int) -> int:
 
 
 def _plain(text: str) -> Number | str:
+    """Return a number without a mask, or an error message."""
     if text.isdigit():
-        if text[0] == "0" and len(text) > 1:
-            return tr("a decimal number cannot begin with 0")
-        if len(text) > 20 or (value := int(text)) >= 1 << 64:
-            return tr("a decimal number must be less than 2**64")
-        return Number(value, DECIMAL)
+        return _decimal(text)
     if len(text) == 17 and _ETHERNET.match(text):
-        if text[2::3] == ":::::" and "x" not in text and "X" not in text:
-            return Number(int(text.replace(":", ""), 16), ETHERNET)
-        octets = 0
-        for part in text.split(":"):
-            octets = octets << 8 | int(part, 16) & 0xFF
-        return Number(octets, ETHERNET)
+        return _ethernet(text)
     if text[:2] in ("0x", "0X"):
-        digits = text[2:].lstrip("0")
-        if len(text) == 2:
-            return tr("hexadecimal digits must follow 0x")
-        if digits.strip("0123456789abcdefABCDEF"):
-            return tr("this hexadecimal number holds something other than hexadecimal digits")
-        if len(digits) > 256:
-            return tr("a hexadecimal number cannot have more than 1024 bits")
-        return Number(int(digits or "0", 16), HEXADECIMAL)
-    if 0 < len(text) < 46:
-        try:
-            if ":" not in text:
-                return Number(int.from_bytes(socket.inet_pton(socket.AF_INET, text), "big"), IPV4)
-            return Number(int.from_bytes(socket.inet_pton(socket.AF_INET6, text), "big"), IPV6)
-        except (OSError, ValueError):  # a NUL is a ValueError
-            pass
-    return tr("this is neither a number nor an address")
+        return _hexadecimal(text[2:])
+    return _ip_address(text) or tr("this is neither a number nor an address")
+
+
+def _decimal(digits: str) -> Number | str:
+    if digits[0] == "0" and len(digits) > 1:
+        return tr("a decimal number cannot begin with 0")
+    if len(digits) > 20 or (value := int(digits)) >= 1 << 64:
+        return tr("a decimal number must be less than 2**64")
+    return Number(value, DECIMAL)
+
+
+def _ethernet(text: str) -> Number:
+    return Number(int.from_bytes(bytes(int(octet, 16) & 0xFF for octet in text.split(":"))), ETHERNET)
+
+
+def _hexadecimal(digits: str) -> Number | str:
+    if not digits:
+        return tr("hexadecimal digits must follow 0x")
+    if digits.strip("0123456789abcdefABCDEF"):
+        return tr("this hexadecimal number holds something other than hexadecimal digits")
+    if len(digits.lstrip("0")) > 256:
+        return tr("a hexadecimal number cannot have more than 1024 bits")
+    return Number(int(digits, 16), HEXADECIMAL)
+
+
+def _ip_address(text: str) -> Number | None:
+    if not 0 < len(text) < 46:
+        return None
+    family, shape = (socket.AF_INET6, IPV6) if ":" in text else (socket.AF_INET, IPV4)
+    try:
+        return Number(int.from_bytes(socket.inet_pton(family, text)), shape)
+    except (OSError, ValueError):  # A NUL character causes a ValueError.
+        return None
 
 
 def unescape(text: str) -> tuple[str, str]:
@@ -264,8 +274,8 @@ def unescape(text: str) -> tuple[str, str]:
     return STRING, "".join(out)
 
 
-def _unit(text: str, at: int) -> int:
-    digits = _HEX4.match(text, at)
+def _unit(text: str, offset: int) -> int:
+    digits = _HEX4.match(text, offset)
     return int(digits[0], 16) if digits else -1
 
 
@@ -285,7 +295,9 @@ def format_value(value: int, shape: Format) -> str:
         return str(value)
     if shape is HEXADECIMAL:
         return hex(value) if value else "0"
-    return ip4(value) if shape is IPV4 else ip6(value) if shape is IPV6 else mac(value)
+    if shape is IPV4:
+        return ip4(value)
+    return ip6(value) if shape is IPV6 else mac(value)
 
 
 def ip4(value: int) -> str:

@@ -17,9 +17,9 @@ from ko_tui.ovn.versions import DEFAULT, KNOWN, OvnVersion
 from ko_tui.util.data_files import load_toml
 from ko_tui.util.regex import regex
 
-Kind = Literal["field", "subfield", "predicate", "string", "ovn_field"]
+SymbolKind = Literal["field", "subfield", "predicate", "string", "ovn_field"]
 Level = Literal["nominal", "boolean", "ordinal"]
-Scope = Literal["read-only", "anywhere", "ct_commit", "any"]
+WriteScope = Literal["read-only", "anywhere", "ct_commit", "any"]
 
 
 class Symbol(Struct, frozen=True, gc=False):
@@ -27,20 +27,20 @@ class Symbol(Struct, frozen=True, gc=False):
 
     ``width`` is in bits, 0 for a string. ``prerequisites`` is the expression that a use of the symbol implies, or
     empty. ``expansion`` is a predicate's expression or a subfield's field and bits. ``parent``, ``low`` place
-    a subfield: bit 0 of the symbol is bit ``low`` of the parent. ``scope`` says where it can be assigned.
+    a subfield: bit 0 of the symbol is bit ``low`` of the parent. ``scope`` is where it can be assigned.
     ``shown`` is how a value is shown. ``key`` and ``shift`` are where Open vSwitch's ``struct flow`` has the field, if
     it is not called so there, and ``written`` is the match for the packets that it writes it to.
     """
 
     name: str
-    kind: Kind = "field"
+    kind: SymbolKind = "field"
     width: int = 0
     level: Level = "ordinal"
     prerequisites: str = ""
     expansion: str = ""
     parent: str = ""
     low: int = 0
-    scope: Scope = "anywhere"
+    scope: WriteScope = "anywhere"
     shown: str = ""
     key: str = ""
     shift: int = 0
@@ -70,14 +70,17 @@ def table(version: OvnVersion = DEFAULT) -> SymbolTable:
 
 
 def _covers(releases: str, version: OvnVersion) -> bool:
+    """Return whether a range such as ``22.03-24.03``, ``24.03-`` or ``25.03`` includes a release; "" is all."""
     first, dash, last = releases.partition("-")
+    if not dash:
+        last = first
     low = KNOWN.index(first) if first else 0
-    high = KNOWN.index(last) if last else len(KNOWN) - 1 if dash or not first else low
+    high = KNOWN.index(last) if last else len(KNOWN) - 1
     return low <= KNOWN.index(version) <= high
 
 
 def _implied(declared: Mapping[str, Any], known: SymbolTable) -> dict[str, Any]:
-    """Return what a symbol has from those that it stands for."""
+    """Return the attributes that a predicate or subfield inherits from the symbols in its expansion."""
     expansion = declared.get("expansion", "")
     if declared.get("kind") == "predicate":
         used = {known[word].level for word in _NAME.findall(expansion) if word in known}

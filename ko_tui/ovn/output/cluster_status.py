@@ -7,48 +7,10 @@ from typing import Literal
 
 from msgspec import Struct
 
-from ko_tui.catalog import has_text, text_for
-from ko_tui.i18n import tr
+from ko_tui.ovn.output.daemon_errors import is_not_running, why_silent
 from ko_tui.util.regex import regex
 
-# -- Why a daemon did not respond --
-
-
-_PREFIX = regex(r"^(?:\d{4}-\d\d-\d\dT[\d:.]+Z\|\d+\|\w+\|\w+\||ov[ns]-\w+: )+")
-_NOT_RUNNING = regex(
-    r"cannot read pidfile .*\(No such (?:process|file or directory)\)"
-    r"|cannot connect to .*\((?:Connection refused|No such file or directory)\)"
-    r"|failed to open socket \((?:Connection refused|No such file or directory)\)"
-    r"|is not a bridge or a socket"
-)
-NOT_RUNNING = tr("not running")
-STUCK = tr("it runs, and is stuck or very busy")
-ALARM = "Alarm clock"  # printed by the tools of OVN and Open vSwitch when their --timeout ends them
-
-
-def daemon_of(tool: str) -> str:
-    """Return who responds to a tool: ``ovs-vswitchd`` for ``ovs-ofctl``."""
-    key = f"tools.daemon.{tool}"
-    return text_for(key if has_text(key) else "tools.daemon.other")
-
-
-def gave_up(stderr: str) -> bool:
-    """Return whether the tool's own time limit ended it. The words are those of OVS's fatal-signal module."""
-    return ALARM in stderr
-
-
-def why_silent(stdout: str, stderr: str) -> str:
-    """Return why a daemon did not respond, in one line; ``no answer`` when there is no output."""
-    lines = [line.strip() for line in (stderr.strip() or stdout.strip()).splitlines() if line.strip()]
-    if not lines:
-        return tr("no answer")
-    if any(map(gave_up, lines)):
-        return tr("no answer in time: {why}", why=STUCK)
-    words = _PREFIX.sub("", lines[-1])
-    return tr("{state}: {words}", state=NOT_RUNNING, words=words) if _NOT_RUNNING.search(words) else words
-
-
-Kind = Literal["clustered", "standalone", "unknown cluster", "silent", "unreadable"]
+RaftKind = Literal["clustered", "standalone", "unknown cluster", "silent", "unreadable"]
 _SERVER = regex(r"^\s*(?P<nick>\S+) \(\S+ at (?P<address>[^)]*)\)(?P<rest>.*)$")
 _ID = regex(r"^(?P<nick>\S+) \((?P<uuid>[0-9a-f-]{36})\)$")
 _AGE = regex(r"(\d+) ms ago")
@@ -65,12 +27,12 @@ class RaftServer(Struct, frozen=True):
 
 
 class RaftStatus(Struct, frozen=True):
-    """What one member says of itself and of the others. Times are in ms.
+    """What one member reports about itself and the others. Times are in milliseconds.
 
-    ``connections`` are the peers by nickname: True for ``<-`` (from) or ``->`` (to) that is up.
+    A nickname is the first four digits of a server ID. A connection goes from (``<-``) or to (``->``) a peer.
     """
 
-    kind: Kind
+    kind: RaftKind
     name: str = ""
     cluster_id: str = ""
     server_id: str = ""
@@ -92,6 +54,7 @@ class RaftStatus(Struct, frozen=True):
     disconnections: int = 0
     servers: tuple[RaftServer, ...] = ()
     problem: str = ""
+    stopped: bool = False  # A silent server is not running, as opposed to stuck.
 
     @property
     def is_leader(self) -> bool:
@@ -99,12 +62,12 @@ class RaftStatus(Struct, frozen=True):
 
     @property
     def leader_nick(self) -> str:
-        """Return the nickname of the leader that this member follows; its own when it leads; "" when unknown."""
-        return self.nick if self.leader == "self" else "" if self.leader == "unknown" else self.leader
+        """The nickname of this member's leader, which may be itself; "" if it has none."""
+        return {"self": self.nick, "unknown": ""}.get(self.leader, self.leader)
 
     @property
     def peers(self) -> tuple[RaftServer, ...]:
-        return tuple(s for s in self.servers if not s.is_self)
+        return tuple(server for server in self.servers if not server.is_self)
 
     def connected(self, nick: str) -> bool:
         """Return whether a connection to or from this peer is up."""
@@ -118,22 +81,27 @@ def parse_status(text: str, stderr: str = "") -> RaftStatus:
     if "unknown cluster" in stderr or "unknown cluster" in text:
         return RaftStatus("unknown cluster", problem=stderr.strip())
     if not text.strip():
-        return RaftStatus("silent", problem=why_silent(text, stderr))
+        return RaftStatus("silent", problem=why_silent(text, stderr), stopped=is_not_running(text, stderr))
+    facts, servers = _read_lines(text)
+    if "Role" not in facts and "Server ID" not in facts:
+        return RaftStatus("unreadable", problem=stderr.strip())
+    return _status(facts, servers)
+
+
+def _read_lines(text: str) -> tuple[dict[str, str], list[RaftServer]]:
+    """Return the value of each ``Name: value`` line, and the rows below ``Servers:``."""
     facts: dict[str, str] = {}
     servers: list[RaftServer] = []
     in_servers = False
     for line in text.splitlines():
+        key, colon, value = line.partition(":")
         if in_servers and (row := _SERVER.match(line)):
             servers.append(_server(row))
-            continue
-        key, colon, value = line.partition(":")
-        if key == "Servers":
+        elif key == "Servers":
             in_servers = True
         elif colon and not key.startswith(" "):
             facts[key] = value.strip()
-    if "Role" not in facts and "Server ID" not in facts:
-        return RaftStatus("unreadable", problem=stderr.strip())
-    return _status(facts, servers)
+    return facts, servers
 
 
 def _status(facts: dict[str, str], servers: list[RaftServer]) -> RaftStatus:
@@ -204,25 +172,3 @@ def _age(text: str) -> int | None:
 def quorum(members: int) -> int:
     """Return how many of ``members`` a Raft cluster needs alive."""
     return members // 2 + 1
-
-
-# -- Status of ovn-northd (ovn-northd(8)) --
-
-
-NorthdState = Literal["active", "standby", "paused", ""]
-_STATUS = regex(r"^Status: (active|standby|paused)$", re.MULTILINE)
-
-
-class NorthdStatus(Struct, frozen=True):
-    """``state`` is "" when it did not answer or said something unknown; then ``problem`` says why."""
-
-    state: NorthdState
-    problem: str = ""
-
-
-def parse_northd(stdout: str, stderr: str = "") -> NorthdStatus:
-    """Parse the status; never raises."""
-    status = _STATUS.search(stdout)
-    if status is not None:
-        return NorthdStatus(status[1])  # type: ignore[arg-type]  # the pattern allows no other words
-    return NorthdStatus("", why_silent(stdout, stderr))

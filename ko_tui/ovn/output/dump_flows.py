@@ -1,6 +1,6 @@
-"""OpenFlow as ``ovs-ofctl dump-flows`` prints it (ovs-ofctl(8)): a cheap split of every line, the meaning on demand.
+"""Parse the output of ``ovs-ofctl dump-flows`` (ovs-ofctl(8)).
 
-The selected flow is decoded by the ``ovs`` package's own decoder (ovs.flow), which knows every field and action.
+Every line is split cheaply. A single flow is decoded in full on demand, by the ``ovs`` package.
 """
 
 from __future__ import annotations
@@ -20,6 +20,8 @@ _HEAD = regex(
 _OTHER_HEAD = regex(
     r"^\s*(?:(?:cookie=0x[0-9a-f]+|duration=\d+(?:\.\d+)?s|table(?:_id)?=[\w-]+|n_(?:packets|bytes)=\d+), ?)*"
 )
+DEFAULT_PRIORITY = 32768  # not printed (ovs-ofctl(8))
+_HEAD_NAMES = {"table_id": "table", "n_packets": "packets", "n_bytes": "bytes"}
 _PAIR = regex(r"(\w+)=([^,\s]+?)s?,")
 _AGES = regex(
     r"^(?:(?:idle_age|hard_age|idle_timeout|hard_timeout|importance|send_flow_rem|reset_counts)(?:=\d+)?, ?)*"
@@ -55,55 +57,53 @@ def logical_keys(match: str) -> dict[str, int]:
 
 
 def parse_line(line: str) -> OpenFlow:
-    """One line of dump-flows; never raises: ``known`` is False for a line that is no flow."""
+    """Return the flow on a line. Never raises: ``known`` is False if the line is not a flow."""
     if "actions=" not in line:
         return OpenFlow(line, "", None, 0, "", "", known=False)
-    if (found := _HEAD.match(line)) is not None:
-        groups = found.groupdict()
-        rest = groups["rest"]
-    else:
-        head = _OTHER_HEAD.match(line)[0]  # type: ignore[index]  # the pattern matches the empty text too
-        pairs = dict(_PAIR.findall(head))
-        groups = pairs | {
-            "table": pairs.get("table", pairs.get("table_id")),
-            "packets": pairs.get("n_packets"),
-            "bytes": pairs.get("n_bytes"),
-        }
-        rest = line[len(head) :]
-    rest = rest[_AGES.match(rest).end() :]  # type: ignore[union-attr]  # the pattern matches the empty text too
-    match, _, actions = rest.partition("actions=")
+    head, rest = _split_head(line)
+    match, _, actions = _AGES.sub("", rest).partition("actions=")
     match = match.rstrip(" ,")
-    priority = 32768  # ovs-ofctl(8): the default, which is not printed
-    if (given := _PRIORITY.match(match)) is not None:
-        priority = int(given[1])
-        match = match[given.end() :]
-    table = groups["table"]
+    priority = _PRIORITY.match(match)
     return OpenFlow(
         raw=line,
-        cookie=(groups.get("cookie") or "0x0")[2:].zfill(8),
-        table=int(table) if table and table.isdigit() else None if table else 0,
-        priority=priority,
-        match=match,
+        cookie=head.get("cookie", "0x0")[2:].zfill(8),
+        table=_table_number(head.get("table", "0")),
+        priority=int(priority[1]) if priority else DEFAULT_PRIORITY,
+        match=match[priority.end() :] if priority else match,
         actions=actions,
-        packets=int(groups["packets"]) if groups.get("packets") else None,
-        bytes=int(groups["bytes"]) if groups.get("bytes") else None,
-        duration=float(groups["duration"]) if groups.get("duration") else None,
+        packets=int(head["packets"]) if "packets" in head else None,
+        bytes=int(head["bytes"]) if "bytes" in head else None,
+        duration=float(head["duration"]) if "duration" in head else None,
     )
 
 
+def _split_head(line: str) -> tuple[dict[str, str], str]:
+    """Return the cookie, table and counters that a line has, and the rest of the line."""
+    if (usual := _HEAD.match(line)) is not None:
+        return {name: value for name, value in usual.groupdict().items() if value}, usual["rest"]
+    rest = _OTHER_HEAD.sub("", line)
+    pairs = _PAIR.findall(line[: len(line) - len(rest)])
+    return {_HEAD_NAMES.get(name, name): value for name, value in pairs}, rest
+
+
+def _table_number(table: str) -> int | None:
+    """Return None for a table that is printed by its name."""
+    return int(table) if table.isdigit() else None
+
+
 def parse_dump(text: str) -> Iterator[OpenFlow]:
-    """Every flow of a dump; headers (``NXST_FLOW reply``) and blank lines are passed over."""
+    """Yield every flow of a dump. Headers (``NXST_FLOW reply``) and blank lines are skipped."""
     for line in text.splitlines():
         if "actions=" in line:
             yield parse_line(line)
 
 
 def decode(flow: OpenFlow) -> dict[str, Any]:
-    """Fields and actions by the ``ovs`` package: ``match`` (name -> text) and ``actions`` (name, text) in order.
+    """Return the decoded flow: ``match`` (name -> text) and ``actions`` (name, text) in order.
 
-    Raises ValueError when that decoder does not know the line.
+    Raises ValueError if the line cannot be decoded.
     """
-    from ovs.flow.ofp import OFPFlow
+    from ovs.flow.ofp import OFPFlow  # It takes longer to import than most commands run.
 
     try:
         decoded: Any = OFPFlow(flow.raw.strip())  # type: ignore[no-untyped-call]
@@ -116,20 +116,20 @@ def decode(flow: OpenFlow) -> dict[str, Any]:
 
 
 class Rate(Struct, frozen=True):
-    """A flow with what it counted since the last look: packets per second, None at the first look."""
+    """A flow with its packets per second since the previous dump; None if it was not in that dump."""
 
     flow: OpenFlow
     per_second: float | None
 
 
 def rates(before: Sequence[OpenFlow], now: Sequence[OpenFlow], seconds: float) -> list[Rate]:
-    """Compare two dumps taken ``seconds`` apart; the hottest first, then by packets."""
+    """Return the rates between two dumps that were taken ``seconds`` apart, the highest first."""
     old = {flow.key: flow.packets for flow in before}
-    found = []
+    result = []
     for flow in now:
         last = old.get(flow.key)
         rate = None
         if last is not None and flow.packets is not None and seconds > 0:
             rate = max(0, flow.packets - last) / seconds
-        found.append(Rate(flow, rate))
-    return sorted(found, key=lambda r: (-(r.per_second or 0.0), -(r.flow.packets or 0)))
+        result.append(Rate(flow, rate))
+    return sorted(result, key=lambda rate: (-(rate.per_second or 0.0), -(rate.flow.packets or 0)))

@@ -34,7 +34,7 @@ _READ: dict[int, tuple[str, Callable[[bytes], Any]]] = {  # elements of the IANA
 }
 
 
-class Message(Struct, frozen=True):
+class IpfixMessage(Struct, frozen=True):
     """``exported`` is in seconds since the epoch. ``sequence`` counts the messages with data, also those about the
     exporter itself, whose records are left out."""
 
@@ -45,14 +45,14 @@ class Message(Struct, frozen=True):
     records: tuple[dict[str, Any], ...] = ()
 
 
-class Reader(Struct):
+class IpfixReader(Struct):
     """Reads the messages of one exporter, whose templates come before the records."""
 
     # ID -> (element, length), ...
     templates: dict[int, tuple[tuple[int, int], ...]] = field(default_factory=dict)
 
-    def read(self, message: bytes) -> Message:
-        """Return the records of a message. Raises ValueError for anything else, or when their template is missing."""
+    def read(self, message: bytes) -> IpfixMessage:
+        """Return the records of a message. Raises ValueError if it is invalid or a template is missing."""
         try:
             version, length, exported, sequence, domain = _HEADER.unpack_from(message)
             if version != VERSION or length != len(message):
@@ -67,53 +67,53 @@ class Reader(Struct):
                     records += _records(content, self.templates[kind])
         except (struct.error, LookupError) as error:
             raise ValueError("malformed IPFIX message") from error
-        return Message(exported, sequence, domain, has_data, tuple(records))
+        return IpfixMessage(exported, sequence, domain, has_data, tuple(records))
 
 
 def _sets(message: bytes) -> Iterator[tuple[int, bytes]]:
-    at = _HEADER.size
-    while at < len(message):
-        kind, length = _PAIR.unpack_from(message, at)
-        if length < _PAIR.size or at + length > len(message):
+    offset = _HEADER.size
+    while offset < len(message):
+        kind, length = _PAIR.unpack_from(message, offset)
+        if length < _PAIR.size or offset + length > len(message):
             raise ValueError("malformed set")
-        yield kind, message[at + _PAIR.size : at + length]
-        at += length
+        yield kind, message[offset + _PAIR.size : offset + length]
+        offset += length
 
 
 def _templates(content: bytes, kind: int) -> dict[int, tuple[tuple[int, int], ...]]:
     """Return the fields of each template by its number; none for records about the exporter itself."""
-    found = {}
-    at = 0
-    while at + _PAIR.size <= len(content):
-        number, count = _PAIR.unpack_from(content, at)
-        at += _PAIR.size + (2 if kind == OPTIONS else 0)  # the number of fields that are its scope
+    templates = {}
+    offset = 0
+    while offset + _PAIR.size <= len(content):
+        number, count = _PAIR.unpack_from(content, offset)
+        offset += _PAIR.size + (2 if kind == OPTIONS else 0)  # the number of fields that are its scope
         fields = []
         for _ in range(count):
-            element, length = _PAIR.unpack_from(content, at)
-            at += 2 * _PAIR.size if element & ENTERPRISE else _PAIR.size
+            element, length = _PAIR.unpack_from(content, offset)
+            offset += 2 * _PAIR.size if element & ENTERPRISE else _PAIR.size
             fields.append((element, length))
         if number < FIRST_DATA or not sum(length for _, length in fields):
             raise ValueError("malformed template")  # its records would have no end
-        found[number] = () if kind == OPTIONS else tuple(fields)
-    return found
+        templates[number] = () if kind == OPTIONS else tuple(fields)
+    return templates
 
 
 def _records(content: bytes, template: tuple[tuple[int, int], ...]) -> Iterator[dict[str, Any]]:
-    least = sum(1 if length == VARIABLE else length for _, length in template)
-    at = 0
-    while template and at + least <= len(content):  # what is shorter is padding
+    min_length = sum(1 if length == VARIABLE else length for _, length in template)
+    offset = 0
+    while template and offset + min_length <= len(content):  # A shorter rest is padding.
         record: dict[str, Any] = {}
         for element, length in template:
             if length == VARIABLE:
-                length = content[at]
-                at = at + 1
+                length = content[offset]
+                offset += 1
                 if length == 255:
-                    length = int.from_bytes(content[at : at + 2])
-                    at = at + 2
-            if at + length > len(content):
+                    length = int.from_bytes(content[offset : offset + 2])
+                    offset += 2
+            if offset + length > len(content):
                 raise ValueError("malformed record")
             if element in _READ:
                 name, read = _READ[element]
-                record[name] = read(content[at : at + length])
-            at += length
+                record[name] = read(content[offset : offset + length])
+            offset += length
         yield record

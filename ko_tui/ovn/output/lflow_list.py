@@ -1,6 +1,6 @@
 """Logical flows as ``ovn-sbctl lflow-list`` prints them (ovn-sbctl(8)).
 
-A large cluster has a million of them. They are kept as lines by table, and a flow is taken apart when it is looked at.
+A large cluster has a million of them. They are kept as lines by table, and a flow is parsed when it is needed.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ _TABLE = regex(rb"table=(?P<table>\d+) *\((?P<stage>.*?) *$")
 
 class Flow(Struct, frozen=True):
     """One logical flow. ``uuid`` is the first eight hexadecimal digits, or ""; ``known`` is False for a line that
-    could not be taken apart and is kept as ``raw``. ``datapath`` is a name, a UUID, or a group's UUID."""
+    could not be parsed and is kept as ``raw``. ``datapath`` is a name, a UUID, or a group's UUID."""
 
     datapath: str
     pipeline: str
@@ -41,12 +41,21 @@ class Flow(Struct, frozen=True):
 
 
 def parse_flow(line: str) -> Flow:
-    """Return the flow of a line, which does not tell its datapath; never raises."""
+    """Return the flow on a line, without its datapath and pipeline. Never raises."""
     parts = _FLOW.match(line)
     if parts is None:
         return Flow("", "", 0, "", 0, "", "", raw=line, known=False)
-    place = "", "", int(parts["table"]), parts["stage"]
-    return Flow(*place, int(parts["priority"]), parts["match"], parts["actions"], parts["uuid"] or "", line)
+    return Flow(
+        datapath="",
+        pipeline="",
+        table=int(parts["table"]),
+        stage=parts["stage"],
+        priority=int(parts["priority"]),
+        match=parts["match"],
+        actions=parts["actions"],
+        uuid=parts["uuid"] or "",
+        raw=line,
+    )
 
 
 def parse_flows(text: str) -> Iterator[Flow]:
@@ -74,7 +83,7 @@ class StageFlows(Struct, frozen=True):
 
 
 class FlowList(Sequence[Flow]):
-    """Flows that are taken apart one at a time."""
+    """A list of flows, each of which is parsed on access."""
 
     def __init__(self, lines: list[bytes]) -> None:
         self._lines = lines
@@ -97,12 +106,12 @@ _Tables = defaultdict[bytes, list[bytes]]
 
 
 class FlowStore:
-    """Feed it the output of lflow-list in pieces of any size, then ``finish``."""
+    """The flows of lflow-list. Call ``feed`` with chunks of any size, and then ``finish``."""
 
     def __init__(self) -> None:
         self._rest = b""
         self._pipelines: dict[tuple[str, str, str], _Tables] = {}  # by UUID, name and pipeline of a datapath
-        self._tables: _Tables = defaultdict(list)  # of the pipeline whose flows come
+        self._tables: _Tables = defaultdict(list)  # of the pipeline that is being read
 
     def feed(self, part: bytes) -> None:
         """Take a piece of the stream."""
@@ -128,9 +137,9 @@ class FlowStore:
             for text, lines in tables.items()
             if (table := _TABLE.match(text))
         ]
-        return sorted(stages, key=lambda one: (one.pipeline == "egress", one.table))
+        return sorted(stages, key=lambda table: (table.pipeline == "egress", table.table))
 
     def flows(self, datapath: str, stage: str | None = None) -> FlowList:
-        """Return the flows of a datapath, of one table when named, in the order in which OVN looks at them."""
-        stages = (one for one in self.stages(datapath) if stage in (None, one.stage))
-        return FlowList([line for one in stages for line in one.lines])
+        """Return the flows of a datapath, of one table when named, in the order in which OVN evaluates them."""
+        tables = (table for table in self.stages(datapath) if stage in (None, table.stage))
+        return FlowList([line for table in tables for line in table.lines])

@@ -1,7 +1,7 @@
 """What ``show`` and the list commands of OVN's and Open vSwitch's tools print for people, as rows.
 
 Sources: ovn-nbctl(8), ovn-sbctl(8), ovs-vsctl(8), and recorded output of OVN 22.03 to 26.03. The parsers never raise:
-a line that they do not know is left out.
+an unknown line is skipped.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ _LEVELS = {
     **dict.fromkeys(("port", "nat", "Encap", "Port_Binding", "Port", "Controller"), 1),
     "Interface": 2,
 }
-"""How deep an object stands in its tree. Its indentation may be lost: many chat tools collapse blanks."""
+"""The depth of each kind of object. The indentation cannot be used, since chat tools collapse spaces."""
 _ENTITY = regex(rf"^(?P<kind>{'|'.join(_LEVELS)}) (?P<name>.+)$")
 _NAMED = regex(r"^[0-9a-f-]{36} \((?P<name>.*?)\)(?: \(aka .*\))?$")
 _QUOTED = regex(r'"((?:[^"\\]|\\.)*)"')
@@ -65,18 +65,18 @@ class Entity(Struct):
 def parse_show(text: str) -> list[Entity]:
     """Return the top-level objects of ``ovn-nbctl show``, ``ovn-sbctl show`` or ``ovs-vsctl show``."""
     top: list[Entity] = []
-    around: list[Entity] = []
+    ancestors: list[Entity] = []
     for line in map(str.strip, text.splitlines()):
         if (heading := _ENTITY.match(line)) is not None:
             named = _NAMED.match(heading["name"])
             entity = Entity(heading["kind"], named["name"] if named else heading["name"].strip('"'))
-            while around and _LEVELS[around[-1].kind] >= _LEVELS[entity.kind]:
-                around.pop()
-            (around[-1].children if around else top).append(entity)
-            around.append(entity)
-        elif around and ":" in line:
+            while ancestors and _LEVELS[ancestors[-1].kind] >= _LEVELS[entity.kind]:
+                ancestors.pop()
+            (ancestors[-1].children if ancestors else top).append(entity)
+            ancestors.append(entity)
+        elif ancestors and ":" in line:
             name, _, value = line.partition(":")
-            around[-1].fields[name] = value.strip()
+            ancestors[-1].fields[name] = value.strip()
     return top
 
 
@@ -163,7 +163,7 @@ def parse_nat(text: str) -> list[Nat]:
     return _rows(Nat, _NAT, text)
 
 
-class Vip(Struct, frozen=True):
+class ListedVip(Struct, frozen=True):
     """A row of ``lb-list``: one address of a load balancer, whose name is cut to 16 characters."""
 
     balancer: str
@@ -178,7 +178,7 @@ _VIP = regex(
 )
 
 
-def parse_vips(text: str) -> list[Vip]:
+def parse_vips(text: str) -> list[ListedVip]:
     """Return the rows of ``ovn-nbctl lb-list``, ``ls-lb-list`` or ``lr-lb-list``."""
     vips = []
     balancer = ""
@@ -186,7 +186,9 @@ def parse_vips(text: str) -> list[Vip]:
         if row["uuid"]:
             balancer = row["name"] or row["uuid"]
         vips.append(
-            Vip(balancer, row["protocol"] or "", row["vip"], tuple(re.findall(r"[^\s,]+", row["backends"])))
+            ListedVip(
+                balancer, row["protocol"] or "", row["vip"], tuple(re.findall(r"[^\s,]+", row["backends"]))
+            )
         )
     return vips
 
@@ -246,7 +248,7 @@ def parse_qos(text: str) -> list[Qos]:
     ]
 
 
-class Group(Struct, frozen=True):
+class OpenFlowGroup(Struct, frozen=True):
     """An OpenFlow group. ``buckets`` are the actions of each."""
 
     id: int
@@ -254,14 +256,14 @@ class Group(Struct, frozen=True):
     buckets: tuple[str, ...]
 
 
-# ``group-table-list`` has the number behind.
+# ``group-table-list`` prints the number at the end.
 _GROUP = regex(r"^\s*(?:group_id=(?P<id>\d+),)?type=(?P<type>\w+)(?P<rest>.*?)(?:: (?P<behind>\d+))?\s*$")
 
 
-def parse_groups(text: str) -> list[Group]:
+def parse_groups(text: str) -> list[OpenFlowGroup]:
     """Return the rows of ``ovs-ofctl dump-groups`` or ``ovn-appctl group-table-list``."""
     return [
-        Group(
+        OpenFlowGroup(
             int(row["id"] or row["behind"]),
             row["type"],
             tuple(

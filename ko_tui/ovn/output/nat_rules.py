@@ -10,15 +10,32 @@ from typing import Any
 
 from msgspec import Struct
 
-from ko_tui.ovn.output.forms import form
-from ko_tui.util.regex import regex
+from ko_tui.util.regex import any_of, regex
 
 MAX_JUMPS = 20
 _RULE = regex(r"^ *(?:\[(?P<packets>\d+):\d+\] )?-A (?P<chain>\S+)(?P<words> .*)$")
 _OPTION = regex(r' (! )?(--?[\w-]+)((?: (?:"[^"]*"|[^\s!-]\S*))*)')
-_IGNORED = {"-m", "--comment", "--random-fully", "--random", "--persistent"}  # they select nothing
-_LISTED = regex(f"{form('listed_rule')}$")
-_WORDS = regex(form("rule_words"))
+_IGNORED = {"-m", "--comment", "--random-fully", "--random", "--persistent"}  # These are not conditions.
+NETWORK = any_of(r"!?(?:anywhere|[\da-f]*[.:][\da-f.:]+(?:/\d+)?)")
+# A row of iptables -L. The groups here and in RULE_WORDS are named after the options of iptables.
+LISTED_RULE = any_of(
+    r"(?:\d+ +)??(?:(?P<count>\d+[KMG]?) +\d+[KMG]? +)?(?P<j>[A-Z][\w-]+) +(?P<p>\w+) +(?:-- +)?"
+    rf"(?:(?P<i>\S+) +(?P<o>\S+) +)??(?P<s>{NETWORK}) +(?P<d>{NETWORK})(?P<rest>(?: .*)?)"
+)
+# What follows the columns of such a row, and the parts of a rule of nft.
+RULE_WORDS = any_of(
+    r"/\*.{0,300}?\*/",
+    r'\bcomment "[^"]*"',
+    r"\b(?:fully-)?random(?:-fully)?",
+    r"\bcounter(?: packets (?P<count>\d+) bytes \d+)?",
+    r"\bip6? saddr (?P<s>[\da-f@]\S*)",
+    r"\bip6? daddr (?P<d>[\da-f@]\S*)",
+    r"\b(?P<p>tcp|udp|sctp) (?:dpts?:|dport )(?P<dport>\w\S*)",
+    r"(?<!status )(?<!\S)(?P<j>drop|reject|masquerade|[sd]nat)(?: ip6?)?(?!\S)",
+    r"\bto[: ](?P<to>\S+)",
+)
+_LISTED = regex(f"{LISTED_RULE}$")
+_WORDS = regex(RULE_WORDS)
 _PROTOCOLS = {"1": "icmp", "6": "tcp", "17": "udp", "58": "icmp6", "132": "sctp"}
 _ANY = ("", "*", "0", "all", "any", "anywhere", "0.0.0.0/0", "::/0")
 
@@ -26,7 +43,7 @@ _ANY = ("", "*", "0", "all", "any", "anywhere", "0.0.0.0/0", "::/0")
 class NatRule(Struct, frozen=True):
     """A rule of the table ``nat``: ``matches`` is option -> value, ``packets`` its counter.
 
-    ``to`` has the new address, with a port where that changes too; each connection gets one of several.
+    ``to`` has the new address, with a port if that changes too. Of several, each connection gets one.
     """
 
     chain: str
@@ -36,10 +53,10 @@ class NatRule(Struct, frozen=True):
     packets: int = 0
 
 
-class Flow(Struct, frozen=True):
-    """What the rules look at; ``interface`` is the one by which the packet leaves, "" while it comes in.
+class NatPacket(Struct, frozen=True):
+    """The fields of a packet that rules match on. ``interface`` is the outgoing one, "" before routing.
 
-    ``asked`` is the destination before a DNAT rule changed it, "" where none did.
+    ``asked`` is the original destination if a DNAT rule has changed it, and otherwise "".
     """
 
     source: str
@@ -55,18 +72,18 @@ def read_rules(text: str) -> list[NatRule]:
     """Return the rules that iptables-save(8) or ``iptables -S`` prints."""
     rules = []
     for line in text.splitlines():
-        found = _RULE.match(line)
-        if found is None:
+        rule_line = _RULE.match(line)
+        if rule_line is None:
             continue
         matches: dict[str, str] = {}
-        for negated, option, value in _OPTION.findall(found["words"]):
+        for negated, option, value in _OPTION.findall(rule_line["words"]):
             if option not in _IGNORED:
                 before = f"{matches[option]}, " if option in matches else ""
                 matches[option] = before + negated + value.strip()
         target = matches.pop("-j", "") or matches.pop("-g", "")
         to = matches.pop("--to-source", "") or matches.pop("--to-destination", "")
         rules.append(
-            NatRule(found["chain"], matches, target, (to,) if to else (), int(found["packets"] or 0))
+            NatRule(rule_line["chain"], matches, target, (to,) if to else (), int(rule_line["packets"] or 0))
         )
     return rules
 
@@ -75,18 +92,42 @@ def read_listed_rules(text: str) -> Iterator[NatRule]:
     """Yield the rules that ``iptables -L`` or ``nft list`` prints. Conditions without an option have the key ""."""
     chain = ""
     for line in map(str.strip, text.splitlines()):
-        chain = line.split()[1] if line.lower().startswith("chain ") else chain
-        row = _LISTED.match(line)
-        facts = row.groupdict("") if row else {"rest": "" if line.startswith(("-", "[", "type ")) else line}
-        for word in _WORDS.finditer(rest := facts.pop("rest")):
-            facts |= {name: value for name, value in word.groupdict().items() if value}
-        if target := facts.pop("j", "").upper():
-            to = facts.pop("to", "")
-            count = facts.pop("count", "") or "0"
-            facts["p"] = _PROTOCOLS.get(facts.get("p", ""), facts.get("p", ""))
-            matches = {"-" * len(name[:2]) + name: text for name, text in facts.items() if text not in _ANY}
-            packets = int(count.rstrip("KMG")) * 1000 ** ("KMG".find(count[-1]) + 1)
-            yield NatRule(chain, matches | {"": _WORDS.sub("", rest).strip()}, target, (to,), packets)
+        if line.lower().startswith("chain "):
+            chain = line.split()[1]
+        if rule := _listed_rule(chain, line):
+            yield rule
+
+
+def _listed_rule(chain: str, line: str) -> NatRule | None:
+    """Return the rule on a line, or None if the line has no target."""
+    if row := _LISTED.match(line):
+        options = row.groupdict("")
+    elif line.startswith(("-", "[", "type ")):
+        return None
+    else:
+        options = {"rest": line}
+    rest = options.pop("rest")
+    for word in _WORDS.finditer(rest):
+        options |= {name: value for name, value in word.groupdict().items() if value}
+    target = options.pop("j", "").upper()
+    if not target:
+        return None
+    to = options.pop("to", "")
+    packets = _counter(options.pop("count", ""))
+    protocol = options.get("p", "")
+    options["p"] = _PROTOCOLS.get(protocol, protocol)
+    matches = {_option_name(name): value for name, value in options.items() if value not in _ANY}
+    return NatRule(chain, matches | {"": _WORDS.sub("", rest).strip()}, target, (to,), packets)
+
+
+def _option_name(name: str) -> str:
+    return f"-{name}" if len(name) == 1 else f"--{name}"
+
+
+def _counter(text: str) -> int:
+    """Return the value of a counter such as ``12K``; 0 for ""."""
+    scale = {"K": 10**3, "M": 10**6, "G": 10**9}.get(text[-1:], 1)
+    return int(text.rstrip("KMG") or "0") * scale
 
 
 def read_shared_rules(text: str) -> list[NatRule]:
@@ -123,15 +164,17 @@ def _concatenated(node: Any) -> Iterator[list[Any]]:
                 yield from _concatenated(value)
 
 
-def translating_rule(rules: Sequence[NatRule], chain: str, flow: Flow) -> NatRule | None:
+def translating_rule(rules: Sequence[NatRule], chain: str, packet: NatPacket) -> NatRule | None:
     """Return the rule that translates a packet; None for none. A rule with an unknown condition does not match."""
-    return next(_deciding(rules, chain, flow, MAX_JUMPS), None)
+    return next(_deciding(rules, chain, packet, MAX_JUMPS), None)
 
 
-def _deciding(rules: Sequence[NatRule], chain: str, flow: Flow, jumps: int) -> Iterator[NatRule | None]:
-    """Yield what decides: a rule that translates the packet, or None where the table is left without one."""
+def _deciding(
+    rules: Sequence[NatRule], chain: str, packet: NatPacket, jumps: int
+) -> Iterator[NatRule | None]:
+    """Yield each rule that translates the packet, and None wherever the packet leaves the table untranslated."""
     for rule in rules:
-        if rule.chain != chain or not all(_matches(flow, *match) for match in rule.matches.items()):
+        if rule.chain != chain or not all(_matches(packet, *match) for match in rule.matches.items()):
             continue
         if rule.target in ("SNAT", "DNAT", "MASQUERADE"):
             yield rule
@@ -140,7 +183,7 @@ def _deciding(rules: Sequence[NatRule], chain: str, flow: Flow, jumps: int) -> I
         elif rule.target == "RETURN":
             return
         elif jumps:
-            yield from _deciding(rules, rule.target, flow, jumps - 1)
+            yield from _deciding(rules, rule.target, packet, jumps - 1)
 
 
 @cache
@@ -151,25 +194,25 @@ def _network(text: str) -> ipaddress.IPv4Network | ipaddress.IPv6Network:
 _address = lru_cache(ipaddress.ip_address)
 
 
-def _matches(flow: Flow, option: str, value: str) -> bool:
+def _matches(packet: NatPacket, option: str, value: str) -> bool:
     negated = value.startswith("! ")
     value = value.removeprefix("! ")
     if option in ("-s", "-d"):
-        holds = _address(flow.source if option == "-s" else flow.destination) in _network(value)
+        holds = _address(packet.source if option == "-s" else packet.destination) in _network(value)
     elif option == "-p":
-        holds = value.removeprefix("ipv6-") in (flow.protocol, "all")
+        holds = value.removeprefix("ipv6-") in (packet.protocol, "all")
     elif option == "--dport":
         low, _, high = value.partition(":")
-        holds = int(low) <= flow.port <= int(high or low)
+        holds = int(low) <= packet.port <= int(high or low)
     elif option == "-o":
-        holds = flow.interface == value
+        holds = packet.interface == value
     elif option == "--mark":
         wanted, _, mask = value.partition("/")
-        holds = flow.mark & int(mask or "0xffffffff", 0) == int(wanted, 0)
+        holds = packet.mark & int(mask or "0xffffffff", 0) == int(wanted, 0)
     elif option == "--ctstate":
-        holds = bool(flow.asked) and "DNAT" in value.split(",")
+        holds = bool(packet.asked) and "DNAT" in value.split(",")
     elif option == "--ctorigdst":
-        holds = flow.asked == value.removesuffix("/32")
+        holds = packet.asked == value.removesuffix("/32")
     else:
         return option == "--set-xmark"  # of the target MARK
     return holds is not negated

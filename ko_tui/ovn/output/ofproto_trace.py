@@ -1,21 +1,18 @@
-"""``ofproto/trace`` output (ovs-vswitchd(8)) as passes through the switch with their lookups, and a verdict.
+"""Parse the output of ``ofproto/trace`` (ovs-vswitchd(8)) into passes through the switch, and decide its verdict.
 
-The verdict comes from datapath actions only, a drop from those of the last block: "drop" under a sub-lookup, or in a
-table behind a tunnel output, is no drop of the packet.
+Only the datapath actions decide. A "drop" in a nested lookup, or after an output to a tunnel, does not drop the packet.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
 from enum import StrEnum
+from itertools import chain
 
 from msgspec import Struct, field
 
-from ko_tui.ovn.output.datapath_flows import DEEPEST, NO_PORT, carried_out, output_ports
-from ko_tui.ovn.output.forms import forms
-from ko_tui.ovn.packet import read_flow, split_actions
-from ko_tui.util.regex import regex
+from ko_tui.ovn.output.datapath_flows import carried_out, output_ports
+from ko_tui.util.regex import any_of, regex
 
 _RULE = regex(
     r"^(?P<indent> *)(?P<table>\d+)\. (?P<match>.*?),? ?priority (?P<priority>\d+)"
@@ -26,11 +23,34 @@ _BRIDGE = regex(r'^bridge\("(?P<name>.*)"\)$')
 _RECIRC = regex(r"^recirc\((?P<id>0x[0-9a-f]+)\)(?: - (?P<why>.*))?$")
 _PART = regex(r"^(?P<name>Flow|Final flow|Megaflow|Datapath actions): ?(?P<value>.*)$")
 _FAILED = regex(r"^Translation failed \(.*\), packet is dropped\.$", re.MULTILINE)
-# What a switch that makes its tunnels itself (netdev, DPDK) says when it cannot yet (ofproto-dpif-xlate.c).
+# A userspace datapath (netdev, DPDK) prints this while it lacks the MAC of a next hop (ofproto-dpif-xlate.c).
 _NO_NEIGHBOUR = regex(
     r"^ *-> neighbor cache miss for (?P<hop>\S+) on bridge (?P<bridge>[^,\s]+)", re.MULTILINE
 )
-_DROP_REASONS = {key: regex(sign, re.MULTILINE) for key, sign in forms("drops").items()}
+# Why the switch drops a packet, the most specific message first (ofproto-dpif-xlate.c).
+_DROP_MESSAGES = {
+    # After a tunnel port, a trace without OVN's Geneve option has no output port.
+    "no_option": any_of(r"TUN_METADATA0\[0\.\.15\]->NXM_NX_REG15\[0\.\.15\]\n.* is now 0$"),
+    "no_route": any_of(r"native tunnel routing failed"),
+    "no_neighbour": any_of(r"neighbor cache miss for"),
+    "unknown_port": any_of(r"[Nn]onexistent output port"),
+    "resubmits": any_of(
+        r"[Tt]oo many resubmits",
+        r"over max translation depth",
+        r"over \d+ resubmit",
+        r"Recursion too deep",
+    ),
+    "too_long": any_of(
+        r"resubmits yielded over",
+        r"Stack too deep",
+    ),
+    "input_port": any_of(
+        r"received packet on unknown port",
+        r"no OpenFlow tunnel port for this packet",
+    ),
+    "same_port": any_of(r"skipping output to input port"),
+}
+_DROP_REASONS = {key: regex(pattern, re.MULTILINE) for key, pattern in _DROP_MESSAGES.items()}
 _COMPLAINT = regex(r"^ *>> *(\S.*)$", re.MULTILINE)
 _TUNNEL_TO = regex(r"set_field:([0-9a-fA-F.:]+)->tun_(?:ipv6_)?dst")
 
@@ -40,7 +60,7 @@ class OfVerdict(StrEnum):
     TUNNEL = "tunnel"  # to another node
     CONTROLLER = "controller"
     DROPPED = "dropped"
-    UNFINISHED = "unfinished"  # it goes on in a recirculation that was not traced
+    UNFINISHED = "unfinished"  # it continues in a recirculation that was not traced
     UNKNOWN = "unknown"
 
 
@@ -79,15 +99,15 @@ class OfTrace(Struct):
     outputs: list[str] = field(default_factory=list)
     problem: str = ""
     slow_path: list[str] = field(default_factory=list)  # why the packet is handled in userspace
-    # "172.18.0.4 on br-phys": a tunnel's next hop whose MAC address the switch has to ask for.
+    # "172.18.0.4 on br-phys": a tunnel's next hop whose MAC address is not known yet.
     no_neighbour: str = ""
-    drop_reason: str = ""  # a key of _DROP_REASONS, "complaint", "no_match" or "drop"; of a drop alone
+    drop_reason: str = ""  # a key of _DROP_REASONS, "complaint", "no_match" or "drop"; set only for a drop
     last: OfRule | None = None  # the look-up that dropped it
     tunnel_to: str = ""  # the tunnel's remote address, where one was set
 
 
 def parse(text: str) -> OfTrace:
-    """The passes of an ofproto/trace; never raises."""
+    """Return the passes and the verdict of an ofproto/trace. Never raises."""
     trace = OfTrace()
     builder = _Builder(trace)
     for line in text.removesuffix("\n").split("\n"):
@@ -110,35 +130,42 @@ class _Builder:
             return
         rule = _RULE.match(line) or _NO_MATCH.match(line)
         if rule is not None:
-            self._place(rule, line)
+            self._add_rule(rule, line)
             return
         stripped = line.strip()
-        if (bridge := _BRIDGE.match(stripped)) is not None:
-            if self._block is not None and self._block.datapath_actions:
-                self._fresh()
-            self._now().bridge = self._now().bridge or bridge["name"]
-            self._bridge = bridge["name"]
-        elif (recirc := _RECIRC.match(stripped)) is not None:
-            block = self._fresh()
-            block.recirculation = recirc["id"]
-            block.resumed_because = recirc["why"] or ""
-        elif stripped.startswith("This flow is handled by the userspace slow path"):
-            self._slow = True
-        elif self._slow and stripped.startswith("- "):
-            self._trace.slow_path.append(stripped[2:])
+        self._take_note(stripped)
         if stripped and not line.startswith(" "):
             self._rule = None
         if self._rule is not None:
             self._rule.lines.append(stripped)
 
-    def _now(self) -> OfBlock:
+    def _take_note(self, text: str) -> None:
+        """Take a line that names a bridge, a recirculation, or a reason for the slow path."""
+        if (bridge := _BRIDGE.match(text)) is not None:
+            if self._block is not None and self._block.datapath_actions:
+                self._empty_block()
+            self._current_block().bridge = self._current_block().bridge or bridge["name"]
+            self._bridge = bridge["name"]
+        elif (recirculation := _RECIRC.match(text)) is not None:
+            self._resume(recirculation["id"], recirculation["why"] or "")
+        elif text.startswith("This flow is handled by the userspace slow path"):
+            self._slow = True
+        elif self._slow and text.startswith("- "):
+            self._trace.slow_path.append(text[2:])
+
+    def _resume(self, recirculation: str, reason: str) -> None:
+        block = self._empty_block()
+        block.recirculation = recirculation
+        block.resumed_because = reason
+
+    def _current_block(self) -> OfBlock:
         if self._block is None:
             self._block = OfBlock()
             self._trace.blocks.append(self._block)
         return self._block
 
-    def _fresh(self) -> OfBlock:
-        """A block that has no flow of its own yet; a finished one is followed by a new one."""
+    def _empty_block(self) -> OfBlock:
+        """Return a block that has no flow yet. If the current one has one, start a new block."""
         if self._block is None or self._block.flow or self._block.datapath_actions:
             self._block = OfBlock()
             self._trace.blocks.append(self._block)
@@ -147,19 +174,19 @@ class _Builder:
 
     def _part(self, name: str, value: str) -> None:
         if name == "Flow":
-            block = self._now()
+            block = self._current_block()
             if block.flow or block.datapath_actions:
-                block = self._fresh()
+                block = self._empty_block()
             block.flow = value
         elif name == "Datapath actions":
-            self._now().datapath_actions = value
+            self._current_block().datapath_actions = value
         self._rule = None
 
-    def _place(self, found: re.Match[str], line: str) -> None:
-        groups = found.groupdict()
+    def _add_rule(self, match: re.Match[str], line: str) -> None:
+        groups = match.groupdict()
         indent = len(groups["indent"])
-        wide = indent + len(groups["table"])
-        depth = max(0, (wide - 2 + 3) // 4) if wide > 2 else 0
+        # The table number is two characters wide, and each nested lookup adds four.
+        depth = (indent + len(groups["table"]) + 1) // 4
         rule = OfRule(int(groups["table"]), groups.get("match") or "", line, depth=depth, bridge=self._bridge)
         if groups.get("priority") is None:
             rule.no_match = True
@@ -167,143 +194,67 @@ class _Builder:
             rule.priority = int(groups["priority"])
             rule.cookie = (groups.get("cookie") or "0x0")[2:].zfill(8)
         self._rule = rule
-        self._now().rules.append(rule)
+        self._current_block().rules.append(rule)
 
 
 def _judge(trace: OfTrace, text: str) -> None:
-    blocks = [b for b in trace.blocks if b.datapath_actions]
-    if not blocks:
+    """Set the verdict of a trace, with its outputs or the reason for its drop."""
+    passes = [list(carried_out(block.datapath_actions)) for block in trace.blocks if block.datapath_actions]
+    if not passes:
         trace.problem = text.strip().splitlines()[0] if text.strip() else "it printed nothing"
         return
-    if (failed := _FAILED.search(text)) is not None:
-        trace.problem = failed[0]
+    if (failure := _FAILED.search(text)) is not None:
+        trace.problem = failure[0]
         trace.verdict = OfVerdict.DROPPED
-        _give_reason(trace, text)
-        return
-    words = [word for block in blocks for word in carried_out(block.datapath_actions)]
-    trace.outputs = output_ports(",".join(words))
-    last = list(carried_out(blocks[-1].datapath_actions))
-    if "Trace reached the recirculation limit" in text:
-        trace.verdict = OfVerdict.UNFINISHED
-    elif any(word.startswith(("tnl_push(", "set(tunnel(")) for word in words):
-        trace.verdict = OfVerdict.TUNNEL
-    elif trace.outputs:
-        trace.verdict = OfVerdict.OUTPUT
-    elif any(word.startswith("userspace(") and "controller(" in word for word in last):
-        trace.verdict = OfVerdict.CONTROLLER
-    elif any(word.startswith("recirc(") for word in last):
-        trace.verdict = OfVerdict.UNFINISHED
-    elif any(word.startswith("userspace(") for word in last):
-        trace.verdict = OfVerdict.CONTROLLER
     else:
-        trace.verdict = OfVerdict.DROPPED
-        if (found := _NO_NEIGHBOUR.search(text)) is not None:
-            trace.no_neighbour = f"{found['hop']} on {found['bridge']}"
-        _give_reason(trace, text)
+        actions = list(chain.from_iterable(passes))
+        trace.outputs = output_ports(",".join(actions))
+        trace.verdict = _verdict(text, actions, passes[-1], trace.outputs)
+        if trace.verdict is OfVerdict.DROPPED and (miss := _NO_NEIGHBOUR.search(text)):
+            trace.no_neighbour = f"{miss['hop']} on {miss['bridge']}"
+    if trace.verdict is OfVerdict.DROPPED:
+        _set_drop_reason(trace, text)
 
 
-def _give_reason(trace: OfTrace, text: str) -> None:
-    """Fill in why a packet was dropped: the switch's own message, else the last look-up."""
-    rules = [rule for block in trace.blocks for rule in block.rules]
-    own = [rule for rule in rules if rule.depth == 0] or rules
-    ending = [rule for rule in own[-1:] + rules[-1:] if rule.no_match or "drop" in rule.actions]
-    trace.last = next(iter(ending or own[-1:]), None)
-    if found := _TUNNEL_TO.findall(text):
-        trace.tunnel_to = found[-1]
-    trace.drop_reason = next((key for key, sign in _DROP_REASONS.items() if sign.search(text)), "")
-    if not trace.drop_reason and (complaints := _COMPLAINT.findall(text)):
+def _verdict(text: str, actions: list[str], last_pass: list[str], outputs: list[str]) -> OfVerdict:
+    if "Trace reached the recirculation limit" in text:
+        return OfVerdict.UNFINISHED
+    if any(action.startswith(("tnl_push(", "set(tunnel(")) for action in actions):
+        return OfVerdict.TUNNEL
+    if outputs:
+        return OfVerdict.OUTPUT
+    return _verdict_without_output(last_pass)
+
+
+def _verdict_without_output(actions: list[str]) -> OfVerdict:
+    upcalls = [action for action in actions if action.startswith("userspace(")]
+    if any("controller(" in action for action in upcalls):
+        return OfVerdict.CONTROLLER
+    if any(action.startswith("recirc(") for action in actions):
+        return OfVerdict.UNFINISHED
+    return OfVerdict.CONTROLLER if upcalls else OfVerdict.DROPPED
+
+
+def _set_drop_reason(trace: OfTrace, text: str) -> None:
+    """Set why a packet was dropped, from a message of the switch or else from the last lookup."""
+    trace.last = _dropping_rule(trace)
+    if tunnels := _TUNNEL_TO.findall(text):
+        trace.tunnel_to = tunnels[-1]
+    if reason := next((key for key, message in _DROP_REASONS.items() if message.search(text)), ""):
+        trace.drop_reason = reason
+    elif complaints := _COMPLAINT.findall(text):
         trace.drop_reason = "complaint"
         trace.problem = complaints[-1].strip(" *")
-    if not trace.drop_reason and trace.last is not None:
+    elif trace.last is not None:
         trace.drop_reason = "no_match" if trace.last.no_match else "drop"
 
 
-# -- The packet in the output of ofproto/trace --
-
-
-_SET = regex(r"^set\((eth|ipv4|ipv6|tcp|udp|sctp|arp|nd)\((.*)\)\)$")
-# What set() calls a field, by its group, and what a flow calls it.
-_NAMES = {
-    "eth": {"src": "dl_src", "dst": "dl_dst"},
-    "ipv4": {"src": "nw_src", "dst": "nw_dst", "ttl": "nw_ttl"},
-    "ipv6": {"src": "ipv6_src", "dst": "ipv6_dst", "hlimit": "nw_ttl"},
-    "arp": {"sip": "arp_spa", "tip": "arp_tpa", "op": "arp_op", "sha": "arp_sha", "tha": "arp_tha"},
-    "nd": {"target": "nd_target", "sll": "nd_sll", "tll": "nd_tll"},
-}
-_OUTER = regex(r"ipv[46]\(src=([0-9a-fA-F.:]+),dst=([0-9a-fA-F.:]+)")
-_OPTION = regex(r"\{class=0x102,type=0x80,len=4,(0x[0-9a-f]+)(?:/0x[0-9a-f]+)?\}")  # OVN's own
-_KEY = regex(r"\b(?:tun_id|vni|key)=(0x[0-9a-f]+|\d+)")
-
-
-class Tunnel(Struct, frozen=True):
-    """The outer header: addresses, ``key`` (for OVN: the datapath) and OVN's Geneve option (the two ports)."""
-
-    src: str
-    dst: str
-    key: str
-    option: str = ""
-
-
-class Sent(Struct, frozen=True):
-    """The packet as it leaves by a port of the datapath, in a tunnel or not."""
-
-    port: str
-    protocol: str
-    fields: dict[str, str] = field(default_factory=dict)
-    tunnel: Tunnel | None = None
-
-    def openflow(self, in_port: int, *more: str) -> str:
-        """The flow of ``ofproto/trace`` for this packet where it arrives at ``in_port``; ``more`` is set beside."""
-        parts = [self.protocol, f"in_port={in_port}", *more]
-        if self.tunnel is not None:
-            six = "tun_ipv6" if ":" in self.tunnel.dst else "tun"
-            parts += [f"tun_id={self.tunnel.key}"]
-            if self.tunnel.src:
-                parts += [f"{six}_src={self.tunnel.src}"]
-            parts += [f"{six}_dst={self.tunnel.dst}"]
-            if self.tunnel.option:
-                parts += [f"tun_metadata0={self.tunnel.option}"]
-        return ",".join([*filter(None, parts), *(f"{name}={value}" for name, value in self.fields.items())])
-
-
-def sent(block: OfBlock) -> Iterator[Sent]:
-    """Every copy that one pass through the switch sends off, with what was changed before."""
-    protocol, fields = read_flow(block.flow)
-    yield from _walk(block.datapath_actions, protocol, fields, 0)
-
-
-def _walk(actions: str, protocol: str, fields: dict[str, str], depth: int) -> Iterator[Sent]:
-    now = dict(fields)
-    tunnel = None
-    for word in split_actions(actions):
-        name, bracket, rest = word.partition("(")
-        if bracket and name in ("clone", "check_pkt_len", "gt", "le") and depth < DEEPEST:
-            yield from _walk(rest.removesuffix(")"), protocol, now, depth + 1)
-        elif name == "tnl_push" or word.startswith("set(tunnel("):
-            tunnel = read_tunnel(word)
-        elif (change := _SET.match(word)) is not None:
-            _change(now, change[1], change[2])
-        elif not NO_PORT.match(word):
-            yield Sent(word, protocol, dict(now), tunnel)
-
-
-def read_tunnel(action: str) -> Tunnel:
-    """``set(tunnel(...))`` of the kernel's datapath, or ``tnl_push(...)`` of the one in userspace."""
-    outer = _OUTER.search(action)
-    key = _KEY.search(action)
-    option = _OPTION.search(action)
-    if outer is None:
-        source = re.search(r"\b(?:ipv6_)?src=([0-9a-fA-F.:]+)", action)
-        target = re.search(r"\b(?:ipv6_)?dst=([0-9a-fA-F.:]+)", action)
-        ends = (source[1] if source else "", target[1] if target else "")
-    else:
-        ends = (outer[1], outer[2])
-    return Tunnel(*ends, key[1] if key else "0", option[1] if option else "")
-
-
-def _change(fields: dict[str, str], group: str, text: str) -> None:
-    names = _NAMES.get(group, {"src": f"{group}_src", "dst": f"{group}_dst"})
-    for part in split_actions(text):
-        name, _, value = part.partition("=")
-        if name in names and "/" not in value:
-            fields[names[name]] = value
+def _dropping_rule(trace: OfTrace) -> OfRule | None:
+    """Return the last lookup of the pipeline itself, unless only the last nested one drops."""
+    rules = [rule for block in trace.blocks for rule in block.rules]
+    if not rules:
+        return None
+    last_outer = next((rule for rule in reversed(rules) if rule.depth == 0), rules[-1])
+    return next(
+        (rule for rule in (last_outer, rules[-1]) if rule.no_match or "drop" in rule.actions), last_outer
+    )

@@ -1,4 +1,4 @@
-"""What ovn-trace(8) prints in its detailed form, as a tree.
+"""Parse the output of ovn-trace(8) into a tree.
 
 The forms of OVN 22.03 to 26.03: blocks with a header underlined by dashes, table lines, indented actions, comments,
 ``LOG:`` lines, OpenFlow lines of ``--ovs``. What is not understood is kept as kind ``other``, and so is what was pasted
@@ -13,7 +13,8 @@ from collections.abc import Mapping
 from functools import lru_cache
 from typing import Any
 
-from ko_tui.ovn.output.trace_model import Block, Line, Node, Output, Stage, Trace
+from ko_tui.ovn.output.outcomes import judge
+from ko_tui.ovn.output.trace_model import Block, Output, Stage, Trace, TraceLine, TraceNode
 from ko_tui.util.regex import regex
 
 _STAGE = regex(
@@ -26,12 +27,12 @@ _SHORTENED = regex(
     r"(?P<match>.*), priority (?P<priority>\d+)(?:,.*)?$"
 )
 _NO_MATCH = regex(r"^ *(?P<table>\d+)\. (?P<name>\S+): no match \(implicit drop\)$")
-# A table whose line was cut off at the edge of a window: what it is called and does is known all the same.
+# A table whose line was cut off at the edge of a window: its name and actions are still known.
 _CUT = regex(r"^ *(?P<table>\d+)\. (?P<name>l[rs]_\w+) \((?P<source>[^()]*)\): (?P<match>.*)$")
 _OUTPUT = regex(r'^/\* output to "(?P<port>.*)", type "(?P<type>[^"]*)" \*/$')
 _PIPELINE = regex(r"^(?P<kind>ingress|egress|multicast)\((?P<arguments>.*)\)$")
 _ARGUMENT = regex(r'(?P<name>dp|inport|outport|mcgroup)="(?P<value>.*?)"(?=, \w+="|$)')
-# Headers that are known without their underline, or with one of another length: names are replaced before a post.
+# Headers that are recognised without a matching underline: people replace names before they post a trace.
 _SURE_HEADER = regex(
     r"^(?:(?:ingress|egress|multicast)\(dp=.*\)|ct_\w+(?:\([^;{}]*\))?(?: /\* (?:default|assuming) .*\*/)?"
     r"|clone|arp|nd_n[as]|nd_na_router|icmp[46](?:_error)?|tcp_reset|sctp_abort|reject"
@@ -43,11 +44,11 @@ _SURE_BEGINNINGS = (
 )
 _HEADER = regex(r"^(?P<kind>[a-z]\w*)(?:\((?P<arguments>.*)\))?(?P<rest>(?:: .*)?(?: /\*.*\*/)?)$")
 # What ends a trace at the left margin: the shell's echo of a command, an ofproto/trace, or the other forms of --all.
-_OVER = regex(r"^(?:\+ |Flow: |bridge\(\"|# Summary trace\.|# Minimal trace\.)")
-DEEPEST = 40
-"""Blocks within blocks that are kept as such (ovn-trace nests a few); what is deeper stays on this level, in order."""
-LONGEST_HEADER = 4096
-"""Characters: a longer line is no header, but made to be slow to read."""
+_TRACE_END = regex(r"^(?:\+ |Flow: |bridge\(\"|# Summary trace\.|# Minimal trace\.)")
+MAX_DEPTH = 40
+"""The maximum nesting of blocks. Deeper blocks stay on this level, in order."""
+MAX_HEADER_LENGTH = 4096
+"""The maximum length of a header. The patterns would be slow on a longer line."""
 # A flow that ovn-trace leaves out, since it cannot read it.
 _SKIPPED = regex(
     r"^\S+\|\d+\|ovntrace\|WARN\|(?P<text>.*): parsing (?:expression|actions) failed \((?P<why>.*)\)$"
@@ -66,13 +67,12 @@ _TRACE = regex(
 
 
 def is_trace(text: str) -> bool:
-    """Whether the text holds an ovn-trace, or a part of one."""
+    """Return whether the text holds an ovn-trace, or a part of one."""
     return _TRACE.search(text) is not None
 
 
 def parse(text: str) -> Trace:
-    """The tree of a trace; never raises."""
-    from ko_tui.ovn.output.trace_model import judge
+    """Return the tree of a trace, with its outcomes. Never raises."""
 
     trace = Trace(text)
     builder = Builder(trace)
@@ -86,7 +86,7 @@ def parse(text: str) -> Trace:
 
 
 def is_underline(line: str) -> bool:
-    """A line of dashes only."""
+    """Return whether a line has only dashes."""
     stripped = line.strip()
     return len(stripped) > 1 and set(stripped) == {"-"}
 
@@ -98,7 +98,7 @@ class Builder:
         self._trace = trace
         self._open: list[Block] = []
         self._stage: Stage | None = None
-        self._over = False
+        self._trace_ended = False
 
     def build(self, text: str) -> None:
         # Not splitlines: it also splits at characters that ovn-trace never ends a line with.
@@ -106,15 +106,15 @@ class Builder:
         for line, following in itertools.zip_longest(lines, lines[1:], fillvalue=""):
             if not line.strip():
                 continue
-            if self._over and not _PIPELINE.match(line):
-                self._trace.children.append(Line("other", line.strip()))
-            elif _OVER.match(line) and self._open:
-                self._over = True
+            if self._trace_ended and not _PIPELINE.match(line):
+                self._trace.children.append(TraceLine("other", line.strip()))
+            elif _TRACE_END.match(line) and self._open:
+                self._trace_ended = True
                 self._stage = None
                 self._open.clear()
-                self._trace.children.append(Line("other", line.strip()))
+                self._trace.children.append(TraceLine("other", line.strip()))
             else:
-                self._over = False
+                self._trace_ended = False
                 self._take(line, following)
 
     def _take(self, line: str, following: str) -> None:
@@ -122,42 +122,46 @@ class Builder:
         if is_underline(line):
             return
         if stripped.startswith("LOG:"):
-            self.add(Line("log", stripped))
+            self.add(TraceLine("log", stripped))
         elif _is_header(line, following):
             self.begin(len(line) - len(line.lstrip(" ")), stripped)
         elif (stage := _stage(line)) is not None:
             self.place(_indent_of_stage(line), stage)
         elif stripped.startswith("# ") and self._stage is None and not self._open:
             self._trace.flow = self._trace.flow or stripped[2:]
-            self.add(Line("flow", stripped))
+            self.add(TraceLine("flow", stripped))
         else:
             self.add(self.line(stripped))
 
-    def line(self, stripped: str) -> Line:
-        """One line that is neither a table nor a header."""
-        if stripped == "*** no OpenFlow flows":
-            return Line("openflow", stripped)
-        if stripped.startswith("***"):
-            self._trace.errors.append(stripped.lstrip("* "))
-            return Line("error", stripped)
-        if stripped.startswith("/*") and stripped.endswith("*/"):
-            output = _OUTPUT.match(stripped)
-            if output is None:
-                return Line("comment", stripped)
-            return Line("comment", stripped, Output(output["port"], output["type"]))
-        if stripped.startswith("cookie=") or (" actions=" in stripped and "table=" in stripped):
-            return Line("openflow", stripped)
-        if not self._open and (skipped := _SKIPPED.match(stripped)):
+    def line(self, text: str) -> TraceLine:
+        """Return a stripped line that is neither a table nor a header, and record it if it is an error."""
+        if text == "*** no OpenFlow flows":
+            return TraceLine("openflow", text)
+        if text.startswith("***"):
+            self._trace.errors.append(text.lstrip("* "))
+            return TraceLine("error", text)
+        if text.startswith("/*") and text.endswith("*/"):
+            return _comment(text)
+        if _is_openflow(text):
+            return TraceLine("openflow", text)
+        if not self._open and self._record_message(text):
+            return TraceLine("error", text)
+        return TraceLine("action" if self._is_action(text) else "other", text)
+
+    def _record_message(self, text: str) -> bool:
+        """Record a warning or error that ovn-trace printed before the trace. Return whether the line is one."""
+        if skipped := _SKIPPED.match(text):
             self._trace.skipped.append((skipped["text"], skipped["why"]))
-            return Line("error", stripped)
-        if not self._open and _ERROR.match(stripped):
-            self._trace.errors.append(stripped)
-            return Line("error", stripped)
-        if (stripped.endswith((";", "*/", "};")) and self._stage is not None) or (
-            self._open and stripped.endswith(";")
-        ):
-            return Line("action", stripped)
-        return Line("other", stripped)
+            return True
+        if _ERROR.match(text):
+            self._trace.errors.append(text)
+            return True
+        return False
+
+    def _is_action(self, text: str) -> bool:
+        if self._stage is not None:
+            return text.endswith((";", "*/"))
+        return bool(self._open) and text.endswith(";")
 
     def begin(self, indent: int, header: str) -> None:
         """Begin a block in column ``indent``."""
@@ -166,7 +170,7 @@ class Builder:
             before = self._open.pop()
             if before.indent == indent:
                 _inherit(block, before)
-        del self._open[DEEPEST - 1 :]
+        del self._open[MAX_DEPTH - 1 :]
         if self._open and not block.datapath:
             _inherit(block, self._open[-1])
         _describe(block, header)
@@ -175,30 +179,39 @@ class Builder:
         self._stage = None
 
     def place(self, indent: int, stage: Stage) -> None:
-        """A table line further left than its block ends that block: it goes on where the block was begun."""
+        """Add a stage. If it is further left than its block, that block ends and the outer one continues."""
         while len(self._open) > 1 and indent < self._open[-1].indent:
             self._open.pop()
         self._children().append(stage)
         self._stage = stage
 
-    def _children(self) -> list[Node]:
+    def _children(self) -> list[TraceNode]:
         return self._open[-1].children if self._open else self._trace.children
 
-    def add(self, line: Line) -> None:
-        """Add a line to the table at hand, else to the block."""
+    def add(self, line: TraceLine) -> None:
+        """Add a line to the current stage, or else to the current block."""
         if self._stage is not None:
             self._stage.lines.append(line)
         else:
             self._children().append(line)
 
 
+def _comment(text: str) -> TraceLine:
+    output = _OUTPUT.match(text)
+    return TraceLine("comment", text, Output(output["port"], output["type"]) if output else None)
+
+
+def _is_openflow(text: str) -> bool:
+    return text.startswith("cookie=") or (" actions=" in text and "table=" in text)
+
+
 def _is_header(line: str, following: str) -> bool:
     indent = len(line) - len(line.lstrip(" "))
-    likely = line.startswith(_SURE_BEGINNINGS, indent) and len(line) <= LONGEST_HEADER
+    likely = line.startswith(_SURE_BEGINNINGS, indent) and len(line) <= MAX_HEADER_LENGTH
     if likely and _SURE_HEADER.match(line[indent:]) is not None:
         return True
     return (
-        len(line) <= LONGEST_HEADER
+        len(line) <= MAX_HEADER_LENGTH
         and is_underline(following)
         and len(following) == len(line)
         and following[indent:] == "-" * (len(line) - indent)
@@ -208,25 +221,24 @@ def _is_header(line: str, following: str) -> bool:
 
 
 def _indent_of_stage(line: str) -> int:
-    """The number is printed two wide, so the line of table 7 begins with a space of its own."""
+    """Return the indent of a table line, whose number is padded to two characters."""
     return len(line[: line.index(".")]) - 2
 
 
 def _stage(line: str) -> Stage | None:
-    """Return the table that a line is about; None when it begins with the number of none."""
+    """Return the stage of a table line, or None for any other line."""
     matches = (pattern.match(line) for pattern in (_STAGE, _NO_MATCH, _SHORTENED, _CUT))
-    found = next(filter(None, matches), None)
-    if found is None:
+    match = next(filter(None, matches), None)
+    if match is None:
         return None
-    parts: dict[str, Any] = found.groupdict("")
+    parts: dict[str, Any] = match.groupdict("")
     parts |= {name: int(parts[name]) for name in ("table", "priority") if name in parts}
     return Stage(**parts, no_match="match" not in parts)
 
 
-def _new_block(header: str, around: Block | None) -> Block:
+def _new_block(header: str, parent: Block) -> Block:
     block = Block("", header)
-    if around is not None:
-        _inherit(block, around)
+    _inherit(block, parent)
     _describe(block, header)
     return block
 
@@ -268,9 +280,7 @@ def _describe(block: Block, header: str) -> None:
         block.pipeline = "egress"
 
 
-# -- The nested forms of --summary and --minimal: actions without their tables --
-# They become the tree of a detailed trace, in which the last block of a block stands behind it: that is how the packet
-# goes on.
+# Lines of the nested forms, --summary and --minimal.
 
 
 _BLOCK = regex(r"^ *(?P<header>[a-z]\w*(?:\(.*\))?(?: /\*.*\*/)?) \{$")
@@ -279,45 +289,50 @@ _END = regex(r"^ *\};?$")
 _SENT = regex(r'^output\("(?P<port>.*)"\);$')
 _SUMMARY = regex(r'^(?:ingress|egress)\(dp=".*\{$|^(?: {4})*output\("[^"]*"\);$', re.MULTILINE)
 _TABLE = regex(r"^ *\d+\. \S+.*(?:, priority \d+|no match)", re.MULTILINE)
-COLUMNS = 4
+INDENT = 4
 
 
 def is_summary(text: str) -> bool:
-    """Whether a trace shows actions alone; ``--all`` prints the tables too, and those tell more."""
+    """Return whether a trace has only actions (``--summary``, ``--minimal``). With ``--all`` it has tables too."""
     if "{\n" not in text and 'output("' not in text:
         return False
     return _SUMMARY.search(text) is not None and _TABLE.search(text) is None
 
 
-def read_summary(text: str, builder: Builder) -> list[Node]:
+def read_summary(text: str, builder: Builder) -> list[TraceNode]:
     """Return the nodes of a summary."""
-    top: list[Node] = []
-    around: list[Block] = []
-    for line in text.split("\n"):
-        stripped = line.strip()
-        if _END.match(stripped):
-            del around[-1:]
-        elif (found := _BLOCK.match(line.rstrip("\r"))) is not None:
-            block = _new_block(found["header"], around[-1] if around else None)
-            (around[-1].children if around else top).append(block)
-            around.append(block)
-        elif (empty := _EMPTY.match(line.rstrip("\r"))) is not None:
-            block = _new_block(empty["header"], around[-1] if around else None)
-            block.children.append(Line("action", "drop;"))
-            (around[-1].children if around else top).append(block)
-        elif stripped:
-            node = builder.line(stripped.removesuffix(";") if stripped.startswith("/*") else stripped)
-            if node.kind == "other" and stripped.endswith(";"):
-                node.kind = "action"
-            if (sent := _SENT.match(stripped)) is not None:
-                node.output = Output(sent["port"])
-            (around[-1].children if around else top).append(node)
-    return _in_a_row(top, 0)
+    root = Block("", "")
+    open_blocks = [root]
+    for line in filter(str.strip, text.split("\n")):
+        line = line.rstrip("\r")
+        parent = open_blocks[-1]
+        if _END.match(line.strip()):
+            if parent is not root:
+                open_blocks.pop()
+        elif header := _BLOCK.match(line):
+            open_blocks.append(_new_block(header["header"], parent))
+            parent.children.append(open_blocks[-1])
+        elif header := _EMPTY.match(line):
+            block = _new_block(header["header"], parent)
+            block.children.append(TraceLine("action", "drop;"))
+            parent.children.append(block)
+        else:
+            parent.children.append(_summary_line(line.strip(), builder))
+    return _flatten(root.children, 0)
 
 
-def _in_a_row(nodes: list[Node], indent: int) -> list[Node]:
-    """The nodes with the last block of each block behind it, as ovn-trace prints them in detail."""
-    row: list[Node] = []
+def _summary_line(text: str, builder: Builder) -> TraceLine:
+    line = builder.line(text.removesuffix(";") if text.startswith("/*") else text)
+    if line.kind == "other" and text.endswith(";"):
+        line.kind = "action"
+    if (output := _SENT.match(text)) is not None:
+        line.output = Output(output["port"])
+    return line
+
+
+def _flatten(nodes: list[TraceNode], indent: int) -> list[TraceNode]:
+    """Return the nodes with the last child block of each block moved after it, as in a detailed trace."""
+    row: list[TraceNode] = []
     waiting = list(reversed(nodes))
     while waiting:
         node = waiting.pop()
@@ -326,5 +341,5 @@ def _in_a_row(nodes: list[Node], indent: int) -> list[Node]:
             node.indent = indent
             if node.kind != "multicast" and node.children and isinstance(node.children[-1], Block):
                 waiting.append(node.children.pop())
-            node.children = _in_a_row(node.children, indent + COLUMNS)
+            node.children = _flatten(node.children, indent + INDENT)
     return row

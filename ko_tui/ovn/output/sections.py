@@ -1,4 +1,4 @@
-"""Pasted text split into the outputs that it holds: one trace, then another, then the switch's own, without prompts.
+"""Split a pasted text into the outputs that it holds, and remove the shell prompts.
 
 ``kubectl ko trace`` prints an ovn-trace and then an ofproto/trace, and people paste several commands at once.
 """
@@ -10,24 +10,24 @@ from collections.abc import Iterator
 
 from msgspec import Struct
 
-from ko_tui.ovn.output.forms import form, forms
-from ko_tui.util.regex import regex
+from ko_tui.ovn.output import section_patterns as patterns
+from ko_tui.util.regex import named_groups, regex
 
-Kind = str
+SectionKind = str
 """``trace``, ``ofproto``, ``flows``, ``openflow``, one of ``STATES``, or "" for any other text."""
 
-_PROMPT = regex(rf"{form('prompt')}(?P<command>\S.*)$")
-LOOKUP = regex(f"^{form('lookup')}", re.MULTILINE)
-_MARK = regex(f"^(?:{'|'.join(forms('marks').values())})", re.MULTILINE)
-NOISE = regex(f"^ *{form('noise')}$", re.MULTILINE)
-_WORDS_BELOW = regex(form("words_below"))
-_ANOTHER = regex(form("another"))
-# The end of the first packet or its last copy; what is further in ends another copy.
+_PROMPT = regex(rf"{patterns.PROMPT}(?P<command>\S.*)$")
+LOOKUP = regex(f"^{patterns.LOOKUP}", re.MULTILINE)
+_MARK = regex(f"^(?:{'|'.join(named_groups(patterns.MARKS))})", re.MULTILINE)
+NOISE = regex(f"^ *{patterns.NOISE}$", re.MULTILINE)
+_WORDS_BELOW = regex(patterns.WORDS_BELOW)
+_ANOTHER = regex(patterns.ANOTHER)
+# The end of the first packet or its last copy; a deeper indent ends another copy.
 _ENDED = regex(r'^ {4}(?:drop;|/\* output to ".*", type "(?!patch|l3gateway)\w*" \*/)$')
-LONGEST_LINE = 10_000  # characters that are looked at above a header
+LONGEST_LINE = 10_000  # characters that are searched above a header
 _DASHES = regex(r"^-+$")
 
-_LISTS = forms("lists")
+_LISTS = patterns.LISTS
 _DAEMON = r"\b(?!ovntrace)\w++(?:\([^|)]*\))?\|(?:EMER|ERR|WARN|INFO|DBG)\|"
 _KLOG = r"[IWEF]\d{4} \d\d:\d\d:\d\d\.\d+ +\d+ [\w.:-]+\] "
 _KERNEL = r"(?:nf_conntrack|openvswitch|neighbour): "
@@ -42,12 +42,12 @@ LOG_LINE = regex(
 _TREES = {  # the first line of an object in them; others follow
     "log": rf".{{0,160}}?(?:{_DAEMON}|{_KLOG}|\] {_KERNEL}|kernel: {_KERNEL}).*"
 }
-STATES = frozenset((*_LISTS, *_TREES, *forms("trees"))) - {"records", "datapath"}
-"""Kinds that the form alone decides; records may be logical flows."""
+STATES = frozenset((*_LISTS, *_TREES, *patterns.TREES)) - {"records", "datapath"}
+"""Kinds that are certain from the form of their lines. Records are not: they may be logical flows."""
 _ALL = (
-    *_LISTS.values(),
+    *named_groups(_LISTS),
     rf"(?=[^|\]\n]*+[|\]]|.*kernel: )(?P<log>{_TREES['log']})",
-    *forms("trees").values(),
+    *named_groups(patterns.TREES),
 )
 FORMS = regex(f"^ *+(?:{'|'.join(_ALL)})$", re.MULTILINE)
 
@@ -55,7 +55,7 @@ FORMS = regex(f"^ *+(?:{'|'.join(_ALL)})$", re.MULTILINE)
 class Section(Struct, frozen=True):
     """One output. ``kind`` is "" for text that has no mark of a trace or flows; ``command`` printed it, where shown."""
 
-    kind: Kind
+    kind: SectionKind
     text: str
     command: str = ""
 
@@ -70,19 +70,27 @@ def diff_sides(text: str) -> tuple[str, str] | None:
     """Return a text with the left side of its diff(1) alone, and the right side; None when it has no diff."""
     if (hunk := _HUNK.search(text)) is None:
         return None
-    left, right = ("-", "+") if hunk[0].startswith("@@") else ("<", ">")
+    is_unified = hunk[0].startswith("@@")
     lines = LINE_END.split(text[hunk.start() :])
-    end = next((at for at, line in enumerate(lines) if not _OF_DIFF.match(line)), len(lines))
-    changed = [line for line in lines[:end] if not line.startswith(("--- ", "+++ ", "@@")) and line != "---"]
-    width = 1 if left == "-" else 2  # "< " and "> " have a space of their own
-    sides = [[line[width:] for line in changed if line[:1] in (side, " ")] for side in (left, right)]
+    end = next((index for index, line in enumerate(lines) if not _OF_DIFF.match(line)), len(lines))
+    left = _diff_side(lines[:end], "-" if is_unified else "<")
+    right = _diff_side(lines[:end], "+" if is_unified else ">")
     above = re.sub(r"(?m)^(?:---|\+\+\+) .*", "", text[: hunk.start()])
-    return "\n".join([above, *sides[0]]), "\n".join([*sides[1], "", *lines[end:]])
+    return "\n".join([above, *left]), "\n".join([*right, "", *lines[end:]])
+
+
+def _diff_side(lines: list[str], marker: str) -> list[str]:
+    """Return the context lines of a diff and those with a marker, without their prefix."""
+    width = 2 if marker in "<>" else 1  # "< " and "> " include a space.
+    content = (line for line in lines if not line.startswith(("--- ", "+++ ", "@@")) and line != "---")
+    return [line[width:] for line in content if line[:1] in (marker, " ")]
 
 
 def sections(text: str) -> list[Section]:
     """Return the outputs within ``text`` in order; blank ones, shell prompts and the commands are left out."""
-    return [part for section in _split(text) for part in _by_form(section) if part.text.strip()]
+    return [
+        part for section in _split_at_marks(text) for part in _split_by_form(section) if part.text.strip()
+    ]
 
 
 def whole_log(text: str) -> Section | None:
@@ -91,28 +99,28 @@ def whole_log(text: str) -> Section | None:
     return Section("log", text) if sum(1 for _ in filter(LOG_LINE.match, lines)) > 0.7 * len(lines) else None
 
 
-def _by_form(section: Section) -> Iterator[Section]:
+def _split_by_form(section: Section) -> Iterator[Section]:
     """Split off the lists and trees, also from below a trace. A list ends where a line has another form."""
     text = section.text
     kind = section.kind
     start = 0
     end = 0
-    for found in FORMS.finditer(text):
-        now = found.lastgroup or ""
-        if kind in _LISTS and NOISE.sub("", text[end : found.start()]).strip():
+    for match in FORMS.finditer(text):
+        next_kind = match.lastgroup or ""
+        if kind in _LISTS and NOISE.sub("", text[end : match.start()]).strip():
             yield Section(kind, text[start:end], section.command)
             start = end
             kind = ""
-        if now != kind or _ANOTHER.match(found[0]):
-            yield from _ended(kind, text[start : found.start()], end - start, section.command)
-            start = found.start()
-            kind = now
-        end = found.end()
-    yield from _ended(kind, text[start:], end - start, section.command)
+        if next_kind != kind or _ANOTHER.match(match[0]):
+            yield from _split_off_prose(kind, text[start : match.start()], end - start, section.command)
+            start = match.start()
+            kind = next_kind
+        end = match.end()
+    yield from _split_off_prose(kind, text[start:], end - start, section.command)
 
 
-def _ended(kind: Kind, text: str, end: int, command: str) -> Iterator[Section]:
-    """Yield an output, and the text below it: behind the ``end`` of a list, else a paragraph of people's words."""
+def _split_off_prose(kind: SectionKind, text: str, end: int, command: str) -> Iterator[Section]:
+    """Yield an output and the text below it: all after the ``end`` of a list, or else a last paragraph of prose."""
     if kind not in _LISTS:
         end = text.rstrip().rfind("\n\n")
         if end < 0 or kind in ("", "log", "ofproto") or not _WORDS_BELOW.fullmatch(text[end:].strip()):
@@ -121,57 +129,68 @@ def _ended(kind: Kind, text: str, end: int, command: str) -> Iterator[Section]:
     yield Section("", text[end:], command)
 
 
-def _split(text: str) -> Iterator[Section]:
-    start = 0
-    kind = ""
-    command = ""
-    packet = tables = False  # of the present trace: printed already
-    finished = False  # the switch's pass ended, and no other has begun
-    for mark in _MARK.finditer(text):
-        found = mark.lastgroup or ""
-        line = mark[0]
-        if found == "prompt":
-            yield Section(kind, text[start : mark.start()], command)
-            start = mark.end()
-            kind = ""
-            packet = False
-            tables = False
-            finished = False
-            command = shell_command(line)
-            continue
-        if found == "trace":
-            another = kind != "trace" or (tables and _begins_alone(text, mark.start(), line))
-            now = "trace"
-            packet = packet and not another
-            tables = True
-        elif found in ("warning", "packet"):
-            another = kind != "trace" or packet or tables
-            now = "trace"
-            packet = found == "packet"
-            tables = False
-        elif found == "ofproto":
-            another = kind != "ofproto" or (finished and line.startswith(("Flow: ", 'bridge("')))
-            now = "ofproto"
-            finished = line.startswith("Datapath actions: ")
+class _Splitter:
+    """The state of the current output while a text is scanned for marks."""
+
+    def __init__(self, text: str) -> None:
+        self._text = text
+        self.kind = ""
+        self._has_packet = False  # The trace has its first line.
+        self._has_tables = False
+        self._pass_ended = False  # The last line of an ofproto/trace was "Datapath actions".
+
+    def starts_section(self, mark: re.Match[str]) -> str:
+        """Take a mark. Return the kind of the output that it starts, or "" if it continues the current one."""
+        name = mark.lastgroup or ""
+        if name in ("trace", "warning", "packet"):
+            return "trace" if self._starts_trace(name, mark) else ""
+        is_new = self.kind != name
+        if name == "ofproto":
+            is_new = is_new or (self._pass_ended and mark[0].startswith(("Flow: ", 'bridge("')))
+            self._pass_ended = mark[0].startswith("Datapath actions: ")
+        return name if is_new else ""
+
+    def _starts_trace(self, name: str, mark: re.Match[str]) -> bool:
+        if name == "trace":
+            is_new = self.kind != "trace" or (
+                self._has_tables and _begins_alone(self._text, mark.start(), mark[0])
+            )
+            self._has_packet = self._has_packet and not is_new
         else:
-            another = kind != found
-            now = found
-        if another:
-            yield Section(kind, text[start : mark.start()], command)
-            command = command if kind == "" else ""  # what was printed before it was no output of its own
+            is_new = self.kind != "trace" or self._has_packet or self._has_tables
+            self._has_packet = name == "packet"
+        self._has_tables = name == "trace"
+        return is_new
+
+
+def _split_at_marks(text: str) -> Iterator[Section]:
+    """Yield the parts of a text between prompts and the first lines of traces and flow lists."""
+    start = 0
+    command = ""
+    splitter = _Splitter(text)
+    for mark in _MARK.finditer(text):
+        if mark.lastgroup == "prompt":
+            yield Section(splitter.kind, text[start : mark.start()], command)
+            start = mark.end()
+            command = shell_command(mark[0])
+            splitter = _Splitter(text)
+        elif kind := splitter.starts_section(mark):
+            yield Section(splitter.kind, text[start : mark.start()], command)
+            if splitter.kind:  # The command belongs to the first output after it.
+                command = ""
             start = mark.start()
-            kind = now
-    yield Section(kind, text[start:], command)
+            splitter.kind = kind
+    yield Section(splitter.kind, text[start:], command)
 
 
 def shell_command(line: str) -> str:
-    """Return the command behind a shell's prompt; "" for a line without one."""
-    found = _PROMPT.match(line)
-    return found["command"].strip(" `") if found else ""
+    """Return the command after a shell prompt; "" for a line without one."""
+    match = _PROMPT.match(line)
+    return match["command"].strip(" `") if match else ""
 
 
 def _begins_alone(text: str, at: int, line: str) -> bool:
-    """Whether a pipeline begins another trace: people's own words or the end of a packet stand above it."""
+    """Return whether a pipeline header starts another trace: prose or the end of a packet is above it."""
     if not line.startswith("ingress("):
         return False
     before = text[max(0, at - LONGEST_LINE) : at].rstrip().rpartition("\n")[2]

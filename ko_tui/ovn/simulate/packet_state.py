@@ -18,7 +18,7 @@ from msgspec.structs import replace
 from ko_tui.ovn.language.lexer import ip4, ip6, mac
 from ko_tui.ovn.language.match import FieldRef
 from ko_tui.ovn.language.symbols import table
-from ko_tui.ovn.output.trace_model import Line, Stage
+from ko_tui.ovn.output.trace_model import Stage, TraceLine
 from ko_tui.ovn.packet import CT_STATES, TCP_FLAGS, openflow_name
 from ko_tui.ovn.versions import OvnVersion
 
@@ -288,9 +288,9 @@ class TraceNode(msgspec.Struct, eq=False):
     text: str = ""  # of a title
     stage: Stage | None = None  # of a table
     always_indent: bool = False
-    children: list[TraceNode | Line | str] = []
+    children: list[TraceNode | TraceLine | str] = []
 
-    def add(self, line: Line | str) -> None:
+    def add(self, line: TraceLine | str) -> None:
         """Add a line."""
         self.children.append(line)
 
@@ -301,9 +301,9 @@ class TraceNode(msgspec.Struct, eq=False):
         return child
 
 
-def laid_out(root: TraceNode) -> Iterator[tuple[int, TraceNode | Line | str]]:
+def laid_out(root: TraceNode) -> Iterator[tuple[int, TraceNode | TraceLine | str]]:
     """Yield what is below ``root`` in printed order with its column. A last node is not indented."""
-    stack: list[tuple[list[TraceNode | Line | str], int, int]] = [(root.children, 0, 0)]
+    stack: list[tuple[list[TraceNode | TraceLine | str], int, int]] = [(root.children, 0, 0)]
     while stack:
         nodes, at, level = stack.pop()
         for number in range(at, len(nodes)):

@@ -10,8 +10,9 @@ from msgspec import Struct, field
 from msgspec.structs import replace
 
 from ko_tui.ovn.explain.model import ExplainedStage
+from ko_tui.ovn.output.outcomes import judge
 from ko_tui.ovn.output.ovn_trace import Builder
-from ko_tui.ovn.output.trace_model import Line, Trace, Verdict, judge, states_for_answer
+from ko_tui.ovn.output.trace_model import Trace, TraceLine, Verdict, states_for_answer
 from ko_tui.ovn.ovsdb.file import Database
 from ko_tui.ovn.packet import TCP_SYN
 from ko_tui.ovn.simulate.clauses import fields_of, next_hop_of
@@ -99,7 +100,7 @@ class Simulation(Struct):
                 elif node.stage is not None:
                     builder.place(column, node.stage)
                 elif node.text.startswith("LOG:"):
-                    builder.add(Line("log", node.text))
+                    builder.add(TraceLine("log", node.text))
                 else:
                     builder.begin(column, node.text)
             judge(trace)

@@ -12,8 +12,8 @@ from msgspec.structs import replace
 
 from ko_tui.ovn.language.actions import Action, Call, Endpoint, Next, Pipeline, Result, printed, zoned
 from ko_tui.ovn.language.lexer import Format, ip4, ip6
-from ko_tui.ovn.output.trace_model import Line
 from ko_tui.ovn.output.trace_model import Stage as Visited
+from ko_tui.ovn.output.trace_model import TraceLine
 from ko_tui.ovn.simulate.effects import Effects, nested_packet
 from ko_tui.ovn.simulate.flow_index import Flow, FlowIndex, Step
 from ko_tui.ovn.simulate.options import Choices
@@ -140,13 +140,18 @@ class Walker:
                 pool.submit(self.actions, flow.actions, shown.lines, step, state, node).result()
         self.depth -= 1
 
-    def _lines(self, actions: Sequence[Action], pipeline: Pipeline, table: int) -> list[Line]:
+    def _lines(self, actions: Sequence[Action], pipeline: Pipeline, table: int) -> list[TraceLine]:
         """Return a line for each action."""
         texts = (printed([action], pipeline, table, self.zoned) for action in actions)
-        return [Line("action", self.index.friendly(text)) for text in texts]
+        return [TraceLine("action", self.index.friendly(text)) for text in texts]
 
     def actions(
-        self, actions: Sequence[Action], lines: Sequence[Line], step: Step, state: State, parent: TraceNode
+        self,
+        actions: Sequence[Action],
+        lines: Sequence[TraceLine],
+        step: Step,
+        state: State,
+        parent: TraceNode,
     ) -> None:
         """Carry out a list of actions, printed as ``lines``; ``state`` changes."""
         if not actions:

@@ -19,7 +19,7 @@ from ko_tui.backend.source import PODS, Cancel
 from ko_tui.backend.views import Pod
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.i18n import N_, tr
-from ko_tui.ovn.output.cluster_status import parse_northd
+from ko_tui.ovn.output.northd_status import parse_northd
 
 LeaderRole = Literal["nb", "sb", "northd"]
 ROLES: dict[LeaderRole, str] = {

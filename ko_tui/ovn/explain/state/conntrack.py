@@ -8,7 +8,7 @@ from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.state.model import ExplainedState, ToolOutput
 from ko_tui.ovn.explain.values import describe_ct_state, parse_ct_state
-from ko_tui.ovn.output.datapath_flows import Connection, parse_connections
+from ko_tui.ovn.output.conntrack import ConntrackEntry, parse_connections
 from ko_tui.ovn.packet import with_port
 from ko_tui.util.regex import regex
 
@@ -36,7 +36,7 @@ def explain_connections(output: ToolOutput) -> ExplainedState | None:
     return ExplainedState(tr("Tracked connections: {count}.", count=len(connections)), problems, rows)
 
 
-def _older_than_nat_rule(connections: Sequence[Connection]) -> Iterator[str]:
+def _older_than_nat_rule(connections: Sequence[ConntrackEntry]) -> Iterator[str]:
     """Yield each unanswered connection without SNAT, if another one between the same hosts has SNAT."""
     translated = {_hosts(connection) for connection in connections if connection.source_nat}
     for connection in connections:
@@ -52,11 +52,11 @@ def _older_than_nat_rule(connections: Sequence[Connection]) -> Iterator[str]:
             )
 
 
-def _hosts(connection: Connection) -> tuple[str, int, str, str]:
+def _hosts(connection: ConntrackEntry) -> tuple[str, int, str, str]:
     return connection.protocol, connection.zone, connection.original.source, connection.original.destination
 
 
-def _connection_row(connection: Connection) -> str:
+def _connection_row(connection: ConntrackEntry) -> str:
     parts = [tr("{way} (zone {zone})", way=_describe_connection(connection), zone=connection.zone)]
     if (destination := connection.destination_nat) and destination[0]:
         parts.append(tr("destination translated to {address}", address=with_port(*destination)))
@@ -67,7 +67,7 @@ def _connection_row(connection: Connection) -> str:
     return "; ".join(parts)
 
 
-def _describe_connection(connection: Connection) -> str:
+def _describe_connection(connection: ConntrackEntry) -> str:
     original = connection.original
     source = with_port(original.source, original.source_port)
     destination = with_port(original.destination, original.destination_port)

@@ -9,7 +9,7 @@ from ko_tui.ovn.explain.openflow_syntax import describe_actions
 from ko_tui.ovn.explain.state.conflicts import shared_keys
 from ko_tui.ovn.explain.state.model import ExplainedState, ToolOutput
 from ko_tui.ovn.explain.wording import join_list
-from ko_tui.ovn.output.listings import Group, Vip, parse_groups, parse_vips
+from ko_tui.ovn.output.listings import ListedVip, OpenFlowGroup, parse_groups, parse_vips
 from ko_tui.util.regex import regex
 
 _BACKEND = regex(r"\bnat\(dst=([^,)]+)\)")
@@ -37,7 +37,7 @@ def explain_load_balancers(output: ToolOutput) -> ExplainedState | None:
     return ExplainedState(summary, problems, rows)
 
 
-def _vip_problems(vips: Sequence[Vip]) -> Iterator[str]:
+def _vip_problems(vips: Sequence[ListedVip]) -> Iterator[str]:
     for vip in vips:
         if not vip.backends:
             yield tr(
@@ -69,7 +69,7 @@ def explain_groups(output: ToolOutput) -> ExplainedState | None:
     return ExplainedState(tr("OpenFlow groups: {count}.", count=len(groups)), problems, rows)
 
 
-def _group_row(group: Group) -> str:
+def _group_row(group: OpenFlowGroup) -> str:
     backends = [nat[1] for bucket in group.buckets if (nat := _BACKEND.search(bucket))]
     if len(backends) == len(group.buckets):
         return tr("group {id}: load balancing to {backends}", id=group.id, backends=backends)

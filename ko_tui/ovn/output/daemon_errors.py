@@ -1,0 +1,51 @@
+"""Why a daemon did not respond, from the error output of its control tool."""
+
+from __future__ import annotations
+
+from ko_tui.catalog import has_text, text_for
+from ko_tui.i18n import tr
+from ko_tui.util.regex import regex
+
+_PREFIX = regex(r"^(?:\d{4}-\d\d-\d\dT[\d:.]+Z\|\d+\|\w+\|\w+\||ov[ns]-\w+: )+")
+_NOT_RUNNING = regex(
+    r"cannot read pidfile .*\(No such (?:process|file or directory)\)"
+    r"|cannot connect to .*\((?:Connection refused|No such file or directory)\)"
+    r"|failed to open socket \((?:Connection refused|No such file or directory)\)"
+    r"|is not a bridge or a socket"
+)
+NOT_RUNNING = tr("not running")
+STUCK = tr("it runs, and is stuck or very busy")
+ALARM = "Alarm clock"  # printed by the tools of OVN and Open vSwitch when their --timeout ends them
+
+
+def daemon_of(tool: str) -> str:
+    """Return the daemon that a tool connects to: ``ovs-vswitchd`` for ``ovs-ofctl``."""
+    key = f"tools.daemon.{tool}"
+    return text_for(key if has_text(key) else "tools.daemon.other")
+
+
+def gave_up(stderr: str) -> bool:
+    """Return whether the tool's own time limit ended it. The message is from fatal-signal.c of Open vSwitch."""
+    return ALARM in stderr
+
+
+def is_not_running(stdout: str, stderr: str) -> bool:
+    """Return whether a tool failed because its daemon is not running, as opposed to stuck."""
+    output = stderr.strip() or stdout.strip()
+    return not gave_up(output) and _NOT_RUNNING.search(_last_message(output)) is not None
+
+
+def why_silent(stdout: str, stderr: str) -> str:
+    """Return why a daemon did not respond, in one line; ``no answer`` if there is no output."""
+    output = stderr.strip() or stdout.strip()
+    if not output:
+        return tr("no answer")
+    if gave_up(output):
+        return tr("no answer in time: {why}", why=STUCK)
+    if is_not_running(stdout, stderr):
+        return tr("{state}: {words}", state=NOT_RUNNING, words=_last_message(output))
+    return _last_message(output)
+
+
+def _last_message(output: str) -> str:
+    return _PREFIX.sub("", output.splitlines()[-1].strip()) if output else ""
