@@ -7,7 +7,7 @@ from typing import Literal
 
 from msgspec import Struct
 
-from ko_tui.ovn.output.daemon_errors import is_not_running, why_silent
+from ko_tui.ovn.output.daemon_errors import silence_kind, why_silent
 from ko_tui.util.regex import regex
 
 RaftKind = Literal["clustered", "standalone", "unknown cluster", "silent", "unreadable"]
@@ -81,7 +81,7 @@ def parse_status(text: str, stderr: str = "") -> RaftStatus:
     if "unknown cluster" in stderr or "unknown cluster" in text:
         return RaftStatus("unknown cluster", problem=stderr.strip())
     if not text.strip():
-        return RaftStatus("silent", problem=why_silent(text, stderr), stopped=is_not_running(text, stderr))
+        return RaftStatus("silent", problem=why_silent(text, stderr), stopped=silence_kind(text, stderr) == "not_running")
     facts, servers = _read_lines(text)
     if "Role" not in facts and "Server ID" not in facts:
         return RaftStatus("unreadable", problem=stderr.strip())

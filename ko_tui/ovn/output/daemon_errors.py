@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Literal
+
 from ko_tui.catalog import has_text, text_for
 from ko_tui.i18n import tr
 from ko_tui.util.regex import regex
@@ -29,10 +31,12 @@ def gave_up(stderr: str) -> bool:
     return ALARM in stderr
 
 
-def is_not_running(stdout: str, stderr: str) -> bool:
-    """Return whether a tool failed because its daemon is not running, as opposed to stuck."""
+def silence_kind(stdout: str, stderr: str) -> Literal["", "not_running", "stuck"]:
+    """Return why a daemon did not respond, as a key; "" for any other reason."""
     output = stderr.strip() or stdout.strip()
-    return not gave_up(output) and _NOT_RUNNING.search(_last_message(output)) is not None
+    if gave_up(output):
+        return "stuck"
+    return "not_running" if _NOT_RUNNING.search(_last_message(output)) else ""
 
 
 def why_silent(stdout: str, stderr: str) -> str:
@@ -42,7 +46,7 @@ def why_silent(stdout: str, stderr: str) -> str:
         return tr("no answer")
     if gave_up(output):
         return tr("no answer in time: {why}", why=STUCK)
-    if is_not_running(stdout, stderr):
+    if silence_kind(stdout, stderr) == "not_running":
         return tr("{state}: {words}", state=NOT_RUNNING, words=_last_message(output))
     return _last_message(output)
 
