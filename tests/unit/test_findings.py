@@ -26,16 +26,12 @@ from ko_tui.backend.status.model import (
     RestoreHealth,
     WaitingPod,
 )
-from ko_tui.ovn.output.cluster_status import RaftStatus
-from ko_tui.ovn.output.cluster_status import parse_status
-from ko_tui.ovn.output.daemon_errors import STUCK
-from ko_tui.ovn.output.daemon_errors import why_silent
-from ko_tui.ovn.output.northd_status import parse_northd
-from ko_tui.backend.status.raft_state import DISCONNECTED
-from ko_tui.backend.status.raft_state import is_unknown
+from ko_tui.backend.status.raft_state import DISCONNECTED, is_unknown
 from ko_tui.backend.status.rules import evaluate_health
 from ko_tui.backend.status.trends import HealthTrends
-from ko_tui.ovn.output.cluster_status import silence_kind
+from ko_tui.ovn.output.cluster_status import RaftStatus, parse_status
+from ko_tui.ovn.output.daemon_errors import STUCK, silence_kind, why_silent
+from ko_tui.ovn.output.northd_status import parse_northd
 
 FIXTURE = Path(__file__).parent.parent / "fixtures" / "raft" / "cluster-status.jsonl.xz"
 RELEASES = (0, 1)  # the fixture holds each situation of 22.03 first, then of 25.03

@@ -35,9 +35,9 @@ from ko_tui.ovn.explain.catalogue import section_text
 from ko_tui.ovn.explain.model import ObjectRef
 from ko_tui.ovn.explain.northbound import find_owner
 from ko_tui.ovn.explain.objects import ObjectNames, object_json, owner_label, port_object
-from ko_tui.ovn.output.drop_reasons import reason_of
 from ko_tui.ovn.explain.reasons import reason_text
 from ko_tui.ovn.explain.to_json import fields_of
+from ko_tui.ovn.output.drop_reasons import reason_of
 from ko_tui.ovn.output.dump_flows import OpenFlow, logical_keys, parse_line
 from ko_tui.ovn.output.trace_model import Outcome, Stage, Verdict
 from ko_tui.ovn.ovsdb.rows import Row

@@ -22,7 +22,7 @@ from ko_tui.backend.status.model import Health, LeaderEndpoint, NorthdHealth, Re
 from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
-from ko_tui.ovn.output.cluster_status import parse_northd
+from ko_tui.ovn.output.northd_status import parse_northd
 
 TIMEOUT = 8.0  # seconds for one command
 LEADER_LABELS = ("ovn-nb-leader", "ovn-sb-leader", "ovn-northd-leader")

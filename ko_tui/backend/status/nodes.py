@@ -19,7 +19,7 @@ from ko_tui.backend.status.model import ChassisHealth, Health
 from ko_tui.backend.views import Node
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
-from ko_tui.ovn.output.cluster_status import silence_kind, why_silent
+from ko_tui.ovn.output.daemon_errors import silence_kind, why_silent
 from ko_tui.ovn.ovsdb.rows import Row, many
 
 TIMEOUT = 8.0  # seconds for one command

@@ -30,9 +30,10 @@ from ko_tui.backend.source import (
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.backend.views import Node, Service, ServicePort
 from ko_tui.i18n import plural, tr
-from ko_tui.ovn.output.nat_rules import Flow, translating_rule
+from ko_tui.ovn.output.nat_rules import translating_rule
 from ko_tui.ovn.ovsdb.rows import Row, many
 from ko_tui.ovn.packet import split_port
+from ko_tui.ovn.output.nat_rules import NatPacket
 
 CLIENT_MAC = "0a:00:00:00:00:01"  # for a sender on a physical network, which OVN has no port for
 
@@ -195,7 +196,7 @@ class _EntranceSearch:
 
     def _through_gateway(self, pod: KubeObject, address: str) -> Entrance:
         request = self.request
-        flow = Flow(self.client.ips[0], address, str(request.protocol), request.dst_port)
+        flow = NatPacket(self.client.ips[0], address, str(request.protocol), request.dst_port)
         rule = translating_rule(read_nat_rules(self.cluster, pod), "PREROUTING", flow)
         values = {"gateway": pod.key, "address": address}
         if rule is None:

@@ -11,11 +11,8 @@ from collections.abc import Iterator
 from msgspec import Struct, field
 
 from ko_tui.ovn.explain.symbolic_packet import RunningPacket
-from ko_tui.ovn.output.trace_model import Block
-from ko_tui.ovn.output.trace_model import Stage
-from ko_tui.ovn.output.trace_model import Trace
-from ko_tui.ovn.output.trace_model import TraceNode
 from ko_tui.ovn.explain.trail import Trail
+from ko_tui.ovn.output.trace_model import Block, Stage, Trace, TraceNode
 
 _PIPELINES = ("ingress", "egress")
 

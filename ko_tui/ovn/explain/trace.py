@@ -19,8 +19,9 @@ from ko_tui.ovn.explain.releases import infer_version
 from ko_tui.ovn.explain.stage import StageContext, changed_names, explain_stage, register_values
 from ko_tui.ovn.explain.trail import final_hop
 from ko_tui.ovn.language.match import required
-from ko_tui.ovn.output.trace_model import Block, Line, Outcome, Stage, Trace
+from ko_tui.ovn.output.trace_model import Block, Outcome, Stage, Trace
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
+from ko_tui.ovn.output.trace_model import TraceLine
 
 LOOK_AHEAD = 80
 """The number of later stages whose matches may reveal the result of a lookup."""
@@ -151,7 +152,7 @@ class _Walk:
         stage.packet.update({name: packet.read(name) for name in names})
         stage.changed += [name for name in names if name not in stage.changed]
 
-    def _visit_line(self, line: Line, branch: Branch) -> None:
+    def _visit_line(self, line: TraceLine, branch: Branch) -> None:
         """Apply a line outside of a stage: a comment, or an action within a block such as ``arp { }``."""
         if line.kind == "action":
             for action in parsed_actions(line.text, self._version):

@@ -81,7 +81,9 @@ def parse_status(text: str, stderr: str = "") -> RaftStatus:
     if "unknown cluster" in stderr or "unknown cluster" in text:
         return RaftStatus("unknown cluster", problem=stderr.strip())
     if not text.strip():
-        return RaftStatus("silent", problem=why_silent(text, stderr), stopped=silence_kind(text, stderr) == "not_running")
+        return RaftStatus(
+            "silent", problem=why_silent(text, stderr), stopped=silence_kind(text, stderr) == "not_running"
+        )
     facts, servers = _read_lines(text)
     if "Role" not in facts and "Server ID" not in facts:
         return RaftStatus("unreadable", problem=stderr.strip())
