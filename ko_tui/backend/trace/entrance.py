@@ -30,10 +30,9 @@ from ko_tui.backend.source import (
 from ko_tui.backend.trace.request import TraceRequest
 from ko_tui.backend.views import Node, Service, ServicePort
 from ko_tui.i18n import plural, tr
-from ko_tui.ovn.output.nat_rules import translating_rule
+from ko_tui.ovn.output.nat_rules import NatPacket, translating_rule
 from ko_tui.ovn.ovsdb.rows import Row, many
 from ko_tui.ovn.packet import split_port
-from ko_tui.ovn.output.nat_rules import NatPacket
 
 CLIENT_MAC = "0a:00:00:00:00:01"  # for a sender on a physical network, which OVN has no port for
 

@@ -19,9 +19,8 @@ from ko_tui.ovn.explain.releases import infer_version
 from ko_tui.ovn.explain.stage import StageContext, changed_names, explain_stage, register_values
 from ko_tui.ovn.explain.trail import final_hop
 from ko_tui.ovn.language.match import required
-from ko_tui.ovn.output.trace_model import Block, Outcome, Stage, Trace
+from ko_tui.ovn.output.trace_model import Block, Outcome, Stage, Trace, TraceLine
 from ko_tui.ovn.versions import DEFAULT, OvnVersion
-from ko_tui.ovn.output.trace_model import TraceLine
 
 LOOK_AHEAD = 80
 """The number of later stages whose matches may reveal the result of a lookup."""
