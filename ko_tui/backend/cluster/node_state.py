@@ -18,8 +18,7 @@ from ko_tui.backend.cluster.packet_findings import packet_finding
 from ko_tui.backend.cluster.routes import route_to
 from ko_tui.backend.finding import Finding
 from ko_tui.errors import KoError
-from ko_tui.ovn.output.daemon_errors import silence_kind
-from ko_tui.ovn.output.daemon_errors import why_silent
+from ko_tui.ovn.output.daemon_errors import silence_kind, why_silent
 from ko_tui.ovn.output.trace_model import Verdict
 from ko_tui.ovn.ovsdb.rows import parse_table
 from ko_tui.util.regex import regex
