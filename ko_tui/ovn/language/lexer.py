@@ -57,7 +57,7 @@ class LanguageError(ValueError):
     """Text that is not in the language, with a ``message`` and its ``offset`` in characters."""
 
     def __init__(self, message: str, offset: int) -> None:
-        super().__init__(tr("{message} (offset offset {offset})", message=message, offset=offset))
+        super().__init__(tr("{message} (at offset {offset})", message=message, offset=offset))
         self.message = message
         self.offset = offset
 
@@ -136,7 +136,7 @@ def tokenize(text: str) -> Tokens:
 
 
 def _after_error(text: str, offset: int) -> int:
-    """Return where the tokens continue after the bad one that begins offset ``offset``."""
+    """Return where the tokens continue after the bad one that begins at ``offset``."""
     if text[offset] in ('"', "\0"):
         return len(text)
     if text.startswith("/*", offset):
