@@ -28,6 +28,12 @@ BINDINGS_SECONDS = 5.0  # to wait for the port bindings once the trace itself ha
 _NO_BINDINGS = PortBindings({})
 
 
+def unread_finding(name: str, error: KoError) -> Finding:
+    """Return the finding that a table, a kind of object or another fact could not be read."""
+    title = tr("{name} could not be read: {why}", name=name, why=error.what)
+    return Finding(Severity.UNKNOWN, "unread", title, next_step=error.next_step, facts={"name": name})
+
+
 class ClusterFacts:
     """The facts for the diagnosis of one trace.
 
@@ -52,14 +58,8 @@ class ClusterFacts:
         except NotFoundError:
             return None
         except KoError as error:
-            self._add_unread(name, error)
+            self.unread[name] = unread_finding(name, error)
             return None
-
-    def _add_unread(self, name: str, error: KoError) -> None:
-        title = tr("{name} could not be read: {why}", name=name, why=error.what)
-        self.unread[name] = Finding(
-            Severity.UNKNOWN, "unread", title, next_step=error.next_step, facts={"name": name}
-        )
 
     @property
     def bindings(self) -> PortBindings:
@@ -100,8 +100,9 @@ class ClusterFacts:
 
     def node_fault(self, node: str, *, by_tunnel: bool) -> Finding | None:
         """Return why a node forwards no packets, or none ``by_tunnel``."""
-        if error := node_state.node_error(self.cluster, node):
-            self._add_unread(f"Open vSwitch ({node})", error)
+        name = f"Open vSwitch ({node})"
+        if error := self.read(name, lambda: node_state.node_error(self.cluster, node)):
+            self.unread[name] = unread_finding(name, error)
         return self.read("Chassis", lambda: node_state.node_fault(self.cluster, node, by_tunnel=by_tunnel))
 
     def lacks_ovn0(self, node: str) -> bool | None:
