@@ -21,7 +21,7 @@ from ko_tui.backend.drops.packets import DropSample
 from ko_tui.backend.source import Cancel
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.i18n import tr
-from ko_tui.ovn.output.ipfix import Message, Reader
+from ko_tui.ovn.output.ipfix import IpfixMessage, IpfixReader
 
 # It prints its port, then each datagram after its length. The length is needed because any process on the node can send
 # to the port. Datagrams are written in batches of 20 ms, since each write is one frame for the kubelet and API server.
@@ -62,7 +62,9 @@ class SampleStream:
         self.ignored = 0  # datagrams that are not IPFIX
         self._buffer = b""
         self._next_sequence: int | None = None
-        self._reader = Reader()  # one for all domains: Open vSwitch 3.1 sends templates for only one of them
+        self._reader = (
+            IpfixReader()
+        )  # one for all domains: Open vSwitch 3.1 sends templates for only one of them
 
     def feed(self, chunk: bytes) -> Iterator[DropSample]:
         """Yield the samples that ``chunk`` completes."""
@@ -82,7 +84,7 @@ class SampleStream:
                 continue
             yield from self._samples(message)
 
-    def _samples(self, message: Message) -> Iterator[DropSample]:
+    def _samples(self, message: IpfixMessage) -> Iterator[DropSample]:
         if message.has_data:  # only these messages are numbered, across all domains
             if self._next_sequence is not None and message.sequence > self._next_sequence:
                 self.lost += message.sequence - self._next_sequence

@@ -27,8 +27,9 @@ from ko_tui.ovn.explain.northbound import find_owner
 from ko_tui.ovn.explain.objects import ObjectNames, port_object
 from ko_tui.ovn.explain.reasons import reason_text
 from ko_tui.ovn.object_ref import ObjectRef
+from ko_tui.ovn.output.drop_reasons import reason_of
 from ko_tui.ovn.output.dump_flows import OpenFlow, logical_keys
-from ko_tui.ovn.output.trace_model import Outcome, Stage, reason_of
+from ko_tui.ovn.output.trace_model import Outcome, Stage
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.ovn.verdict import Verdict
 from ko_tui.util.regex import regex

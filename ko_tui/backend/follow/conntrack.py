@@ -8,7 +8,7 @@ from ko_tui.backend.follow.kernel import Kernel
 from ko_tui.backend.follow.model import cause
 from ko_tui.backend.trace.model import TracePlan, TraceResult
 from ko_tui.errors import KoError
-from ko_tui.ovn.output.datapath_flows import parse_connections
+from ko_tui.ovn.output.conntrack import parse_connections
 from ko_tui.ovn.packet import with_port
 from ko_tui.util.regex import regex
 

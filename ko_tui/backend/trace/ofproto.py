@@ -37,8 +37,9 @@ from ko_tui.backend.trace.ofproto_passes import (
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.i18n import N_, tr
 from ko_tui.ovn.explain.model import ExplainedTrace
-from ko_tui.ovn.output.cluster_status import STUCK, gave_up
-from ko_tui.ovn.output.ofproto_trace import OfTrace, Sent, parse
+from ko_tui.ovn.output.daemon_errors import STUCK, gave_up
+from ko_tui.ovn.output.ofproto_trace import OfTrace, parse
+from ko_tui.ovn.output.sent_packets import SentPacket
 from ko_tui.ovn.output.trace_model import MISROUTED, UNBOUND, UNCONNECTED
 from ko_tui.ovn.packet import IP_PROTOCOLS, Packet
 from ko_tui.ovn.verdict import Verdict
@@ -98,7 +99,7 @@ class _Tracer:
         self._passes: list[NodePass] = []
         self._commands: list[CommandRun] = []
         self._unread: dict[str, ClusterError] = {}
-        self._tunnelled: dict[str, Sent] = {}  # by the last pass
+        self._tunnelled: dict[str, SentPacket] = {}  # by the last pass
         self._ct_lookups = 0  # in all passes so far
 
     def run(self, ports: SwitchPorts, source_port: SwitchPort) -> DatapathTrace:
@@ -174,7 +175,7 @@ class _Tracer:
         return ""
 
     def _trace(
-        self, ports: SwitchPorts, port: SwitchPort, packet: Packet | Sent, ct_states: Sequence[str]
+        self, ports: SwitchPorts, port: SwitchPort, packet: Packet | SentPacket, ct_states: Sequence[str]
     ) -> NodePass:
         flow = packet.openflow(port.number)
         options = [word for state in ct_states for word in ("--ct-next", state)]

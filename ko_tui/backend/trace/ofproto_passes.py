@@ -13,7 +13,8 @@ from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.datapath_actions import describe_datapath_actions
 from ko_tui.ovn.explain.openflow_release import release_of_stages
 from ko_tui.ovn.explain.openflow_tables import openflow_table
-from ko_tui.ovn.output.ofproto_trace import OfBlock, OfTrace, OfVerdict, Sent, sent
+from ko_tui.ovn.output.ofproto_trace import OfBlock, OfTrace, OfVerdict
+from ko_tui.ovn.output.sent_packets import SentPacket, sent_packets
 from ko_tui.ovn.versions import DEFAULT, KNOWN, OvnVersion
 from ko_tui.util.regex import regex
 
@@ -56,10 +57,13 @@ def end_of(traced: OfTrace) -> str:
     return "delivered" if traced.verdict is OfVerdict.OUTPUT else str(traced.verdict)
 
 
-def tunnelled_copies(traced: OfTrace) -> dict[str, Sent]:
+def tunnelled_copies(traced: OfTrace) -> dict[str, SentPacket]:
     """Return the copies of the packet that are sent into tunnels, by the address of the tunnel's far end."""
     return {
-        copy.tunnel.dst: copy for block in traced.blocks for copy in sent(block) if copy.tunnel is not None
+        copy.tunnel.dst: copy
+        for block in traced.blocks
+        for copy in sent_packets(block)
+        if copy.tunnel is not None
     }
 
 
@@ -71,7 +75,7 @@ def describe_actions(
     for index, block in enumerate(traced.blocks):
         labels = _output_labels((step for step in steps if step.block == index), ports)
         # The datapath numbers its ports differently. They can be named only if both lists have the same length.
-        datapath_ports = list(dict.fromkeys(copy.port for copy in sent(block) if copy.tunnel is None))
+        datapath_ports = list(dict.fromkeys(copy.port for copy in sent_packets(block) if copy.tunnel is None))
         names = dict(zip(datapath_ports, labels, strict=True)) if len(datapath_ports) == len(labels) else {}
         descriptions += describe_datapath_actions(block.datapath_actions, tunnel_nodes, names)
     return descriptions

@@ -8,7 +8,7 @@ from ko_tui.i18n import tr
 from ko_tui.ovn.explain.catalogue import meaning_of
 from ko_tui.ovn.explain.state.model import ExplainedState, ToolOutput
 from ko_tui.ovn.explain.values import describe_ct_state, parse_ct_state
-from ko_tui.ovn.output.datapath_flows import Connection, parse_connections
+from ko_tui.ovn.output.conntrack import ConntrackEntry, parse_connections
 from ko_tui.ovn.packet import with_port
 from ko_tui.util.regex import regex
 
@@ -25,7 +25,7 @@ def explain_connections(output: ToolOutput) -> ExplainedState | None:
     if not connections:
         return None
     problems = [
-        tr("An ACL blocks the connection {way}.", way=_describe_connection(connection))
+        tr("An ACL blocks the connection {connection}.", connection=_describe_connection(connection))
         for connection in connections
         if connection.zone and connection.mark & BLOCKED_MARK
     ]
@@ -36,28 +36,30 @@ def explain_connections(output: ToolOutput) -> ExplainedState | None:
     return ExplainedState(tr("Tracked connections: {count}.", count=len(connections)), problems, rows)
 
 
-def _older_than_nat_rule(connections: Sequence[Connection]) -> Iterator[str]:
+def _older_than_nat_rule(connections: Sequence[ConntrackEntry]) -> Iterator[str]:
     """Yield each unanswered connection without SNAT, if another one between the same hosts has SNAT."""
     translated = {_hosts(connection) for connection in connections if connection.source_nat}
     for connection in connections:
         is_unanswered = connection.state in ("UNREPLIED", "SYN_SENT")
         if is_unanswered and not connection.source_nat and _hosts(connection) in translated:
             yield tr(
-                "{way} is not translated and gets no reply: it began before the NAT rule and keeps its "
+                "{connection} is not translated and gets no reply: it began before the NAT rule and keeps its "
                 "old entry. Start it again, or delete the entry: conntrack -D -s {source} -d "
                 "{destination} --reply-dst {source}",
-                way=_describe_connection(connection),
+                connection=_describe_connection(connection),
                 source=connection.original.source,
                 destination=connection.original.destination,
             )
 
 
-def _hosts(connection: Connection) -> tuple[str, int, str, str]:
+def _hosts(connection: ConntrackEntry) -> tuple[str, int, str, str]:
     return connection.protocol, connection.zone, connection.original.source, connection.original.destination
 
 
-def _connection_row(connection: Connection) -> str:
-    parts = [tr("{way} (zone {zone})", way=_describe_connection(connection), zone=connection.zone)]
+def _connection_row(connection: ConntrackEntry) -> str:
+    parts = [
+        tr("{connection} (zone {zone})", connection=_describe_connection(connection), zone=connection.zone)
+    ]
     if (destination := connection.destination_nat) and destination[0]:
         parts.append(tr("destination translated to {address}", address=with_port(*destination)))
     if (source := connection.source_nat) and source[0]:
@@ -67,7 +69,7 @@ def _connection_row(connection: Connection) -> str:
     return "; ".join(parts)
 
 
-def _describe_connection(connection: Connection) -> str:
+def _describe_connection(connection: ConntrackEntry) -> str:
     original = connection.original
     source = with_port(original.source, original.source_port)
     destination = with_port(original.destination, original.destination_port)
@@ -94,6 +96,6 @@ def explain_ct_state(output: ToolOutput) -> ExplainedState | None:
 def _impossible_flags(flags: Mapping[str, bool]) -> Iterator[str]:
     for first, second in _EXCLUSIVE_FLAGS:
         if flags.get(first) and flags.get(second):
-            yield tr("{one} and {other} are never set together.", one=first, other=second)
+            yield tr("{first} and {second} are never set together.", first=first, second=second)
     if flags.get("trk") is False and any(flags.values()):
         yield tr("Without trk no other flag is set: the packet has not passed the connection tracker.")
