@@ -78,7 +78,7 @@ def test_other_clients_do_not_fill_the_captures(session: Session) -> None:
     assert "10.16.0.10" not in outside  # a translation may have changed it
 
 
-@pytest.id.parametrize(
+@pytest.mark.parametrize(
     ("packet", "filtered"),
     [
         ("default/client default/web-0 icmp", "icmp and icmp[6:2] % 7 = 0"),
@@ -95,7 +95,7 @@ def test_of_many_packets_some_are_watched(session: Session, packet: str, filtere
     assert filtered in " ".join(capture_filter([path], rate=choose_sample_rate(busy)))
 
 
-@pytest.id.parametrize(
+@pytest.mark.parametrize(
     ("header", "sequence", "refused"),
     [
         ({"tcp_flags": RST | ACK}, 0, True),
@@ -148,7 +148,7 @@ def test_a_packet_belongs_to_the_endpoint_that_conntrack_has(session: Session) -
     assert not path.sent and other.sent
 
 
-@pytest.id.parametrize(
+@pytest.mark.parametrize(
     ("packet", "ports", "headers"),
     [
         ("icmp", (0, 0), ({"icmp": ECHO_REQUEST}, {"icmp": IcmpHeader(4, 0)})),
@@ -272,7 +272,7 @@ def test_a_pod_that_sends_to_an_old_mac_address(session: Session, monkeypatch: p
     assert lost is not None and "for 10.16.0.12 to the MAC address 0a:00:00:00:00:77" in lost.title
 
 
-@pytest.id.parametrize(("where", "new", "named"), [
+@pytest.mark.parametrize(("where", "new", "named"), [
     ("ovn-default ls_out_acl_eval", 3, True),
     ("ovn-default ls_out_acl_eval", 500, False),  # of other connections
     ("ovn-default ls_in_apply_port_sec", 2, False),  # fewer than are missing
@@ -291,7 +291,7 @@ def test_only_a_rule_that_may_have_dropped_them_is_the_cause(
     assert named or lost.title == "Open vSwitch on b receives them and does not send them on."
 
 
-@pytest.id.parametrize(
+@pytest.mark.parametrize(
     ("here", "outside", "enter", "name"),
     [
         (CapturePoint("node", "a", "ovn0", "ovn0"), CapturePoint("outside", "a", ""), "", "a"),
@@ -330,7 +330,7 @@ def test_two_interfaces_of_a_node_have_the_same_logical_port(
     assert lost.title.startswith("w, old on b have the same iface-id, web-0.default")
 
 
-@pytest.id.parametrize(
+@pytest.mark.parametrize(
     ("route", "neighbours", "said"),
     [
         ("RTNETLINK answers: Network is unreachable", "", "default/client has no route to 10.16.0.12."),
@@ -386,7 +386,7 @@ def test_a_node_that_does_not_forward_ipv6(session: Session) -> None:
     assert lost.next_step == "On a: sysctl -w net.ipv6.conf.all.forwarding=1"
 
 
-@pytest.id.parametrize("protocol", ["tcp", "udp", "icmp"])
+@pytest.mark.parametrize("protocol", ["tcp", "udp", "icmp"])
 def test_packets_without_identification_are_known_again(protocol: str) -> None:
     """IPv6 has none. Address translation changes addresses and ports, and a tunnel shortens what is captured."""
     sent = Packet(
@@ -400,7 +400,7 @@ def test_packets_without_identification_are_known_again(protocol: str) -> None:
     assert first == again != second
 
 
-@pytest.id.parametrize(("used", "is_full"), [("65536", True), ("65000", False)])
+@pytest.mark.parametrize(("used", "is_full"), [("65536", True), ("65000", False)])
 def test_a_full_conntrack_table_of_the_kernel(session: Session, used: str, is_full: bool) -> None:
     files = "cat /proc/sys/net/netfilter/nf_conntrack_"
     node = Node({f"{files}count": used, f"{files}max": "65536", "cat /proc/sys/net/ipv4/ip_forward": "1"})
@@ -472,7 +472,7 @@ def test_segments_that_a_network_card_joined_are_no_loss(session: Session) -> No
 COUNTED = "TcpExt: SyncookiesSent IPReversePathFilter\nTcpExt: 0 {}\nTcp: MaxConn InCsumErrors\nTcp: -1 {}\n"
 
 
-@pytest.id.parametrize(("rises", "route", "why", "step"), [
+@pytest.mark.parametrize(("rises", "route", "why", "step"), [
     ((3, 0), '[{"dev": "net1"}]', "w (rp_filter=1): its route to 10.16.0.10 uses net1", "conf.eth0.rp_filter=2"),
     ((3, 0), "", "w (rp_filter): it has no route to 10.16.0.10", "Add a route"),
     ((0, 9), '[{"dev": "bond0"}]', "w: wrong checksum", "in a: ethtool -K bond0 tx off"),
@@ -503,7 +503,7 @@ def test_the_counters_of_a_pods_kernel(
         assert why.replace("w", "w drops them", 1) in found.title and step in found.next_step
 
 
-@pytest.id.parametrize(("packets", "named"), [(4, "-A INPUT -p udp -j DROP"), (500, ""), (2, "")])
+@pytest.mark.parametrize(("packets", "named"), [(4, "-A INPUT -p udp -j DROP"), (500, ""), (2, "")])
 def test_only_a_firewall_rule_that_dropped_about_as_many(packets: int, named: str) -> None:
     rules = f"# Warning: iptables-legacy tables present, use iptables-legacy-save\n:INPUT DROP [{packets - 3}:9]\n"
     node = Node({
@@ -515,7 +515,7 @@ def test_only_a_firewall_rule_that_dropped_about_as_many(packets: int, named: st
     assert named in found.title if found else not named
 
 
-@pytest.id.parametrize(
+@pytest.mark.parametrize(
     ("rule", "named"),
     [
         ("ip daddr 10.16.0.12 drop", True),
@@ -532,7 +532,7 @@ def test_a_rule_without_a_counter_must_name_the_packets(session: Session, rule: 
     assert drops.diagnose("b", 3, path=path) == (cause("nft_rule", name="b", rule=rule) if named else None)
 
 
-@pytest.id.parametrize(
+@pytest.mark.parametrize(
     ("address", "name"),
     [("10.16.0.12", "ipv4.icmp_echo_ignore_all"), ("fd00:10:16::c", "ipv6.icmp.echo_ignore_all")],
 )
@@ -544,7 +544,7 @@ def test_a_pod_that_ignores_pings(session: Session, address: str, name: str) -> 
     assert found == cause("ignores_pings", name="w", setting=f"net.{name}")
 
 
-@pytest.id.parametrize(("address", "named"), [("10.16.0.99", True), ("10.16.0.12", False)])
+@pytest.mark.parametrize(("address", "named"), [("10.16.0.99", True), ("10.16.0.12", False)])
 def test_a_node_that_translates_the_address_itself(session: Session, address: str, named: bool) -> None:
     """As kube-proxy lets it."""
     packet = way(session, "default/client default/web-0 tcp 8080", CLIENT).result.plan.packet
@@ -557,7 +557,7 @@ def test_a_node_that_translates_the_address_itself(session: Session, address: st
     assert found == (cause("translated", name="b", endpoint=f"{address}:80") if named else None)
 
 
-@pytest.id.parametrize(("mtu", "lost"), [(1500, 9), (1400, 9), (1500, 2)])
+@pytest.mark.parametrize(("mtu", "lost"), [(1500, 9), (1400, 9), (1500, 2)])
 def test_a_pod_that_sends_larger_packets_than_its_node_takes(mtu: int, lost: int) -> None:
     printed = "  eth0:  14 1 0 0 0 0 0 0  14 1 0 {} 0 0 0 0"
     node = Node({

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from ko_tui.render.capture import trace_line
-
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, ClassVar
@@ -17,7 +15,7 @@ from ko_tui.backend.cluster.lookup import find_endpoint
 from ko_tui.errors import KoError, UsageError
 from ko_tui.i18n import N_, plural, tr
 from ko_tui.ovn.packet import split_port
-from ko_tui.render.capture import packet_details
+from ko_tui.render.capture import packet_details, trace_line
 from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.capture.packet_list import PacketList, highlight_packet
 from ko_tui.screens.command_words import read_words

@@ -2,9 +2,6 @@
 
 from __future__ import annotations
 
-from ko_tui.backend.drops.query import DropsResult
-from ko_tui.backend.query import to_json
-
 from collections import deque
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, ClassVar
@@ -13,7 +10,9 @@ from textual.widget import Widget
 
 from ko_tui.backend.drops.counters import DropReport, RuleDrops, read_drop_counters
 from ko_tui.backend.drops.details import DropDetails, trace_form_line
+from ko_tui.backend.drops.query import DropsResult
 from ko_tui.backend.operations.temporary.drop_sampling import MAX_NODES, SamplingPlan, plan_sampling
+from ko_tui.backend.query import to_json
 from ko_tui.i18n import N_, plural, tr
 from ko_tui.render.columns import Column, node_column
 from ko_tui.render.drops import age_text, drop_lines, drop_tone, rate_text, top_rule

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from ko_tui.backend.query import to_json
-
 from collections import deque
 from collections.abc import Iterable
 from functools import partial
@@ -13,6 +11,7 @@ from textual.widget import Widget
 
 from ko_tui.backend.drops.packets import DroppedPacket
 from ko_tui.backend.drops.sampling import SamplingSummary, sample_dropped_packets
+from ko_tui.backend.query import to_json
 from ko_tui.i18n import N_, plural, tr
 from ko_tui.render.columns import Column, node_column
 from ko_tui.render.drops import PACKET_CELLS, PACKET_HEADINGS, packet_lines

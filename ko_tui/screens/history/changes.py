@@ -2,9 +2,6 @@
 
 from __future__ import annotations
 
-from ko_tui.backend.history.queries import ChangesResult
-from ko_tui.backend.query import to_json
-
 import shlex
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, ClassVar, NamedTuple
@@ -14,6 +11,8 @@ from textual.widget import Widget
 from ko_tui.backend.database_log.changes import changes_since, in_namespace
 from ko_tui.backend.database_log.times import cluster_time
 from ko_tui.backend.history.effect import change_effect
+from ko_tui.backend.history.queries import ChangesResult
+from ko_tui.backend.query import to_json
 from ko_tui.i18n import N_, join, plural, tr
 from ko_tui.render.columns import Column
 from ko_tui.render.history.changes import detail_lines, effect_lines
