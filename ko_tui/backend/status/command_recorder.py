@@ -43,7 +43,7 @@ class CommandRecorder:
             return rows
         try:
             leader = self._cluster.leader(database)
-        except KoError:  # the leader was lost after the read, so there is no pod to name
+        except KoError:  # the leader was lost after the read, so its pod is not known
             return rows
         query = RowQuery(database, table, tuple(columns))
         argv = query.dump_argv() if leader.cut_off else query.argv(leader_only=leader.certain)

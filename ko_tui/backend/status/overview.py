@@ -1,4 +1,4 @@
-"""What the Status screen shows: the health of the control plane, what is already known of DNS, and recent changes."""
+"""What the Status screen shows: the health of the control plane, the last trace to DNS, and recent changes."""
 
 from __future__ import annotations
 
@@ -18,11 +18,11 @@ from ko_tui.backend.status.model import Health
 from ko_tui.ovn.explain.changes import ObjectChange
 
 Period = tuple[float, float]
-"""From when to when, in time.time() seconds."""
+"""A start and an end, as Unix times."""
 
 
 class Overview(Struct, frozen=True):
-    """A cluster at ``time``, by its own clock. An earlier time has no ``health``; ``dns`` is None unless traced."""
+    """A cluster at ``time``, by its own clock. An earlier time has no ``health``; ``dns`` is None until traced."""
 
     time: float
     health: Health | None
@@ -37,18 +37,19 @@ class RecentChanges(Struct, frozen=True):
 
 
 def read_overview(cluster: Cluster, cancel: Cancel | None = None) -> Overview:
-    """Return the state of a cluster, by the reads of ``status`` alone. Raises when the cluster is unreachable."""
+    """Return the state of a cluster, reading only what ``status`` reads. Raises KoError if it is unreachable."""
     health = None if cluster.is_past else collect_health(cluster, cancel=cancel)
     return Overview(cluster_time(cluster), health, last_dns_check(cluster))
 
 
 def read_changes(cluster: Cluster, cancel: Cancel | None = None) -> RecentChanges:
-    """Return the changes up to the time of the cluster. Raises KoError kinds, also for a large log."""
-    changes, past = changes_since(cluster, limit=AHEAD_MB, cancel=cancel)
+    """Return the changes up to the time of the cluster. Raises KoError, also if the log is too large."""
+    changes, log = changes_since(cluster, limit=AHEAD_MB, cancel=cancel)
     end = cluster_time(cluster)
-    if cluster.live and (log := cluster.cache.peek(("history", "nb"))) is not None:
-        end -= log.age
-    edges = [past.history.since, *(edge for gap in past.history.gaps for edge in gap), end]
+    if cluster.live and (cached := cluster.cache.peek(("history", "nb"))) is not None:
+        end -= cached.age  # later changes have not been read
+    # The log covers the time from its start to its end, except for its gaps.
+    edges = [log.history.since, *(edge for gap in log.history.gaps for edge in gap), end]
     covered = list(zip(edges[::2], edges[1::2], strict=True))
     listed = [change for change in changes.listed if change.time <= end or not cluster.is_past]
     return RecentChanges(listed, covered)
