@@ -7,12 +7,13 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from rich.cells import cell_len
 
-from ko_tui.backend.inventory.network_map import MapEntry, MapResult, NetworkMap, all_problems, is_serious
+from ko_tui.backend.inventory.map_entry import MapEntry, all_problems, is_serious
 from ko_tui.i18n import N_, plural, tr
 from ko_tui.render.lines import BLANK, LEAST, Line, Piece, Tone, cut, fold, glyphs, padded
 from ko_tui.util.escaping import visible
 
 if TYPE_CHECKING:
+    from ko_tui.backend.inventory.network_map import MapResult, NetworkMap
     from ko_tui.render.page import Page
 
 MAX_NAME_WIDTH = 30

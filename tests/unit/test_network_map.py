@@ -9,7 +9,8 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from ko_tui.backend.inventory.network_map import MapEntry, NetworkMap, network_map
+from ko_tui.backend.inventory.map_entry import MapEntry
+from ko_tui.backend.inventory.network_map import NetworkMap, network_map
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.source import ForbiddenError, Resource
 from ko_tui.cli import main

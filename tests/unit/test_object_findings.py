@@ -7,7 +7,8 @@ from typing import Any
 import pytest
 
 from ko_tui.backend.finding import Finding, Severity
-from ko_tui.backend.inventory.network_map import is_serious, network_map
+from ko_tui.backend.inventory.map_entry import is_serious
+from ko_tui.backend.inventory.network_map import network_map
 from ko_tui.backend.objects import KubeObject, Metadata
 from ko_tui.backend.snapshot.source import SnapshotSource
 from ko_tui.backend.source import Listing, Resource

@@ -8,14 +8,12 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
-from typing import ClassVar
-
-from msgspec import Struct, field
 
 from ko_tui.backend.cluster.addresses import parse_networks
 from ko_tui.backend.cluster.chassis import node_names
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.finding import Finding, Severity
+from ko_tui.backend.inventory.map_entry import MapEntry, all_problems, is_serious
 from ko_tui.backend.inventory.map_facts import NAT_RULE_KINDS, MapFacts, map_problem
 from ko_tui.backend.inventory.owners import ADDRESS_FIELDS, first_address
 from ko_tui.backend.objects import KubeObject
@@ -27,42 +25,6 @@ from ko_tui.ovn.object_ref import ObjectRef
 from ko_tui.ovn.ovsdb.rows import Row, many
 
 MAX_OVERLAPS_NAMED = 3
-
-
-class MapEntry(Struct):
-    """An entry of the map, with the ``entries`` below it."""
-
-    kind: str  # vpc, subnet, gateway, nat, peering, provider or vlan
-    name: str
-    address: str = ""  # a CIDR or an IP address
-    ports: int | None = None  # the number of pods, VMs and nodes
-    details: tuple[str, ...] = ()
-    problems: list[Finding] = field(default_factory=list)
-    entries: list[MapEntry] = field(default_factory=list)
-    ref: ObjectRef | None = None
-    sender: str = ""  # an endpoint behind it from which a packet can be traced
-
-    not_in_json: ClassVar = ("ref", "sender")
-
-    def walk(self) -> Iterator[MapEntry]:
-        """Yield this entry and all below it."""
-        yield self
-        for entry in self.entries:
-            yield from entry.walk()
-
-    def children(self, kind: str) -> list[MapEntry]:
-        """Return the entries of one kind directly below this one."""
-        return [entry for entry in self.entries if entry.kind == kind]
-
-
-def is_serious(problem: Finding) -> bool:
-    """Return whether something has failed. Other problems are risks, or facts that could not be read."""
-    return problem.severity in (Severity.CRITICAL, Severity.WARNING)
-
-
-def all_problems(entries: Sequence[MapEntry]) -> list[Finding]:
-    """Return the problems of these entries and of all below them."""
-    return [problem for top in entries for entry in top.walk() for problem in entry.problems]
 
 
 class MapResult(Result, frozen=True):

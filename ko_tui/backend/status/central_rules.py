@@ -9,7 +9,7 @@ from ko_tui.backend.cluster.pods import CENTRAL
 from ko_tui.backend.finding import Finding, make_finding
 from ko_tui.backend.operations.members import RaftMember
 from ko_tui.backend.status.model import Health, NorthdHealth
-from ko_tui.backend.status.raft_state import all_databases_down, clustered, has_leader, leads
+from ko_tui.backend.status.raft_state import clustered, leads
 from ko_tui.i18n import join, tr
 
 _DATABASE_SERVICES: dict[str, DatabaseName] = {"ovn-nb": "nb", "ovn-sb": "sb"}
@@ -97,12 +97,12 @@ def _expects_active_northd(health: Health) -> bool:
     """Return whether every ovn-northd was reached, and both databases that it needs have a leader."""
     if not health.northd or any(northd.unreached for northd in health.northd):
         return False
-    return has_leader(health, "nb") and has_leader(health, "sb")
+    return health.has_leader("nb") and health.has_leader("sb")
 
 
 def check_leader_labels(health: Health) -> Iterator[Finding]:
     """Yield the leader labels that are on pods that are not ready, or on followers."""
-    if not all_databases_down(health):
+    if not health.all_databases_down:
         yield from _labels_on_dead_pods(health)
         yield from _labels_on_followers(health)
 
@@ -152,7 +152,7 @@ def _members_behind(health: Health, service: str) -> Sequence[RaftMember]:
 
 def check_leader_services(health: Health) -> Iterator[Finding]:
     """Yield the leader Services that have several endpoints, and one finding for all that have none."""
-    if _is_scaled_to_zero(health) or all_databases_down(health):
+    if _is_scaled_to_zero(health) or health.all_databases_down:
         return
     empty: list[str] = []
     for endpoint in health.endpoints:

@@ -10,7 +10,6 @@ from ko_tui.backend.status.clock import STARTUP_SECONDS, format_duration
 from ko_tui.backend.status.faults import join_first
 from ko_tui.backend.status.model import ComponentHealth, Health, WaitingPod
 from ko_tui.backend.status.raft_rules import check_raft
-from ko_tui.backend.status.raft_state import all_databases_down
 from ko_tui.i18n import tr
 
 STALE_LEASE_SECONDS = 60.0  # kube-ovn-controller renews its lease every few seconds
@@ -94,7 +93,7 @@ def check_components(health: Health) -> Iterator[Finding]:
 
 
 def _is_explained(health: Health, component: ComponentHealth) -> bool:
-    if component.name == CENTRAL and (not component.wanted or all_databases_down(health)):
+    if component.name == CENTRAL and (not component.wanted or health.all_databases_down):
         return True
     missing = component.wanted - component.available
     return component.available > 0 and 0 < missing <= len(health.not_ready)

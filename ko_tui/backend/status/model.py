@@ -10,6 +10,7 @@ from msgspec import Struct, field
 from ko_tui.backend.cluster.databases import DatabaseName
 from ko_tui.backend.finding import RANK, Finding, Severity
 from ko_tui.backend.operations.members import RaftMember, describe_unreached
+from ko_tui.backend.status.raft_state import accepts_writes, is_down
 from ko_tui.i18n import N_, join, tr
 
 CONNECTED = "connected"  # ovn-controller's connection-status while it has the southbound database
@@ -269,6 +270,15 @@ class Health(Struct):
     def all_members(self) -> list[RaftMember]:
         """The members of both databases."""
         return [member for members in self.members.values() for member in members]
+
+    @property
+    def all_databases_down(self) -> bool:
+        """Whether no server of either database responds. Other findings about ovn-central then follow from that."""
+        return bool(self.members) and all(map(is_down, self.members.values()))
+
+    def has_leader(self, database: DatabaseName) -> bool:
+        """Return whether a database accepts writes; True if that is unknown."""
+        return accepts_writes(self.members.get(database, ()))
 
     def ovs_pod(self, node: str) -> str:
         """Return the pod in which Open vSwitch and ovn-controller of a node run; "" if it is not known."""

@@ -8,7 +8,7 @@ from ko_tui.backend.finding import Finding, make_finding
 from ko_tui.backend.status.faults import join_first, make_fault, merge_faults, summarize
 from ko_tui.backend.status.model import CONNECTED, ChassisHealth, Health
 from ko_tui.backend.status.raft_rules import redundancy_effect
-from ko_tui.backend.status.raft_state import has_leader, lost_servers
+from ko_tui.backend.status.raft_state import lost_servers
 from ko_tui.i18n import tr
 from ko_tui.util.regex import regex
 
@@ -19,7 +19,7 @@ _POD_IN_ERROR = regex(r" in \S+/\S+(?= (?:within|was) )")
 
 def check_unreached_nodes(health: Health) -> Iterator[Finding]:
     """Yield one finding for the nodes that no command reached, unless another finding explains that."""
-    lost = {member.node for server in lost_servers(health) for member in server.silent_members}
+    lost = {member.node for server in lost_servers(health.members) for member in server.silent_members}
     lost -= {chassis.node for chassis in health.chassis if chassis.unreached}
     explained = lost | health.not_ready.keys()
     errors = {node: error for node, error in _unreached_errors(health).items() if node not in explained}
@@ -92,7 +92,7 @@ def _effect_on_databases(health: Health) -> str:
     """Return what the nodes that are not ready mean for the databases; "" if no member is lost there."""
     lost = [
         server
-        for server in lost_servers(health)
+        for server in lost_servers(health.members)
         if any(member.node in health.not_ready for member in server.silent_members)
     ]
     return redundancy_effect(lost) if lost else ""
@@ -129,7 +129,7 @@ def check_silent_nodes(health: Health) -> Iterator[Finding]:
 def check_controller_connections(health: Health) -> Iterator[Finding]:
     """Yield one finding for the nodes whose ovn-controller is not connected to the southbound database."""
     affected = [chassis for chassis in health.chassis if chassis.is_disconnected and not chassis.problem]
-    if not has_leader(health, "sb"):  # then none can be connected, and the database has its own finding
+    if not health.has_leader("sb"):  # then none can be connected, and the database has its own finding
         affected = [chassis for chassis in affected if chassis.failure == "not_running"]
     failures = {chassis.failure for chassis in affected}
     case = {"not_running": "down", "stuck": "hangs"}.get(failures.pop(), "") if len(failures) == 1 else ""

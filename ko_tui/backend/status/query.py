@@ -11,7 +11,7 @@ from msgspec import Struct
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.databases import DatabaseName
 from ko_tui.backend.finding import Finding, Severity
-from ko_tui.backend.query import Frontend, Query, Result, option
+from ko_tui.backend.query import Frontend, Query, Result, option, to_json
 from ko_tui.backend.source import Cancel, RequestCancelledError
 from ko_tui.backend.status.collect import collect_health
 from ko_tui.backend.status.model import (
@@ -165,6 +165,11 @@ def status_result(health: Health, *, saved_at: str = "", cluster_label: str = ""
         health=health,
         cluster_label=cluster_label,
     )
+
+
+def status_json(health: Health) -> object:
+    """Return a collected state as ``status --json`` prints it."""
+    return to_json(status_result(health))
 
 
 def _in_utc(timeline: Timeline) -> UtcTimeline:

@@ -14,7 +14,6 @@ from ko_tui.backend.status.raft_state import (
     MEMBER,
     LostServer,
     clustered,
-    has_leader,
     is_down,
     leads,
     lost_servers,
@@ -96,7 +95,7 @@ def _no_leader(health: Health) -> Iterator[Finding]:
     databases_by_counts: dict[tuple[int, int], list[DatabaseName]] = {}
     for database, members in health.members.items():
         responding = clustered(members)
-        if responding and not has_leader(health, database):
+        if responding and not health.has_leader(database):
             size = max(len(member.status.servers) for member in responding)
             databases_by_counts.setdefault((len(responding), size), []).append(database)
     for (responding_count, size), databases in databases_by_counts.items():
@@ -149,7 +148,7 @@ def _advice_for_quorum(health: Health, members: Sequence[RaftMember], needed: in
 
 def _stale_members(health: Health) -> Iterator[Finding]:
     by_pod: dict[str, list[LostServer]] = {}
-    for lost in lost_servers(health):
+    for lost in lost_servers(health.members):
         if lost.is_only and len(lost.silent_members) == 1:
             by_pod.setdefault(lost.silent_members[0].pod, []).append(lost)
         else:  # it is not certain which pod ran that server

@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from msgspec import Struct
 
 from ko_tui.backend.cluster.databases import DatabaseName
 from ko_tui.backend.operations.members import RaftMember
-from ko_tui.backend.status.model import Health
 from ko_tui.i18n import N_
 from ko_tui.ovn.output.cluster_status import RaftServer, RaftStatus, quorum
 
@@ -44,9 +43,8 @@ def leads(member: RaftMember) -> bool:
     return member.status.is_leader and member.status.status not in (FAILED, DISCONNECTED)
 
 
-def has_leader(health: Health, database: DatabaseName) -> bool:
-    """Return whether a database accepts writes; True if that is unknown."""
-    members = health.members.get(database, [])
+def accepts_writes(members: Sequence[RaftMember]) -> bool:
+    """Return whether a database has a leader or is standalone; True if that is unknown."""
     return not members or is_unknown(members) or _shows_leader(members)
 
 
@@ -77,11 +75,6 @@ def is_down(members: Sequence[RaftMember]) -> bool:
     return bool(members) and not any(map(responds, members)) and not is_unknown(members)
 
 
-def all_databases_down(health: Health) -> bool:
-    """Return whether both databases are down. Other findings about ovn-central then follow from that."""
-    return bool(health.members) and all(map(is_down, health.members.values()))
-
-
 def may_be_restored(members: Sequence[RaftMember]) -> bool:
     """Return whether too few members are left for a quorum, and the servers of all others are known to have ended.
 
@@ -91,9 +84,9 @@ def may_be_restored(members: Sequence[RaftMember]) -> bool:
     return len(members) - len(silent) < quorum(len(members)) and all(member.ended for member in silent)
 
 
-def lost_servers(health: Health) -> Iterator[LostServer]:
+def lost_servers(databases: Mapping[DatabaseName, Sequence[RaftMember]]) -> Iterator[LostServer]:
     """Yield the lost servers of each database that has a leader."""
-    for database, members in health.members.items():
+    for database, members in databases.items():
         responding = clustered(members)
         leader = next((member.status for member in responding if member.status.is_leader), None)
         if leader is None:

@@ -15,7 +15,7 @@ import msgspec
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.databases import DatabaseName
 from ko_tui.backend.status.model import Health, LagPeriod, LeaderTerm, Timeline
-from ko_tui.backend.status.raft_state import has_leader, leads
+from ko_tui.backend.status.raft_state import leads
 from ko_tui.util.files import locked, replace_file, state_path
 
 FILE_NAME = "status.json"
@@ -83,7 +83,7 @@ def _current_leader(health: Health, database: DatabaseName) -> LeaderTerm | None
     if leader := next(filter(leads, health.members[database]), None):
         elected = health.taken_at - (leader.status.election_won_ms or 0) / 1000
         return LeaderTerm(elected, leader.pod, leader.status.term)
-    return None if has_leader(health, database) else LeaderTerm(health.taken_at, "", 0)
+    return None if health.has_leader(database) else LeaderTerm(health.taken_at, "", 0)
 
 
 def _with_leader(terms: Sequence[LeaderTerm], current: LeaderTerm, now: float) -> Sequence[LeaderTerm]:

@@ -130,9 +130,8 @@ def _election_lane(overview: Overview, lane: Lane) -> Lane:
     lane.observe(_known_terms(timeline, health.taken_at, sum(map(bool, health.members.values()))))
     leaders = [leader for history in timeline.leaders.values() for leader in history]
     for leader in leaders:
-        if (
-            leader.pod and leader.since != timeline.began
-        ):  # otherwise it was not elected then, only first seen
+        # A leader since the first query was not elected at that time, only first seen.
+        if leader.pod and leader.since != timeline.began:
             lane.paint(leader.since, leader.since, (glyphs().diamond, "accent"))
     return lane
 

@@ -3,17 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
-from ko_tui.backend.cluster.databases import DatabaseName
-from ko_tui.backend.finding import Severity
-from ko_tui.backend.status.model import Health
-from ko_tui.backend.status.raft_state import clustered, has_leader
 from ko_tui.i18n import plural, tr
 from ko_tui.render.lines import Line, Piece
 from ko_tui.render.status.databases import NARROW
 from ko_tui.render.status.signs import sign
 from ko_tui.util.escaping import visible
+
+if TYPE_CHECKING:
+    from ko_tui.backend.cluster.databases import DatabaseName
+    from ko_tui.backend.status.model import Health
 
 
 class _Figure(NamedTuple):
@@ -27,7 +27,7 @@ def headline_line(health: Health, *, cluster: str = "", current: bool = True) ->
 
     A state that is not ``current`` is marked as unknown.
     """
-    state = health.severity if health.severity in (Severity.CRITICAL, Severity.WARNING) else Severity.OK
+    state = health.severity if health.severity in ("critical", "warning") else "ok"
     glyph, tone = sign("unknown" if health.is_unknown or not current else str(state))
     text = visible(health.headline)
     if not current:
@@ -65,10 +65,10 @@ def _database_figure(health: Health, database: DatabaseName) -> _Figure:
     members = health.members[database]
     responding = sum(not member.problem for member in members)
     leaders = sum(member.status.is_leader for member in members)
-    is_clustered = bool(clustered(members))
+    is_clustered = any(member.status.kind == "clustered" for member in members)
     lacks_single_leader = is_clustered and leaders != 1
     value = f"{responding}/{len(members)}"
-    if not leaders and has_leader(health, database):
+    if not leaders and health.has_leader(database):
         if is_clustered or not responding:  # the leader may be among those that were not reached
             value += tr(" reachable")
     elif lacks_single_leader:
@@ -80,7 +80,7 @@ def _northd_figure(health: Health) -> _Figure:
     states = [northd.state for northd in health.northd]
     active = states.count("active")
     paused = states.count("paused")
-    if not active and any(northd.unreached for northd in health.northd) and has_leader(health, "sb"):
+    if not active and any(northd.unreached for northd in health.northd) and health.has_leader("sb"):
         return _Figure("northd", tr("not queried"), is_healthy=False)
     value = tr("{active} active", active=active)
     if paused:

@@ -15,7 +15,7 @@ from rich.cells import cell_len
 from ko_tui.backend.status.faults import fault_name
 from ko_tui.backend.status.model import LOAD_BALANCERS, NODE_CONDITIONS, PORTS
 from ko_tui.backend.status.node_rules import MAX_NB_CFG_LAG
-from ko_tui.backend.status.raft_state import has_leader, is_unknown, leads
+from ko_tui.backend.status.raft_state import is_unknown, leads
 from ko_tui.backend.status.services import EMPTY_SERVICE
 from ko_tui.i18n import plural, tr
 from ko_tui.render.lines import BLANK, Line, Piece, cut, glyphs, padded
@@ -100,7 +100,7 @@ def _databases_tile(health: Health, now: float, width: int) -> list[Line]:
 
 
 def _last_election(health: Health, now: float) -> Line:
-    leaders = [member for members in health.members.values() for member in members if leads(member)]
+    leaders = filter(leads, health.all_members)
     ages = [leader.status.election_won_ms for leader in leaders]
     last = min((age for age in ages if age is not None), default=None)
     if last is None:
@@ -114,7 +114,7 @@ def _database_line(health: Health, database: DatabaseName) -> Line:
     name = database.upper()
     if not members or is_unknown(members):
         return signed("unknown", tr("{name} unknown", name=name))
-    if not has_leader(health, database):
+    if not health.has_leader(database):
         return signed("critical", tr("{name} no leader", name=name))
     leaders = [pod_suffix(member.pod) for member in members if leads(member)]
     if len(leaders) > 1:

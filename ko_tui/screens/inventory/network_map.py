@@ -9,7 +9,8 @@ from typing import TYPE_CHECKING, ClassVar
 from textual import events
 from textual.widget import Widget
 
-from ko_tui.backend.inventory.network_map import MapEntry, all_problems, is_serious, network_map
+from ko_tui.backend.inventory.map_entry import MapEntry, all_problems, is_serious
+from ko_tui.backend.inventory.network_map import network_map
 from ko_tui.backend.query import to_json
 from ko_tui.i18n import N_, plural, tr
 from ko_tui.render.lines import Line, plain

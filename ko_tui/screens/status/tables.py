@@ -8,8 +8,6 @@ from typing import TYPE_CHECKING, ClassVar
 
 from textual.widget import Widget
 
-from ko_tui.backend.query import to_json
-from ko_tui.backend.status.query import status_result
 from ko_tui.i18n import N_
 from ko_tui.render.status.health import health_sections
 from ko_tui.screens.base import BaseScreen
@@ -59,7 +57,9 @@ class OverviewScreen(BaseScreen):
             for member in members
             if member.output.strip()
         ]
-        collected = json_text(to_json(status_result(self.health)), indent=2)
+        from ko_tui.backend.status.query import status_json  # not before the first paint
+
+        collected = json_text(status_json(self.health), indent=2)
         return "\n".join([*servers, "# all that was collected", collected]), "plain"
 
     def exact_commands(self) -> list[str]:
