@@ -8,16 +8,29 @@ pkg/apis/kubeovn/v1. A pod has only the fields that ``kube/decoding.py`` decodes
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Any
 
 from msgspec import Struct
 
+from ko_tui.backend.containers import (
+    Container,
+    ContainerPort,
+    ContainerStatus,
+    parse_container,
+    parse_container_port,
+    parse_container_status,
+)
+from ko_tui.backend.json_fields import (
+    Fields,
+    count_field,
+    entries_field,
+    number_field,
+    text_field,
+    texts_field,
+)
 from ko_tui.backend.objects import KubeObject
 
 DEFAULT_VPC = "ovn-cluster"
 DEFAULT_PROVIDER = "ovn"
-
-_Fields = Mapping[str, Any]
 
 
 class StatusCondition(Struct, frozen=True):
@@ -32,39 +45,6 @@ class StatusCondition(Struct, frozen=True):
     @property
     def is_true(self) -> bool:
         return self.status == "True"
-
-
-class ContainerPort(Struct, frozen=True):
-    name: str
-    port: int
-    protocol: str
-
-
-class Container(Struct, frozen=True):
-    name: str
-    image: str
-    ports: tuple[ContainerPort, ...]
-
-
-class ContainerStatus(Struct, frozen=True):
-    """The state of a container.
-
-    ``state`` is "running", "waiting", "terminated" or "", and ``reason`` and ``message`` belong to it.
-    ``last_exit`` is how the previous run ended, or None if there was none.
-    """
-
-    name: str
-    ready: bool
-    restarts: int
-    state: str
-    reason: str
-    message: str
-    last_exit: ContainerExit | None
-
-
-class ContainerExit(Struct, frozen=True):
-    reason: str
-    exit_code: int | None
 
 
 class ServicePort(Struct, frozen=True):
@@ -150,7 +130,7 @@ class ObjectView:
 
     @property
     def conditions(self) -> list[StatusCondition]:
-        return [_condition(entry) for entry in _entries(self.raw.status, "conditions")]
+        return [_condition(entry) for entry in entries_field(self.raw.status, "conditions")]
 
     def condition(self, condition_type: str) -> StatusCondition | None:
         """Return the condition of a type, such as "Ready", or None."""
@@ -161,8 +141,8 @@ class ObjectView:
         """Return the annotation ``<provider>.kubernetes.io/<name>``, or "" (kube-ovn pkg/util/const.go)."""
         return self.raw.metadata.annotations.get(f"{provider}.kubernetes.io/{name}", "")
 
-    def _condition_entry(self, condition_type: str) -> _Fields | None:
-        for entry in _entries(self.raw.status, "conditions"):
+    def _condition_entry(self, condition_type: str) -> Fields | None:
+        for entry in entries_field(self.raw.status, "conditions"):
             if entry.get("type") == condition_type:
                 return entry
         return None
@@ -174,7 +154,7 @@ class Pod(ObjectView):
     @property
     def node(self) -> str:
         """The name of its node; "" until it is scheduled."""
-        return _text(self.raw.spec, "nodeName")
+        return text_field(self.raw.spec, "nodeName")
 
     @property
     def host_network(self) -> bool:
@@ -183,7 +163,7 @@ class Pod(ObjectView):
     @property
     def phase(self) -> str:
         """Pending, Running, Succeeded, Failed, Unknown or ""."""
-        return _text(self.raw.status, "phase")
+        return text_field(self.raw.status, "phase")
 
     @property
     def is_running(self) -> bool:
@@ -205,22 +185,22 @@ class Pod(ObjectView):
     @property
     def ip(self) -> str:
         """``status.podIP``."""
-        return _text(self.raw.status, "podIP")
+        return text_field(self.raw.status, "podIP")
 
     @property
     def ips(self) -> list[str]:
         """``status.podIPs``."""
-        return [str(entry["ip"]) for entry in _entries(self.raw.status, "podIPs") if entry.get("ip")]
+        return [str(entry["ip"]) for entry in entries_field(self.raw.status, "podIPs") if entry.get("ip")]
 
     @property
     def containers(self) -> list[Container]:
-        return [_container(entry) for entry in _entries(self.raw.spec, "containers")]
+        return [parse_container(entry) for entry in entries_field(self.raw.spec, "containers")]
 
     @property
     def sidecars(self) -> list[Container]:
         """The init containers that keep running."""
-        entries = _entries(self.raw.spec, "initContainers")
-        return [_container(entry) for entry in entries if entry.get("restartPolicy") == "Always"]
+        entries = entries_field(self.raw.spec, "initContainers")
+        return [parse_container(entry) for entry in entries if entry.get("restartPolicy") == "Always"]
 
     @property
     def images(self) -> list[str]:
@@ -229,17 +209,22 @@ class Pod(ObjectView):
     @property
     def ports(self) -> list[ContainerPort]:
         """The ports of all its containers, without those of sidecars."""
-        containers = _entries(self.raw.spec, "containers")
-        return [_container_port(port) for entry in containers for port in _entries(entry, "ports")]
+        containers = entries_field(self.raw.spec, "containers")
+        return [parse_container_port(port) for entry in containers for port in entries_field(entry, "ports")]
 
     @property
     def container_statuses(self) -> list[ContainerStatus]:
-        return [_container_status(entry) for entry in _entries(self.raw.status, "containerStatuses")]
+        return [
+            parse_container_status(entry) for entry in entries_field(self.raw.status, "containerStatuses")
+        ]
 
     @property
     def restarts(self) -> int:
         """The restarts of all its containers together."""
-        return sum(_number(entry, "restartCount") for entry in _entries(self.raw.status, "containerStatuses"))
+        return sum(
+            number_field(entry, "restartCount")
+            for entry in entries_field(self.raw.status, "containerStatuses")
+        )
 
 
 class Node(ObjectView):
@@ -252,8 +237,8 @@ class Node(ObjectView):
 
     @property
     def internal_ips(self) -> list[str]:
-        addresses = _entries(self.raw.status, "addresses")
-        return [_text(entry, "address") for entry in addresses if entry.get("type") == "InternalIP"]
+        addresses = entries_field(self.raw.status, "addresses")
+        return [text_field(entry, "address") for entry in addresses if entry.get("type") == "InternalIP"]
 
 
 class Service(ObjectView):
@@ -261,7 +246,7 @@ class Service(ObjectView):
 
     @property
     def type(self) -> str:
-        return _text(self.raw.spec, "type") or "ClusterIP"
+        return text_field(self.raw.spec, "type") or "ClusterIP"
 
     @property
     def selector(self) -> Mapping[str, str]:
@@ -270,29 +255,29 @@ class Service(ObjectView):
     @property
     def cluster_ips(self) -> list[str]:
         """Its cluster IPs; none for a headless Service."""
-        addresses = _texts(self.raw.spec, "clusterIPs") or [_text(self.raw.spec, "clusterIP")]
+        addresses = texts_field(self.raw.spec, "clusterIPs") or [text_field(self.raw.spec, "clusterIP")]
         return [address for address in addresses if address not in ("", "None")]
 
     @property
     def external_ips(self) -> list[str]:
-        return _texts(self.raw.spec, "externalIPs")
+        return texts_field(self.raw.spec, "externalIPs")
 
     @property
     def load_balancer_ips(self) -> list[str]:
-        ingress = _entries(self.raw.status.get("loadBalancer") or {}, "ingress")
+        ingress = entries_field(self.raw.status.get("loadBalancer") or {}, "ingress")
         return [str(entry["ip"]) for entry in ingress if entry.get("ip")]
 
     @property
     def ports(self) -> list[ServicePort]:
         return [
             ServicePort(
-                name=_text(entry, "name"),
-                port=_number(entry, "port"),
-                protocol=_text(entry, "protocol") or "TCP",
+                name=text_field(entry, "name"),
+                port=number_field(entry, "port"),
+                protocol=text_field(entry, "protocol") or "TCP",
                 target_port=entry.get("targetPort") or 0,
-                node_port=_number(entry, "nodePort"),
+                node_port=number_field(entry, "nodePort"),
             )
-            for entry in _entries(self.raw.spec, "ports")
+            for entry in entries_field(self.raw.spec, "ports")
         ]
 
     @property
@@ -302,7 +287,7 @@ class Service(ObjectView):
     @property
     def external_traffic_policy(self) -> str:
         """Cluster, Local or ""."""
-        return _text(self.raw.spec, "externalTrafficPolicy")
+        return text_field(self.raw.spec, "externalTrafficPolicy")
 
 
 class Subnet(ObjectView):
@@ -311,7 +296,7 @@ class Subnet(ObjectView):
     @property
     def cidr_block(self) -> str:
         """Its networks, separated by a comma if it is dual-stack."""
-        return _text(self.raw.spec, "cidrBlock")
+        return text_field(self.raw.spec, "cidrBlock")
 
     @property
     def cidrs(self) -> list[str]:
@@ -320,35 +305,35 @@ class Subnet(ObjectView):
     @property
     def protocol(self) -> str:
         """IPv4, IPv6, Dual or ""."""
-        return _text(self.raw.spec, "protocol")
+        return text_field(self.raw.spec, "protocol")
 
     @property
     def vpc(self) -> str:
-        return _text(self.raw.spec, "vpc") or DEFAULT_VPC
+        return text_field(self.raw.spec, "vpc") or DEFAULT_VPC
 
     @property
     def provider(self) -> str:
-        return _text(self.raw.spec, "provider") or DEFAULT_PROVIDER
+        return text_field(self.raw.spec, "provider") or DEFAULT_PROVIDER
 
     @property
     def vlan(self) -> str:
         """The name of its Vlan; "" for an overlay subnet."""
-        return _text(self.raw.spec, "vlan")
+        return text_field(self.raw.spec, "vlan")
 
     @property
     def gateway(self) -> str:
         """Its gateway addresses, separated by a comma if it is dual-stack."""
-        return _text(self.raw.spec, "gateway")
+        return text_field(self.raw.spec, "gateway")
 
     @property
     def gateway_type(self) -> str:
         """distributed, centralized or ""."""
-        return _text(self.raw.spec, "gatewayType")
+        return text_field(self.raw.spec, "gatewayType")
 
     @property
     def gateway_node(self) -> str:
         """``spec.gatewayNode`` as it is written: ``node1:172.18.0.2,node2``."""
-        return _text(self.raw.spec, "gatewayNode")
+        return text_field(self.raw.spec, "gatewayNode")
 
     @property
     def gateway_nodes(self) -> list[str]:
@@ -362,7 +347,7 @@ class Subnet(ObjectView):
     @property
     def active_gateway(self) -> str:
         """The node that is its centralized gateway now, or ""."""
-        return _text(self.raw.status, "activateGateway")
+        return text_field(self.raw.status, "activateGateway")
 
     @property
     def ecmp(self) -> bool:
@@ -382,7 +367,7 @@ class Subnet(ObjectView):
 
     @property
     def u2o_interconnection_ips(self) -> list[str]:
-        return _split(_text(self.raw.status, "u2oInterconnectionIP"))
+        return _split(text_field(self.raw.status, "u2oInterconnectionIP"))
 
     @property
     def is_routed(self) -> bool:
@@ -396,7 +381,7 @@ class Subnet(ObjectView):
     @property
     def allowed_subnets(self) -> list[str]:
         """The networks that may connect to a private subnet."""
-        return _texts(self.raw.spec, "allowSubnets")
+        return texts_field(self.raw.spec, "allowSubnets")
 
     @property
     def allows_east_west_traffic(self) -> bool:
@@ -405,27 +390,27 @@ class Subnet(ObjectView):
     @property
     def excluded_ips(self) -> list[str]:
         """Addresses, and ranges as ``FIRST..LAST``, that are not given to pods."""
-        return _texts(self.raw.spec, "excludeIps")
+        return texts_field(self.raw.spec, "excludeIps")
 
     @property
     def acls(self) -> list[SubnetAcl]:
         return [
             SubnetAcl(
-                direction=_text(entry, "direction"),
-                priority=_number(entry, "priority"),
-                match=_text(entry, "match"),
-                action=_text(entry, "action"),
+                direction=text_field(entry, "direction"),
+                priority=number_field(entry, "priority"),
+                match=text_field(entry, "match"),
+                action=text_field(entry, "action"),
             )
-            for entry in _entries(self.raw.spec, "acls")
+            for entry in entries_field(self.raw.spec, "acls")
         ]
 
     def available_ips(self, family: int) -> float | None:
         """Return the number of free addresses of a family (4 or 6), or None if it is not reported."""
-        return _count(self.raw.status, f"v{family}availableIPs")
+        return count_field(self.raw.status, f"v{family}availableIPs")
 
     def used_ips(self, family: int) -> float | None:
         """Return the number of used addresses of a family (4 or 6), or None if it is not reported."""
-        return _count(self.raw.status, f"v{family}usingIPs")
+        return count_field(self.raw.status, f"v{family}usingIPs")
 
 
 class Vpc(ObjectView):
@@ -435,94 +420,43 @@ class Vpc(ObjectView):
     def static_routes(self) -> list[VpcStaticRoute]:
         return [
             VpcStaticRoute(
-                cidr=_text(entry, "cidr"),
-                next_hop=_text(entry, "nextHopIP"),
-                policy=_text(entry, "policy"),
-                route_table=_text(entry, "routeTable"),
+                cidr=text_field(entry, "cidr"),
+                next_hop=text_field(entry, "nextHopIP"),
+                policy=text_field(entry, "policy"),
+                route_table=text_field(entry, "routeTable"),
             )
-            for entry in _entries(self.raw.spec, "staticRoutes")
+            for entry in entries_field(self.raw.spec, "staticRoutes")
         ]
 
     @property
     def policy_routes(self) -> list[VpcPolicyRoute]:
         return [
             VpcPolicyRoute(
-                priority=_number(entry, "priority"),
-                match=_text(entry, "match"),
-                action=_text(entry, "action"),
-                next_hop=_text(entry, "nextHopIP"),
+                priority=number_field(entry, "priority"),
+                match=text_field(entry, "match"),
+                action=text_field(entry, "action"),
+                next_hop=text_field(entry, "nextHopIP"),
             )
-            for entry in _entries(self.raw.spec, "policyRoutes")
+            for entry in entries_field(self.raw.spec, "policyRoutes")
         ]
 
     @property
     def peerings(self) -> list[VpcPeering]:
         return [
-            VpcPeering(_text(entry, "remoteVpc"), _text(entry, "localConnectIP"))
-            for entry in _entries(self.raw.spec, "vpcPeerings")
+            VpcPeering(text_field(entry, "remoteVpc"), text_field(entry, "localConnectIP"))
+            for entry in entries_field(self.raw.spec, "vpcPeerings")
         ]
 
 
-def _text(fields: _Fields, name: str) -> str:
-    return str(fields.get(name) or "")
-
-
-def _number(fields: _Fields, name: str) -> int:
-    return int(fields.get(name) or 0)
-
-
-def _count(fields: _Fields, name: str) -> float | None:
-    """Return a number of addresses. Kube-OVN writes it as a number or as a string, depending on its release."""
-    try:
-        return float(fields[name])
-    except (KeyError, TypeError, ValueError):
-        return None
-
-
-def _texts(fields: _Fields, name: str) -> list[str]:
-    return [str(value) for value in fields.get(name) or () if value]
-
-
-def _entries(fields: _Fields, name: str) -> list[_Fields]:
-    entries = fields.get(name)
-    return [entry for entry in entries if entry is not None] if entries else []
+def _condition(entry: Fields) -> StatusCondition:
+    return StatusCondition(
+        type=text_field(entry, "type"),
+        status=text_field(entry, "status"),
+        reason=text_field(entry, "reason"),
+        message=text_field(entry, "message"),
+        since=text_field(entry, "lastTransitionTime"),
+    )
 
 
 def _split(text: str) -> list[str]:
     return [part for part in text.split(",") if part]
-
-
-def _condition(entry: _Fields) -> StatusCondition:
-    return StatusCondition(
-        type=_text(entry, "type"),
-        status=_text(entry, "status"),
-        reason=_text(entry, "reason"),
-        message=_text(entry, "message"),
-        since=_text(entry, "lastTransitionTime"),
-    )
-
-
-def _container(entry: _Fields) -> Container:
-    ports = tuple(_container_port(port) for port in _entries(entry, "ports"))
-    return Container(_text(entry, "name"), _text(entry, "image"), ports)
-
-
-def _container_port(entry: _Fields) -> ContainerPort:
-    protocol = _text(entry, "protocol") or "TCP"
-    return ContainerPort(_text(entry, "name"), _number(entry, "containerPort"), protocol)
-
-
-def _container_status(entry: _Fields) -> ContainerStatus:
-    states = entry.get("state") or {}
-    state = next((name for name in ("running", "waiting", "terminated") if name in states), "")
-    details = states.get(state) or {}
-    last = (entry.get("lastState") or {}).get("terminated")
-    return ContainerStatus(
-        name=_text(entry, "name"),
-        ready=bool(entry.get("ready")),
-        restarts=_number(entry, "restartCount"),
-        state=state,
-        reason=_text(details, "reason"),
-        message=_text(details, "message"),
-        last_exit=ContainerExit(_text(last, "reason"), last.get("exitCode")) if last else None,
-    )

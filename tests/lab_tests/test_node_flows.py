@@ -7,10 +7,10 @@ from collections.abc import Iterator
 
 import pytest
 
-from ko_tui.backend.cluster.pods import is_ready
 from ko_tui.backend.flows import openflow as node_flows
 from ko_tui.backend.flows.openflow import southbound_rows
 from ko_tui.backend.session import Session, SessionOptions, open_session
+from ko_tui.backend.views import Pod
 from ko_tui.errors import ClusterError
 from ko_tui.ovn.explain.openflow_tables import table_keys
 from tests.lab.places import until
@@ -90,7 +90,7 @@ def test_a_pod_replaced_meanwhile_is_found_anew(session: Session, running_lab: R
     def replaced() -> bool:
         # The label "ovs" alone is another question than the session's own: its list stays the old one.
         pods = session.app_pods("ovs", max_age=0.0)
-        return any(p.spec.get("nodeName") == NODE and p.name != gone.name and is_ready(p) for p in pods)
+        return any(p.spec.get("nodeName") == NODE and p.name != gone.name and Pod(p).is_ready for p in pods)
 
     until(replaced, "the new ovs pod")
     assert session.ovs(NODE) == gone

@@ -11,7 +11,7 @@ import pytest
 
 from ko_tui.backend.cluster import node_state
 from ko_tui.backend.cluster.cache import TtlCache
-from ko_tui.backend.cluster.node_state import ToolOutput, unresponsive_controllers
+from ko_tui.backend.cluster.node_state import NodeToolOutput, unresponsive_controllers
 from ko_tui.backend.cluster.port_bindings import PortBinding, PortBindings, port_bindings
 from ko_tui.backend.cluster.routes import KernelRoute
 from ko_tui.backend.diagnosis.bindings import (
@@ -245,8 +245,8 @@ def test_nothing_leaves_by_a_bridge_whose_nics_are_down(
     """One that still has a working NIC forwards packets."""
     down = {("kube-ovn-worker2", "list-ifaces"): there, ("kube-ovn-worker2", "find"): NIC_DOWN}
 
-    def run_tool(_: object, node: str, *argv: str) -> ToolOutput:
-        return ToolOutput(
+    def run_tool(_: object, node: str, *argv: str) -> NodeToolOutput:
+        return NodeToolOutput(
             next((text for (at, word), text in down.items() if at == node and word in argv), "")
         )
 
@@ -401,9 +401,9 @@ def test_nothing_arrives_by_a_node_whose_switch_has_stopped(
     reached: bool | None,
     words: str,
 ) -> None:
-    stopped = ToolOutput(daemon_problem="not running: No such process", daemon_is_stopped=True)
+    stopped = NodeToolOutput(daemon_problem="not running: No such process", daemon_is_stopped=True)
     monkeypatch.setattr(
-        node_state, "_show_routes", lambda _, node: stopped if node == "kube-ovn-worker" else ToolOutput()
+        node_state, "_show_routes", lambda _, node: stopped if node == "kube-ovn-worker" else NodeToolOutput()
     )
     session = opened()
     for line in ("default/server default/client tcp 8080", "default/web-1 default/client tcp 8080"):
@@ -449,7 +449,7 @@ def test_the_routes_of_a_node_tell_its_own_addresses_and_ways(monkeypatch: pytes
     monkeypatch.setattr(
         node_state,
         "_show_routes",
-        lambda _, node: ToolOutput(ROUTES.format(own=own[node]) if node in own else ""),
+        lambda _, node: NodeToolOutput(ROUTES.format(own=own[node]) if node in own else ""),
     )
     session = changed_demo()
     explained = traced(session, "default/client default/web-0 tcp 8080").explained
@@ -733,7 +733,7 @@ def test_a_limit_of_the_rate_is_told() -> None:
 
 
 def test_a_node_that_cannot_be_read_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
-    unread = ToolOutput(error=ForbiddenError("pods/exec is forbidden"))
+    unread = NodeToolOutput(error=ForbiddenError("pods/exec is forbidden"))
     monkeypatch.setattr(node_state, "_show_routes", lambda *_: unread)
     facts = ClusterFacts(changed_demo())
     assert facts.node_fault("kube-ovn-worker", by_tunnel=True) is None

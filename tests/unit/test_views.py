@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import pytest
 
+from ko_tui.backend.containers import ContainerExit
 from ko_tui.backend.objects import KubeObject, Metadata
-from ko_tui.backend.views import ContainerExit, Node, ObjectView, Pod, Service, ServicePort, Subnet, Vpc
+from ko_tui.backend.views import Node, ObjectView, Pod, Service, ServicePort, Subnet, Vpc
 
 
 class AllNull(dict[str, object]):

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from sys import intern
-from typing import Any, Literal
+from typing import Literal
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -108,11 +108,6 @@ def by_address(endpoints: Iterable[Endpoint]) -> dict[str, list[Endpoint]]:
             for address in endpoint.ips:
                 owners.setdefault(address, []).append(endpoint)
     return owners
-
-
-def is_routed(spec: Mapping[str, Any]) -> bool:
-    """Return whether a port of its VPC's router is the gateway of a subnet, by the subnet's spec."""
-    return not spec.get("vlan") or bool(spec.get("logicalGateway") or spec.get("u2oInterconnection"))
 
 
 def has_port(provider: str) -> bool:

@@ -39,7 +39,7 @@ _FIND_DOWN = (*_VSCTL, "--format=json", "--columns=name,external_ids", "find", "
 _ROUTE = regex(r"^\w+: (\S+) dev (\S+)(.*)$", re.MULTILINE)
 
 
-class ToolOutput(NamedTuple):
+class NodeToolOutput(NamedTuple):
     """What a tool printed on a node. ``error`` is set if the tool could not be run at all."""
 
     stdout: str = ""
@@ -185,21 +185,23 @@ def _routes(cluster: Cluster, node: str) -> list[_Route]:
     return [_Route(prefix, device, rest.endswith("local")) for prefix, device, rest in lines]
 
 
-def _show_routes(cluster: Cluster, node: str) -> ToolOutput:
-    return _run_tool(cluster, node, *_VSWITCHD, "ovs/route/show") if cluster.live and node else ToolOutput()
+def _show_routes(cluster: Cluster, node: str) -> NodeToolOutput:
+    return (
+        _run_tool(cluster, node, *_VSWITCHD, "ovs/route/show") if cluster.live and node else NodeToolOutput()
+    )
 
 
-def _run_tool(cluster: Cluster, node: str, *argv: str) -> ToolOutput:
+def _run_tool(cluster: Cluster, node: str, *argv: str) -> NodeToolOutput:
     """Run a tool on a node. Errors are cached too, so that an unreachable node delays only one trace."""
 
-    def fetch() -> ToolOutput:
+    def fetch() -> NodeToolOutput:
         try:
             run = cluster.run(cluster.ovs(node), argv, timeout=RUN_SECONDS)
         except KoError as error:
-            return ToolOutput(error=error)
+            return NodeToolOutput(error=error)
         if not run.exit_code:
-            return ToolOutput(run.stdout)
+            return NodeToolOutput(run.stdout)
         is_stopped = silence_kind(run.stdout, run.stderr) == "not_running"
-        return ToolOutput(daemon_problem=why_silent(run.stdout, run.stderr), daemon_is_stopped=is_stopped)
+        return NodeToolOutput(daemon_problem=why_silent(run.stdout, run.stderr), daemon_is_stopped=is_stopped)
 
     return cluster.cache.get((argv, node), fetch, max_age=MAX_AGE).value

@@ -5,9 +5,10 @@ from __future__ import annotations
 import difflib
 from collections.abc import Sequence
 
+from ko_tui.backend.containers import ContainerStatus
 from ko_tui.backend.objects import KubeObject
 from ko_tui.backend.source import PODS, ForbiddenError, PodRef, Source
-from ko_tui.backend.views import ContainerStatus, Node, Pod
+from ko_tui.backend.views import Pod
 from ko_tui.errors import ClusterError
 from ko_tui.i18n import N_, plural, tr
 
@@ -41,22 +42,6 @@ class ComponentNotFoundError(ClusterError):
 
 class OvsNotReadyError(ComponentNotFoundError):
     """A node has an Open vSwitch pod, but that pod is not ready."""
-
-
-def is_ready(pod: KubeObject) -> bool:
-    return Pod(pod).is_ready
-
-
-def node_is_ready(node: KubeObject) -> bool:
-    return Node(node).is_ready
-
-
-def node_of(pod: KubeObject) -> str:
-    return Pod(pod).node
-
-
-def restarts(pod: KubeObject) -> int:
-    return Pod(pod).restarts
 
 
 def why_not_running(pod: KubeObject) -> str:

@@ -16,7 +16,7 @@ from msgspec import Struct, field
 
 from ko_tui.backend.cluster.all_nodes import map_parallel, run_unless_late
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.pods import OVS_LABELS, node_of
+from ko_tui.backend.cluster.pods import OVS_LABELS
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.cluster.static_routes import why_route_unused
 from ko_tui.backend.cluster.switch_ports import switch_ports
@@ -28,6 +28,7 @@ from ko_tui.backend.flows.services import services_by_address
 from ko_tui.backend.guard.modes import STRICT
 from ko_tui.backend.guard.tables import ALL_FLOWS, COMPLETE, DROP_ACTIONS, DROPPING, OWN_FLOWS
 from ko_tui.backend.source import Cancel, ForbiddenError, NotInSnapshotError, ProgramStartError
+from ko_tui.backend.views import Pod
 from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
@@ -179,7 +180,7 @@ def read_drop_counters(
     and the
     errors of listing the pods.
     """
-    nodes = sorted(only or {node_of(pod) for pod in cluster.app_pods(*OVS_LABELS)} - {""})
+    nodes = sorted(only or {Pod(pod).node for pod in cluster.app_pods(*OVS_LABELS)} - {""})
     drops = DropReport(now(), nodes=len(nodes), readings=dict(before.readings) if before else {})
     if before is not None:
         drops.seconds = drops.taken_at - before.taken_at

@@ -1,0 +1,66 @@
+"""The containers of a pod and their states, for ``views.Pod``."""
+
+from __future__ import annotations
+
+from msgspec import Struct
+
+from ko_tui.backend.json_fields import Fields, entries_field, number_field, text_field
+
+
+class ContainerPort(Struct, frozen=True):
+    name: str
+    port: int
+    protocol: str
+
+
+class Container(Struct, frozen=True):
+    name: str
+    image: str
+    ports: tuple[ContainerPort, ...]
+
+
+class ContainerStatus(Struct, frozen=True):
+    """The state of a container.
+
+    ``state`` is "running", "waiting", "terminated" or "", and ``reason`` and ``message`` belong to it.
+    ``last_exit`` is how the previous run ended, or None if there was none.
+    """
+
+    name: str
+    ready: bool
+    restarts: int
+    state: str
+    reason: str
+    message: str
+    last_exit: ContainerExit | None
+
+
+class ContainerExit(Struct, frozen=True):
+    reason: str
+    exit_code: int | None
+
+
+def parse_container(entry: Fields) -> Container:
+    ports = tuple(parse_container_port(port) for port in entries_field(entry, "ports"))
+    return Container(text_field(entry, "name"), text_field(entry, "image"), ports)
+
+
+def parse_container_port(entry: Fields) -> ContainerPort:
+    protocol = text_field(entry, "protocol") or "TCP"
+    return ContainerPort(text_field(entry, "name"), number_field(entry, "containerPort"), protocol)
+
+
+def parse_container_status(entry: Fields) -> ContainerStatus:
+    states = entry.get("state") or {}
+    state = next((name for name in ("running", "waiting", "terminated") if name in states), "")
+    details = states.get(state) or {}
+    last = (entry.get("lastState") or {}).get("terminated")
+    return ContainerStatus(
+        name=text_field(entry, "name"),
+        ready=bool(entry.get("ready")),
+        restarts=number_field(entry, "restartCount"),
+        state=state,
+        reason=text_field(details, "reason"),
+        message=text_field(details, "message"),
+        last_exit=ContainerExit(text_field(last, "reason"), last.get("exitCode")) if last else None,
+    )
