@@ -224,7 +224,8 @@ async def test_the_dashboard_by_its_keys(running: Running) -> None:
         await driven.press("R")
         await driven.sees("raw", "# NB on ovn-central-", "Role: leader")
         await driven.press("G")
-        await driven.sees('"findings": [')
+        await driven.sees('"logical_flows": ')
+        assert '"findings": [' in driven.app.screen.text
         await driven.press("escape", "e")
         await driven.sees("ko-tui --demo status --json")
 

@@ -154,7 +154,7 @@ class MapScreen(BaseScreen):
         else:
             self.inspector.action_object()
 
-    def action_trace_from(self) -> None:
+    def action_trace(self) -> None:
         entry = self.map.current
         if entry is not None and entry.sender:
             self.navigator.begin_visit("trace", f"from {entry.sender}")
