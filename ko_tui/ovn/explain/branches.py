@@ -12,7 +12,7 @@ from msgspec import Struct, field
 
 from ko_tui.ovn.explain.symbolic_packet import RunningPacket
 from ko_tui.ovn.explain.trail import Trail
-from ko_tui.ovn.output.trace_model import Block, Node, Stage, Trace
+from ko_tui.ovn.output.trace_model import Block, Stage, Trace, TraceNode
 
 _PIPELINES = ("ingress", "egress")
 
@@ -43,7 +43,7 @@ class Branch(Struct):
 class BranchStep(Struct):
     """A node of a trace with its branch. ``block`` is the pipeline that the branch was in before the node."""
 
-    node: Node
+    node: TraceNode
     branch: Branch
     block: Block | None
 
