@@ -11,7 +11,7 @@ import pytest
 
 from ko_tui.backend.cluster import node_state
 from ko_tui.backend.cluster.cache import TtlCache
-from ko_tui.backend.cluster.node_state import ToolOutput, unresponsive_controllers
+from ko_tui.backend.cluster.node_state import NodeToolOutput, unresponsive_controllers
 from ko_tui.backend.cluster.port_bindings import PortBinding, PortBindings, port_bindings
 from ko_tui.backend.cluster.routes import KernelRoute
 from ko_tui.backend.diagnosis.bindings import (
@@ -21,6 +21,7 @@ from ko_tui.backend.diagnosis.bindings import (
 from ko_tui.backend.diagnosis.facts import ClusterFacts
 from ko_tui.backend.finding import Severity
 from ko_tui.backend.flows.logical import datapaths
+from ko_tui.backend.query import to_json
 from ko_tui.backend.reach import tracer
 from ko_tui.backend.reach.reachability import reach
 from ko_tui.backend.session import Session, SessionOptions
@@ -32,8 +33,8 @@ from ko_tui.backend.status.ports import interface_faults
 from ko_tui.backend.status.query import status_result
 from ko_tui.backend.trace.model import TraceResult
 from ko_tui.backend.trace.next_hop import NoDestinationMacError, ProbeNotAllowedError
+from ko_tui.backend.trace.reporting import trace_report
 from ko_tui.backend.trace.request import parse_line, parse_words
-from ko_tui.backend.trace.to_json import trace_json
 from ko_tui.ovn.explain.trace import explain_trace
 from ko_tui.ovn.output.ovn_trace import parse
 from ko_tui.ovn.output.trace_model import MISROUTED, Outcome, Trace, Verdict
@@ -71,7 +72,7 @@ def test_no_packet_goes_by_a_port_without_a_node(port: str, line: str, owner: st
     assert result.explained.headline == f"Dropped: port {owner} is not bound to any node."
     assert result.explained.hops[-1].name == port
     assert result.explained.next_steps and session.return_path(result) is None
-    document = json.loads(json.dumps(trace_json(result, session.info, 0.0)))
+    document = json.loads(json.dumps(to_json(trace_report(result, session.info, 0.0))))
     assert document["verdict"] == "dropped"
 
 
@@ -245,8 +246,8 @@ def test_nothing_leaves_by_a_bridge_whose_nics_are_down(
     """One that still has a working NIC forwards packets."""
     down = {("kube-ovn-worker2", "list-ifaces"): there, ("kube-ovn-worker2", "find"): NIC_DOWN}
 
-    def run_tool(_: object, node: str, *argv: str) -> ToolOutput:
-        return ToolOutput(
+    def run_tool(_: object, node: str, *argv: str) -> NodeToolOutput:
+        return NodeToolOutput(
             next((text for (at, word), text in down.items() if at == node and word in argv), "")
         )
 
@@ -401,9 +402,9 @@ def test_nothing_arrives_by_a_node_whose_switch_has_stopped(
     reached: bool | None,
     words: str,
 ) -> None:
-    stopped = ToolOutput(daemon_problem="not running: No such process", daemon_is_stopped=True)
+    stopped = NodeToolOutput(daemon_problem="not running: No such process", daemon_is_stopped=True)
     monkeypatch.setattr(
-        node_state, "_show_routes", lambda _, node: stopped if node == "kube-ovn-worker" else ToolOutput()
+        node_state, "_show_routes", lambda _, node: stopped if node == "kube-ovn-worker" else NodeToolOutput()
     )
     session = opened()
     for line in ("default/server default/client tcp 8080", "default/web-1 default/client tcp 8080"):
@@ -449,7 +450,7 @@ def test_the_routes_of_a_node_tell_its_own_addresses_and_ways(monkeypatch: pytes
     monkeypatch.setattr(
         node_state,
         "_show_routes",
-        lambda _, node: ToolOutput(ROUTES.format(own=own[node]) if node in own else ""),
+        lambda _, node: NodeToolOutput(ROUTES.format(own=own[node]) if node in own else ""),
     )
     session = changed_demo()
     explained = traced(session, "default/client default/web-0 tcp 8080").explained
@@ -733,7 +734,7 @@ def test_a_limit_of_the_rate_is_told() -> None:
 
 
 def test_a_node_that_cannot_be_read_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
-    unread = ToolOutput(error=ForbiddenError("pods/exec is forbidden"))
+    unread = NodeToolOutput(error=ForbiddenError("pods/exec is forbidden"))
     monkeypatch.setattr(node_state, "_show_routes", lambda *_: unread)
     facts = ClusterFacts(changed_demo())
     assert facts.node_fault("kube-ovn-worker", by_tunnel=True) is None

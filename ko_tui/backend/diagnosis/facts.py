@@ -18,7 +18,7 @@ from ko_tui.backend.views import Node, Subnet
 from ko_tui.errors import ClusterError, KoError
 from ko_tui.i18n import tr
 from ko_tui.ovn.explain.objects import ObjectNames
-from ko_tui.ovn.output.nat_rules import Flow
+from ko_tui.ovn.output.nat_rules import NatPacket
 from ko_tui.ovn.ovsdb.rows import Row, many
 
 T = TypeVar("T")
@@ -26,6 +26,12 @@ T = TypeVar("T")
 BINDINGS = "Port_Binding"
 BINDINGS_SECONDS = 5.0  # to wait for the port bindings once the trace itself has finished
 _NO_BINDINGS = PortBindings({})
+
+
+def unread_finding(name: str, error: KoError) -> Finding:
+    """Return the finding that a table, a kind of object or another fact could not be read."""
+    title = tr("{name} could not be read: {why}", name=name, why=error.what)
+    return Finding(Severity.UNKNOWN, "unread", title, next_step=error.next_step, facts={"name": name})
 
 
 class ClusterFacts:
@@ -52,14 +58,8 @@ class ClusterFacts:
         except NotFoundError:
             return None
         except KoError as error:
-            self._add_unread(name, error)
+            self.unread[name] = unread_finding(name, error)
             return None
-
-    def _add_unread(self, name: str, error: KoError) -> None:
-        title = tr("{name} could not be read: {why}", name=name, why=error.what)
-        self.unread[name] = Finding(
-            Severity.UNKNOWN, "unread", title, next_step=error.next_step, facts={"name": name}
-        )
 
     @property
     def bindings(self) -> PortBindings:
@@ -100,8 +100,9 @@ class ClusterFacts:
 
     def node_fault(self, node: str, *, by_tunnel: bool) -> Finding | None:
         """Return why a node forwards no packets, or none ``by_tunnel``."""
-        if error := node_state.node_error(self.cluster, node):
-            self._add_unread(f"Open vSwitch ({node})", error)
+        name = f"Open vSwitch ({node})"
+        if error := self.read(name, lambda: node_state.node_error(self.cluster, node)):
+            self.unread[name] = unread_finding(name, error)
         return self.read("Chassis", lambda: node_state.node_fault(self.cluster, node, by_tunnel=by_tunnel))
 
     def lacks_ovn0(self, node: str) -> bool | None:
@@ -181,7 +182,7 @@ class ClusterFacts:
     def has_nat_outgoing(self, subnet: str) -> bool | None:
         return self.read("Subnet", lambda: Subnet(self.cluster.source.get(SUBNETS, "", subnet)).nat_outgoing)
 
-    def dnat_object(self, flow: Flow) -> tuple[str, str] | None:
+    def dnat_object(self, flow: NatPacket) -> tuple[str, str] | None:
         """Return kind and name of the object that requests a DNAT rule for a packet."""
         return self.read("IptablesDnatRule", lambda: nat_gateway.find_dnat_object(self.cluster, flow))
 

@@ -16,7 +16,7 @@ from msgspec import Struct, field
 
 from ko_tui.backend.cluster.all_nodes import map_parallel, run_unless_late
 from ko_tui.backend.cluster.connection import Cluster
-from ko_tui.backend.cluster.pods import OVS_LABELS, node_of
+from ko_tui.backend.cluster.pods import OVS_LABELS
 from ko_tui.backend.cluster.runner import CommandRun
 from ko_tui.backend.cluster.static_routes import why_route_unused
 from ko_tui.backend.cluster.switch_ports import switch_ports
@@ -28,6 +28,7 @@ from ko_tui.backend.flows.services import services_by_address
 from ko_tui.backend.guard.modes import STRICT
 from ko_tui.backend.guard.tables import ALL_FLOWS, COMPLETE, DROP_ACTIONS, DROPPING, OWN_FLOWS
 from ko_tui.backend.source import Cancel, ForbiddenError, NotInSnapshotError, ProgramStartError
+from ko_tui.backend.views import Pod
 from ko_tui.catalog import text_for
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
@@ -37,8 +38,9 @@ from ko_tui.ovn.explain.northbound import find_owner
 from ko_tui.ovn.explain.objects import ObjectNames, object_json, owner_label, port_object
 from ko_tui.ovn.explain.reasons import reason_text
 from ko_tui.ovn.explain.to_json import fields_of
+from ko_tui.ovn.output.drop_reasons import reason_of
 from ko_tui.ovn.output.dump_flows import OpenFlow, logical_keys, parse_line
-from ko_tui.ovn.output.trace_model import Outcome, Stage, Verdict, reason_of
+from ko_tui.ovn.output.trace_model import Outcome, Stage, Verdict
 from ko_tui.ovn.ovsdb.rows import Row
 from ko_tui.util.clock import now, to_record
 from ko_tui.util.escaping import utc_time
@@ -179,7 +181,7 @@ def read_drop_counters(
     and the
     errors of listing the pods.
     """
-    nodes = sorted(only or {node_of(pod) for pod in cluster.app_pods(*OVS_LABELS)} - {""})
+    nodes = sorted(only or {Pod(pod).node for pod in cluster.app_pods(*OVS_LABELS)} - {""})
     drops = DropReport(now(), nodes=len(nodes), readings=dict(before.readings) if before else {})
     if before is not None:
         drops.seconds = drops.taken_at - before.taken_at
