@@ -98,6 +98,6 @@ def _find_manifest(lookup: ObjectLookup, session: Session, _cancel: Cancel) -> t
 def _explain(
     text: str, width: int, session: Session, _cancel: Cancel
 ) -> tuple[list[Line], Mapping[str, ObjectRef]]:
-    from ko_tui.screens.flows.explanation import explain_output  # as above
+    from ko_tui.screens.flows.output_explainer import explain_output  # as above
 
     return explain_output(session, text, width)

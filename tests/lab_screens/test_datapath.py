@@ -256,6 +256,6 @@ async def test_a_big_cluster_is_traced_here(running: Running, running_lab: Runni
         assert screen.result.engine == "local" and screen.result.plan.request.engine == "local"
         await driven.sees("Traced by ko-tui on")
         await driven.press("E")
-        await driven.until(lambda: getattr(driven.app.screen, "proposal", None))
+        await driven.until(lambda: hasattr(driven.app.screen, "engine") and driven.app.screen.engine.proposal)
         assert driven.app.screen.field("engine").value == "auto"
         await driven.sees("ko-tui, on a copy of the SB database", "would read them all each time")

@@ -20,7 +20,7 @@ from ko_tui.screens.base import BaseScreen
 from ko_tui.screens.completion import SPOKEN, WATCH, language_of
 from ko_tui.screens.confirmation import confirm_change
 from ko_tui.screens.console.differences import differences
-from ko_tui.screens.flows.explanation import explain_output
+from ko_tui.screens.flows.output_explainer import explain_output
 from ko_tui.screens.text import line_count_text
 from ko_tui.util.escaping import visible
 

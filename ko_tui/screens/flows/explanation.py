@@ -23,19 +23,8 @@ if TYPE_CHECKING:
 _PACKET = regex(r"\b(?P<protocol>tcp|udp|sctp|icmp)(?:v?6)? (?P<source>\S+) -> (?P<destination>[^\s;,]+)")
 
 
-def explain_output(
-    session: Session, text: str, width: int, command: str = ""
-) -> tuple[list[Line], Mapping[str, ObjectRef]]:
-    """Return the explanation of the output of ``command``, and the objects that it mentions, by token.
-
-    There are no lines if the output cannot be explained.
-    """
-    result = explain_with_names(session, text, command)
-    return explanation_lines(result, width), result.objects
-
-
 class ExplanationScreen(TextScreen):
-    """The result of :func:`explain_output` for ``text``."""
+    """The result of ``explain_output`` for ``text``."""
 
     commands: ClassVar[tuple[Command, ...]] = (
         object_command("explanation"),
