@@ -9,7 +9,8 @@ from typing import TYPE_CHECKING, ClassVar
 from textual import events
 from textual.widget import Widget
 
-from ko_tui.backend.inventory.network_map import MapEntry, all_problems, is_serious, network_map
+from ko_tui.backend.inventory.map_entry import MapEntry, all_problems, is_serious
+from ko_tui.backend.inventory.network_map import network_map
 from ko_tui.backend.query import to_json
 from ko_tui.i18n import N_, plural, tr
 from ko_tui.render.lines import Line, plain
@@ -154,7 +155,7 @@ class MapScreen(BaseScreen):
         else:
             self.inspector.action_object()
 
-    def action_trace_from(self) -> None:
+    def action_trace(self) -> None:
         entry = self.map.current
         if entry is not None and entry.sender:
             self.navigator.begin_visit("trace", f"from {entry.sender}")

@@ -1,0 +1,25 @@
+"""Explaining the output of OVN and Open vSwitch tools, with the names of the open cluster."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import TYPE_CHECKING
+
+from ko_tui.backend.explain.cluster_names import explain_with_names
+from ko_tui.render.explain.sections import explanation_lines
+from ko_tui.render.lines import Line
+
+if TYPE_CHECKING:
+    from ko_tui.backend.session import Session
+    from ko_tui.ovn.object_ref import ObjectRef
+
+
+def explain_output(
+    session: Session, text: str, width: int, command: str = ""
+) -> tuple[list[Line], Mapping[str, ObjectRef]]:
+    """Return the explanation of the output of ``command``, and the objects that it mentions, by token.
+
+    There are no lines if the output cannot be explained.
+    """
+    result = explain_with_names(session, text, command)
+    return explanation_lines(result, width), result.objects
