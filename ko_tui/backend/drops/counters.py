@@ -11,16 +11,10 @@ from msgspec import Struct, field
 from ko_tui.backend.cluster.all_nodes import map_parallel
 from ko_tui.backend.cluster.connection import Cluster
 from ko_tui.backend.cluster.pods import OVS_LABELS
-from ko_tui.backend.drops.node_counters import NO_COOKIE
-from ko_tui.backend.drops.node_counters import PORT_SECURITY_ACTIONS
-from ko_tui.backend.drops.node_counters import NodeCounters
-from ko_tui.backend.drops.node_counters import read_node
-from ko_tui.backend.drops.rules import ROUTINE_REASONS
-from ko_tui.backend.drops.rules import RuleResolver
-from ko_tui.backend.finding import Finding
-from ko_tui.backend.finding import Severity
-from ko_tui.backend.source import Cancel
-from ko_tui.backend.source import NotInSnapshotError
+from ko_tui.backend.drops.node_counters import NO_COOKIE, PORT_SECURITY_ACTIONS, NodeCounters, read_node
+from ko_tui.backend.drops.rules import ROUTINE_REASONS, RuleResolver
+from ko_tui.backend.finding import Finding, Severity
+from ko_tui.backend.source import Cancel, NotInSnapshotError
 from ko_tui.backend.views import Pod
 from ko_tui.errors import KoError
 from ko_tui.i18n import tr
